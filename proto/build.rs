@@ -1,7 +1,7 @@
 //! Compiles the .proto files with protox: no protoc is needed.
 
 /// Internal services: between nodes, and on the admin socket.
-const INSIDE: [&str; 2] = ["proto/peer.proto", "proto/keep.proto"];
+const INTERNAL: [&str; 2] = ["proto/peer.proto", "proto/keep.proto"];
 
 /// Services on the client port (2379), which also offers them through reflection and as JSON.
 const CLIENTS: [&str; 13] = [
@@ -26,7 +26,7 @@ const DERIVE_SERDE: &str = "#[derive(serde::Serialize, serde::Deserialize)] #[se
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=proto");
-    let files = protox::compile(CLIENTS.into_iter().chain(INSIDE), ["proto"])?;
+    let files = protox::compile(CLIENTS.into_iter().chain(INTERNAL), ["proto"])?;
     let mut builder = tonic_prost_build::configure().bytes(".").codec_path("crate::codec::FittingCodec");
     for message in SETTINGS {
         builder = builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_SERDE);
@@ -37,5 +37,3 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(std::path::Path::new(&std::env::var("OUT_DIR")?).join("descriptors.bin"), descriptors)?;
     Ok(())
 }
-
-//~ INSIDE>INTERNAL

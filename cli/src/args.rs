@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Summary of the cluster settings, appended to the help of `cluster set`.
-const SHARED: &str = "\
+const CLUSTER_SETTINGS_HELP: &str = "\
 Settings:
   domain            domain served in DNS and used in URLs; DNS is off without one
   nameservers       node names or full host names for the zone's NS records
@@ -303,7 +303,7 @@ pub(crate) enum ClusterCommand {
     /// Show the cluster-wide settings
     Show,
     /// Change a setting on all nodes; no restart is needed
-    #[command(after_help = SHARED)]
+    #[command(after_help = CLUSTER_SETTINGS_HELP)]
     Set {
         /// The setting's name, as shown by cluster show
         name: String,
@@ -380,12 +380,12 @@ mod tests {
     }
 
     #[test]
-    fn the_command_line_is_sound() {
+    fn clap_definition_is_valid() {
         Args::command().debug_assert();
     }
 
     #[test]
-    fn global_options_stand_before_and_behind_the_command() {
+    fn global_options_work_before_and_after_the_subcommand() {
         for line in ["radioctl -o json --timeout 1s status", "radioctl status -o json --timeout 1s"] {
             let args = parse(line).unwrap();
             assert_eq!((args.output, args.timeout), (Output::Json, Duration::from_secs(1)));
@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_read() {
+    fn mount_settings_are_parsed() {
         let args = parse("radioctl create-mount /a --burst 500ms --hold 2m --public --max-listeners 9").unwrap();
         let Command::CreateMount { name, username, settings } = args.command else { panic!("{args:?}") };
         assert_eq!((name.as_str(), username.as_str()), ("/a", "source"));
@@ -406,5 +406,3 @@ mod tests {
         assert_eq!((settings.to_wire().public, clear.len()), (Some(false), 2));
     }
 }
-
-//~ SHARED>CLUSTER_SETTINGS_HELP the_command_line_is_sound>clap_definition_is_valid global_options_stand_before_and_behind_the_command>global_options_work_before_and_after_the_subcommand settings_are_read>mount_settings_are_parsed

@@ -33,28 +33,26 @@ struct OneSetting {
 
 impl From<SettingInfo> for Setting {
     fn from(info: SettingInfo) -> Self {
-        let given = |text: String| Some(text).filter(|text| !text.is_empty());
+        let non_empty = |text: String| Some(text).filter(|text| !text.is_empty());
         let SettingInfo { name, value, default, is_default } = info;
-        Self { name, value: given(value), default: given(default), is_default }
+        Self { name, value: non_empty(value), default: non_empty(default), is_default }
     }
 }
 
 impl Session {
     pub(crate) async fn settings(&self) -> Result<Outcome, CliError> {
-        let ask = async |mut admin: Admin| admin.list_settings(ListSettingsRequest {}).await;
-        let settings = self.ask("cluster show", Effect::Reads, ask).await?.settings;
+        let call = async |mut admin: Admin| admin.list_settings(ListSettingsRequest {}).await;
+        let settings = self.call("cluster show", Effect::Reads, call).await?.settings;
         let listed = || Settings { settings: settings.iter().cloned().map(Setting::from).collect() };
-        Ok(self.done(|| render::settings(&settings), listed))
+        Ok(self.format_outcome(|| render::settings(&settings), listed))
     }
 
     /// Changes a setting for all nodes. An empty value selects the default.
     pub(crate) async fn set_setting(&self, name: &str, value: &str) -> Result<Outcome, CliError> {
         let request = SetSettingRequest { name: name.into(), value: value.into() };
-        let ask = async |mut admin: Admin| admin.set_setting(request).await;
-        let info = self.ask(&format!("cluster set {name}"), Effect::Changes, ask).await?;
-        let said = || format!("{} is now {} on all nodes.\n", sanitize::line(&info.name), render::setting(&info));
-        Ok(self.done(said, || OneSetting { setting: info.clone().into() }))
+        let call = async |mut admin: Admin| admin.set_setting(request).await;
+        let info = self.call(&format!("cluster set {name}"), Effect::Changes, call).await?;
+        let message = || format!("{} is now {} on all nodes.\n", sanitize::line(&info.name), render::setting(&info));
+        Ok(self.format_outcome(message, || OneSetting { setting: info.clone().into() }))
     }
 }
-
-//~ given>non_empty said>message ask>call

@@ -18,7 +18,7 @@ use crate::{
     json,
     login::{Bearer, Login},
     mount_settings::Settings,
-    render::{self, Look},
+    render::{self, OutputStyle},
     sanitize, screen,
 };
 
@@ -40,7 +40,7 @@ pub(crate) struct Session {
     /// Covers connecting and waiting for the response together.
     pub(crate) timeout: Duration,
     pub(crate) output: Output,
-    pub(crate) look: Look,
+    pub(crate) style: OutputStyle,
     /// Print each JSON document on a single line, as `status --watch` needs.
     pub(crate) one_line: bool,
 }
@@ -49,7 +49,7 @@ impl Session {
     pub(crate) async fn run(&self, command: &Command) -> Result<Outcome, CliError> {
         match command {
             Command::Status { all, .. } => self.status(*all).await,
-            Command::Ops(command) => self.operate(command).await,
+            Command::Ops(command) => self.run_ops(command).await,
             Command::CreateMount { name, username, settings } => self.create(name, username, settings.to_wire()).await,
             Command::CreateTranscodingMount { name, transcode, settings } => {
                 let settings = MountSettings { transcode: Some(transcode.to_wire()), ..settings.to_wire() };
@@ -57,7 +57,7 @@ impl Session {
             }
             Command::EditTranscodingMount { name, transcode } => {
                 let settings = MountSettings { transcode: Some(transcode.to_wire()), ..MountSettings::default() };
-                self.send_edit(EditMountRequest { settings: Some(settings), ..edit_of(name) }).await
+                self.send_edit(EditMountRequest { settings: Some(settings), ..empty_edit(name) }).await
             }
             Command::Dj { command } => self.dj(command).await,
             Command::Source { command } => self.source(command).await,
@@ -73,7 +73,7 @@ impl Session {
             Command::Drain { node, wait } => {
                 let drained = self.set_drained(node, true).await?;
                 let Some(limit) = wait else { return Ok(drained) };
-                self.until_empty(node, *limit).await.map(|()| drained)
+                self.wait_until_empty(node, *limit).await.map(|()| drained)
             }
             Command::Undrain { node } => self.set_drained(node, false).await,
             Command::Node(command) => self.node(command).await,
@@ -93,39 +93,40 @@ impl Session {
             Command::Audit { number } => self.audit(*number).await,
             Command::Version => {
                 let version = env!("CARGO_PKG_VERSION");
-                Ok(self.done(|| format!("radioctl {version}\n"), || json::Version { version }))
+                Ok(self.format_outcome(|| format!("radioctl {version}\n"), || json::Version { version }))
             }
         }
     }
 
     async fn status(&self, all: bool) -> Result<Outcome, CliError> {
-        let ask = async |mut admin: Admin| admin.status(StatusRequest {}).await;
-        let reply = self.ask("status", Effect::Reads, ask).await?;
-        let exit = Exit::of_health(&reply.health);
-        let rows = screen::rows().filter(|_| !all && self.look.width.is_some());
-        let outcome = self.done(|| render::status(&reply, self.look, rows), || json::Status::from(reply.clone()));
+        let call = async |mut admin: Admin| admin.status(StatusRequest {}).await;
+        let reply = self.call("status", Effect::Reads, call).await?;
+        let exit = Exit::from_health(&reply.health);
+        let rows = screen::rows().filter(|_| !all && self.style.width.is_some());
+        let outcome =
+            self.format_outcome(|| render::status(&reply, self.style, rows), || json::Status::from(reply.clone()));
         Ok(Outcome { exit, ..outcome })
     }
 
     async fn list(&self) -> Result<Outcome, CliError> {
-        let ask = async |mut admin: Admin| admin.list_mounts(ListMountsRequest {}).await;
-        let mounts = self.ask("list-mounts", Effect::Reads, ask).await?.mounts;
-        let listed = || json::Mounts { mounts: mounts.iter().cloned().map(Into::into).collect() };
-        Ok(self.done(|| render::list(&mounts, self.look), listed))
+        let call = async |mut admin: Admin| admin.list_mounts(ListMountsRequest {}).await;
+        let mounts = self.call("list-mounts", Effect::Reads, call).await?.mounts;
+        let to_json = || json::Mounts { mounts: mounts.iter().cloned().map(Into::into).collect() };
+        Ok(self.format_outcome(|| render::list(&mounts, self.style), to_json))
     }
 
     async fn show(&self, name: &str) -> Result<Outcome, CliError> {
         let request = GetMountRequest { name: name.into() };
-        let ask = async |mut admin: Admin| admin.get_mount(request).await;
-        let mount = self.ask(&format!("show-mount {name}"), Effect::Reads, ask).await?;
+        let call = async |mut admin: Admin| admin.get_mount(request).await;
+        let mount = self.call(&format!("show-mount {name}"), Effect::Reads, call).await?;
         Ok(self.one_mount(&mount))
     }
 
     async fn create(&self, name: &str, username: &str, settings: MountSettings) -> Result<Outcome, CliError> {
         let request = CreateMountRequest { name: name.into(), username: username.into(), settings: Some(settings) };
         let what = format!("create-mount {name}");
-        let ask = async |mut admin: Admin| admin.create_mount(request).await;
-        let reply = self.ask(&what, Effect::Changes, ask).await?;
+        let call = async |mut admin: Admin| admin.create_mount(request).await;
+        let reply = self.call(&what, Effect::Changes, call).await?;
         self.with_password(&what, reply, render::created)
     }
 
@@ -138,38 +139,39 @@ impl Session {
     ) -> Result<Outcome, CliError> {
         settings.check_edit(username, clear).map_err(CliError::Usage)?;
         let (username, clear) = (username.map(Into::into), clear.to_vec());
-        self.send_edit(EditMountRequest { settings: Some(settings.to_wire()), username, clear, ..edit_of(name) }).await
+        self.send_edit(EditMountRequest { settings: Some(settings.to_wire()), username, clear, ..empty_edit(name) })
+            .await
     }
 
     async fn send_edit(&self, request: EditMountRequest) -> Result<Outcome, CliError> {
         let what = format!("edit-mount {}", request.name);
-        let ask = async |mut admin: Admin| admin.edit_mount(request).await;
-        let mount = self.ask(&what, Effect::Changes, ask).await?;
+        let call = async |mut admin: Admin| admin.edit_mount(request).await;
+        let mount = self.call(&what, Effect::Changes, call).await?;
         Ok(self.one_mount(&mount))
     }
 
     async fn delete(&self, name: &str) -> Result<Outcome, CliError> {
         let request = DeleteMountRequest { name: name.into() };
-        let ask = async |mut admin: Admin| admin.delete_mount(request).await;
-        self.ask(&format!("delete-mount {name}"), Effect::Changes, ask).await?;
-        let said = || format!("Deleted {}.\n", sanitize::line(name));
-        Ok(self.done(said, || json::Deleted { deleted: name.into() }))
+        let call = async |mut admin: Admin| admin.delete_mount(request).await;
+        self.call(&format!("delete-mount {name}"), Effect::Changes, call).await?;
+        let to_text = || format!("Deleted {}.\n", sanitize::line(name));
+        Ok(self.format_outcome(to_text, || json::Deletion { deleted: name.into() }))
     }
 
     async fn reset(&self, name: &str) -> Result<Outcome, CliError> {
         let what = format!("reset-password {name}");
         let request = ResetPasswordRequest { name: name.into() };
-        let ask = async |mut admin: Admin| admin.reset_password(request).await;
-        let reply = self.ask(&what, Effect::Changes, ask).await?;
+        let call = async |mut admin: Admin| admin.reset_password(request).await;
+        let reply = self.call(&what, Effect::Changes, call).await?;
         self.with_password(&what, reply, render::reset)
     }
 
     async fn set_drained(&self, node: &str, drained: bool) -> Result<Outcome, CliError> {
         let request = SetDrainedRequest { node: node.into(), drained };
         let verb = if drained { "drain" } else { "undrain" };
-        let ask = async |mut admin: Admin| admin.set_drained(request).await;
-        self.ask(&format!("{verb} {node}"), Effect::Changes, ask).await?;
-        let said = || match (sanitize::line(node), drained) {
+        let call = async |mut admin: Admin| admin.set_drained(request).await;
+        self.call(&format!("{verb} {node}"), Effect::Changes, call).await?;
+        let to_text = || match (sanitize::line(node), drained) {
             (name, true) => format!(
                 "{name} is drained: it gets no new listeners or sources, and existing ones stay connected.\n\
                 To undo: radioctl undrain {}\n",
@@ -177,11 +179,11 @@ impl Session {
             ),
             (node, false) => format!("{node} accepts listeners and sources again.\n"),
         };
-        Ok(self.done(said, || json::Drained { node: node.into(), drained }))
+        Ok(self.format_outcome(to_text, || json::DrainState { node: node.into(), drained }))
     }
 
     fn one_mount(&self, mount: &MountInfo) -> Outcome {
-        self.done(|| render::show(mount), || json::OneMount { mount: mount.clone().into(), password: None })
+        self.format_outcome(|| render::show(mount), || json::OneMount { mount: mount.clone().into(), password: None })
     }
 
     fn with_password(
@@ -192,12 +194,12 @@ impl Session {
     ) -> Result<Outcome, CliError> {
         let CreateMountReply { mount, password } = reply;
         let mount = mount.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the mount" })?;
-        let written = || json::OneMount { mount: mount.clone().into(), password: Some(password.clone()) };
-        Ok(self.done(|| render(&mount, &password), written))
+        let to_json = || json::OneMount { mount: mount.clone().into(), password: Some(password.clone()) };
+        Ok(self.format_outcome(|| render(&mount, &password), to_json))
     }
 
     /// Builds a successful outcome in the selected output format.
-    pub(crate) fn done<J: serde::Serialize>(
+    pub(crate) fn format_outcome<J: serde::Serialize>(
         &self,
         table: impl FnOnce() -> String,
         json: impl FnOnce() -> J,
@@ -210,7 +212,7 @@ impl Session {
     }
 
     /// Connects and makes one `Admin` RPC. The session's timeout covers both steps.
-    pub(crate) async fn ask<T, F>(
+    pub(crate) async fn call<T, F>(
         &self,
         what: &str,
         effect: Effect,
@@ -221,7 +223,13 @@ impl Session {
     {
         let deadline = Instant::now() + self.timeout;
         let service = self.connect(deadline).await?;
-        self.within(what, effect, deadline, call(AdminClient::new(service).max_decoding_message_size(ANSWER_MAX))).await
+        self.await_response(
+            what,
+            effect,
+            deadline,
+            call(AdminClient::new(service).max_decoding_message_size(RESPONSE_BYTES_MAX)),
+        )
+        .await
     }
 
     /// Connects and, if there are credentials, logs in. Requests on the connection carry the auth token.
@@ -230,7 +238,7 @@ impl Session {
         let bearer = match (&self.login, &self.target) {
             // The admin socket needs no login: the daemon identifies the caller by its peer credentials.
             (Some(login), Target::Servers(..)) => {
-                self.within("logging in", Effect::Reads, deadline, login.log_in(channel.clone())).await?
+                self.await_response("logging in", Effect::Reads, deadline, login.log_in(channel.clone())).await?
             }
             _ => Bearer::default(),
         };
@@ -238,7 +246,7 @@ impl Session {
     }
 
     /// Waits for an RPC's response until `deadline`.
-    pub(crate) async fn within<T>(
+    pub(crate) async fn await_response<T>(
         &self,
         what: &str,
         effect: Effect,
@@ -247,7 +255,7 @@ impl Session {
     ) -> Result<T, CliError> {
         match timeout_at(deadline, call).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
-            Ok(Err(status)) => Err(failed(what.into(), effect, status)),
+            Ok(Err(status)) => Err(rpc_error(what.into(), effect, status)),
             Err(_) => Err(CliError::TimedOut { what: what.into(), effect, limit: self.timeout }),
         }
     }
@@ -259,27 +267,25 @@ pub(crate) type Connection = InterceptedService<Channel, Bearer>;
 pub(crate) type Admin = AdminClient<Connection>;
 
 /// The largest response accepted, in bytes. Enough for tens of thousands of mounts.
-pub(crate) const ANSWER_MAX: usize = 64 << 20;
+pub(crate) const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// Converts a failed RPC into an error. A `Status` has a source only if tonic created it locally for a transport error,
 /// which distinguishes a lost connection from the server's rejection.
-pub(crate) fn failed(what: String, effect: Effect, status: Status) -> CliError {
+pub(crate) fn rpc_error(what: String, effect: Effect, status: Status) -> CliError {
     match std::error::Error::source(&status) {
         Some(source) => {
             let root = std::iter::successors(Some(source), |error| (*error).source()).last();
-            CliError::Broken { what, effect, reason: root.map_or_else(String::new, ToString::to_string) }
+            CliError::ConnectionLost { what, effect, reason: root.map_or_else(String::new, ToString::to_string) }
         }
-        None => CliError::Refused { what, status },
+        None => CliError::Rejected { what, status },
     }
 }
 
 /// An edit request for the mount with no changes filled in.
-fn edit_of(name: &str) -> EditMountRequest {
+fn empty_edit(name: &str) -> EditMountRequest {
     EditMountRequest { name: name.into(), ..EditMountRequest::default() }
 }
 
 #[cfg(test)]
 #[path = "command_tests.rs"]
 mod tests;
-
-//~ ask>call done>format_outcome within>await_response failed>rpc_error said>to_text listed>to_json written>to_json look>style ANSWER_MAX>RESPONSE_BYTES_MAX edit_of>empty_edit

@@ -12,83 +12,83 @@ use tonic::{Request, transport::Server};
 
 use super::*;
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
 /// Mock daemon whose RPCs cover success, several error codes and a response that never arrives.
-struct Daemon;
+struct MockDaemon;
 
 #[tonic::async_trait]
-impl admin_server::Admin for Daemon {
-    async fn status(&self, _: Request<StatusRequest>) -> Answer<StatusReply> {
+impl admin_server::Admin for MockDaemon {
+    async fn status(&self, _: Request<StatusRequest>) -> RpcResult<StatusReply> {
         let mounts = vec![MountInfo { title: "a\u{1b}[2J".into(), ..MountInfo::default() }];
         Ok(Response::new(StatusReply { health: "degraded".into(), voters: 3, mounts, ..StatusReply::default() }))
     }
-    async fn list_mounts(&self, _: Request<ListMountsRequest>) -> Answer<ListMountsReply> {
+    async fn list_mounts(&self, _: Request<ListMountsRequest>) -> RpcResult<ListMountsReply> {
         Err(Status::failed_precondition("this node is not part of a cluster"))
     }
-    async fn get_mount(&self, _: Request<GetMountRequest>) -> Answer<MountInfo> {
+    async fn get_mount(&self, _: Request<GetMountRequest>) -> RpcResult<MountInfo> {
         Err(Status::not_found("no mount /a"))
     }
-    async fn create_mount(&self, request: Request<CreateMountRequest>) -> Answer<CreateMountReply> {
+    async fn create_mount(&self, request: Request<CreateMountRequest>) -> RpcResult<CreateMountReply> {
         let CreateMountRequest { name, username, .. } = request.into_inner();
         let mount = Some(MountInfo { name, username, ..MountInfo::default() });
         Ok(Response::new(CreateMountReply { mount, password: "secret".into() }))
     }
-    async fn edit_mount(&self, _: Request<EditMountRequest>) -> Answer<MountInfo> {
+    async fn edit_mount(&self, _: Request<EditMountRequest>) -> RpcResult<MountInfo> {
         Err(Status::aborted("changed by others"))
     }
-    async fn delete_mount(&self, _: Request<DeleteMountRequest>) -> Answer<DeleteMountReply> {
+    async fn delete_mount(&self, _: Request<DeleteMountRequest>) -> RpcResult<DeleteMountReply> {
         std::future::pending().await
     }
-    async fn reset_password(&self, _: Request<ResetPasswordRequest>) -> Answer<CreateMountReply> {
+    async fn reset_password(&self, _: Request<ResetPasswordRequest>) -> RpcResult<CreateMountReply> {
         Err(Status::unavailable("no leader"))
     }
-    async fn list_settings(&self, _: Request<ListSettingsRequest>) -> Answer<ListSettingsReply> {
+    async fn list_settings(&self, _: Request<ListSettingsRequest>) -> RpcResult<ListSettingsReply> {
         let domain = SettingInfo { name: "domain".into(), is_default: true, ..SettingInfo::default() };
         Ok(Response::new(ListSettingsReply { settings: vec![domain] }))
     }
-    async fn set_setting(&self, request: Request<SetSettingRequest>) -> Answer<SettingInfo> {
+    async fn set_setting(&self, request: Request<SetSettingRequest>) -> RpcResult<SettingInfo> {
         let SetSettingRequest { name, value } = request.into_inner();
         let is_default = value.is_empty();
         Ok(Response::new(SettingInfo { name, value, is_default, ..SettingInfo::default() }))
     }
-    async fn set_drained(&self, _: Request<SetDrainedRequest>) -> Answer<SetDrainedReply> {
+    async fn set_drained(&self, _: Request<SetDrainedRequest>) -> RpcResult<SetDrainedReply> {
         Ok(Response::new(SetDrainedReply {}))
     }
 
-    async fn create_dj(&self, _: Request<CreateDjRequest>) -> Answer<DjReply> {
+    async fn create_dj(&self, _: Request<CreateDjRequest>) -> RpcResult<DjReply> {
         Err(Status::unimplemented(""))
     }
 
-    async fn list_djs(&self, _: Request<ListDjsRequest>) -> Answer<ListDjsReply> {
+    async fn list_djs(&self, _: Request<ListDjsRequest>) -> RpcResult<ListDjsReply> {
         Err(Status::unimplemented(""))
     }
 
-    async fn delete_dj(&self, _: Request<DeleteDjRequest>) -> Answer<DeleteDjReply> {
+    async fn delete_dj(&self, _: Request<DeleteDjRequest>) -> RpcResult<DeleteDjReply> {
         Err(Status::unimplemented(""))
     }
 
-    async fn take_over(&self, _: Request<TakeOverRequest>) -> Answer<TakeOverReply> {
+    async fn take_over(&self, _: Request<TakeOverRequest>) -> RpcResult<TakeOverReply> {
         Err(Status::unimplemented(""))
     }
 
-    async fn put_file(&self, _: Request<PutFileRequest>) -> Answer<PutFileReply> {
+    async fn put_file(&self, _: Request<PutFileRequest>) -> RpcResult<PutFileReply> {
         Err(Status::unimplemented(""))
     }
 
-    async fn list_files(&self, _: Request<ListFilesRequest>) -> Answer<ListFilesReply> {
+    async fn list_files(&self, _: Request<ListFilesRequest>) -> RpcResult<ListFilesReply> {
         Err(Status::unimplemented(""))
     }
 
-    async fn delete_file(&self, _: Request<DeleteFileRequest>) -> Answer<DeleteFileReply> {
+    async fn delete_file(&self, _: Request<DeleteFileRequest>) -> RpcResult<DeleteFileReply> {
         Err(Status::unimplemented(""))
     }
 
-    async fn explain_route(&self, _: Request<ExplainRouteRequest>) -> Answer<ExplainRouteReply> {
+    async fn explain_route(&self, _: Request<ExplainRouteRequest>) -> RpcResult<ExplainRouteReply> {
         Err(Status::unimplemented(""))
     }
 
-    async fn kick_source(&self, _: Request<KickSourceRequest>) -> Answer<KickSourceReply> {
+    async fn kick_source(&self, _: Request<KickSourceRequest>) -> RpcResult<KickSourceReply> {
         Err(Status::unimplemented(""))
     }
 }
@@ -98,7 +98,7 @@ fn with_daemon(name: &str, output: Output) -> Session {
     let path = std::env::temp_dir().join(format!("radioctl-{name}-{}.sock", std::process::id()));
     let _ = std::fs::remove_file(&path);
     let listener = tokio::net::UnixListener::bind(&path).unwrap();
-    let server = Server::builder().add_service(AdminServer::new(Daemon));
+    let server = Server::builder().add_service(AdminServer::new(MockDaemon));
     tokio::spawn(server.serve_with_incoming(UnixListenerStream::new(listener)));
     Session { target: Target::Socket(path), ..session(output) }
 }
@@ -109,7 +109,7 @@ fn remove_socket(session: &Session) {
 }
 
 #[tokio::test]
-async fn every_answer_has_its_exit_code() {
+async fn responses_map_to_exit_codes() {
     let session = Session { timeout: Duration::from_millis(500), ..with_daemon("codes", Output::Table) };
     let name = || String::from("/a");
     let edit =
@@ -124,14 +124,18 @@ async fn every_answer_has_its_exit_code() {
         (Command::Undrain { node: "host1".into() }, Exit::Ok),
     ];
     for (command, exit) in commands {
-        let ended = session.run(&command).await;
-        assert_eq!(ended.as_ref().map_or_else(CliError::exit, |outcome| outcome.exit), exit, "{command:?}: {ended:?}");
+        let result = session.run(&command).await;
+        assert_eq!(
+            result.as_ref().map_or_else(CliError::exit, |outcome| outcome.exit),
+            exit,
+            "{command:?}: {result:?}"
+        );
     }
     remove_socket(&session);
 }
 
 #[tokio::test]
-async fn answers_are_json_and_harmless() {
+async fn json_output_escapes_control_characters() {
     let session = with_daemon("json", Output::Json);
     let status = session.run(&Command::Status { watch: false, all: false }).await.unwrap();
     assert!(!status.text.contains('\u{1b}'), "{}", status.text);
@@ -147,20 +151,27 @@ async fn answers_are_json_and_harmless() {
 async fn settings_are_shown_set_and_unset() {
     let session = with_daemon("settings", Output::Json);
     let set = |value: &str| ClusterCommand::Set { name: "hold".into(), value: value.into() };
-    let mut said = Vec::new();
+    let mut outputs = Vec::new();
     for command in [ClusterCommand::Show, set("1m"), ClusterCommand::Unset { name: "hold".into() }] {
         let text = session.run(&Command::Cluster { command }).await.unwrap().text;
-        said.push(serde_json::from_str::<serde_json::Value>(&text).unwrap());
+        outputs.push(serde_json::from_str::<serde_json::Value>(&text).unwrap());
     }
-    assert_eq!(said[0]["settings"][0]["name"], "domain");
-    assert!(said[0]["settings"][0]["value"].is_null());
-    assert_eq!((&said[1]["setting"]["value"], &said[2]["setting"]["is_default"]), (&"1m".into(), &true.into()));
+    assert_eq!(outputs[0]["settings"][0]["name"], "domain");
+    assert!(outputs[0]["settings"][0]["value"].is_null());
+    assert_eq!((&outputs[1]["setting"]["value"], &outputs[2]["setting"]["is_default"]), (&"1m".into(), &true.into()));
     remove_socket(&session);
 }
 
 fn session(output: Output) -> Session {
     let target = Target::Socket("/nonexistent/admin.sock".into());
-    Session { target, login: None, timeout: Duration::from_secs(5), output, look: Look::default(), one_line: false }
+    Session {
+        target,
+        login: None,
+        timeout: Duration::from_secs(5),
+        output,
+        style: OutputStyle::default(),
+        one_line: false,
+    }
 }
 
 #[tokio::test]
@@ -172,14 +183,14 @@ async fn the_version_needs_no_daemon() {
 }
 
 #[tokio::test]
-async fn without_a_daemon_every_other_command_says_so() {
+async fn missing_daemon_is_reported() {
     let command = Command::Drain { node: "host1".into(), wait: None };
     let error = session(Output::Table).run(&command).await.unwrap_err();
     assert!(matches!(error, CliError::NoSocket(_)), "{error}");
 }
 
 #[test]
-fn a_password_and_a_mount_are_where_programs_look_for_them() {
+fn json_output_has_mount_and_password_fields() {
     let mount = MountInfo { name: "/a".into(), username: "source".into(), ..MountInfo::default() };
     let reply = CreateMountReply { mount: Some(mount), password: "secret".into() };
     let outcome = session(Output::Json).with_password("create-mount /a", reply, render::created).unwrap();
@@ -191,12 +202,10 @@ fn a_password_and_a_mount_are_where_programs_look_for_them() {
 }
 
 #[test]
-fn a_lost_connection_is_no_answer() {
+fn lost_connection_is_distinguished_from_rejection() {
     let lost = Status::from_error(Box::<dyn Error + Send + Sync>::from("connection reset"));
-    let error = failed("drain host1".into(), Effect::Changes, lost);
+    let error = rpc_error("drain host1".into(), Effect::Changes, lost);
     assert_eq!(error.exit(), Exit::TimedOut, "{error}");
-    let answered = failed("drain host1".into(), Effect::Changes, Status::unavailable("no leader"));
+    let answered = rpc_error("drain host1".into(), Effect::Changes, Status::unavailable("no leader"));
     assert_eq!(answered.exit(), Exit::NoMajority);
 }
-
-//~ Answer>RpcResult Daemon>MockDaemon every_answer_has_its_exit_code>responses_map_to_exit_codes answers_are_json_and_harmless>json_output_escapes_control_characters said>outputs ended>result without_a_daemon_every_other_command_says_so>missing_daemon_is_reported a_password_and_a_mount_are_where_programs_look_for_them>json_output_has_mount_and_password_fields a_lost_connection_is_no_answer>lost_connection_is_distinguished_from_rejection

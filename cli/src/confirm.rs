@@ -22,10 +22,10 @@ use crate::{
 };
 
 /// How long to wait for an answer on a terminal.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TERMINAL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long to wait for an answer on a pipe, which may come from a script or from a person (`ssh host radioctl …`).
-const PIPE_PATIENCE: Duration = Duration::from_secs(30);
+const PIPE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a command that can run unconfirmed waits for an answer on an open pipe. Long enough for `echo n | ssh …`, and
 /// short enough for a script whose input stays open and empty.
@@ -150,7 +150,7 @@ fn runs_unconfirmed_in_scripts(command: &Command) -> bool {
 /// # Errors
 /// [`CliError::NotConfirmed`], [`CliError::ConfirmationRequired`], or [`CliError::File`] if standard input cannot be
 /// read.
-pub(crate) fn consent(command: &Command) -> Result<(), CliError> {
+pub(crate) fn confirm(command: &Command) -> Result<(), CliError> {
     let Some(Question { what, text, yes }) = question(command) else { return Ok(()) };
     let (stdin, stderr) = (io::stdin().is_terminal(), io::stderr().is_terminal());
     let can_prompt = stdin && stderr;
@@ -159,10 +159,10 @@ pub(crate) fn consent(command: &Command) -> Result<(), CliError> {
     }
     let answer = match (yes, stdin, stderr) {
         (true, ..) => None,
-        (false, true, true) => ask(&text, PATIENCE)?,
+        (false, true, true) => prompt(&text, TERMINAL_TIMEOUT)?,
         // Standard error is redirected, so the user would not see the prompt.
         (false, true, false) => None,
-        (false, false, _) => ask(&text, PIPE_PATIENCE)?,
+        (false, false, _) => prompt(&text, PIPE_TIMEOUT)?,
     };
     decide(yes, can_prompt, answer.as_deref(), what)
 }
@@ -171,7 +171,7 @@ pub(crate) fn consent(command: &Command) -> Result<(), CliError> {
 fn unless_declined(what: String) -> Result<(), CliError> {
     match piped_answer::take(io::stdin().as_fd(), OPTIONAL_ANSWER_TIMEOUT) {
         Ok(Some(true) | None) => Ok(()),
-        Ok(Some(false)) => Err(CliError::NotAgreed(what)),
+        Ok(Some(false)) => Err(CliError::NotConfirmed(what)),
         Err(error) => Err(CliError::File {
             path: "standard input".into(),
             reason: format!("cannot check for an answer: {error}; add --yes to run {what} without one"),
@@ -185,25 +185,25 @@ fn decide(yes: bool, terminal: bool, answer: Option<&str>, what: String) -> Resu
     match answer.as_str() {
         _ if yes => Ok(()),
         "y" | "yes" => Ok(()),
-        "" if !terminal => Err(CliError::NobodyToAsk(what)),
-        _ => Err(CliError::NotAgreed(what)),
+        "" if !terminal => Err(CliError::ConfirmationRequired(what)),
+        _ => Err(CliError::NotConfirmed(what)),
     }
 }
 
 /// Prints the prompt and reads one line. Returns `None` on a timeout or a read error.
-fn ask(question: &str, patience: Duration) -> Result<Option<String>, CliError> {
+fn prompt(question: &str, timeout: Duration) -> Result<Option<String>, CliError> {
     let mut stderr = io::stderr();
     let asked = write!(stderr, "{question} [y/N] ");
     asked.and_then(|()| stderr.flush()).map_err(CliError::Output)?;
-    let (tell, told) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     // Reading standard input has no timeout, so it happens on a thread that ends with the process.
     thread::spawn(move || {
         let mut line = String::new();
         let read = io::stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut line);
         // After a timeout the receiver is gone.
-        let _ = tell.send(read.is_ok().then_some(line));
+        let _ = sender.send(read.is_ok().then_some(line));
     });
-    let answer = told.recv_timeout(patience).ok().flatten();
+    let answer = receiver.recv_timeout(timeout).ok().flatten();
     if !answer.as_ref().is_some_and(|line| line.ends_with('\n') && io::stdin().is_terminal()) {
         // No echoed newline ended the prompt's line. A failure to write one is harmless.
         let _ = writeln!(stderr);
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn no_terminal_is_no_consent() {
+    fn missing_terminal_does_not_confirm() {
         for terminal in [true, false] {
             assert_eq!(exit(true, terminal, None), Exit::Ok);
             for yes in ["y\n", " Yes", "YES\r\n"] {
@@ -237,11 +237,11 @@ mod tests {
             assert_eq!(exit(false, true, nothing), Exit::Failed);
             assert_eq!(exit(false, false, nothing), Exit::Usage);
         }
-        assert!(CliError::NobodyToAsk("source kick /a".into()).to_string().contains("--yes"));
+        assert!(CliError::ConfirmationRequired("source kick /a".into()).to_string().contains("--yes"));
     }
 
     #[test]
-    fn what_cannot_be_taken_back_is_asked_about_and_takes_yes() {
+    fn irreversible_commands_prompt_and_accept_yes_flag() {
         for line in [
             "delete-mount /a",
             "reset-password /a",
@@ -260,5 +260,3 @@ mod tests {
         }
     }
 }
-
-//~ PATIENCE>TERMINAL_TIMEOUT PIPE_PATIENCE>PIPE_TIMEOUT consent>confirm ask>prompt patience>timeout tell>sender told>receiver no_terminal_is_no_consent>missing_terminal_does_not_confirm what_cannot_be_taken_back_is_asked_about_and_takes_yes>irreversible_commands_prompt_and_accept_yes_flag

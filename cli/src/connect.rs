@@ -14,7 +14,7 @@ use tower::service_fn;
 
 use crate::{
     error::CliError,
-    tls::{self, Files},
+    tls::{self, TlsFiles},
 };
 
 /// Path of the admin socket in the Debian package.
@@ -24,13 +24,13 @@ const SOCKET: &str = "/run/autoradio/admin.sock";
 const PORT: u16 = 2379;
 
 /// Connect timeout for each server, so that a dead one does not use up the whole deadline.
-const CONNECT_MAX: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Interval of HTTP/2 pings. Without them, `events` would wait forever on a dead server.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
 /// The reason reported when connecting times out.
-const LATE: &str = "timed out";
+const TIMED_OUT: &str = "timed out";
 
 /// Which daemon to talk to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub(crate) enum Target {
     /// The local admin socket.
     Socket(PathBuf),
     /// Client ports, tried in order until one accepts the connection.
-    Servers(Vec<Server>, Files),
+    Servers(Vec<Server>, TlsFiles),
 }
 
 /// A node's client port.
@@ -54,7 +54,7 @@ impl Target {
     pub(crate) fn choose(
         socket: Option<PathBuf>,
         server: Option<&str>,
-        files: Files,
+        files: TlsFiles,
         env: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, CliError> {
         let env = |name| env(name).filter(|value| !value.is_empty());
@@ -62,7 +62,7 @@ impl Target {
             return Ok(Self::Socket(socket));
         }
         if let Some(servers) = server.map(str::to_owned).or_else(|| env("AUTORADIO_SERVER")) {
-            let parse = |given| server_of(given, files.ca.is_some());
+            let parse = |given| parse_server(given, files.ca.is_some());
             let servers = servers.split(',').map(parse).collect::<Result<_, _>>()?;
             return Ok(Self::Servers(servers, files));
         }
@@ -72,7 +72,7 @@ impl Target {
     /// Like [`Target::connect`], for commands that are only available on the admin socket.
     pub(crate) async fn connect_to_socket(&self, what: &str, deadline: Instant) -> Result<Channel, CliError> {
         match self {
-            Self::Socket(path) => by_socket(path.clone(), deadline).await,
+            Self::Socket(path) => connect_socket(path.clone(), deadline).await,
             Self::Servers(..) => Err(CliError::Usage(format!(
                 "{what} only works over the admin socket: run it on a cluster node, without --server or AUTORADIO_SERVER"
             ))),
@@ -82,10 +82,10 @@ impl Target {
     /// Connects, giving up at `deadline`.
     pub(crate) async fn connect(&self, deadline: Instant) -> Result<Channel, CliError> {
         match self {
-            Self::Socket(path) => by_socket(path.clone(), deadline).await,
+            Self::Socket(path) => connect_socket(path.clone(), deadline).await,
             Self::Servers(servers, files) => {
                 let tls = servers.iter().any(|server| server.tls).then(|| files.connector()).transpose()?;
-                by_servers(servers, tls.as_ref(), deadline).await
+                connect_any(servers, tls.as_ref(), deadline).await
             }
         }
     }
@@ -93,7 +93,7 @@ impl Target {
 
 /// Parses `host`, `host:port`, `[::1]:port`, `::1`, `http://host:port/` or `https://…`. Without a scheme, TLS is used
 /// if a CA is configured.
-fn server_of(given: &str, ca_known: bool) -> Result<Server, CliError> {
+fn parse_server(given: &str, ca_known: bool) -> Result<Server, CliError> {
     let given = given.trim();
     let (tls, host) = match (given.strip_prefix("https://"), given.strip_prefix("http://")) {
         (Some(host), _) => (true, host),
@@ -106,18 +106,18 @@ fn server_of(given: &str, ca_known: bool) -> Result<Server, CliError> {
         Err(_) if host.ends_with(']') || !host.contains(':') => format!("{host}:{PORT}"),
         Err(_) => host.to_owned(),
     };
-    let fit = format!("http://{address}").parse::<Uri>().is_ok_and(|uri| {
+    let is_valid = format!("http://{address}").parse::<Uri>().is_ok_and(|uri| {
         let host = uri.host().unwrap_or_default();
         !host.is_empty() && uri.port_u16().is_some() && !address.contains(['/', '@', '?'])
     });
-    if fit {
+    if is_valid {
         Ok(Server { address, tls })
     } else {
         Err(CliError::Usage(format!("invalid --server {given:?}: expected HOST or HOST:PORT")))
     }
 }
 
-async fn by_socket(path: PathBuf, deadline: Instant) -> Result<Channel, CliError> {
+async fn connect_socket(path: PathBuf, deadline: Instant) -> Result<Channel, CliError> {
     // A Unix socket has no host name, but HTTP/2 requires one.
     let endpoint = Endpoint::from_static("http://localhost");
     let dial = {
@@ -130,21 +130,21 @@ async fn by_socket(path: PathBuf, deadline: Instant) -> Result<Channel, CliError
     let error = match timeout_at(deadline, endpoint.connect_with_connector(dial)).await {
         Ok(Ok(channel)) => return Ok(channel),
         Ok(Err(error)) => error,
-        Err(_) => return Err(CliError::Connect { address: path.display().to_string(), reason: LATE.into() }),
+        Err(_) => return Err(CliError::Connect { address: path.display().to_string(), reason: TIMED_OUT.into() }),
     };
     Err(match io_kind(&error) {
         Some(io::ErrorKind::NotFound) => CliError::NoSocket(path),
-        Some(io::ErrorKind::ConnectionRefused) => CliError::NobodyListens(path),
+        Some(io::ErrorKind::ConnectionRefused) => CliError::StaleSocket(path),
         Some(io::ErrorKind::PermissionDenied) => CliError::SocketDenied(path),
-        _ => CliError::Connect { address: path.display().to_string(), reason: root(&error) },
+        _ => CliError::Connect { address: path.display().to_string(), reason: root_cause(&error) },
     })
 }
 
-async fn by_servers(servers: &[Server], tls: Option<&TlsConnector>, deadline: Instant) -> Result<Channel, CliError> {
+async fn connect_any(servers: &[Server], tls: Option<&TlsConnector>, deadline: Instant) -> Result<Channel, CliError> {
     let mut failed = Vec::new();
     for Server { address, tls: wanted } in servers {
         let tls = tls.filter(|_| *wanted).cloned();
-        match by_server(address, tls, deadline.min(Instant::now() + CONNECT_MAX)).await {
+        match connect_server(address, tls, deadline.min(Instant::now() + CONNECT_TIMEOUT)).await {
             Ok(channel) => return Ok(channel),
             Err(reason) if servers.len() == 1 => {
                 return Err(CliError::NoServer { address: address.clone(), reason });
@@ -155,7 +155,7 @@ async fn by_servers(servers: &[Server], tls: Option<&TlsConnector>, deadline: In
     Err(CliError::NoServer { address: "any of the servers".into(), reason: failed.join(", ") })
 }
 
-async fn by_server(address: &str, tls: Option<TlsConnector>, deadline: Instant) -> Result<Channel, String> {
+async fn connect_server(address: &str, tls: Option<TlsConnector>, deadline: Instant) -> Result<Channel, String> {
     let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|error| error.to_string())?;
     let endpoint = endpoint.http2_keep_alive_interval(KEEP_ALIVE);
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).to_owned();
@@ -166,15 +166,15 @@ async fn by_server(address: &str, tls: Option<TlsConnector>, deadline: Instant) 
             let stream = TcpStream::connect(to).await?;
             stream.set_nodelay(true)?;
             let stream: Box<dyn Stream> = match tls {
-                Some(connector) => Box::new(tls::begin(&connector, &host, stream).await?),
+                Some(connector) => Box::new(tls::handshake(&connector, &host, stream).await?),
                 None => Box::new(stream),
             };
             Ok::<_, io::Error>(TokioIo::new(stream))
         }
     });
     match timeout_at(deadline, endpoint.connect_with_connector(dial)).await {
-        Ok(connected) => connected.map_err(|error| root(&error)),
-        Err(_) => Err(LATE.into()),
+        Ok(connected) => connected.map_err(|error| root_cause(&error)),
+        Err(_) => Err(TIMED_OUT.into()),
     }
 }
 
@@ -189,7 +189,7 @@ fn io_kind(error: &(dyn Error + 'static)) -> Option<io::ErrorKind> {
 }
 
 /// The message of the innermost error. The outer errors are generic wrappers.
-fn root(error: &(dyn Error + 'static)) -> String {
+fn root_cause(error: &(dyn Error + 'static)) -> String {
     std::iter::successors(Some(error), |error| (*error).source()).last().map_or_else(String::new, ToString::to_string)
 }
 
@@ -206,21 +206,21 @@ mod tests {
     }
 
     #[test]
-    fn options_come_before_the_environment() {
+    fn options_override_the_environment() {
         let env = |set: &'static str| move |name: &str| (name == set).then(|| String::from("/of/env"));
         let none = |_: &str| None;
-        assert_eq!(Target::choose(None, None, Files::default(), none).unwrap(), Target::Socket(SOCKET.into()));
-        let socket = Target::choose(None, None, Files::default(), env("AUTORADIO_ADMIN_SOCKET")).unwrap();
+        assert_eq!(Target::choose(None, None, TlsFiles::default(), none).unwrap(), Target::Socket(SOCKET.into()));
+        let socket = Target::choose(None, None, TlsFiles::default(), env("AUTORADIO_ADMIN_SOCKET")).unwrap();
         assert_eq!(socket, Target::Socket("/of/env".into()));
         let servers =
-            Target::choose(None, Some("host1, host2:99"), Files::default(), env("AUTORADIO_ADMIN_SOCKET")).unwrap();
-        assert_eq!(servers, Target::Servers(vec![plain("host1:2379"), plain("host2:99")], Files::default()));
-        let socket = Target::choose(Some("/given".into()), None, Files::default(), env("AUTORADIO_SERVER")).unwrap();
+            Target::choose(None, Some("host1, host2:99"), TlsFiles::default(), env("AUTORADIO_ADMIN_SOCKET")).unwrap();
+        assert_eq!(servers, Target::Servers(vec![plain("host1:2379"), plain("host2:99")], TlsFiles::default()));
+        let socket = Target::choose(Some("/given".into()), None, TlsFiles::default(), env("AUTORADIO_SERVER")).unwrap();
         assert_eq!(socket, Target::Socket("/given".into()));
     }
 
     #[test]
-    fn servers_are_written_in_many_ways() {
+    fn server_address_forms_are_parsed() {
         let ways = [
             ("host1", "host1:2379"),
             ("http://host1:1/", "host1:1"),
@@ -229,34 +229,32 @@ mod tests {
             ("[::1]:5", "[::1]:5"),
         ];
         for (given, meant) in ways {
-            assert_eq!(server_of(given, false).unwrap(), plain(meant));
+            assert_eq!(parse_server(given, false).unwrap(), plain(meant));
         }
-        assert!(server_of("https://host1", false).unwrap().tls, "https:// selects TLS");
-        assert!(server_of("host1", true).unwrap().tls, "a configured CA selects TLS");
-        assert!(!server_of("http://host1", true).unwrap().tls, "http:// overrides a configured CA");
+        assert!(parse_server("https://host1", false).unwrap().tls, "https:// selects TLS");
+        assert!(parse_server("host1", true).unwrap().tls, "a configured CA selects TLS");
+        assert!(!parse_server("http://host1", true).unwrap().tls, "http:// overrides a configured CA");
         for bad in ["", "host1:port", "host1/path", "a b", "host:99999"] {
-            assert!(server_of(bad, false).is_err(), "{bad}");
+            assert!(parse_server(bad, false).is_err(), "{bad}");
         }
     }
 
     #[tokio::test]
-    async fn a_missing_socket_is_told_from_a_dead_one() {
+    async fn missing_socket_is_distinguished_from_stale_socket() {
         let missing = Target::Socket("/nonexistent/admin.sock".into()).connect(soon()).await;
         assert!(matches!(missing, Err(CliError::NoSocket(_))), "{missing:?}");
         let path = std::env::temp_dir().join(format!("radioctl-test-{}.sock", std::process::id()));
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         let dead = Target::Socket(path.clone()).connect(soon()).await;
         std::fs::remove_file(path).unwrap();
-        assert!(matches!(dead, Err(CliError::NobodyListens(_))), "{dead:?}");
+        assert!(matches!(dead, Err(CliError::StaleSocket(_))), "{dead:?}");
     }
 
     #[tokio::test]
-    async fn a_closed_port_is_named() {
+    async fn error_names_the_closed_port() {
         let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
-        let refused = Target::Servers(vec![plain(&free)], Files::default()).connect(soon()).await.unwrap_err();
+        let refused = Target::Servers(vec![plain(&free)], TlsFiles::default()).connect(soon()).await.unwrap_err();
         assert!(refused.to_string().contains(&free) && refused.to_string().contains("refused"), "{refused}");
         assert!(refused.to_string().contains("listens on loopback"), "{refused}");
     }
 }
-
-//~ CONNECT_MAX>CONNECT_TIMEOUT LATE>TIMED_OUT server_of>parse_server fit>is_valid by_socket>connect_socket by_servers>connect_any by_server>connect_server root>root_cause options_come_before_the_environment>options_override_the_environment servers_are_written_in_many_ways>server_address_forms_are_parsed a_missing_socket_is_told_from_a_dead_one>missing_socket_is_distinguished_from_stale_socket a_closed_port_is_named>error_names_the_closed_port

@@ -76,14 +76,14 @@ pub(crate) enum SourceCommand {
 
 /// Parses a timestamp, or a duration from now, into milliseconds since the Unix epoch.
 fn parse_time(text: &str) -> Result<u64, String> {
-    let beyond = "the time is out of range".to_owned();
+    let out_of_range = "the time is out of range".to_owned();
     if let Ok(time) = text.parse::<jiff::Timestamp>() {
-        return u64::try_from(time.as_millisecond()).map_err(|_| beyond);
+        return u64::try_from(time.as_millisecond()).map_err(|_| out_of_range);
     }
-    let left = duration::parse(text)
+    let delay = duration::parse(text)
         .map_err(|_| "expected a time such as 2026-12-31T22:00Z or a delay such as 2h".to_owned())?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
-    u64::try_from((now + left).as_millis()).map_err(|_| beyond)
+    u64::try_from((now + delay).as_millis()).map_err(|_| out_of_range)
 }
 
 /// JSON form of a DJ.
@@ -118,7 +118,7 @@ struct Djs {
 }
 
 #[derive(Debug, Serialize)]
-struct Kicked<'a> {
+struct KickOutput<'a> {
     kicked: &'a str,
 }
 
@@ -132,17 +132,17 @@ impl Session {
             }
             DjCommand::List { mount } => {
                 let request = ListDjsRequest { mount: mount.clone() };
-                let ask = async |mut admin: Admin| admin.list_djs(request).await;
-                let djs = self.ask(&format!("dj list {mount}"), Effect::Reads, ask).await?.djs;
-                let listed = || Djs { djs: djs.iter().cloned().map(|dj| Dj::new(dj, None)).collect() };
-                Ok(self.done(|| render::djs(mount, &djs, self.look), listed))
+                let call = async |mut admin: Admin| admin.list_djs(request).await;
+                let djs = self.call(&format!("dj list {mount}"), Effect::Reads, call).await?.djs;
+                let to_json = || Djs { djs: djs.iter().cloned().map(|dj| Dj::new(dj, None)).collect() };
+                Ok(self.format_outcome(|| render::djs(mount, &djs, self.style), to_json))
             }
             DjCommand::Delete { mount, name, .. } => {
                 let request = DeleteDjRequest { mount: mount.clone(), name: name.clone() };
-                let ask = async |mut admin: Admin| admin.delete_dj(request).await;
-                self.ask(&format!("dj delete {mount} {name}"), Effect::Changes, ask).await?;
-                let said = || format!("Deleted the DJ {} from {}.\n", sanitize::line(name), sanitize::line(mount));
-                Ok(self.done(said, || json::Deleted { deleted: name.into() }))
+                let call = async |mut admin: Admin| admin.delete_dj(request).await;
+                self.call(&format!("dj delete {mount} {name}"), Effect::Changes, call).await?;
+                let to_text = || format!("Deleted the DJ {} from {}.\n", sanitize::line(name), sanitize::line(mount));
+                Ok(self.format_outcome(to_text, || json::Deletion { deleted: name.into() }))
             }
         }
     }
@@ -150,12 +150,12 @@ impl Session {
     async fn create_dj(&self, mount: &str, dj: DjInfo) -> Result<Outcome, CliError> {
         let what = format!("dj create {mount} {}", dj.name);
         let request = CreateDjRequest { mount: mount.into(), dj: Some(dj) };
-        let ask = async |mut admin: Admin| admin.create_dj(request).await;
-        let reply = self.ask(&what, Effect::Changes, ask).await?;
+        let call = async |mut admin: Admin| admin.create_dj(request).await;
+        let reply = self.call(&what, Effect::Changes, call).await?;
         let lacks = |lacks| CliError::Incomplete { what: what.clone(), lacks };
         let (dj, mount) = (reply.dj.ok_or_else(|| lacks("the DJ"))?, reply.mount.ok_or_else(|| lacks("the mount"))?);
-        let written = || OneDj { dj: Dj::new(dj.clone(), Some(reply.password.clone())) };
-        Ok(self.done(|| render::new_dj(&mount, &dj, &reply.password), written))
+        let to_json = || OneDj { dj: Dj::new(dj.clone(), Some(reply.password.clone())) };
+        Ok(self.format_outcome(|| render::new_dj(&mount, &dj, &reply.password), to_json))
     }
 
     pub(crate) async fn source(&self, command: &SourceCommand) -> Result<Outcome, CliError> {
@@ -166,21 +166,23 @@ impl Session {
     }
 
     async fn take_over(&self, mount: &str, user: &str) -> Result<Outcome, CliError> {
-        let ask =
+        let call =
             async |mut admin: Admin| admin.take_over(TakeOverRequest { mount: mount.into(), user: user.into() }).await;
-        let open_ms = self.ask(&format!("source takeover {mount} {user}"), Effect::Changes, ask).await?.open_ms;
+        let open_ms = self.call(&format!("source takeover {mount} {user}"), Effect::Changes, call).await?.open_ms;
         let (path, who, open) =
             (sanitize::line(mount), sanitize::line(user), duration::show(Duration::from_millis(open_ms)));
-        let said = || format!("{who} takes over {path}: now if already connected, or on connecting within {open}.\n");
-        Ok(self.done(said, || serde_json::json!({"takeover": user, "open_ms": open_ms})))
+        let to_text =
+            || format!("{who} takes over {path}: now if already connected, or on connecting within {open}.\n");
+        Ok(self.format_outcome(to_text, || serde_json::json!({"takeover": user, "open_ms": open_ms})))
     }
 
     async fn kick(&self, mount: &str) -> Result<Outcome, CliError> {
         let request = KickSourceRequest { mount: mount.into() };
-        let ask = async |mut admin: Admin| admin.kick_source(request).await;
-        let source = self.ask(&format!("source kick {mount}"), Effect::Changes, ask).await?.source;
-        let said = || format!("Disconnected the source of {}: {}.\n", sanitize::line(mount), sanitize::line(&source));
-        Ok(self.done(said, || Kicked { kicked: &source }))
+        let call = async |mut admin: Admin| admin.kick_source(request).await;
+        let source = self.call(&format!("source kick {mount}"), Effect::Changes, call).await?.source;
+        let to_text =
+            || format!("Disconnected the source of {}: {}.\n", sanitize::line(mount), sanitize::line(&source));
+        Ok(self.format_outcome(to_text, || KickOutput { kicked: &source }))
     }
 }
 
@@ -189,12 +191,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_of_the_calendar_or_from_now() {
+    fn times_are_absolute_or_relative() {
         assert_eq!(parse_time("2026-11-28T19:00:30Z"), Ok(1_795_892_430_000));
         let (now, later) = (parse_time("0s").unwrap(), parse_time("2h").unwrap());
         assert!((7_199_000..7_260_000).contains(&(later - now)));
         assert!(parse_time("tomorrow").is_err());
     }
 }
-
-//~ ask>call said>to_text listed>to_json written>to_json beyond>out_of_range left>delay Kicked>KickOutput times_are_of_the_calendar_or_from_now>times_are_absolute_or_relative

@@ -12,27 +12,25 @@ use crate::{
 };
 
 /// Matches the interval of the nodes' load reports.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Session {
-    pub(crate) async fn until_empty(&self, node: &str, limit: Duration) -> Result<(), CliError> {
-        let (bar, began, mut most) = (progress::waiting("listeners gone"), Instant::now(), 0);
+    pub(crate) async fn wait_until_empty(&self, node: &str, limit: Duration) -> Result<(), CliError> {
+        let (bar, began, mut peak) = (progress::spinner("listeners gone"), Instant::now(), 0);
         loop {
             // Sleep first, so that the report includes listeners who connected just before the drain.
-            sleep(LOOK_EVERY).await;
-            let ask = async |mut admin: Admin| admin.status(StatusRequest {}).await;
-            let nodes = self.ask("drain --wait", Effect::Reads, ask).await?.nodes;
+            sleep(POLL_INTERVAL).await;
+            let call = async |mut admin: Admin| admin.status(StatusRequest {}).await;
+            let nodes = self.call("drain --wait", Effect::Reads, call).await?.nodes;
             let left = nodes.iter().find(|it| it.name == node || it.id == node).map_or(0, |it| it.listeners);
             if left == 0 {
                 return Ok(());
             }
             if began.elapsed() >= limit {
-                return Err(CliError::NotEmpty { node: node.into(), left });
+                return Err(CliError::DrainTimedOut { node: node.into(), left });
             }
-            most = left.max(most);
-            progress::count(&bar, (most - left).into(), most.into());
+            peak = left.max(peak);
+            progress::count(&bar, (peak - left).into(), peak.into());
         }
     }
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL ask>call until_empty>wait_until_empty most>peak

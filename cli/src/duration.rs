@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// The longest duration accepted. It keeps time arithmetic far from overflow.
-const MOST: Duration = Duration::from_secs(366 * 86_400);
+const DURATION_MAX: Duration = Duration::from_secs(366 * 86_400);
 
 /// Parses `500ms`, `30s`, `2m`, `1h` or `1d`. Fractions are allowed.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
@@ -21,7 +21,7 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     };
     let number: f64 = number.parse().map_err(|_| String::from("expected a duration such as 500ms, 30s, 2m or 1h"))?;
     let duration = Duration::try_from_secs_f64(number * unit_s).map_err(|error| error.to_string())?;
-    if duration > MOST { Err("the duration must be at most one year".into()) } else { Ok(duration) }
+    if duration > DURATION_MAX { Err("the duration must be at most one year".into()) } else { Ok(duration) }
 }
 
 /// Like [`parse`], but returns milliseconds.
@@ -38,9 +38,9 @@ pub(crate) fn parse_limit(text: &str) -> Result<Duration, String> {
 /// Formats a duration with its two largest units: `3 d 4 h`, `2 min 5 s`, `500 ms`.
 pub(crate) fn show(duration: Duration) -> String {
     let (s, ms) = (duration.as_secs(), duration.subsec_millis());
-    let pair = |great: u64, great_unit: &str, small: u64, small_unit: &str| match small {
-        0 => format!("{great} {great_unit}"),
-        _ => format!("{great} {great_unit} {small} {small_unit}"),
+    let pair = |large: u64, large_unit: &str, small: u64, small_unit: &str| match small {
+        0 => format!("{large} {large_unit}"),
+        _ => format!("{large} {large_unit} {small} {small_unit}"),
     };
     match s {
         0 if ms > 0 => format!("{ms} ms"),
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_people_write_is_read() {
+    fn durations_are_parsed() {
         let read = [("500ms", 500), ("30s", 30_000), ("2m", 120_000), ("1.5 s", 1_500), ("1h", 3_600_000), ("0s", 0)];
         for (text, ms) in read {
             assert_eq!(parse_ms(text), Ok(ms), "{text}");
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_can_be_read() {
+    fn durations_are_formatted() {
         let shown = [
             (0, "0 s"),
             (500, "500 ms"),
@@ -86,5 +86,3 @@ mod tests {
         }
     }
 }
-
-//~ MOST>DURATION_MAX what_people_write_is_read>durations_are_parsed what_is_shown_can_be_read>durations_are_formatted great>large great_unit>large_unit

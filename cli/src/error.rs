@@ -22,9 +22,9 @@ pub(crate) enum CliError {
     #[error("{0}")]
     Usage(String),
     #[error("{0}: not confirmed; nothing was changed")]
-    NotAgreed(String),
+    NotConfirmed(String),
     #[error("{0} cannot be undone, and there is no terminal to confirm it on: add --yes to proceed")]
-    NobodyToAsk(String),
+    ConfirmationRequired(String),
     #[error(
         "no socket at {0}: start autoradio-node (systemctl start autoradio-node, or autoradio-node run), pass --socket PATH \
         if it uses another socket, or connect to another node with --server HOST"
@@ -34,7 +34,7 @@ pub(crate) enum CliError {
         "connection refused at {0}: autoradio-node has stopped; start it (systemctl start autoradio-node, or autoradio-node \
         run), or connect to another node with --server HOST"
     )]
-    NobodyListens(PathBuf),
+    StaleSocket(PathBuf),
     #[error("permission denied for the socket {0}: use sudo, or join the group that owns the socket")]
     SocketDenied(PathBuf),
     #[error("cannot connect to {address}: {reason}; is autoradio-node running?")]
@@ -47,17 +47,17 @@ pub(crate) enum CliError {
     #[error(
         "timed out waiting for {node} to drain (listeners left: {left}); wait again, or stop the node to disconnect them"
     )]
-    NotEmpty { node: String, left: u32 },
+    DrainTimedOut { node: String, left: u32 },
     #[error("{path}: {reason}")]
     TlsFile { path: PathBuf, reason: String },
     #[error("no password: {0}")]
     NoPassword(String),
     #[error("{what} failed: connection lost: {reason}{}", after_break(*.effect))]
-    Broken { what: String, effect: Effect, reason: String },
+    ConnectionLost { what: String, effect: Effect, reason: String },
     #[error("{what}: no response within {}{}", duration::show(*.limit), after_timeout(*.effect))]
     TimedOut { what: String, effect: Effect, limit: Duration },
     #[error("{what} failed: {}", answer(.status))]
-    Refused { what: String, status: Status },
+    Rejected { what: String, status: Status },
     #[error("{what}: the response is missing {lacks}; check that radioctl and autoradio-node have the same version")]
     Incomplete { what: String, lacks: &'static str },
     #[error("{path}: {reason}")]
@@ -110,25 +110,25 @@ impl CliError {
     /// The exit code for this error.
     pub(crate) fn exit(&self) -> Exit {
         match self {
-            Self::Usage(_) | Self::NobodyToAsk(_) => Exit::Usage,
+            Self::Usage(_) | Self::ConfirmationRequired(_) => Exit::Usage,
             Self::SocketDenied(_) | Self::NoPassword(_) => Exit::NotAllowed,
-            Self::TimedOut { .. } | Self::NotEmpty { .. } | Self::Broken { effect: Effect::Changes, .. } => {
-                Exit::TimedOut
-            }
-            Self::Refused { status, .. } => Exit::of(status.code()),
+            Self::TimedOut { .. }
+            | Self::DrainTimedOut { .. }
+            | Self::ConnectionLost { effect: Effect::Changes, .. } => Exit::TimedOut,
+            Self::Rejected { status, .. } => Exit::from_grpc(status.code()),
             Self::Send(SendError::Usage(_)) => Exit::Usage,
-            Self::Send(SendError::NotAllowed(_)) => Exit::NotAllowed,
+            Self::Send(SendError::Unauthorized(_)) => Exit::NotAllowed,
             Self::Send(SendError::NoMount(_)) => Exit::NotFound,
             Self::Send(SendError::InUse) => Exit::Conflict,
-            Self::NotAgreed(_)
+            Self::NotConfirmed(_)
             | Self::Send(_)
             | Self::Listen { .. }
             | Self::TlsFile { .. }
             | Self::NoSocket(_)
-            | Self::NobodyListens(_)
+            | Self::StaleSocket(_)
             | Self::Connect { .. }
             | Self::NoServer { .. }
-            | Self::Broken { .. }
+            | Self::ConnectionLost { .. }
             | Self::Incomplete { .. }
             | Self::File { .. }
             | Self::Output(_) => Exit::Failed,
@@ -141,14 +141,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_answer_to_a_change_is_not_taken_for_a_failure() {
-        let broken = |effect| CliError::Broken { what: "drain host1".into(), effect, reason: "reset".into() }.exit();
+    fn lost_response_to_a_write_exits_as_timed_out() {
+        let broken =
+            |effect| CliError::ConnectionLost { what: "drain host1".into(), effect, reason: "reset".into() }.exit();
         assert_eq!((broken(Effect::Changes), broken(Effect::Reads)), (Exit::TimedOut, Exit::Failed));
     }
 
     #[test]
-    fn refusals_name_the_majority_and_carry_no_control_characters() {
-        let refused = |status| CliError::Refused { what: "create-mount /a".into(), status }.to_string();
+    fn rejections_mention_the_majority_and_are_sanitized() {
+        let refused = |status| CliError::Rejected { what: "create-mount /a".into(), status }.to_string();
         assert_eq!(
             refused(Status::unavailable("no leader\u{1b}[1m; try again")),
             "create-mount /a failed: no majority is available to accept changes: no leader\u{fffd}[1m; try again"
@@ -158,12 +159,10 @@ mod tests {
     }
 
     #[test]
-    fn a_socket_that_is_not_there_says_what_to_do() {
+    fn missing_socket_error_suggests_a_fix() {
         let error = CliError::NoSocket("/run/autoradio/admin.sock".into());
         assert_eq!(error.exit(), Exit::Failed);
         assert!(error.to_string().contains("--server"), "{error}");
         assert_eq!(CliError::SocketDenied("/s".into()).exit(), Exit::NotAllowed);
     }
 }
-
-//~ NotAgreed>NotConfirmed NobodyToAsk>ConfirmationRequired NobodyListens>StaleSocket NotEmpty>DrainTimedOut Broken>ConnectionLost Refused>Rejected a_lost_answer_to_a_change_is_not_taken_for_a_failure>lost_response_to_a_write_exits_as_timed_out refusals_name_the_majority_and_carry_no_control_characters>rejections_mention_the_majority_and_are_sanitized a_socket_that_is_not_there_says_what_to_do>missing_socket_error_suggests_a_fix

@@ -39,7 +39,7 @@ Exit codes:
 
 impl Exit {
     /// Maps a gRPC status code to an exit code.
-    pub(crate) fn of(code: Code) -> Self {
+    pub(crate) fn from_grpc(code: Code) -> Self {
         match code {
             Code::Ok => Self::Ok,
             Code::InvalidArgument | Code::OutOfRange => Self::Usage,
@@ -59,7 +59,7 @@ impl Exit {
     }
 
     /// Maps the health in a status reply to an exit code.
-    pub(crate) fn of_health(health: &str) -> Self {
+    pub(crate) fn from_health(health: &str) -> Self {
         match health {
             "healthy" => Self::Ok,
             "unavailable" => Self::Down,
@@ -69,7 +69,7 @@ impl Exit {
     }
 
     /// The `code` field of an error in JSON output.
-    pub(crate) fn word(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Ok => "ok",
             Self::Failed => "failed",
@@ -96,8 +96,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_servers_answer_is_told_apart() {
-        let told = [
+    fn grpc_codes_map_to_exit_codes() {
+        let cases = [
             (Code::NotFound, 3),
             (Code::AlreadyExists, 4),
             (Code::Aborted, 4),
@@ -111,14 +111,14 @@ mod tests {
             (Code::Internal, 1),
             (Code::Ok, 0),
         ];
-        for (code, number) in told {
-            assert_eq!(Exit::of(code) as u8, number, "{code:?}");
+        for (code, number) in cases {
+            assert_eq!(Exit::from_grpc(code) as u8, number, "{code:?}");
         }
     }
 
     #[test]
-    fn health_has_codes_of_its_own() {
-        let codes = ["healthy", "degraded", "unavailable", "new word"].map(|word| Exit::of_health(word) as u8);
+    fn health_maps_to_exit_codes() {
+        let codes = ["healthy", "degraded", "unavailable", "new word"].map(|word| Exit::from_health(word) as u8);
         assert_eq!(codes, [0, 8, 9, 8]);
     }
 
@@ -126,10 +126,8 @@ mod tests {
     fn the_help_names_every_code() {
         use Exit::*;
         for exit in [Ok, Failed, Usage, NotFound, Conflict, NotAllowed, NoMajority, TimedOut, Degraded, Down] {
-            let entry = format!("{} {}", exit as u8, exit.word().replace('_', " "));
+            let entry = format!("{} {}", exit as u8, exit.name().replace('_', " "));
             assert!(HELP.contains(&entry), "{entry}");
         }
     }
 }
-
-//~ of>from_grpc of_health>from_health word#0>name told>cases what_servers_answer_is_told_apart>grpc_codes_map_to_exit_codes health_has_codes_of_its_own>health_maps_to_exit_codes

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The largest upload chunk that a node accepts.
-const PIECE_BYTES: u64 = 256 << 10;
+const CHUNK_BYTES: u64 = 256 << 10;
 
 /// The file commands.
 #[derive(Debug, Subcommand)]
@@ -47,21 +47,21 @@ impl Session {
     pub(crate) async fn file(&self, command: &FileCommand) -> Result<Outcome, CliError> {
         match command {
             FileCommand::Put { file, name } => {
-                let own = file.file_name().unwrap_or_default().to_string_lossy();
-                self.put_file(file, name.as_deref().unwrap_or(&own)).await
+                let default_name = file.file_name().unwrap_or_default().to_string_lossy();
+                self.put_file(file, name.as_deref().unwrap_or(&default_name)).await
             }
             FileCommand::List => {
-                let ask = async |mut admin: Admin| admin.list_files(ListFilesRequest {}).await;
-                let files = self.ask("list-files", Effect::Reads, ask).await?.files;
+                let call = async |mut admin: Admin| admin.list_files(ListFilesRequest {}).await;
+                let files = self.call("list-files", Effect::Reads, call).await?.files;
                 let one =
                     |it: &FileInfo| json!({"name": it.name, "bytes": it.bytes, "mounts": it.mounts, "ready": it.ready});
-                let listed = || json!({"files": files.iter().map(one).collect::<Vec<_>>()});
-                Ok(self.done(|| render::files(&files, self.look), listed))
+                let to_json = || json!({"files": files.iter().map(one).collect::<Vec<_>>()});
+                Ok(self.format_outcome(|| render::files(&files, self.style), to_json))
             }
             FileCommand::Delete { name, .. } => {
-                let ask = async |mut admin: Admin| admin.delete_file(DeleteFileRequest { name: name.clone() }).await;
-                self.ask(&format!("delete-file {name}"), Effect::Changes, ask).await?;
-                Ok(self.done(|| format!("Deleted {}.\n", sanitize::line(name)), || json!({"deleted": name})))
+                let call = async |mut admin: Admin| admin.delete_file(DeleteFileRequest { name: name.clone() }).await;
+                self.call(&format!("delete-file {name}"), Effect::Changes, call).await?;
+                Ok(self.format_outcome(|| format!("Deleted {}.\n", sanitize::line(name)), || json!({"deleted": name})))
             }
         }
     }
@@ -73,19 +73,17 @@ impl Session {
         let total_bytes = file.metadata().await.map_err(unreadable)?.len();
         let mut admin = Admin::new(self.connect(Instant::now() + self.timeout).await?);
         let (what, mut upload) = (format!("put-file {name}"), 0);
-        for offset_bytes in (0..total_bytes.div_ceil(PIECE_BYTES).max(1)).map(|piece| piece * PIECE_BYTES) {
-            let mut data = vec![0; usize::try_from(PIECE_BYTES.min(total_bytes - offset_bytes)).unwrap_or_default()];
+        for offset_bytes in (0..total_bytes.div_ceil(CHUNK_BYTES).max(1)).map(|chunk| chunk * CHUNK_BYTES) {
+            let mut data = vec![0; usize::try_from(CHUNK_BYTES.min(total_bytes - offset_bytes)).unwrap_or_default()];
             file.read_exact(&mut data).await.map_err(unreadable)?;
             let request = PutFileRequest { name: name.into(), upload, offset_bytes, total_bytes, data: data.into() };
             upload = self
-                .within(&what, Effect::Changes, Instant::now() + self.timeout, admin.put_file(request))
+                .await_response(&what, Effect::Changes, Instant::now() + self.timeout, admin.put_file(request))
                 .await?
                 .upload;
         }
         let (shown, fallback) = (sanitize::line(name), shell::quote(format_args!("file:{name}")));
-        let said = || format!("Uploaded {shown}. To use it: radioctl edit-mount MOUNT --fallback {fallback}\n");
-        Ok(self.done(said, || json!({"file": {"name": name, "bytes": total_bytes}})))
+        let to_text = || format!("Uploaded {shown}. To use it: radioctl edit-mount MOUNT --fallback {fallback}\n");
+        Ok(self.format_outcome(to_text, || json!({"file": {"name": name, "bytes": total_bytes}})))
     }
 }
-
-//~ PIECE_BYTES>CHUNK_BYTES piece>chunk ask>call said>to_text listed>to_json own>default_name

@@ -8,7 +8,7 @@ use clap_complete::Shell;
 use crate::help;
 
 /// The output directory, if the command line is `generate DIR`.
-pub(crate) fn asked() -> Option<PathBuf> {
+pub(crate) fn requested_dir() -> Option<PathBuf> {
     let [_, verb, dir] = &std::env::args_os().collect::<Vec<_>>()[..] else { return None };
     (verb == "generate").then(|| dir.into())
 }
@@ -21,5 +21,3 @@ pub(crate) fn write(dir: PathBuf) -> io::Result<()> {
     }
     clap_mangen::generate_to(help::command(), dir)
 }
-
-//~ asked>requested_dir

@@ -59,8 +59,8 @@ pub(crate) fn command() -> Command {
     all.mut_subcommands(|command| with_examples(command, ""))
 }
 
-fn with_examples(command: Command, above: &str) -> Command {
-    let words = format!("{above}{} ", command.get_name());
+fn with_examples(command: Command, parent: &str) -> Command {
+    let words = format!("{parent}{} ", command.get_name());
     let mut help = command.get_after_help().map(|own| format!("{own}\n\n")).unwrap_or_default();
     if !help.contains("Example") {
         let examples = EXAMPLES.iter().filter(|example| format!("{example} ").starts_with(&words));
@@ -70,7 +70,7 @@ fn with_examples(command: Command, above: &str) -> Command {
     command
         .after_help(help + "For global options, see radioctl --help")
         .mut_args(|option| if option.is_global_set() { option.hide(true) } else { option })
-        .mut_subcommands(|below| with_examples(below, &words))
+        .mut_subcommands(|child| with_examples(child, &words))
 }
 
 #[cfg(test)]
@@ -79,8 +79,8 @@ mod tests {
 
     use super::*;
 
-    fn check(above: &mut Command) {
-        for command in above.get_subcommands_mut().filter(|it| it.get_name() != "help" && !it.is_hide_set()) {
+    fn check(parent: &mut Command) {
+        for command in parent.get_subcommands_mut().filter(|it| it.get_name() != "help" && !it.is_hide_set()) {
             let help = command.render_long_help().to_string();
             assert!(help.contains("Example") && !help.contains("--cacert"), "add it to EXAMPLES:\n{help}");
             check(command);
@@ -94,12 +94,10 @@ mod tests {
     }
 
     #[test]
-    fn the_examples_are_understood() {
+    fn examples_parse() {
         for example in EXAMPLES {
             let words = example.split(' ').take_while(|word| *word != ">");
             assert!(Args::try_parse_from(["radioctl"].into_iter().chain(words)).is_ok(), "{example}");
         }
     }
 }
-
-//~ above>parent below>child the_examples_are_understood>examples_parse

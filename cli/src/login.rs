@@ -56,7 +56,7 @@ impl Login {
         let password = match (args.password_file, env("AUTORADIO_PASSWORD")) {
             (Some(path), _) => from_file(&path)?,
             (None, Some(password)) => password,
-            (None, None) => ask(&user)?,
+            (None, None) => prompt_password(&user)?,
         };
         Ok(Some(Self { user, password }))
     }
@@ -92,7 +92,7 @@ fn from_file(path: &Path) -> Result<String, CliError> {
 }
 
 /// Prompts for the password on the terminal, without echo.
-fn ask(user: &str) -> Result<String, CliError> {
+fn prompt_password(user: &str) -> Result<String, CliError> {
     if !io::stdin().is_terminal() {
         let text = "there is no terminal to prompt on; use --password-file FILE or set AUTORADIO_PASSWORD";
         return Err(CliError::NoPassword(text.into()));
@@ -100,13 +100,13 @@ fn ask(user: &str) -> Result<String, CliError> {
     let mut stderr = io::stderr();
     let asked = write!(stderr, "Password for {}: ", crate::sanitize::line(user));
     asked.and_then(|()| stderr.flush()).map_err(CliError::Output)?;
-    let quiet = crossterm::terminal::enable_raw_mode().is_ok();
-    let read = if quiet {
+    let is_raw = crossterm::terminal::enable_raw_mode().is_ok();
+    let read = if is_raw {
         raw_line()
     } else {
         io::stdin().lock().take(PASSWORD_BYTES_MAX).lines().next().unwrap_or(Ok(String::new()))
     };
-    if quiet {
+    if is_raw {
         // There is no remedy if the terminal cannot be restored.
         let _ = crossterm::terminal::disable_raw_mode();
         let _ = writeln!(stderr);
@@ -155,5 +155,3 @@ mod tests {
         assert!(Login::choose(LoginArgs::default(), |_| None).unwrap().is_none());
     }
 }
-
-//~ ask>prompt_password quiet>is_raw

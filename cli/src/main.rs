@@ -53,17 +53,17 @@ use crate::{
     error::CliError,
     exit::Exit,
     login::Login,
-    render::Look,
+    render::OutputStyle,
 };
 
 /// Refresh interval of `status --watch`.
-const WATCH: Duration = Duration::from_secs(2);
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Width of a terminal that does not report one.
-const WIDTH: u16 = 80;
+const DEFAULT_WIDTH: u16 = 80;
 
 fn main() -> ExitCode {
-    if let Some(dir) = generate::asked() {
+    if let Some(dir) = generate::requested_dir() {
         return generate::write(dir)
             .map_or_else(|error| report(&CliError::Output(error), Output::Table), |()| Exit::Ok)
             .into();
@@ -71,7 +71,7 @@ fn main() -> ExitCode {
     let args = match near_words::parse(&std::env::args_os().collect::<Vec<_>>()) {
         Ok(args) => args,
         Err(error) if error.use_stderr() && is_check() => return check_failed(&error).into(),
-        Err(error) => return misused(&error).into(),
+        Err(error) => return report_clap_error(&error).into(),
     };
     let output = args.output;
     run(args).unwrap_or_else(|error| if is_check() { check_failed(&error) } else { report(&error, output) }).into()
@@ -101,16 +101,16 @@ fn run(args: Args) -> Result<Exit, CliError> {
     let env = |name: &str| std::env::var(name).ok();
     let watch = matches!(args.command, Command::Status { watch: true, .. });
     let session = Session {
-        target: Target::choose(args.socket, args.server.as_deref(), tls::Files::choose(args.tls, env), env)?,
+        target: Target::choose(args.socket, args.server.as_deref(), tls::TlsFiles::choose(args.tls, env), env)?,
         login: Login::choose(args.login, env)?,
         timeout: args.timeout,
         output: args.output,
-        look: look(),
+        style: output_style(),
         one_line: watch,
     };
-    confirm::consent(&args.command)?;
+    confirm::confirm(&args.command)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Output)?;
-    let ended = runtime.block_on(async {
+    let result = runtime.block_on(async {
         if watch {
             return self::watch(&session, &args.command).await;
         }
@@ -120,14 +120,14 @@ fn run(args: Args) -> Result<Exit, CliError> {
     });
     // A pending DNS lookup would otherwise keep the process alive past its timeout.
     runtime.shutdown_background();
-    ended
+    result
 }
 
 /// Repeats the command until the process is interrupted or standard output is closed.
 async fn watch(session: &Session, command: &Command) -> Result<Exit, CliError> {
     loop {
         // The terminal may have been resized.
-        let session = Session { look: look(), ..session.clone() };
+        let session = Session { style: output_style(), ..session.clone() };
         let rows = screen::rows().filter(|_| session.output == Output::Table);
         let show = |text: &str| rows.map_or_else(|| print(text), |rows| print(&screen::redraw(text, rows)));
         match session.run(command).await {
@@ -139,7 +139,7 @@ async fn watch(session: &Session, command: &Command) -> Result<Exit, CliError> {
                 report(&error, session.output);
             }
         }
-        tokio::time::sleep(WATCH).await;
+        tokio::time::sleep(WATCH_INTERVAL).await;
     }
 }
 
@@ -154,27 +154,27 @@ fn report(error: &CliError, output: Output) -> Exit {
     if matches!(error, CliError::Output(error) if error.kind() == io::ErrorKind::BrokenPipe) {
         return exit;
     }
-    let _ = writeln!(io::stderr(), "{}", failure(exit, &error.to_string(), output));
+    let _ = writeln!(io::stderr(), "{}", format_error(exit, &error.to_string(), output));
     exit
 }
 
-fn failure(exit: Exit, message: &str, output: Output) -> String {
+fn format_error(exit: Exit, message: &str, output: Output) -> String {
     let message = redact::urls_in(message);
     match output {
         Output::Table => format!("radioctl: {}", sanitize::line(&message)),
         Output::Json => {
-            let error = json::Fault { code: exit.word(), message };
+            let error = json::ErrorDetails { code: exit.name(), message };
             json::text(&json::Failure { error }, true)
         }
     }
 }
 
 /// Handles a clap error, which is either a usage error or a request for help or the version.
-fn misused(error: &clap::Error) -> Exit {
+fn report_clap_error(error: &clap::Error) -> Exit {
     if error.use_stderr() && wants_json(std::env::args()) {
         let message = error.to_string();
         let message = message.trim().trim_start_matches("error: ");
-        let _ = writeln!(io::stderr(), "{}", failure(Exit::Usage, message, Output::Json));
+        let _ = writeln!(io::stderr(), "{}", format_error(Exit::Usage, message, Output::Json));
     } else if error.use_stderr() {
         // clap quotes the offending argument verbatim, including secrets and control characters.
         let _ = write!(io::stderr(), "{}", sanitize::lines(&redact::urls_in(&error.to_string())));
@@ -192,14 +192,14 @@ fn wants_json(line: impl Iterator<Item = String>) -> bool {
 }
 
 /// Detects the width and colour support of standard output.
-fn look() -> Look {
+fn output_style() -> OutputStyle {
     if !io::stdout().is_terminal() {
-        return Look::default();
+        return OutputStyle::default();
     }
-    let width = crossterm::terminal::size().map_or(WIDTH, |(columns, _)| columns);
+    let width = crossterm::terminal::size().map_or(DEFAULT_WIDTH, |(columns, _)| columns);
     let plain = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     let dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
-    Look { width: Some(if width == 0 { WIDTH } else { width }), colour: !plain && !dumb }
+    OutputStyle { width: Some(if width == 0 { DEFAULT_WIDTH } else { width }), colour: !plain && !dumb }
 }
 
 #[cfg(test)]
@@ -207,22 +207,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_are_json_where_json_is_asked_for() {
+    fn errors_follow_the_output_format() {
         let line = |line: &str| wants_json(line.split(' ').map(str::to_owned));
         assert!(line("radioctl -o json bad") && line("radioctl bad --output=json"));
         assert!(!line("radioctl json"));
-        let text = failure(Exit::NotFound, "no mount \"/a\"\u{1b}", Output::Json);
+        let text = format_error(Exit::NotFound, "no mount \"/a\"\u{1b}", Output::Json);
         assert_eq!(text, r#"{"error":{"code":"not_found","message":"no mount \"/a\"\u001b"}}"#);
-        assert_eq!(failure(Exit::Failed, "a\u{1b}b", Output::Table), "radioctl: a\u{fffd}b");
+        assert_eq!(format_error(Exit::Failed, "a\u{1b}b", Output::Table), "radioctl: a\u{fffd}b");
     }
 
     #[test]
-    fn errors_do_not_repeat_the_secrets_of_a_url() {
+    fn errors_redact_url_secrets() {
         for output in [Output::Table, Output::Json] {
-            let text = failure(Exit::Usage, "unexpected argument 'http://u:SECRET@a.test/?SECRET' found", output);
+            let text = format_error(Exit::Usage, "unexpected argument 'http://u:SECRET@a.test/?SECRET' found", output);
             assert!(text.contains("'http://…@a.test/?…' found"), "{text}");
         }
     }
 }
-
-//~ WATCH>WATCH_INTERVAL WIDTH>DEFAULT_WIDTH misused>report_clap_error failure>format_error look#4>output_style ended>result errors_are_json_where_json_is_asked_for>errors_follow_the_output_format errors_do_not_repeat_the_secrets_of_a_url>errors_redact_url_secrets

@@ -23,21 +23,21 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Response, Status, transport::Channel};
 
 use crate::{
-    command::{Outcome, Session, failed},
+    command::{Outcome, Session, rpc_error},
     error::{CliError, Effect},
     input::{self, Input},
     json, progress,
-    render::{self, Look},
+    render::{self, OutputStyle},
 };
 
 /// Chunk size for uploading a backup.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// Timeout of `restore` and `raft recover`, which have to create and start a cluster.
-const MAKING: Duration = Duration::from_secs(120);
+const CLUSTER_START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Timeout for transferring one chunk of a backup.
-const PIECE_LIMIT: Duration = Duration::from_secs(60);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Subcommands of `node`.
 #[derive(Debug, Subcommand)]
@@ -82,33 +82,33 @@ impl Session {
             NodeCommand::List => self.list_nodes().await,
             NodeCommand::Remove { node, .. } => {
                 let request = RemoveNodeRequest { node: node.clone() };
-                let ask = async |mut keep: Keep| keep.remove_node(request).await;
-                let reply = self.ask_keep(&format!("node remove {node}"), self.timeout, ask).await?;
-                Ok(self.done(|| render::removed(&reply), || json::Removed::from(reply.clone())))
+                let call = async |mut keep: Keep| keep.remove_node(request).await;
+                let reply = self.call_keep(&format!("node remove {node}"), self.timeout, call).await?;
+                Ok(self.format_outcome(|| render::removed(&reply), || json::NodeRemoval::from(reply.clone())))
             }
             NodeCommand::Leave { .. } => {
-                let ask = async |mut keep: Keep| keep.leave(LeaveRequest {}).await;
-                let reply = self.ask_keep("node leave", self.timeout, ask).await?;
-                Ok(self.done(|| render::left(&reply), || json::Removed::from(reply.clone())))
+                let call = async |mut keep: Keep| keep.leave(LeaveRequest {}).await;
+                let reply = self.call_keep("node leave", self.timeout, call).await?;
+                Ok(self.format_outcome(|| render::left(&reply), || json::NodeRemoval::from(reply.clone())))
             }
         }
     }
 
     async fn list_nodes(&self) -> Result<Outcome, CliError> {
-        let ask = async |mut admin: crate::command::Admin| admin.status(StatusRequest {}).await;
-        let reply = self.ask("node list", Effect::Reads, ask).await?;
+        let call = async |mut admin: crate::command::Admin| admin.status(StatusRequest {}).await;
+        let reply = self.call("node list", Effect::Reads, call).await?;
         let nodes = || json::Nodes { nodes: reply.nodes.iter().cloned().map(Into::into).collect() };
-        Ok(self.done(|| render::nodes(&reply, self.look), nodes))
+        Ok(self.format_outcome(|| render::nodes(&reply, self.style), nodes))
     }
 
     pub(crate) async fn raft(&self, command: &RaftCommand) -> Result<Outcome, CliError> {
         let RaftCommand::Recover { confirm } = command;
-        let _progress = progress::waiting("raft recover");
+        let _progress = progress::spinner("raft recover");
         let request = RecoverRequest { confirm: confirm.clone().unwrap_or_default() };
-        let ask = async |mut keep: Keep| keep.recover(request).await;
-        let reply = self.ask_keep("raft recover", MAKING, ask).await?;
-        let look = Look { colour: false, ..self.look };
-        Ok(self.done(|| render::recovery(&reply, look), || json::Recovery::from(reply.clone())))
+        let call = async |mut keep: Keep| keep.recover(request).await;
+        let reply = self.call_keep("raft recover", CLUSTER_START_TIMEOUT, call).await?;
+        let look = OutputStyle { colour: false, ..self.style };
+        Ok(self.format_outcome(|| render::recovery(&reply, look), || json::Recovery::from(reply.clone())))
     }
 
     /// Writes a backup to standard output.
@@ -118,20 +118,20 @@ impl Session {
                 "refusing to write a binary backup to a terminal; redirect it: radioctl backup > autoradio.snapshot";
             return Err(CliError::Usage(reason.into()));
         }
-        let bar = progress::waiting("backup");
-        let ask = async |mut keep: Keep| keep.backup(BackupRequest {}).await;
-        let mut pieces = self.ask_keep("backup", self.timeout, ask).await?;
+        let bar = progress::spinner("backup");
+        let call = async |mut keep: Keep| keep.backup(BackupRequest {}).await;
+        let mut chunks = self.call_keep("backup", self.timeout, call).await?;
         let mut left = None;
         loop {
-            let next = timeout(PIECE_LIMIT, pieces.message()).await;
-            let next = next.map_err(|_| late("backup", Effect::Reads, PIECE_LIMIT))?;
-            match next.map_err(|status| failed("backup".into(), Effect::Reads, status))? {
+            let next = timeout(CHUNK_TIMEOUT, chunks.message()).await;
+            let next = next.map_err(|_| timed_out("backup", Effect::Reads, CHUNK_TIMEOUT))?;
+            match next.map_err(|status| rpc_error("backup".into(), Effect::Reads, status))? {
                 None => break,
-                Some(piece) => {
-                    io::stdout().lock().write_all(&piece.data).map_err(CliError::Output)?;
-                    left = Some(piece.remaining_bytes);
-                    let done = bar.position() + piece.data.len() as u64;
-                    progress::bytes(&bar, done, done.saturating_add(piece.remaining_bytes));
+                Some(chunk) => {
+                    io::stdout().lock().write_all(&chunk.data).map_err(CliError::Output)?;
+                    left = Some(chunk.remaining_bytes);
+                    let done = bar.position() + chunk.data.len() as u64;
+                    progress::bytes(&bar, done, done.saturating_add(chunk.remaining_bytes));
                 }
             }
         }
@@ -146,28 +146,28 @@ impl Session {
         let what = format!("restore {}", file.display());
         // Read before connecting: the writer of a pipe may be slow to start, for example if it prompts for a
         // passphrase.
-        let first = read_piece(file, input::open(file)?).await?;
-        let channel = self.target.connect_to_socket(&what, Instant::now() + MAKING).await?;
-        let (mut keep, (pieces, sent)) = (KeepClient::new(channel), mpsc::channel(1));
-        let bar = progress::waiting("restore");
+        let first = read_chunk(file, input::open(file)?).await?;
+        let channel = self.target.connect_to_socket(&what, Instant::now() + CLUSTER_START_TIMEOUT).await?;
+        let (mut keep, (chunks, sent)) = (KeepClient::new(channel), mpsc::channel(1));
+        let bar = progress::spinner("restore");
         let uploaded = async {
-            upload(file, first, pieces, &bar).await?;
-            progress::wait(&bar, "starting the new cluster");
-            sleep(MAKING).await;
-            Err(late(&what, Effect::Changes, MAKING))
+            upload(file, first, chunks, &bar).await?;
+            progress::set_spinner(&bar, "starting the new cluster");
+            sleep(CLUSTER_START_TIMEOUT).await;
+            Err(timed_out(&what, Effect::Changes, CLUSTER_START_TIMEOUT))
         };
         // The daemon rejects an invalid backup without waiting for the upload to finish.
         let reply: RestoreReply = tokio::select! {
             reply = keep.restore(ReceiverStream::new(sent)) => {
-                reply.map_err(|status| failed(what.clone(), Effect::Changes, status))?.into_inner()
+                reply.map_err(|status| rpc_error(what.clone(), Effect::Changes, status))?.into_inner()
             }
             never = uploaded => return never,
         };
-        Ok(self.done(|| render::restored(&reply), || json::Restored::from(reply.clone())))
+        Ok(self.format_outcome(|| render::restored(&reply), || json::RestoreResult::from(reply.clone())))
     }
 
     /// Connects to the admin socket and makes one RPC. `limit` covers both steps.
-    async fn ask_keep<T, F>(&self, what: &str, limit: Duration, call: impl FnOnce(Keep) -> F) -> Result<T, CliError>
+    async fn call_keep<T, F>(&self, what: &str, limit: Duration, call: impl FnOnce(Keep) -> F) -> Result<T, CliError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
@@ -175,8 +175,8 @@ impl Session {
         let keep = KeepClient::new(self.target.connect_to_socket(what, deadline).await?);
         match timeout_at(deadline, call(keep)).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
-            Ok(Err(status)) => Err(failed(what.into(), Effect::Changes, status)),
-            Err(_) => Err(late(what, Effect::Changes, limit)),
+            Ok(Err(status)) => Err(rpc_error(what.into(), Effect::Changes, status)),
+            Err(_) => Err(timed_out(what, Effect::Changes, limit)),
         }
     }
 }
@@ -192,30 +192,28 @@ async fn upload(
     let ((mut from, mut data), mut sent_bytes) = (first, 0);
     while !data.is_empty() {
         sent_bytes += data.len() as u64;
-        let sent = timeout(PIECE_LIMIT, to.send(Piece { data: data.into(), remaining_bytes: 0 })).await;
-        if sent.map_err(|_| late("restore", Effect::Changes, PIECE_LIMIT))?.is_err() {
+        let sent = timeout(CHUNK_TIMEOUT, to.send(Piece { data: data.into(), remaining_bytes: 0 })).await;
+        if sent.map_err(|_| timed_out("restore", Effect::Changes, CHUNK_TIMEOUT))?.is_err() {
             break;
         }
         if sent_bytes <= total_bytes {
             progress::bytes(bar, sent_bytes, total_bytes);
         }
-        (from, data) = read_piece(file, from).await?;
+        (from, data) = read_chunk(file, from).await?;
     }
     Ok(())
 }
 
 /// Reads the next chunk, which is empty at the end of the file.
-async fn read_piece(file: &Path, mut from: Input) -> Result<(Input, Vec<u8>), CliError> {
+async fn read_chunk(file: &Path, mut from: Input) -> Result<(Input, Vec<u8>), CliError> {
     let read = spawn_blocking(move || {
-        let mut data = Vec::with_capacity(PIECE_BYTES);
-        (&mut from).take(PIECE_BYTES as u64).read_to_end(&mut data)?;
+        let mut data = Vec::with_capacity(CHUNK_BYTES);
+        (&mut from).take(CHUNK_BYTES as u64).read_to_end(&mut data)?;
         Ok((from, data))
     });
     read.await.unwrap_or_else(|error| Err(io::Error::from(error))).map_err(|error| input::unreadable(file, &error))
 }
 
-fn late(what: &str, effect: Effect, limit: Duration) -> CliError {
+fn timed_out(what: &str, effect: Effect, limit: Duration) -> CliError {
     CliError::TimedOut { what: what.into(), effect, limit }
 }
-
-//~ PIECE_BYTES>CHUNK_BYTES MAKING>CLUSTER_START_TIMEOUT PIECE_LIMIT>CHUNK_TIMEOUT ask>call ask_keep>call_keep pieces>chunks piece>chunk read_piece>read_chunk late>timed_out

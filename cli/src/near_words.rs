@@ -43,19 +43,20 @@ const HINTS: [(&[&str], &str); 5] = [
 
 /// Like [`Args::try_parse_from`], but retries an unknown subcommand with its synonyms.
 pub(crate) fn parse(line: &[OsString]) -> Result<Args, clap::Error> {
-    let mut error = match exactly(line) {
+    let mut error = match parse_exact(line) {
         Err(error) if is_unknown(&error) => error,
         known => return known,
     };
     let word = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string).unwrap_or_default();
     // The same word may appear earlier as an option's value.
-    let is_it = |at: &usize| line[*at] == *word && Args::try_parse_from(&line[..=*at]).is_err_and(|it| is_unknown(&it));
-    let Some(at) = (1..line.len()).find(is_it) else { return Err(error) };
+    let is_unknown_word =
+        |at: &usize| line[*at] == *word && Args::try_parse_from(&line[..=*at]).is_err_and(|it| is_unknown(&it));
+    let Some(at) = (1..line.len()).find(is_unknown_word) else { return Err(error) };
     let next = line.get(at + 1).and_then(|next| next.to_str()).filter(|next| !next.starts_with(['-', '/']));
-    for (meant, replaced) in meanings(&word, next) {
+    for (meant, replaced) in candidates(&word, next) {
         let mut line = line.to_vec();
         line.splice(at..at + replaced, meant.split_whitespace().map(OsString::from));
-        match exactly(&line) {
+        match parse_exact(&line) {
             Err(error) if is_unknown(&error) => {}
             known => return known,
         }
@@ -67,7 +68,7 @@ pub(crate) fn parse(line: &[OsString]) -> Result<Args, clap::Error> {
     Err(error)
 }
 
-fn exactly(line: &[OsString]) -> Result<Args, clap::Error> {
+fn parse_exact(line: &[OsString]) -> Result<Args, clap::Error> {
     Args::try_parse_from(line).map_err(|error| match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             help::command().try_get_matches_from(line).err().unwrap_or(error)
@@ -81,7 +82,7 @@ fn is_unknown(error: &clap::Error) -> bool {
 }
 
 /// Candidate replacements for an unknown word, each with the number of arguments it replaces.
-fn meanings(word: &str, next: Option<&str>) -> Vec<(String, usize)> {
+fn candidates(word: &str, next: Option<&str>) -> Vec<(String, usize)> {
     let mut all: Vec<_> = synonyms(word).into_iter().map(|verb| (verb.to_owned(), 1)).collect();
     let (noun, verb, replaced) = match NOUNS.iter().find(|(words, ..)| words.contains(&word)) {
         Some((_, noun, usual)) => (*noun, next.unwrap_or(usual), 1 + usize::from(next.is_some())),
@@ -110,8 +111,8 @@ mod tests {
     }
 
     #[test]
-    fn near_words_are_understood() {
-        for (said, meant) in [
+    fn synonyms_are_accepted() {
+        for (typed, meant) in [
             ("mounts -o json", "list-mounts -o json"),
             ("--server nodes nodes", "--server nodes node list"),
             ("members", "node list"),
@@ -122,22 +123,20 @@ mod tests {
             ("djs /a", "dj list /a"),
             ("top", "status --watch"),
         ] {
-            assert_eq!(read(said), Ok(read(meant).unwrap()), "{said}");
+            assert_eq!(read(typed), Ok(read(meant).unwrap()), "{typed}");
         }
     }
 
     #[test]
-    fn others_are_hinted_at() {
-        for (said, hint) in [
+    fn unknown_commands_get_hints() {
+        for (typed, hint) in [
             ("join host1", "autoradio-node join"),
             ("stauts", "'status'"),
             ("node frobnicate", "'frobnicate'"),
             ("nodes --help", "Example: radioctl node list"),
             ("help drain", "Example: radioctl drain"),
         ] {
-            assert!(read(said).is_err_and(|error| error.contains(hint)), "{:?}", read(said));
+            assert!(read(typed).is_err_and(|error| error.contains(hint)), "{:?}", read(typed));
         }
     }
 }
-
-//~ exactly>parse_exact meanings>candidates is_it>is_unknown_word said>typed near_words_are_understood>synonyms_are_accepted others_are_hinted_at>unknown_commands_get_hints

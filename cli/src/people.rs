@@ -12,7 +12,7 @@ use tonic::{Response, Status};
 
 use crate::{
     args::{AuthCommand, UserCommand},
-    command::{ANSWER_MAX, Connection, Outcome, Session},
+    command::{Connection, Outcome, RESPONSE_BYTES_MAX, Session},
     error::{CliError, Effect},
     json, render, sanitize,
 };
@@ -79,9 +79,9 @@ impl User {
 
 impl From<AuditEntry> for Entry {
     fn from(entry: AuditEntry) -> Self {
-        let given = |text: String| (!text.is_empty()).then_some(text);
+        let non_empty = |text: String| (!text.is_empty()).then_some(text);
         let AuditEntry { seq, at_ms, who, from, action, target, old, new } = entry;
-        Self { seq, at_ms, who, from, action, target: given(target), old: given(old), new: given(new) }
+        Self { seq, at_ms, who, from, action, target: non_empty(target), old: non_empty(old), new: non_empty(new) }
     }
 }
 
@@ -91,43 +91,43 @@ impl Session {
             UserCommand::Add { name, role, prefix } => {
                 let prefix = prefix.clone().unwrap_or_default();
                 let request = AddUserRequest { name: name.clone(), role: role.clone(), prefix };
-                let ask = async |mut people: People| people.add_user(request).await;
+                let call = async |mut people: People| people.add_user(request).await;
                 let what = format!("user add {name}");
-                let reply = self.ask_people(&what, Effect::Changes, ask).await?;
+                let reply = self.call_people(&what, Effect::Changes, call).await?;
                 self.with_user_password(&what, reply, render::added)
             }
             UserCommand::List => {
-                let ask = async |mut people: People| people.list_users(ListUsersRequest {}).await;
-                let reply = self.ask_people("user list", Effect::Reads, ask).await?;
-                let listed = || Users {
+                let call = async |mut people: People| people.list_users(ListUsersRequest {}).await;
+                let reply = self.call_people("user list", Effect::Reads, call).await?;
+                let to_json = || Users {
                     users: reply.users.iter().cloned().map(|user| User::new(user, None)).collect(),
                     auth_enabled: reply.enabled,
                 };
-                Ok(self.done(|| render::users(&reply.users, reply.enabled, self.look), listed))
+                Ok(self.format_outcome(|| render::users(&reply.users, reply.enabled, self.style), to_json))
             }
             UserCommand::Delete { name, .. } => {
                 let request = DeleteUserRequest { name: name.clone() };
-                let ask = async |mut people: People| people.delete_user(request).await;
-                self.ask_people(&format!("user delete {name}"), Effect::Changes, ask).await?;
-                let said = || format!("Deleted the user {} and ended all their sessions.\n", sanitize::line(name));
-                Ok(self.done(said, || json::Deleted { deleted: name.into() }))
+                let call = async |mut people: People| people.delete_user(request).await;
+                self.call_people(&format!("user delete {name}"), Effect::Changes, call).await?;
+                let to_text = || format!("Deleted the user {} and ended all their sessions.\n", sanitize::line(name));
+                Ok(self.format_outcome(to_text, || json::Deletion { deleted: name.into() }))
             }
             UserCommand::ResetPassword { name, .. } => {
                 let request = ResetUserPasswordRequest { name: name.clone() };
-                let ask = async |mut people: People| people.reset_user_password(request).await;
+                let call = async |mut people: People| people.reset_user_password(request).await;
                 let what = format!("user reset-password {name}");
-                let reply = self.ask_people(&what, Effect::Changes, ask).await?;
-                self.with_user_password(&what, reply, render::renewed)
+                let reply = self.call_people(&what, Effect::Changes, call).await?;
+                self.with_user_password(&what, reply, render::password_reset)
             }
         }
     }
 
     pub(crate) async fn auth(&self, command: AuthCommand) -> Result<Outcome, CliError> {
         let enabled = matches!(command, AuthCommand::Enable);
-        let ask = async |mut people: People| people.set_auth(SetAuthRequest { enabled }).await;
+        let call = async |mut people: People| people.set_auth(SetAuthRequest { enabled }).await;
         let verb = if enabled { "auth enable" } else { "auth disable" };
-        self.ask_people(verb, Effect::Changes, ask).await?;
-        let said = || {
+        self.call_people(verb, Effect::Changes, call).await?;
+        let to_text = || {
             if enabled {
                 "Authentication is enabled. Clients on port 2379 must log in: radioctl --user NAME, etcdctl --user NAME:PASSWORD.\n\
                 The admin socket is not affected. To add a user: radioctl user add NAME --role owner|operator|viewer\n"
@@ -135,14 +135,14 @@ impl Session {
                 "Authentication is disabled. Anyone who can reach port 2379 has full access.\n"
             }
         };
-        Ok(self.done(|| said().into(), || Auth { auth_enabled: enabled }))
+        Ok(self.format_outcome(|| to_text().into(), || Auth { auth_enabled: enabled }))
     }
 
     pub(crate) async fn audit(&self, number: u32) -> Result<Outcome, CliError> {
-        let ask = async |mut people: People| people.audit(AuditRequest { limit: number }).await;
-        let entries = self.ask_people("audit", Effect::Reads, ask).await?.entries;
+        let call = async |mut people: People| people.audit(AuditRequest { limit: number }).await;
+        let entries = self.call_people("audit", Effect::Reads, call).await?.entries;
         let log = || Log { entries: entries.iter().cloned().map(Into::into).collect() };
-        Ok(self.done(|| render::audit(&entries), log))
+        Ok(self.format_outcome(|| render::audit(&entries), log))
     }
 
     fn with_user_password(
@@ -153,18 +153,16 @@ impl Session {
     ) -> Result<Outcome, CliError> {
         let UserReply { user, password } = reply;
         let user = user.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the user" })?;
-        let written = || OneUser { user: User::new(user.clone(), Some(password.clone())) };
-        Ok(self.done(|| render(&user, &password), written))
+        let to_json = || OneUser { user: User::new(user.clone(), Some(password.clone())) };
+        Ok(self.format_outcome(|| render(&user, &password), to_json))
     }
 
-    async fn ask_people<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(People) -> F) -> Result<T, CliError>
+    async fn call_people<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(People) -> F) -> Result<T, CliError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let deadline = Instant::now() + self.timeout;
-        let people = PeopleClient::new(self.connect(deadline).await?).max_decoding_message_size(ANSWER_MAX);
-        self.within(what, effect, deadline, call(people)).await
+        let people = PeopleClient::new(self.connect(deadline).await?).max_decoding_message_size(RESPONSE_BYTES_MAX);
+        self.await_response(what, effect, deadline, call(people)).await
     }
 }
-
-//~ ask>call ask_people>call_people said>to_text listed>to_json written>to_json given>non_empty

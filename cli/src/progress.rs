@@ -8,34 +8,34 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 const TICK: Duration = Duration::from_millis(200);
 
 /// Creates a spinner for a step of unknown length.
-pub(crate) fn waiting(what: &'static str) -> ProgressBar {
+pub(crate) fn spinner(what: &'static str) -> ProgressBar {
     let bar = ProgressBar::no_length().with_finish(ProgressFinish::AndClear);
-    wait(&bar, what);
+    set_spinner(&bar, what);
     bar.enable_steady_tick(TICK);
     bar
 }
 
 /// Turns `bar` into a spinner for a step of unknown length.
-pub(crate) fn wait(bar: &ProgressBar, what: &'static str) {
+pub(crate) fn set_spinner(bar: &ProgressBar, what: &'static str) {
     bar.set_style(style("{spinner} {msg}, {elapsed}"));
     bar.set_message(what);
 }
 
 /// Shows progress in bytes.
-pub(crate) fn bytes(bar: &ProgressBar, done: u64, all: u64) {
-    measure(bar, "{msg} {wide_bar} {bytes} of {total_bytes}", done, all);
+pub(crate) fn bytes(bar: &ProgressBar, done: u64, total: u64) {
+    measure(bar, "{msg} {wide_bar} {bytes} of {total_bytes}", done, total);
 }
 
 /// Shows progress as a number of items.
-pub(crate) fn count(bar: &ProgressBar, done: u64, all: u64) {
-    measure(bar, "{msg} {wide_bar} {pos} of {len}", done, all);
+pub(crate) fn count(bar: &ProgressBar, done: u64, total: u64) {
+    measure(bar, "{msg} {wide_bar} {pos} of {len}", done, total);
 }
 
-fn measure(bar: &ProgressBar, template: &str, done: u64, all: u64) {
+fn measure(bar: &ProgressBar, template: &str, done: u64, total: u64) {
     // The remaining time cannot be estimated until there is some progress.
     bar.set_style(style(&format!("{template}{}", if done > 0 { ", about {eta} left" } else { "" })));
     bar.update(|state| {
-        state.set_len(all);
+        state.set_len(total);
         state.set_pos(done);
     });
 }
@@ -43,5 +43,3 @@ fn measure(bar: &ProgressBar, template: &str, done: u64, all: u64) {
 fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template).expect("the templates in this file are valid")
 }
-
-//~ waiting>spinner wait>set_spinner all>total

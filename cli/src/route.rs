@@ -50,10 +50,8 @@ impl From<ExplainRouteReply> for Route {
 impl Session {
     pub(crate) async fn explain_route(&self, ip: IpAddr, mount: &str) -> Result<Outcome, CliError> {
         let request = ExplainRouteRequest { ip: ip.to_string(), mount: mount.into() };
-        let ask = async |mut admin: Admin| admin.explain_route(request).await;
-        let reply = self.ask(&format!("route explain {ip} {mount}"), Effect::Reads, ask).await?;
-        Ok(self.done(|| render::route(&reply, self.look), || Route::from(reply.clone())))
+        let call = async |mut admin: Admin| admin.explain_route(request).await;
+        let reply = self.call(&format!("route explain {ip} {mount}"), Effect::Reads, call).await?;
+        Ok(self.format_outcome(|| render::route(&reply, self.style), || Route::from(reply.clone())))
     }
 }
-
-//~ ask>call

@@ -3,12 +3,12 @@
 use std::io::{self, IsTerminal};
 
 /// Height of a terminal that does not report one.
-const ROWS: u16 = 24;
+const DEFAULT_ROWS: u16 = 24;
 
 /// The height of the terminal; `None` if standard output is not one.
 pub(crate) fn rows() -> Option<usize> {
     let reported = || crossterm::terminal::size().ok().map(|(_, rows)| rows).filter(|rows| *rows > 0);
-    io::stdout().is_terminal().then(|| reported().unwrap_or(ROWS).into())
+    io::stdout().is_terminal().then(|| reported().unwrap_or(DEFAULT_ROWS).into())
 }
 
 /// Returns `text` with the escape sequences that draw it over the previous screen without flicker.
@@ -30,12 +30,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_never_scrolls() {
+    fn redraw_never_scrolls() {
         for (lines, end) in [(23, "x\n"), (24, "2 more"), (1_000, "978 more")] {
             let drawn = redraw(&"x\n".repeat(lines), 24);
             assert!(drawn.matches('\n').count() == 23 && drawn.contains(end), "{drawn:?}");
         }
     }
 }
-
-//~ ROWS>DEFAULT_ROWS it_never_scrolls>redraw_never_scrolls

@@ -11,7 +11,7 @@ use std::{
 };
 
 use autoradio_send::{Input, Options, SendError, Status};
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use tokio::{
     net::TcpListener,
     signal::unix::{SignalKind, signal},
@@ -36,9 +36,9 @@ Example: radioctl send /live.mp3 --to radio.example.org --listen 127.0.0.1:8000
 Example: ffmpeg -f alsa -i default -f mp3 - | radioctl send /live.mp3 --to https://radio.example.org";
 
 /// How often the sender's status is polled.
-const SHOW_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// When the output is not a terminal, an ongoing problem is logged at most this often.
-const PROBLEM_EVERY: Duration = Duration::from_secs(10);
+const PROBLEM_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Arguments of `send`.
 #[derive(Clone, Debug, clap::Args)]
@@ -67,7 +67,7 @@ pub(crate) fn run(args: &SendArgs, login: LoginArgs, ca: Option<PathBuf>, output
     let sent = std::thread::scope(|scope| {
         let ((_sends, ended), status) = (mpsc::channel::<()>(), &status);
         // Print on a separate thread, so that a blocked terminal cannot stall the audio.
-        scope.spawn(move || Line::new(output).keep(status, &ended));
+        scope.spawn(move || StatusPrinter::new(output).run_until(status, &ended));
         runtime.block_on(async {
             let stop = CancellationToken::new();
             tokio::select! {
@@ -111,34 +111,35 @@ async fn stop_on_signals(stop: &CancellationToken) -> io::Error {
 }
 
 /// Prints the sender's status: one line redrawn in place on a terminal, otherwise a new line for each change.
-struct Line {
+struct StatusPrinter {
     output: Output,
-    is_screen: bool,
+    is_tty: bool,
     shown: Option<(Status, Instant)>,
 }
 
-impl Line {
+impl StatusPrinter {
     fn new(output: Output) -> Self {
-        Self { output, is_screen: output == Output::Table && io::stdout().is_terminal(), shown: None }
+        Self { output, is_tty: output == Output::Table && io::stdout().is_terminal(), shown: None }
     }
 
     /// Keeps printing the status until the sender of `ended` is dropped.
-    fn keep(mut self, status: &watch::Sender<Status>, ended: &mpsc::Receiver<()>) {
-        while ended.recv_timeout(SHOW_EVERY) == Err(RecvTimeoutError::Timeout) {
+    fn run_until(mut self, status: &watch::Sender<Status>, ended: &mpsc::Receiver<()>) {
+        while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             let now = status.value();
-            if self.is_screen || self.shown.as_ref().is_none_or(|(shown, at)| is_news(shown, at.elapsed(), &now)) {
+            if self.is_tty || self.shown.as_ref().is_none_or(|(shown, at)| should_log(shown, at.elapsed(), &now)) {
                 self.show(&now, "");
                 self.shown = Some((now, Instant::now()));
             }
         }
-        self.show(&status.value(), if self.is_screen { "\n" } else { "" });
+        self.show(&status.value(), if self.is_tty { "\n" } else { "" });
     }
 
     fn show(&self, status: &Status, after: &str) {
         let text = match self.output {
             Output::Json => crate::json::text(status, true) + "\n",
-            Output::Table if self.is_screen => {
-                let width = crate::look().width.map_or(usize::MAX, |columns| usize::from(columns).saturating_sub(1));
+            Output::Table if self.is_tty => {
+                let width =
+                    crate::output_style().width.map_or(usize::MAX, |columns| usize::from(columns).saturating_sub(1));
                 format!("\r{}\u{1b}[K", sanitize::line(&status.to_string()).chars().take(width).collect::<String>())
             }
             Output::Table => sanitize::line(&status.to_string()) + "\n",
@@ -149,10 +150,8 @@ impl Line {
     }
 }
 
-fn is_news(shown: &Status, ago: Duration, now: &Status) -> bool {
-    let gist = |it: &Status| (it.state, it.node.clone(), it.reconnects, it.problem.is_empty());
-    let is_ill = !now.problem.is_empty() && (now.problem != shown.problem || now.behind_ms != shown.behind_ms);
-    gist(shown) != gist(now) || (is_ill && ago >= PROBLEM_EVERY)
+fn should_log(shown: &Status, ago: Duration, now: &Status) -> bool {
+    let summary = |it: &Status| (it.state, it.node.clone(), it.reconnects, it.problem.is_empty());
+    let problem_changed = !now.problem.is_empty() && (now.problem != shown.problem || now.behind_ms != shown.behind_ms);
+    summary(shown) != summary(now) || (problem_changed && ago >= PROBLEM_LOG_INTERVAL)
 }
-
-//~ SHOW_EVERY>POLL_INTERVAL PROBLEM_EVERY>PROBLEM_LOG_INTERVAL Line>StatusPrinter keep>run_until is_screen>is_tty is_news>should_log gist>summary is_ill>problem_changed

@@ -18,16 +18,16 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 use crate::{args::TlsArgs, error::CliError};
 
 /// Default paths of operator-supplied certificates, shared with the daemon.
-const OWN_CA: &str = "/etc/autoradio/etcd_ca.pem";
-const OWN_CERT: &str = "/etc/autoradio/etcd_client.pem";
-const OWN_KEY: &str = "/etc/autoradio/etcd_client.key";
+const DEFAULT_CA: &str = "/etc/autoradio/etcd_ca.pem";
+const DEFAULT_CERT: &str = "/etc/autoradio/etcd_client.pem";
+const DEFAULT_KEY: &str = "/etc/autoradio/etcd_client.key";
 
 /// The node's certificate and key, and the cluster's CA. Root can use them when running radioctl on a node.
-const NODE: &str = "/var/lib/autoradio/tls/node.json";
+const NODE_FILE: &str = "/var/lib/autoradio/tls/node.json";
 
 /// Paths of the TLS files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Files {
+pub(crate) struct TlsFiles {
     pub(crate) ca: Option<PathBuf>,
     pub(crate) cert: Option<PathBuf>,
     pub(crate) key: Option<PathBuf>,
@@ -38,7 +38,7 @@ pub(crate) struct Files {
 /// The parsed certificates and key.
 struct Material {
     ca: Vec<CertificateDer<'static>>,
-    own: Option<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>,
+    identity: Option<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>,
 }
 
 /// The contents of `node.json`. Each field holds PEM text.
@@ -49,19 +49,19 @@ struct NodeFile {
     key: String,
 }
 
-impl Files {
+impl TlsFiles {
     /// Takes each path from the options, else from the environment, else from the default location if the file exists.
     pub(crate) fn choose(args: TlsArgs, env: impl Fn(&str) -> Option<String>) -> Self {
         let choose = |given: Option<PathBuf>, name: &str| {
             given.or_else(|| env(name).filter(|value| !value.is_empty()).map(PathBuf::from))
         };
-        let own = |path: &str| Some(PathBuf::from(path)).filter(|path| path.exists());
-        let ca = choose(args.cacert, "AUTORADIO_CACERT").or_else(|| own(OWN_CA));
+        let if_exists = |path: &str| Some(PathBuf::from(path)).filter(|path| path.exists());
+        let ca = choose(args.cacert, "AUTORADIO_CACERT").or_else(|| if_exists(DEFAULT_CA));
         let (cert, key) = match (choose(args.cert, "AUTORADIO_CERT"), choose(args.key, "AUTORADIO_KEY")) {
-            (None, None) => (own(OWN_CERT), own(OWN_KEY)),
+            (None, None) => (if_exists(DEFAULT_CERT), if_exists(DEFAULT_KEY)),
             given => given,
         };
-        let node = if ca.is_none() && cert.is_none() { own(NODE) } else { None };
+        let node = if ca.is_none() && cert.is_none() { if_exists(NODE_FILE) } else { None };
         Self { ca, cert, key, node }
     }
 
@@ -69,25 +69,25 @@ impl Files {
     pub(crate) fn connector(&self) -> Result<TlsConnector, CliError> {
         let Some(ca) = self.ca.as_ref().or(self.node.as_ref()) else {
             return Err(CliError::Usage(format!(
-                "https:// requires a CA certificate to verify the server: pass --cacert FILE, or install it as {OWN_CA}"
+                "https:// requires a CA certificate to verify the server: pass --cacert FILE, or install it as {DEFAULT_CA}"
             )));
         };
-        let unfit = |error: rustls::Error| CliError::TlsFile {
+        let invalid = |error: rustls::Error| CliError::TlsFile {
             path: self.cert.as_ref().unwrap_or(ca).clone(),
             reason: format!("invalid certificate or key: {error}"),
         };
         let material = self.read(ca)?;
         let mut roots = RootCertStore::empty();
         for certificate in material.ca {
-            roots.add(certificate).map_err(unfit)?;
+            roots.add(certificate).map_err(invalid)?;
         }
         let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()
-            .map_err(unfit)?
+            .map_err(invalid)?
             .with_root_certificates(roots);
-        let mut config = match material.own {
+        let mut config = match material.identity {
             None => builder.with_no_client_auth(),
-            Some((chain, secret)) => builder.with_client_auth_cert(chain, secret).map_err(unfit)?,
+            Some((chain, secret)) => builder.with_client_auth_cert(chain, secret).map_err(invalid)?,
         };
         // Given SNI, a node may present its public HTTPS certificate, which the cluster's CA did not sign.
         config.enable_sni = self.node.is_none();
@@ -100,20 +100,24 @@ impl Files {
             let file: NodeFile = serde_json::from_slice(&read(ca)?)
                 .map_err(|error| CliError::TlsFile { path: ca.into(), reason: error.to_string() })?;
             let chain = certificates(file.certificate.as_bytes(), ca)?;
-            let own = Some((chain, private_key(file.key.as_bytes(), ca)?));
-            return Ok(Material { ca: certificates(file.ca.as_bytes(), ca)?, own });
+            let identity = Some((chain, private_key(file.key.as_bytes(), ca)?));
+            return Ok(Material { ca: certificates(file.ca.as_bytes(), ca)?, identity });
         }
-        let own = match (&self.cert, &self.key) {
+        let identity = match (&self.cert, &self.key) {
             (None, None) => None,
             (Some(cert), Some(key)) => Some((certificates(&read(cert)?, cert)?, private_key(&read(key)?, key)?)),
             _ => return Err(CliError::Usage("--cert and --key must be used together".into())),
         };
-        Ok(Material { ca: certificates(&read(ca)?, ca)?, own })
+        Ok(Material { ca: certificates(&read(ca)?, ca)?, identity })
     }
 }
 
 /// Performs the TLS handshake. The server's certificate must be valid for `host`.
-pub(crate) async fn begin(connector: &TlsConnector, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+pub(crate) async fn handshake(
+    connector: &TlsConnector,
+    host: &str,
+    stream: TcpStream,
+) -> io::Result<TlsStream<TcpStream>> {
     let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;
     connector.connect(name, stream).await
 }
@@ -149,25 +153,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_come_before_the_environment() {
+    fn options_override_the_environment() {
         let env = |name: &str| Some(format!("/env/{name}"));
         let args = TlsArgs { cacert: Some("/ca".into()), ..TlsArgs::default() };
-        let files = Files::choose(args, env);
+        let files = TlsFiles::choose(args, env);
         assert_eq!(files.ca, Some("/ca".into()));
         assert_eq!((files.cert, files.key), (Some("/env/AUTORADIO_CERT".into()), Some("/env/AUTORADIO_KEY".into())));
     }
 
     #[test]
-    fn what_is_missing_is_named() {
-        let error = |files: Files| files.connector().err().map(|error| error.to_string()).unwrap_or_default();
-        assert!(error(Files::default()).contains("--cacert"));
-        let missing = error(Files { ca: Some("/nonexistent/ca".into()), ..Files::default() });
+    fn errors_name_the_missing_file() {
+        let error = |files: TlsFiles| files.connector().err().map(|error| error.to_string()).unwrap_or_default();
+        assert!(error(TlsFiles::default()).contains("--cacert"));
+        let missing = error(TlsFiles { ca: Some("/nonexistent/ca".into()), ..TlsFiles::default() });
         assert!(missing.starts_with("/nonexistent/ca: cannot read the file"), "{missing}");
-        let none = error(Files { ca: Some("/dev/null".into()), ..Files::default() });
+        let none = error(TlsFiles { ca: Some("/dev/null".into()), ..TlsFiles::default() });
         assert!(none.contains("no certificate"), "{none}");
-        let node = error(Files { node: Some("/dev/null".into()), ..Files::default() });
+        let node = error(TlsFiles { node: Some("/dev/null".into()), ..TlsFiles::default() });
         assert!(node.starts_with("/dev/null: "), "{node}");
     }
 }
-
-//~ Files>TlsFiles OWN_CERT>DEFAULT_CERT OWN_KEY>DEFAULT_KEY OWN_CA>DEFAULT_CA NODE>NODE_FILE begin>handshake unfit>invalid own#0>identity own#1>if_exists own#7>identity own#9>identity options_come_before_the_environment>options_override_the_environment what_is_missing_is_named>errors_name_the_missing_file

@@ -16,7 +16,7 @@ use tonic::{Response, Status, transport::Channel};
 
 use crate::{
     args::{Role, TokenCommand},
-    command::{Outcome, Session, failed},
+    command::{Outcome, Session, rpc_error},
     duration,
     error::{CliError, Effect},
     exit::Exit,
@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// How often `cluster secure` polls for progress.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 type Trust = TrustClient<Channel>;
 
@@ -46,7 +46,7 @@ struct Token {
 }
 
 #[derive(Debug, Serialize)]
-struct Made {
+struct NewToken {
     token: String,
     #[serde(flatten)]
     info: Token,
@@ -58,12 +58,12 @@ struct Tokens {
 }
 
 #[derive(Debug, Serialize)]
-struct Revoked<'a> {
+struct RevokeOutput<'a> {
     revoked: &'a str,
 }
 
 #[derive(Debug, Serialize)]
-struct Secured {
+struct SecureOutput {
     /// Whether plain connections are refused.
     secured: bool,
     /// Names of the members that have not switched to TLS yet.
@@ -82,16 +82,16 @@ impl Session {
         match command {
             TokenCommand::Create { ttl, role } => self.create_token(*ttl, *role).await,
             TokenCommand::List => {
-                let ask = async |mut trust: Trust| trust.list_tokens(ListTokensRequest {}).await;
-                let tokens = self.ask_socket("token list", Effect::Reads, ask).await?.tokens;
-                let listed = || Tokens { tokens: tokens.iter().cloned().map(Token::from).collect() };
-                Ok(self.done(|| render::tokens(&tokens, self.look), listed))
+                let call = async |mut trust: Trust| trust.list_tokens(ListTokensRequest {}).await;
+                let tokens = self.call_trust("token list", Effect::Reads, call).await?.tokens;
+                let to_json = || Tokens { tokens: tokens.iter().cloned().map(Token::from).collect() };
+                Ok(self.format_outcome(|| render::tokens(&tokens, self.style), to_json))
             }
             TokenCommand::Revoke { id } => {
                 let request = RevokeTokenRequest { id: id.clone() };
-                let ask = async |mut trust: Trust| trust.revoke_token(request).await;
-                self.ask_socket("token revoke", Effect::Changes, ask).await?;
-                Ok(self.done(|| "Revoked the token.\n".into(), || Revoked { revoked: id }))
+                let call = async |mut trust: Trust| trust.revoke_token(request).await;
+                self.call_trust("token revoke", Effect::Changes, call).await?;
+                Ok(self.format_outcome(|| "Revoked the token.\n".into(), || RevokeOutput { revoked: id }))
             }
         }
     }
@@ -99,9 +99,9 @@ impl Session {
     async fn create_token(&self, ttl: Duration, role: Role) -> Result<Outcome, CliError> {
         let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
         let request = CreateTokenRequest { ttl_ms, learner: role == Role::Learner };
-        let ask = async |mut trust: Trust| trust.create_token(request).await;
+        let call = async |mut trust: Trust| trust.create_token(request).await;
         let what = "token create";
-        let CreateTokenReply { token, info, host } = self.ask_socket(what, Effect::Changes, ask).await?;
+        let CreateTokenReply { token, info, host } = self.call_trust(what, Effect::Changes, call).await?;
         let info = info.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the token's id" })?;
         if io::stdout().is_terminal() {
             // The hint goes to standard error, so that standard output holds only the token.
@@ -112,37 +112,38 @@ impl Session {
             );
             let _ = writeln!(io::stderr(), "{hint}");
         }
-        Ok(self.done(
+        Ok(self.format_outcome(
             || format!("{}\n", sanitize::line(&token)),
-            || Made { token: token.clone(), info: info.clone().into() },
+            || NewToken { token: token.clone(), info: info.clone().into() },
         ))
     }
 
     pub(crate) async fn secure(&self, wait: Duration) -> Result<Outcome, CliError> {
         let (what, deadline) = ("cluster secure", Instant::now() + wait);
-        let mut told = Vec::new();
+        let mut last_progress = Vec::new();
         loop {
-            let ask = async |mut trust: Trust| trust.secure(SecureRequest {}).await;
+            let call = async |mut trust: Trust| trust.secure(SecureRequest {}).await;
             let SecureReply { done, waiting_for, members, advice } =
-                self.ask_socket(what, Effect::Changes, ask).await?;
-            let late = Instant::now() >= deadline;
-            if done || late {
-                let text = || if done { secured(members) } else { not_yet(&waiting_for, &advice, wait) };
-                let outcome = self.done(text, || Secured { secured: done, waiting_for: waiting_for.clone() });
+                self.call_trust(what, Effect::Changes, call).await?;
+            let timed_out = Instant::now() >= deadline;
+            if done || timed_out {
+                let text = || if done { secured(members) } else { timeout_message(&waiting_for, &advice, wait) };
+                let outcome =
+                    self.format_outcome(text, || SecureOutput { secured: done, waiting_for: waiting_for.clone() });
                 return Ok(Outcome { exit: if done { Exit::Ok } else { Exit::TimedOut }, ..outcome });
             }
-            let news = [waiting_for, advice].concat();
-            if news != told {
+            let progress = [waiting_for, advice].concat();
+            if progress != last_progress {
                 // Progress is informational, and a failure to print it has nowhere to be reported.
-                let _ = writeln!(io::stderr(), "waiting for: {}", sanitize::line(&news.join("; ")));
-                told = news;
+                let _ = writeln!(io::stderr(), "waiting for: {}", sanitize::line(&progress.join("; ")));
+                last_progress = progress;
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Like [`Session::call`], for `Trust` RPCs, which require the admin socket.
-    async fn ask_socket<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(Trust) -> F) -> Result<T, CliError>
+    async fn call_trust<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(Trust) -> F) -> Result<T, CliError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
@@ -150,7 +151,7 @@ impl Session {
         let trust = TrustClient::new(self.target.connect_to_socket(what, deadline).await?);
         match timeout_at(deadline, call(trust)).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
-            Ok(Err(status)) => Err(failed(what.into(), effect, status)),
+            Ok(Err(status)) => Err(rpc_error(what.into(), effect, status)),
             Err(_) => Err(CliError::TimedOut { what: what.into(), effect, limit: self.timeout }),
         }
     }
@@ -163,7 +164,7 @@ fn secured(members: u32) -> String {
     )
 }
 
-fn not_yet(waiting_for: &[String], advice: &[String], wait: Duration) -> String {
+fn timeout_message(waiting_for: &[String], advice: &[String], wait: Duration) -> String {
     let mut text = format!(
         "Timed out after {} waiting for {}. Both plain and TLS connections are accepted for now; the switch completes \
         automatically once every node uses TLS.\n",
@@ -181,11 +182,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_holds_a_change_up_is_named_with_what_to_do() {
+    fn timeout_names_pending_nodes_and_advice() {
         let advice = "host3 was added and has never started: start autoradio-node there".to_owned();
-        let text = not_yet(&["host3".into()], &[advice], Duration::from_secs(120));
+        let text = timeout_message(&["host3".into()], &[advice], Duration::from_secs(120));
         assert!(text.contains("waiting for host3.") && text.ends_with("start autoradio-node there.\n"), "{text}");
     }
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL Made>NewToken Revoked>RevokeOutput Secured>SecureOutput ask>call ask_socket>call_trust listed>to_json told>last_progress news>progress late>timed_out not_yet>timeout_message who_holds_a_change_up_is_named_with_what_to_do>timeout_names_pending_nodes_and_advice

@@ -20,7 +20,7 @@ const UNCONFIRMED: [&str; 7] = [
 
 #[derive(Debug, PartialEq)]
 enum Outcome {
-    WentAhead,
+    Proceeded,
     Declined,
     NeedsYes,
 }
@@ -37,7 +37,7 @@ fn run(command: &str, input: impl Into<Stdio>) -> Outcome {
         .expect("radioctl runs");
     let text = String::from_utf8_lossy(&output.stderr);
     match output.status.code() {
-        Some(1) if text.contains("no socket") => Outcome::WentAhead,
+        Some(1) if text.contains("no socket") => Outcome::Proceeded,
         Some(1) if text.contains("not confirmed") => Outcome::Declined,
         Some(2) if text.contains("--yes") => Outcome::NeedsYes,
         _ => panic!("{command}: {} {text}", output.status),
@@ -59,9 +59,9 @@ fn inputs(text: &str) -> [File; 3] {
 #[test]
 fn commands_of_the_first_release_go_ahead_unless_the_answer_is_no() {
     for command in UNCONFIRMED {
-        assert_eq!(run(command, Stdio::null()), Outcome::WentAhead, "{command}");
+        assert_eq!(run(command, Stdio::null()), Outcome::Proceeded, "{command}");
         for text in ["", "\n", "y\n", "n\n", "No"] {
-            let expected = if text.starts_with(['n', 'N']) { Outcome::Declined } else { Outcome::WentAhead };
+            let expected = if text.starts_with(['n', 'N']) { Outcome::Declined } else { Outcome::Proceeded };
             for input in inputs(text) {
                 assert_eq!(run(command, input), expected, "{command} with {text:?}");
             }
@@ -80,15 +80,15 @@ fn closed_input_is_no_answer() {
 #[test]
 fn input_that_stays_open_and_empty_is_no_answer() {
     let (pipe, _writer) = io::pipe().unwrap();
-    assert_eq!(run(UNCONFIRMED[0], pipe), Outcome::WentAhead);
+    assert_eq!(run(UNCONFIRMED[0], pipe), Outcome::Proceeded);
     let (socket, _writer) = UnixStream::pair().unwrap();
-    assert_eq!(run(UNCONFIRMED[0], OwnedFd::from(socket)), Outcome::WentAhead);
+    assert_eq!(run(UNCONFIRMED[0], OwnedFd::from(socket)), Outcome::Proceeded);
 }
 
 #[test]
 fn only_an_answer_is_taken_from_the_input_of_a_script() {
     for mut input in inputs("y\nn\n/next.mp3\nn\n") {
-        for expected in [Outcome::WentAhead, Outcome::Declined, Outcome::WentAhead, Outcome::WentAhead] {
+        for expected in [Outcome::Proceeded, Outcome::Declined, Outcome::Proceeded, Outcome::Proceeded] {
             assert_eq!(run(UNCONFIRMED[0], input.try_clone().unwrap()), expected);
         }
         let mut rest = String::new();
@@ -100,11 +100,9 @@ fn only_an_answer_is_taken_from_the_input_of_a_script() {
 #[test]
 fn later_commands_need_an_explicit_yes() {
     for command in ["dj delete /x.mp3 anna", "source kick /x.mp3", "delete-file night.flac"] {
-        for (text, expected) in [("", Outcome::NeedsYes), ("n\n", Outcome::Declined), ("y\n", Outcome::WentAhead)] {
+        for (text, expected) in [("", Outcome::NeedsYes), ("n\n", Outcome::Declined), ("y\n", Outcome::Proceeded)] {
             let [pipe, ..] = inputs(text);
             assert_eq!(run(command, pipe), expected, "{command} with {text:?}");
         }
     }
 }
-
-//~ WentAhead>Proceeded

@@ -4,7 +4,7 @@ use std::{fs::File, process::Command};
 
 #[test]
 fn endless_input_is_refused_with_its_limit() {
-    for (arguments, code, said) in [
+    for (arguments, code, expected) in [
         ("apply -f /dev/zero", 2, "limit of 16 MiB"),
         ("apply -f -", 2, "limit of 16 MiB"),
         ("import /dev/zero", 2, "limit of 16 MiB"),
@@ -22,8 +22,6 @@ fn endless_input_is_refused_with_its_limit() {
             .output()
             .expect("radioctl runs");
         let text = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(code) && text.contains(said), "{arguments}: {} {text}", output.status);
+        assert!(output.status.code() == Some(code) && text.contains(expected), "{arguments}: {} {text}", output.status);
     }
 }
-
-//~ said>expected

@@ -6,9 +6,9 @@ use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, v
 use autoradio_etcd::WatchHub;
 use autoradio_events::Reporter;
 use autoradio_placement::bandwidth::Limit;
-use autoradio_runtime::{connection_limits::Fair, supervisor::Lasting};
+use autoradio_runtime::{connection_limits::FairLimiter, supervisor::Supervisor};
 use autoradio_sources::FallbackFiller;
-use autoradio_stream::{Fabric, ingest::Ingest, logs::OnAir, origin::Claims};
+use autoradio_stream::{Replication, ingest::Ingest, logs::MountLogs, origin::Claims};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
@@ -42,7 +42,7 @@ pub struct Context {
     /// Owns every task of the node; the node has stopped when it is empty.
     pub tasks: TaskTracker,
     /// Supervises the tasks that must run as long as the node does.
-    pub lasting: Lasting,
+    pub supervisor: Supervisor,
 }
 
 impl Context {
@@ -50,7 +50,7 @@ impl Context {
     #[must_use]
     pub fn new(config: Arc<Config>, raft: RaftHandle, view: ViewHandle, watch_hub: Arc<WatchHub>) -> Self {
         let (metrics, stop, tasks) = (Arc::new(Metrics::default()), CancellationToken::new(), TaskTracker::new());
-        let lasting = Lasting::new(tasks.clone(), stop.clone(), metrics.broken_tasks_total.clone());
+        let supervisor = Supervisor::new(tasks.clone(), stop.clone(), metrics.broken_tasks_total.clone());
         let peers = raft.peers().clone();
         let https = autoradio_https::Context {
             raft: raft.clone(),
@@ -64,11 +64,11 @@ impl Context {
             raft: raft.clone(),
             view: view.clone(),
             peers: peers.clone(),
-            on_air: OnAir::default(),
+            logs: MountLogs::default(),
             metrics: metrics.stream.clone(),
             stop: stop.clone(),
             tasks: tasks.clone(),
-            lasting: lasting.clone(),
+            supervisor: supervisor.clone(),
         };
         let sources = sources_context(&config, &stream, &metrics);
         let http = http_context(&config, stream, &sources, &https, &metrics);
@@ -82,7 +82,7 @@ impl Context {
             stop: stop.clone(),
             tasks: tasks.clone(),
         };
-        Self { config, raft, view, peers, http, sources, etcd, https, metrics, stop, tasks, lasting }
+        Self { config, raft, view, peers, http, sources, etcd, https, metrics, stop, tasks, supervisor }
     }
 }
 
@@ -96,13 +96,13 @@ fn sources_context(
         raft: stream.raft.clone(),
         view: stream.view.clone(),
         peers: stream.peers.clone(),
-        on_air: stream.on_air.clone(),
+        on_air: stream.logs.clone(),
         transcoders: autoradio_sources::Transcoders::default(),
         rendition_formats: autoradio_sources::RenditionFormats::default(),
         problems: metrics.stream.problems.clone(),
         metrics: metrics.sources.clone(),
         tasks: stream.tasks.clone(),
-        lasting: stream.lasting.clone(),
+        lasting: stream.supervisor.clone(),
     }
 }
 
@@ -114,7 +114,7 @@ fn http_context(
     metrics: &Metrics,
 ) -> autoradio_http::Context {
     let plain_addresses = config.reporting.log_addresses == Addresses::Plain;
-    let (replication, filler) = (Fabric::new(stream.clone()), FallbackFiller(sources.clone()));
+    let (replication, filler) = (Replication::new(stream.clone()), FallbackFiller(sources.clone()));
     let claims = Claims::new(stream.clone(), Arc::new(replication), Arc::new(filler));
     autoradio_http::Context {
         config: Arc::new(config.http()),
@@ -123,7 +123,7 @@ fn http_context(
         certificate: https.certificate.clone(),
         https_ports: autoradio_http::HttpsPorts::default(),
         handover: Arc::default(),
-        listener_places: Fair::new(usize::try_from(config.max_clients).unwrap_or(usize::MAX)),
+        listener_slots: FairLimiter::new(usize::try_from(config.max_clients).unwrap_or(usize::MAX)),
         bandwidth: autoradio_http::Bandwidth::new(Limit {
             mbit_per_s: config.bwlimit_mbit_per_s,
             is_guess: config.detected.bwlimit_is_guess,
@@ -136,11 +136,9 @@ fn http_context(
         raft: stream.raft,
         view: stream.view,
         peers: stream.peers,
-        on_air: stream.on_air,
+        logs: stream.logs,
         stop: stream.stop,
         tasks: stream.tasks,
-        lasting: stream.lasting,
+        supervisor: stream.supervisor,
     }
 }
-
-//~ lasting>supervisor

@@ -11,11 +11,11 @@ use crate::{
         args::{Cli, CliCommand},
     },
     log, priority, process,
-    watchdog::{self, Patience},
+    watchdog::{self, Timeouts},
 };
 
 /// How long to wait for remaining tasks and blocking calls at exit.
-const LAST_TASKS: Duration = Duration::from_millis(500);
+const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The exit code for a wrong command line.
 const USAGE_ERROR: u8 = 2;
@@ -24,7 +24,7 @@ const USAGE_ERROR: u8 = 2;
 #[must_use]
 pub fn main() -> ExitCode {
     if let Err(error) = autoradio_runtime::inherited::adopt() {
-        log::say(format_args!(
+        log::print_error(format_args!(
             "cannot use the descriptors announced by LISTEN_FDS: {error}; check what sets that variable"
         ));
         return ExitCode::FAILURE;
@@ -33,7 +33,7 @@ pub fn main() -> ExitCode {
     let layers = match Layers::read() {
         Ok(layers) => layers,
         Err(reason) => {
-            log::say(reason);
+            log::print_error(reason);
             return ExitCode::FAILURE;
         }
     };
@@ -49,11 +49,11 @@ pub fn main() -> ExitCode {
     if let CliCommand::Run(options) | CliCommand::Init(options) | CliCommand::Join { options, .. } = &cli.command {
         priority::raise();
         if let Err(error) = log::start(options) {
-            log::say(format_args!("cannot start logging: {error}"));
+            log::print_error(format_args!("cannot start logging: {error}"));
             return ExitCode::FAILURE;
         }
-        for complaint in &layers.complaints {
-            tracing::warn!("{complaint}");
+        for warning in &layers.warnings {
+            tracing::warn!("{warning}");
         }
     }
     let code = run(cli.command);
@@ -62,20 +62,18 @@ pub fn main() -> ExitCode {
 }
 
 fn run(command: CliCommand) -> ExitCode {
-    let (runtime, ending) = match watchdog::runtime(Patience::USUAL) {
+    let (runtime, ending) = match watchdog::runtime(Timeouts::DEFAULT) {
         Ok(watched) => watched,
         Err(error) => {
-            log::say(format_args!("the runtime did not start: {error}"));
+            log::print_error(format_args!("the runtime did not start: {error}"));
             return ExitCode::FAILURE;
         }
     };
     let ended = runtime.block_on(process::run(command, &ending));
     // Dropping the runtime would wait forever for a hung disk or name server.
-    runtime.shutdown_timeout(LAST_TASKS);
+    runtime.shutdown_timeout(EXIT_TIMEOUT);
     ended.unwrap_or_else(|error| {
-        log::say(process::explain(&error));
+        log::print_error(process::explain(&error));
         process::exit_code(&error)
     })
 }
-
-//~ LAST_TASKS>EXIT_TIMEOUT complaint>warning

@@ -7,9 +7,9 @@ use autoradio_cluster::{
     tls,
     trust::now_ms,
 };
-use autoradio_placement::doctor::{Certificate, Examination, Probe, Service, probes};
+use autoradio_placement::doctor::{Certificate, Diagnostics, Probe, Service, probes};
 use autoradio_proto::peer::{AnnouncedEvent, ExamineReply};
-use autoradio_runtime::{input, open_files::Places};
+use autoradio_runtime::{input, open_files::ConnectionLimits};
 use futures_util::{StreamExt, future::join_all};
 use rustix::process::{Resource, getrlimit};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
@@ -19,7 +19,7 @@ use tokio_stream::wrappers::{BroadcastStream, errors::BroadcastStreamRecvError::
 use crate::context::Context;
 
 /// Timeout for a port probe. It allows for a lost SYN, which is resent after a second.
-const CONNECT_LIMIT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[tonic::async_trait]
 impl Inspector for Context {
@@ -28,7 +28,7 @@ impl Inspector for Context {
     }
 
     fn events(&self) -> Announcements {
-        let events = BroadcastStream::new(self.http.reporter.events.follow()).map(|next| match next {
+        let events = BroadcastStream::new(self.http.reporter.events.subscribe()).map(|next| match next {
             Ok(announced) => AnnouncedEvent { json: announced.json(), missed: 0 },
             Err(Lagged(missed)) => AnnouncedEvent { json: String::new(), missed },
         });
@@ -36,7 +36,7 @@ impl Inspector for Context {
     }
 }
 
-async fn examine(context: &Context) -> Examination {
+async fn examine(context: &Context) -> Diagnostics {
     let (asked_ms, view, space) = (now_ms(), context.view.now(), context.raft.space());
     let (ports, icecast, certificates, open_files) = tokio::join!(
         join_all(probes(&view).into_iter().map(|probe| try_port(probe, &view.settings.domain))),
@@ -44,10 +44,10 @@ async fn examine(context: &Context) -> Examination {
         certificates(context),
         spawn_blocking(|| std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)),
     );
-    Examination {
+    Diagnostics {
         open_files: open_files.unwrap_or_default() as u64,
         open_files_max: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
-        open_files_wanted: Places::files_wanted(context.config.places.asked()),
+        open_files_wanted: ConnectionLimits::files_wanted(context.config.places.requested_listeners()),
         disk_available_bytes: space.available_bytes,
         disk_needed_bytes: space.needed_bytes,
         icecast,
@@ -60,7 +60,7 @@ async fn examine(context: &Context) -> Examination {
 async fn try_port(probe: Probe, domain: &str) -> (Probe, Option<String>) {
     let tried = match probe.service {
         Service::DnsUdp => autoradio_dns::lookup::probe(probe.address, domain).await,
-        _ => match timeout(CONNECT_LIMIT, TcpStream::connect(probe.address)).await {
+        _ => match timeout(CONNECT_TIMEOUT, TcpStream::connect(probe.address)).await {
             Ok(connected) => connected.map(drop),
             Err(_) => Err(io::ErrorKind::TimedOut.into()),
         },
@@ -82,7 +82,7 @@ async fn certificates(context: &Context) -> Vec<Certificate> {
             "It is renewed automatically. Check the node's log for renewal errors.",
         );
     }
-    if let Some(facts) = context.https.certificate.get().map(|certified| certified.facts) {
+    if let Some(facts) = context.https.certificate.get().map(|certified| certified.info) {
         let renewal =
             "Replace the certificate files. For an ACME certificate, check radioctl status for renewal errors.";
         add("the certificate for HTTPS", Some((facts.not_before_s, facts.not_after_s)), renewal);
@@ -103,7 +103,5 @@ async fn file_valid_s(path: &Path) -> Option<(i64, i64)> {
 }
 
 fn valid_s(certificate: &CertificateDer<'_>) -> Option<(i64, i64)> {
-    tls::facts(certificate).map(|facts| (facts.not_before_s, facts.not_after_s))
+    tls::certificate_info(certificate).map(|facts| (facts.not_before_s, facts.not_after_s))
 }
-
-//~ CONNECT_LIMIT>CONNECT_TIMEOUT

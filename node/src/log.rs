@@ -35,31 +35,31 @@ const LINES_MAX: usize = 8_192;
 const LINE_BYTES_MAX: usize = 8_192;
 
 /// How long an exiting process waits for the queue to drain.
-const LAST_LIMIT: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How often a full queue at exit, or a full non-blocking descriptor, is retried.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
-static OUTPUT: OnceLock<Lines> = OnceLock::new();
-static ERRORS: OnceLock<Lines> = OnceLock::new();
+static OUTPUT: OnceLock<LineQueue> = OnceLock::new();
+static ERRORS: OnceLock<LineQueue> = OnceLock::new();
 
 /// A handle to the queue of one output stream. Cheap to clone.
 #[derive(Clone, Debug)]
-struct Lines {
+struct LineQueue {
     queue: SyncSender<Message>,
     lost: Arc<AtomicU64>,
-    form: Form,
+    form: LineFormat,
 }
 
 /// The format of lines that this module writes itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum LineFormat {
     Text,
     /// A JSON object with the same keys as a log event.
     Json,
 }
 
-impl Form {
+impl LineFormat {
     fn line(self, level: &str, text: &str) -> Vec<u8> {
         match self {
             Self::Text => format!("{}\n", text_message(text)).into_bytes(),
@@ -70,12 +70,12 @@ impl Form {
         }
     }
 
-    fn complaint(self, lost: u64) -> Vec<u8> {
+    fn lost_notice(self, lost: u64) -> Vec<u8> {
         self.line("WARN", &format!("{lost} lines were lost here, because the log's reader was too slow"))
     }
 
     /// Truncates a long line. Truncated JSON would be invalid, so it is wrapped in a new object.
-    fn cut(self, line: &[u8]) -> Vec<u8> {
+    fn truncate(self, line: &[u8]) -> Vec<u8> {
         let beginning = |bytes: usize| String::from_utf8_lossy(line.get(..bytes).unwrap_or(line)).into_owned() + "…";
         match self {
             Self::Text => (beginning(LINE_BYTES_MAX) + "\n").into_bytes(),
@@ -94,12 +94,12 @@ fn text_message(text: &str) -> String {
 enum Message {
     Line(Vec<u8>),
     /// A flush request, acknowledged once all earlier lines are written.
-    Last(SyncSender<()>),
+    Flush(SyncSender<()>),
 }
 
-impl Lines {
+impl LineQueue {
     /// Starts the thread that writes to `out`.
-    fn start(name: &str, form: Form, out: impl Write + Send + 'static) -> io::Result<Self> {
+    fn start(name: &str, form: LineFormat, out: impl Write + Send + 'static) -> io::Result<Self> {
         let (queue, receiver) = sync_channel(LINES_MAX);
         let lost = Arc::new(AtomicU64::new(0));
         let lines = Self { queue, lost: lost.clone(), form };
@@ -109,17 +109,17 @@ impl Lines {
 
     /// Starts a writer on a duplicate of `descriptor`. A blocked write through the standard library's handles would
     /// keep them locked.
-    fn of(name: &str, form: Form, descriptor: BorrowedFd<'_>) -> io::Result<Self> {
+    fn of(name: &str, form: LineFormat, descriptor: BorrowedFd<'_>) -> io::Result<Self> {
         Self::start(name, form, File::from(descriptor.try_clone_to_owned()?))
     }
 
     /// Queues a line, or drops it if the queue is full. Never blocks.
     fn put(&self, line: &[u8]) {
-        let mut line = if line.len() > LINE_BYTES_MAX { self.form.cut(line) } else { line.to_vec() };
+        let mut line = if line.len() > LINE_BYTES_MAX { self.form.truncate(line) } else { line.to_vec() };
         // Put the count of dropped lines before this line, where they would have been.
         let lost = self.lost.swap(0, Relaxed);
         if lost > 0 {
-            line.splice(..0, self.form.complaint(lost));
+            line.splice(..0, self.form.lost_notice(lost));
         }
         if let Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) = self.queue.try_send(Message::Line(line)) {
             self.lost.fetch_add(lost + 1, Relaxed);
@@ -128,13 +128,13 @@ impl Lines {
 
     /// Waits until all is written, for [`LAST_LIMIT`] at most.
     fn finish(&self) {
-        let deadline = Instant::now() + LAST_LIMIT;
+        let deadline = Instant::now() + FLUSH_TIMEOUT;
         let (done, written) = sync_channel(1);
-        while let Err(TrySendError::Full(_)) = self.queue.try_send(Message::Last(done.clone())) {
+        while let Err(TrySendError::Full(_)) = self.queue.try_send(Message::Flush(done.clone())) {
             if Instant::now() >= deadline {
                 return;
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(RETRY_INTERVAL);
         }
         // On timeout, the remaining lines are lost when the process exits.
         let _in_time = written.recv_timeout(deadline.saturating_duration_since(Instant::now()));
@@ -149,13 +149,13 @@ fn write_all(out: &mut impl Write, mut bytes: &[u8]) {
             Ok(written) => bytes = bytes.get(written..).unwrap_or_default(),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             // Another program sharing the terminal has made it non-blocking.
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => std::thread::sleep(LOOK_EVERY),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => std::thread::sleep(RETRY_INTERVAL),
             Err(_) => return,
         }
     }
 }
 
-fn write(queue: &Receiver<Message>, lost: &AtomicU64, form: Form, mut out: impl Write) {
+fn write(queue: &Receiver<Message>, lost: &AtomicU64, form: LineFormat, mut out: impl Write) {
     loop {
         let message = match queue.try_recv() {
             Ok(message) => message,
@@ -164,7 +164,7 @@ fn write(queue: &Receiver<Message>, lost: &AtomicU64, form: Form, mut out: impl 
             Err(TryRecvError::Empty) => {
                 let lost = lost.swap(0, Relaxed);
                 if lost > 0 {
-                    write_all(&mut out, &form.complaint(lost));
+                    write_all(&mut out, &form.lost_notice(lost));
                 }
                 let Ok(message) = queue.recv() else { return };
                 message
@@ -173,12 +173,12 @@ fn write(queue: &Receiver<Message>, lost: &AtomicU64, form: Form, mut out: impl 
         match message {
             Message::Line(line) => write_all(&mut out, &line),
             // The requester may have timed out already.
-            Message::Last(done) => drop(done.try_send(())),
+            Message::Flush(done) => drop(done.try_send(())),
         }
     }
 }
 
-impl Write for Lines {
+impl Write for LineQueue {
     /// The subscriber writes exactly one line per call.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         self.put(line);
@@ -190,7 +190,7 @@ impl Write for Lines {
     }
 }
 
-impl<'a> MakeWriter<'a> for Lines {
+impl<'a> MakeWriter<'a> for LineQueue {
     type Writer = Self;
 
     fn make_writer(&'a self) -> Self {
@@ -203,10 +203,10 @@ impl<'a> MakeWriter<'a> for Lines {
 /// # Errors
 /// The threads cannot be started.
 pub fn start(options: &Options) -> io::Result<()> {
-    let form = if options.log_format == LogFormat::Json { Form::Json } else { Form::Text };
-    let errors = Lines::of("log", form, io::stderr().as_fd())?;
+    let form = if options.log_format == LogFormat::Json { LineFormat::Json } else { LineFormat::Text };
+    let errors = LineQueue::of("log", form, io::stderr().as_fd())?;
     // Command output is plain text in every log format.
-    let _first = OUTPUT.set(Lines::of("output", Form::Text, io::stdout().as_fd())?);
+    let _first = OUTPUT.set(LineQueue::of("output", LineFormat::Text, io::stdout().as_fd())?);
     let _first = ERRORS.set(errors.clone());
     std::panic::set_hook(Box::new(panicked));
     let (filter, no_levels) = filter::filter(&options.log_level);
@@ -219,7 +219,7 @@ pub fn start(options: &Options) -> io::Result<()> {
     match options.log_format {
         LogFormat::Text if !autoradio_runtime::socket_unit::is_expected() => log.with(lines).init(),
         LogFormat::Text | LogFormat::Journal => log.with(lines.without_time().with_ansi(false)).init(),
-        LogFormat::Json => log.with(lines.with_ansi(false).event_format(json::Objects)).init(),
+        LogFormat::Json => log.with(lines.with_ansi(false).event_format(json::JsonFormat)).init(),
     }
     for word in no_levels {
         tracing::warn!("--log-level {word:?} is not a level: use error, warn, info, debug, trace or MODULE=LEVEL");
@@ -233,11 +233,11 @@ fn panicked(panic: &PanicHookInfo<'_>) {
     let trace = std::backtrace::Backtrace::capture();
     let trace =
         if trace.status() == std::backtrace::BacktraceStatus::Captured { format!("\n{trace}") } else { String::new() };
-    say(format_args!("thread '{}' {panic}{trace}", thread.name().unwrap_or("<unnamed>")));
+    print_error(format_args!("thread '{}' {panic}{trace}", thread.name().unwrap_or("<unnamed>")));
 }
 
 /// Prints a message for the user on standard error, without blocking.
-pub fn say(text: impl Display) {
+pub fn print_error(text: impl Display) {
     match ERRORS.get() {
         Some(errors) => errors.put(&errors.form.line("ERROR", &text.to_string())),
         None => eprintln!("{}", text_message(&text.to_string())),
@@ -245,7 +245,7 @@ pub fn say(text: impl Display) {
 }
 
 /// Prints a command's result on standard output, without blocking.
-pub fn answer(text: impl Display) {
+pub fn print_output(text: impl Display) {
     let text = sanitize::lines(&text.to_string());
     match OUTPUT.get() {
         Some(output) => output.put(format!("{text}\n").as_bytes()),
@@ -268,9 +268,9 @@ mod tests {
 
     /// Regression: an unread log blocked the threads that wrote to it, which stopped the audio.
     #[test]
-    fn nobody_waits_for_who_does_not_read_and_what_was_lost_is_counted_where_it_was() {
+    fn stalled_reader_never_blocks_and_lost_lines_are_counted() {
         let (reader, writer) = io::pipe().unwrap();
-        let lines = Lines::start("test", Form::Text, writer).unwrap();
+        let lines = LineQueue::start("test", LineFormat::Text, writer).unwrap();
         // Far more than the pipe and the queue hold.
         let all = LINES_MAX + 4_096;
         let long = "x".repeat(100);
@@ -281,15 +281,15 @@ mod tests {
         assert!(began.elapsed() < Duration::from_secs(20), "logging must not block");
         let began = Instant::now();
         lines.finish();
-        assert!(began.elapsed() < LAST_LIMIT * 10, "flushing must time out");
+        assert!(began.elapsed() < FLUSH_TIMEOUT * 10, "flushing must time out");
 
         let mut reader = BufReader::new(reader).lines().map(Result::unwrap);
         let (mut next, mut lost) = (0, 0);
         while next < all {
             let line = reader.next().unwrap();
             match line.strip_prefix("autoradio-node: ") {
-                Some(told) => {
-                    let count: usize = told.split_once(" lines were lost here").unwrap().0.parse().unwrap();
+                Some(notice) => {
+                    let count: usize = notice.split_once(" lines were lost here").unwrap().0.parse().unwrap();
                     (next, lost) = (next + count, lost + count);
                 }
                 None => {
@@ -307,7 +307,7 @@ mod tests {
     #[test]
     fn a_long_line_is_cut_and_the_last_one_is_written_before_the_end() {
         let (reader, writer) = io::pipe().unwrap();
-        let lines = Lines::start("test", Form::Text, writer).unwrap();
+        let lines = LineQueue::start("test", LineFormat::Text, writer).unwrap();
         lines.put(&vec![b'y'; LINE_BYTES_MAX * 3]);
         lines.put(b"last\n");
         lines.finish();
@@ -321,12 +321,12 @@ mod tests {
         let untrusted = "a\nb\u{1b}[2J\u{9b}\u{2028}\u{202e} http://u:SECRET@a.test/?SECRET";
         let log = || tracing::warn!(display = %untrusted, string = untrusted, "{untrusted}");
         let (reader, writer) = io::pipe().unwrap();
-        let lines = Lines::start("test", Form::Text, writer).unwrap();
+        let lines = LineQueue::start("test", LineFormat::Text, writer).unwrap();
         let builder = || tracing_subscriber::fmt().with_ansi(false).with_writer(lines.clone());
         tracing::subscriber::with_default(builder().fmt_fields(fields::SafeFields).finish(), log);
-        tracing::subscriber::with_default(builder().event_format(json::Objects).finish(), log);
-        lines.put(&Form::Json.line("ERROR", untrusted));
-        lines.put(&Form::Text.line("ERROR", untrusted));
+        tracing::subscriber::with_default(builder().event_format(json::JsonFormat).finish(), log);
+        lines.put(&LineFormat::Json.line("ERROR", untrusted));
+        lines.put(&LineFormat::Text.line("ERROR", untrusted));
         lines.finish();
         drop(lines);
         let all: Vec<_> = BufReader::new(reader).lines().map(Result::unwrap).collect();
@@ -340,18 +340,19 @@ mod tests {
     #[test]
     fn as_json_every_line_is_an_object_however_long() {
         let (reader, writer) = io::pipe().unwrap();
-        let lines = Lines::start("test", Form::Json, writer).unwrap();
+        let lines = LineQueue::start("test", LineFormat::Json, writer).unwrap();
         lines.lost.store(7, Relaxed);
-        lines.put(&Form::Json.line("ERROR", "the disk \"failed\"\n"));
+        lines.put(&LineFormat::Json.line("ERROR", "the disk \"failed\"\n"));
         lines.put(format!("{{\"message\":\"{}\"}}\n", "\\\"é".repeat(LINE_BYTES_MAX)).as_bytes());
         lines.finish();
         drop(lines);
         let all: Vec<serde_json::Value> =
             BufReader::new(reader).lines().map(|line| serde_json::from_str(&line.unwrap()).unwrap()).collect();
-        let said = |at: usize| all[at]["message"].as_str().unwrap();
-        assert_eq!((all.len(), said(1)), (3, "the disk \"failed\"\n"));
-        assert!(said(0).starts_with("7 lines were lost") && said(2).starts_with("a line was cut: {"), "{all:?}");
+        let message_at = |at: usize| all[at]["message"].as_str().unwrap();
+        assert_eq!((all.len(), message_at(1)), (3, "the disk \"failed\"\n"));
+        assert!(
+            message_at(0).starts_with("7 lines were lost") && message_at(2).starts_with("a line was cut: {"),
+            "{all:?}"
+        );
     }
 }
-
-//~ LAST_LIMIT>FLUSH_TIMEOUT LOOK_EVERY>RETRY_INTERVAL Lines>LineQueue Form>LineFormat complaint>lost_notice cut>truncate Last>Flush say>print_error answer>print_output told>notice said>message_at nobody_waits_for_who_does_not_read_and_what_was_lost_is_counted_where_it_was>stalled_reader_never_blocks_and_lost_lines_are_counted

@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use autoradio_runtime::{hardware, uptime::Life};
+use autoradio_runtime::{hardware, uptime::Lifecycle};
 use prometheus_client::{
     encoding::text::{encode_eof, encode_registry},
     metrics::counter::Counter,
@@ -35,7 +35,7 @@ pub struct Metrics {
     /// Tasks restarted after a panic or an early exit.
     pub broken_tasks_total: Counter,
     /// The node's start time and readiness.
-    pub life: Life,
+    pub life: Lifecycle,
     reports: AtomicU64,
     sent_rate: Mutex<RateMeter>,
     replication_rate: Mutex<RateMeter>,
@@ -54,7 +54,7 @@ impl Default for Metrics {
             dns: autoradio_dns::Metrics::default(),
             leaders_seen_total: Counter::default(),
             broken_tasks_total: Counter::default(),
-            life: Life::default(),
+            life: Lifecycle::default(),
             reports: AtomicU64::new(0),
             sent_rate: Mutex::default(),
             replication_rate: Mutex::default(),
@@ -92,7 +92,7 @@ impl Metrics {
 
     /// Bytes of audio per second sent to other nodes.
     pub(crate) fn replication_rate(&self) -> u64 {
-        let sent = self.stream.fabric_sent_bytes_total.get();
+        let sent = self.stream.replication_sent_bytes_total.get();
         self.replication_rate.lock().expect("the lock is not poisoned").rate(self.life.uptime(), sent)
     }
 

@@ -20,7 +20,7 @@ use autoradio_text::sanitize;
 use sd_notify::NotifyState;
 
 /// Timeout for sending a descriptor to systemd.
-const STORE_LIMIT: Duration = Duration::from_secs(3);
+const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Extra stop time requested while a restart waits: enough for the next attempt, the handover and the shutdown.
 const MORE_TIME_US: u32 = 40_000_000;
 
@@ -43,16 +43,16 @@ pub(super) fn stopping() {
 /// Pings systemd's watchdog.
 pub(crate) fn alive() {
     // A lost ping is harmless, because another one follows.
-    let _told = tell(&[NotifyState::Watchdog]);
+    let _sent = try_send(&[NotifyState::Watchdog]);
 }
 
 /// Whether the process runs under systemd with a notification socket.
-pub(crate) fn is_heard() -> bool {
+pub(crate) fn is_enabled() -> bool {
     std::env::var_os("NOTIFY_SOCKET").is_some()
 }
 
 /// Asks systemd to extend the stop timeout.
-pub(crate) fn more_time(status: &str) {
+pub(crate) fn extend_timeout(status: &str) {
     send(&[NotifyState::ExtendTimeoutUsec(MORE_TIME_US), NotifyState::Status(status)]);
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn more_time(status: &str) {
 pub(crate) fn store(name: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
     let socket = UnixDatagram::unbound()?;
     socket.connect_addr(&address(&std::env::var_os("NOTIFY_SOCKET").unwrap_or_default())?)?;
-    socket.set_write_timeout(Some(STORE_LIMIT))?;
+    socket.set_write_timeout(Some(STORE_TIMEOUT))?;
     socket.send(format!("FDSTOREREMOVE=1\nFDNAME={name}\n").as_bytes())?;
     // Without FDPOLL=0 systemd drops a socket whose other end is closed.
     fd_bundle::send(&socket, format!("FDSTORE=1\nFDNAME={name}\nFDPOLL=0\n").as_bytes(), &[descriptor])
@@ -72,12 +72,12 @@ pub(crate) fn forget(name: &str) {
 }
 
 fn send(state: &[NotifyState<'_>]) {
-    if let Err(error) = tell(state) {
+    if let Err(error) = try_send(state) {
         tracing::debug!(%error, "cannot notify systemd");
     }
 }
 
-fn tell(state: &[NotifyState<'_>]) -> io::Result<()> {
+fn try_send(state: &[NotifyState<'_>]) -> io::Result<()> {
     let Some(path) = std::env::var_os("NOTIFY_SOCKET") else { return Ok(()) };
     let text: String = state.iter().map(|state| format!("{state}\n")).collect();
     let socket = UnixDatagram::unbound()?;
@@ -92,5 +92,3 @@ fn address(path: &OsStr) -> io::Result<SocketAddr> {
         None => SocketAddr::from_pathname(path),
     }
 }
-
-//~ STORE_LIMIT>STORE_TIMEOUT is_heard>is_enabled more_time>extend_timeout tell>try_send _told>_sent

@@ -15,18 +15,18 @@ use autoradio_proto::admin::{
 };
 use autoradio_store::StoreError;
 use autoradio_text::shell;
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::{
     config::{
-        Config, Facts,
+        Config, HostFacts,
         args::{CliCommand, Options},
         resolve,
     },
     daemon::{Daemon, SetupError, Start, StartError, identity, socket},
     log, notify, progress, restart, service,
-    watchdog::{self, Ending},
+    watchdog::{self, Shutdown},
 };
 
 /// Exit code for all other failures.
@@ -49,9 +49,10 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
         _ => error.downcast_ref::<StartError>(),
     };
     match start {
-        Some(StartError::Twin(_) | StartError::Store(StoreError::Damaged { .. } | StoreError::MovedAside { .. })) => {
-            ExitCode::from(EXIT_DAMAGED)
-        }
+        Some(
+            StartError::DuplicateNodeId(_)
+            | StartError::Store(StoreError::Damaged { .. } | StoreError::MovedAside { .. }),
+        ) => ExitCode::from(EXIT_DAMAGED),
         Some(StartError::Store(StoreError::Io { .. } | StoreError::SnapshotLost { .. })) => ExitCode::from(EXIT_DISK),
         _ => ExitCode::FAILURE,
     }
@@ -68,7 +69,7 @@ pub fn explain(error: &anyhow::Error) -> String {
 }
 
 /// The error for a join token passed as an argument.
-const IN_ARGV: &str = "do not put a join token in the command line or the environment, where other users can read it: \
+const TOKEN_IN_ARGV: &str = "do not put a join token in the command line or the environment, where other users can read it: \
 omit it to be prompted, or use --token-file FILE (- for standard input). This token may have been exposed; \
 run radioctl token revoke on a member";
 
@@ -83,10 +84,10 @@ const RPC_TIMEOUT: Duration = Duration::from_secs(140);
 ///
 /// # Errors
 /// The command failed. The error is meant for the user.
-pub async fn run(command: CliCommand, ending: &Ending) -> anyhow::Result<ExitCode> {
+pub async fn run(command: CliCommand, shutdown: &Shutdown) -> anyhow::Result<ExitCode> {
     let (options, join) = match command {
         CliCommand::Version => {
-            log::answer(format_args!("autoradio-node {}", env!("CARGO_PKG_VERSION")));
+            log::print_output(format_args!("autoradio-node {}", env!("CARGO_PKG_VERSION")));
             return Ok(ExitCode::SUCCESS);
         }
         CliCommand::Generate { dir } => {
@@ -97,14 +98,16 @@ pub async fn run(command: CliCommand, ending: &Ending) -> anyhow::Result<ExitCod
             crate::demo::run(seconds).await?;
             return Ok(ExitCode::SUCCESS);
         }
-        CliCommand::Run(options) => return serve(configure(&options, Facts::gather_at_boot(&options))?, ending).await,
+        CliCommand::Run(options) => {
+            return serve(configure(&options, HostFacts::gather_at_boot(&options))?, shutdown).await;
+        }
         CliCommand::Init(options) => (options, None),
         CliCommand::Join { host, token_file, token, extra, options } => {
-            anyhow::ensure!(token.is_none() && extra.is_none(), "{IN_ARGV}");
+            anyhow::ensure!(token.is_none() && extra.is_none(), "{TOKEN_IN_ARGV}");
             (options, Some((host, token_file)))
         }
     };
-    let config = configure(&options, Facts::gather(&options))?;
+    let config = configure(&options, HostFacts::gather(&options))?;
     if is_member_already(&config).await? {
         return Ok(ExitCode::SUCCESS);
     }
@@ -114,27 +117,27 @@ pub async fn run(command: CliCommand, ending: &Ending) -> anyhow::Result<ExitCod
     };
     let _progress = progress::show(&config);
     if let Some(path) = &config.admin_socket
-        && let Some(reply) = ask_daemon(path, &start, &config.given).await?
+        && let Some(reply) = call_daemon(path, &start, &config.given).await?
     {
         // Only a client prints the warnings. A daemon has already logged them.
-        reply.warnings.iter().chain(&not_taken(std::env::args().skip(2))).for_each(log::say);
-        tell(&reply, &start);
+        reply.warnings.iter().chain(&ignored_options(std::env::args().skip(2))).for_each(log::print_error);
+        print_result(&reply, &start);
         return Ok(ExitCode::SUCCESS);
     }
     service::refuse_root(&config.data_dir)?;
-    let mut signals = Signals::heed(ending)?;
-    let Some(daemon) = signals.or(Daemon::open(config)).await else { return Ok(ExitCode::SUCCESS) };
+    let mut signals = Signals::install(shutdown)?;
+    let Some(daemon) = signals.unless_stopped(Daemon::open(config)).await else { return Ok(ExitCode::SUCCESS) };
     let daemon = daemon?;
-    match signals.or(daemon.start(start.clone())).await {
-        None => return Ok(stop(daemon, 0, ending).await),
-        Some(Ok(reply)) => tell(&reply, &start),
-        Some(Err(error @ SetupError::NotSettled { .. })) => log::say(&error),
+    match signals.unless_stopped(daemon.start(start.clone())).await {
+        None => return Ok(stop(daemon, 0, shutdown).await),
+        Some(Ok(reply)) => print_result(&reply, &start),
+        Some(Err(error @ SetupError::NotSettled { .. })) => log::print_error(&error),
         Some(Err(error)) => {
-            stop(daemon, EXIT_FAILURE, ending).await;
+            stop(daemon, EXIT_FAILURE, shutdown).await;
             return Err(error.into());
         }
     }
-    until_the_end(daemon, signals, ending).await
+    run_until_stopped(daemon, signals, shutdown).await
 }
 
 /// Whether the node is already a cluster member, according to the running daemon or the data directory.
@@ -145,13 +148,13 @@ async fn is_member_already(config: &Config) -> anyhow::Result<bool> {
         let mut daemon = SetupClient::new(channel);
         let state = tokio::time::timeout(STATE_TIMEOUT, daemon.state(StateRequest {})).await??.into_inner();
         if state.initialised {
-            log::answer(format_args!("{} is a member of cluster {} already", state.name, state.cluster_id));
+            log::print_output(format_args!("{} is a member of cluster {} already", state.name, state.cluster_id));
         }
         return Ok(state.initialised);
     }
     let Some(found) = identity::on_disk_for(config, &Start::Init)? else { return Ok(false) };
     let cluster = autoradio_machine::hex_id(found.identity.cluster_id);
-    log::answer(format_args!(
+    log::print_output(format_args!(
         "{} is a member of cluster {cluster} already; start it with: autoradio-node run",
         config.name
     ));
@@ -168,24 +171,24 @@ fn how_to_join(host: String, token_file: Option<&Path>) -> anyhow::Result<Start>
     Ok(Start::JoinByToken(host, read_token(token_file, credentials)?))
 }
 
-fn configure(options: &Options, facts: Facts) -> anyhow::Result<Config> {
+fn configure(options: &Options, facts: HostFacts) -> anyhow::Result<Config> {
     let config = resolve(options, &facts)?;
-    if let Some(complaint) = config.places.complaint() {
+    if let Some(complaint) = config.places.shortage_warning() {
         tracing::warn!("this process: {complaint}");
     }
     Ok(config)
 }
 
 /// `autoradio-node run`.
-async fn serve(config: Config, ending: &Ending) -> anyhow::Result<ExitCode> {
+async fn serve(config: Config, shutdown: &Shutdown) -> anyhow::Result<ExitCode> {
     let _progress = progress::show(&config);
     service::refuse_root(&config.data_dir)?;
-    let mut signals = Signals::heed(ending)?;
-    let Some(daemon) = signals.or(Daemon::open(config)).await else { return Ok(ExitCode::SUCCESS) };
+    let mut signals = Signals::install(shutdown)?;
+    let Some(daemon) = signals.unless_stopped(Daemon::open(config)).await else { return Ok(ExitCode::SUCCESS) };
     let daemon = daemon?;
-    daemon.read_config_by(crate::config::read_again);
-    match signals.or(daemon.start(Start::Found)).await {
-        None => return Ok(stop(daemon, 0, ending).await),
+    daemon.set_config_loader(crate::config::reload);
+    match signals.unless_stopped(daemon.start(Start::Existing)).await {
+        None => return Ok(stop(daemon, 0, shutdown).await),
         Some(Ok(reply)) => notify::ready(&format!("node {} of cluster {}", reply.node_id, reply.cluster_id)),
         Some(Err(SetupError::Start(StartError::NotInitialised))) => {
             let next = service::waiting(&daemon.config()).await;
@@ -193,12 +196,12 @@ async fn serve(config: Config, ending: &Ending) -> anyhow::Result<ExitCode> {
             notify::ready(&next);
         }
         Some(Err(error)) => {
-            stop(daemon, EXIT_FAILURE, ending).await;
+            stop(daemon, EXIT_FAILURE, shutdown).await;
             return Err(error.into());
         }
     }
     service::start(&daemon);
-    until_the_end(daemon, signals, ending).await
+    run_until_stopped(daemon, signals, shutdown).await
 }
 
 /// The signals that stop or restart the process.
@@ -209,14 +212,14 @@ struct Signals {
 }
 
 impl Signals {
-    fn heed(ending: &Ending) -> std::io::Result<Self> {
+    fn install(shutdown: &Shutdown) -> std::io::Result<Self> {
         let all = watchdog::signals();
         let signals = all.iter().map(|number| signal(SignalKind::from_raw(*number))).collect::<Result<_, _>>()?;
-        ending.heed(&all)?;
+        shutdown.install(&all)?;
         Ok(Self { end: signals, restart: Some(signal(SignalKind::user_defined2())?) })
     }
 
-    async fn come(&mut self) {
+    async fn received(&mut self) {
         let poll = |cx: &mut Context<'_>| {
             let has_come = self.end.iter_mut().any(|signal| signal.poll_recv(cx).is_ready());
             if has_come { Poll::Ready(()) } else { Poll::Pending }
@@ -225,29 +228,29 @@ impl Signals {
     }
 
     /// Awaits `future`, or cancels it and returns `None` if a stop signal arrives first.
-    async fn or<T>(&mut self, future: impl Future<Output = T>) -> Option<T> {
+    async fn unless_stopped<T>(&mut self, future: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             done = future => Some(done),
-            () = self.come() => None,
+            () = self.received() => None,
         }
     }
 }
 
 /// Runs until a signal arrives or Raft fails. Spawns a task, because the watchdog monitors only the runtime's threads.
-async fn until_the_end(daemon: Daemon, signals: Signals, ending: &Ending) -> anyhow::Result<ExitCode> {
-    let ended = tokio::spawn(wait_and_stop(daemon, signals, ending.clone())).await;
+async fn run_until_stopped(daemon: Daemon, signals: Signals, shutdown: &Shutdown) -> anyhow::Result<ExitCode> {
+    let ended = tokio::spawn(wait_and_stop(daemon, signals, shutdown.clone())).await;
     ended.map_err(|error| anyhow::anyhow!("the shutdown task failed: {error}"))
 }
 
-async fn wait_and_stop(daemon: Daemon, mut signals: Signals, ending: Ending) -> ExitCode {
+async fn wait_and_stop(daemon: Daemon, mut signals: Signals, shutdown: Shutdown) -> ExitCode {
     let mut contexts = daemon.watch_context();
     let mut restart = Box::pin(restart::due(signals.restart.take(), daemon.watch_context()));
     let code = loop {
         tokio::select! {
-            () = signals.come() => break 0,
+            () = signals.received() => break 0,
             has_node = &mut restart => {
                 if has_node {
-                    signals.or(daemon.leave_connections()).await;
+                    signals.unless_stopped(daemon.hand_over_connections()).await;
                 }
                 break 0;
             }
@@ -257,14 +260,14 @@ async fn wait_and_stop(daemon: Daemon, mut signals: Signals, ending: Ending) -> 
                 break match disk {
                     Some(context) => {
                         let dir = context.config.data_dir.display();
-                        log::say(format_args!(
+                        log::print_error(format_args!(
                             "the disk below {dir} failed: {reason}; exiting, because writes are no longer durable. The \
                             node can be restarted once the disk works again"
                         ));
                         EXIT_DISK
                     }
                     None => {
-                        log::say(format_args!("Raft has failed permanently: {reason}"));
+                        log::print_error(format_args!("Raft has failed permanently: {reason}"));
                         EXIT_FATAL
                     }
                 };
@@ -277,21 +280,21 @@ async fn wait_and_stop(daemon: Daemon, mut signals: Signals, ending: Ending) -> 
             }
         }
     };
-    stop(daemon, code, &ending).await
+    stop(daemon, code, &shutdown).await
 }
 
 /// Stops the daemon. If that takes too long, the watchdog exits the process with `code`.
-async fn stop(daemon: Daemon, code: u8, ending: &Ending) -> ExitCode {
+async fn stop(daemon: Daemon, code: u8, shutdown: &Shutdown) -> ExitCode {
     notify::stopping();
     if code != 0 {
-        ending.begin(code);
+        shutdown.begin(code);
     }
     daemon.stop().await;
     code.into()
 }
 
 /// Sends `init` or `join` to the running daemon. Returns `None` if no daemon is running.
-async fn ask_daemon(path: &Path, start: &Start, given: &Settings) -> anyhow::Result<Option<SetupReply>> {
+async fn call_daemon(path: &Path, start: &Start, given: &Settings) -> anyhow::Result<Option<SetupReply>> {
     let Some(channel) = socket::connect(path).await? else { return Ok(None) };
     let mut client = SetupClient::new(channel);
     let value =
@@ -303,7 +306,7 @@ async fn ask_daemon(path: &Path, start: &Start, given: &Settings) -> anyhow::Res
             Start::JoinByToken(host, token) => {
                 client.join(JoinRequest { host: host.clone(), token: token.reveal(), settings }).await
             }
-            Start::Init | Start::Found => client.init(InitRequest { settings }).await,
+            Start::Init | Start::Existing => client.init(InitRequest { settings }).await,
         }
     };
     match tokio::time::timeout(RPC_TIMEOUT, asked).await {
@@ -314,7 +317,7 @@ async fn ask_daemon(path: &Path, start: &Start, given: &Settings) -> anyhow::Res
 }
 
 /// A warning about the per-node options in `words`. A daemon that is already running ignores them.
-fn not_taken(words: impl Iterator<Item = String>) -> Option<String> {
+fn ignored_options(words: impl Iterator<Item = String>) -> Option<String> {
     const TAKEN: [&str; 9] = [
         "--domain",
         "--acme-email",
@@ -341,32 +344,34 @@ fn not_taken(words: impl Iterator<Item = String>) -> Option<String> {
 }
 
 /// Prints the result and the next steps.
-fn tell(reply: &SetupReply, start: &Start) {
+fn print_result(reply: &SetupReply, start: &Start) {
     let SetupReply { already, cluster_id, node_id, role, took_ms, name, plain, .. } = reply;
     if *already {
-        log::answer(format_args!("{name} is a member of cluster {cluster_id} already"));
+        log::print_output(format_args!("{name} is a member of cluster {cluster_id} already"));
         return;
     }
     match start {
         Start::Join(_) | Start::JoinByToken(..) => {
             let (seconds, tenths) = (took_ms / 1_000, took_ms % 1_000 / 100);
-            log::answer(format_args!("joined in {seconds}.{tenths} s (cluster {cluster_id}, node {node_id}, {role})"));
-            log::answer("Next: radioctl status");
+            log::print_output(format_args!(
+                "joined in {seconds}.{tenths} s (cluster {cluster_id}, node {node_id}, {role})"
+            ));
+            log::print_output("Next: radioctl status");
         }
-        Start::Init | Start::Found => {
-            log::answer(format_args!("cluster {cluster_id} created; this node: {name} ({role})"));
+        Start::Init | Start::Existing => {
+            log::print_output(format_args!("cluster {cluster_id} created; this node: {name} ({role})"));
             if *plain {
-                log::answer(format_args!(
+                log::print_output(format_args!(
                     "Next, on each other host: autoradio-node join {}",
                     shell::quote(format_args!("http://{name}"))
                 ));
             } else {
-                log::answer(format_args!(
+                log::print_output(format_args!(
                     "Next, for each other host: radioctl token create, and there: autoradio-node join {}",
                     shell::quote(name)
                 ));
             }
-            log::answer("Then, on any node: radioctl create-mount /live.ogg");
+            log::print_output("Then, on any node: radioctl create-mount /live.ogg");
         }
     }
 }
@@ -377,21 +382,19 @@ mod tests {
 
     /// Regression: the message repeated "Permission denied" and did not suggest running as root.
     #[test]
-    fn a_cause_is_said_once_and_what_to_do_about_it() {
+    fn error_shows_its_cause_once_and_a_fix() {
         let source = std::io::Error::from(std::io::ErrorKind::PermissionDenied);
-        let said = explain(&StartError::DataDir { dir: "/var/lib/autoradio".into(), source }.into());
-        assert_eq!(said, "/var/lib/autoradio: permission denied; run this as root, or choose another --data-dir");
+        let message = explain(&StartError::DataDir { dir: "/var/lib/autoradio".into(), source }.into());
+        assert_eq!(message, "/var/lib/autoradio: permission denied; run this as root, or choose another --data-dir");
         assert_eq!(explain(&anyhow::anyhow!("no room").context("it failed")), "it failed: no room");
     }
 
     /// Regression: `init --public-ip 203.0.113.7` reported success although the running daemon ignored the option.
     #[test]
     fn options_that_a_running_daemon_does_not_take_are_named() {
-        let said = |line: &str| not_taken(line.split(' ').map(str::to_owned));
-        assert_eq!(said("--domain=radio.test --hold 30s --token-file - host1"), None);
-        let left = said("--public-ip=203.0.113.7 --domain radio.test --max-clients 5000").unwrap();
+        let message = |line: &str| ignored_options(line.split(' ').map(str::to_owned));
+        assert_eq!(message("--domain=radio.test --hold 30s --token-file - host1"), None);
+        let left = message("--public-ip=203.0.113.7 --domain radio.test --max-clients 5000").unwrap();
         assert!(left.contains("ignores --public-ip, --max-clients."), "{left}");
     }
 }
-
-//~ IN_ARGV>TOKEN_IN_ARGV heed>install come>received or>unless_stopped until_the_end>run_until_stopped ask_daemon>call_daemon not_taken>ignored_options tell>print_result said>message ending>shutdown a_cause_is_said_once_and_what_to_do_about_it>error_shows_its_cause_once_and_a_fix

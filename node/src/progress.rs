@@ -14,7 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::{config::Config, daemon::socket, log};
 
 /// Delay before each line. Most starts finish before the first one.
-const EVERY: Duration = Duration::from_secs(2);
+const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Prints the daemon's progress until it has caught up or the handle is dropped. The daemon may be another process.
 /// Does nothing without a terminal.
@@ -26,16 +26,16 @@ pub(crate) fn show(config: &Config) -> Option<AbortOnDropHandle<()>> {
 async fn follow(path: PathBuf) {
     let (began, mut first) = (Instant::now(), None);
     loop {
-        sleep(EVERY).await;
+        sleep(INTERVAL).await;
         let ask = async { SetupClient::new(socket::connect(&path).await.ok()??).state(StateRequest {}).await.ok() };
         // The main command reports an unresponsive daemon.
-        let Ok(Some(state)) = timeout(EVERY, ask).await else { continue };
+        let Ok(Some(state)) = timeout(INTERVAL, ask).await else { continue };
         let Some(now) = state.into_inner().catch_up else { return };
         if now.applied_index >= now.wanted_index {
-            log::say(format_args!("{} s: {}", began.elapsed().as_secs(), now.waiting_for));
+            log::print_error(format_args!("{} s: {}", began.elapsed().as_secs(), now.waiting_for));
         } else {
             let (since, from) = *first.get_or_insert((Instant::now(), now.applied_index));
-            log::say(catching_up(&now, from, since.elapsed()));
+            log::print_error(catching_up(&now, from, since.elapsed()));
         }
     }
 }
@@ -55,9 +55,7 @@ mod tests {
     #[test]
     fn there_is_an_estimate_once_it_has_moved() {
         let now = CatchUp { applied_index: 300, wanted_index: 1_000, ..CatchUp::default() };
-        assert_eq!(catching_up(&now, 300, EVERY), "catching up: entry 300 of 1000");
-        assert_eq!(catching_up(&now, 100, EVERY), "catching up: entry 300 of 1000, about 7 s left");
+        assert_eq!(catching_up(&now, 300, INTERVAL), "catching up: entry 300 of 1000");
+        assert_eq!(catching_up(&now, 100, INTERVAL), "catching up: entry 300 of 1000, about 7 s left");
     }
 }
-
-//~ EVERY>INTERVAL

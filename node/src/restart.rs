@@ -1,36 +1,34 @@
 //! Handles SIGUSR2, which systemd sends for a restart (`RestartKillSignal=`). The node keeps serving until it holds the
 //! restart lock.
 
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use tokio::{signal::unix::Signal, sync::watch};
 
-use crate::{admin::Presence, daemon::restart_turn, notify};
+use crate::{admin::NodeState, daemon::restart_turn, notify};
 
 /// Returns when the process should exit for a restart. The result is true if it has a node whose connections can be
 /// handed over.
-pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<Presence>) -> bool {
+pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<NodeState>) -> bool {
     while let Some(signal) = &mut signal
         && signal.recv().await.is_some()
     {
-        if !notify::is_heard() {
+        if !notify::is_enabled() {
             tracing::warn!("ignoring SIGUSR2: without systemd (NOTIFY_SOCKET), nothing would start the next process");
             continue;
         }
         let Ok(context) = contexts.value() else { return false };
-        let mut told = String::new();
+        let mut logged = String::new();
         let waiting = |whom: &str| {
             let status = format!("waiting for its turn to restart (needs {whom})");
-            notify::more_time(&status);
-            if status != told {
+            notify::extend_timeout(&status);
+            if status != logged {
                 tracing::info!("{status}");
-                told = status;
+                logged = status;
             }
         };
-        restart_turn::take(&context.raft, &context.config.name, waiting).await;
-        notify::more_time("handing listeners and sources over");
+        restart_turn::acquire(&context.raft, &context.config.name, waiting).await;
+        notify::extend_timeout("handing listeners and sources over");
         return true;
     }
     std::future::pending().await
 }
-
-//~ told>logged

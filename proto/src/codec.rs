@@ -13,17 +13,17 @@ use tonic_prost::{ProstCodec, ProstDecoder};
 /// a few hundred bytes. A retained field, such as a watch's key, also keeps its whole buffer alive.
 const BUFFER_BYTES: usize = 512;
 /// A stream yields its encoded messages once they reach this size. This is tonic's default.
-const HAND_OVER_BYTES: usize = 32 * 1024;
+const YIELD_THRESHOLD_BYTES: usize = 32 * 1024;
 
 /// [`ProstCodec`] with buffers sized to fit the messages.
 #[derive(Debug)]
 pub struct FittingCodec<T, U> {
-    of: PhantomData<(T, U)>,
+    marker: PhantomData<(T, U)>,
 }
 
 impl<T, U> Default for FittingCodec<T, U> {
     fn default() -> Self {
-        Self { of: PhantomData }
+        Self { marker: PhantomData }
     }
 }
 
@@ -38,7 +38,7 @@ where
     type Decoder = ProstDecoder<U>;
 
     fn encoder(&mut self) -> Self::Encoder {
-        FittingEncoder { of: PhantomData }
+        FittingEncoder { marker: PhantomData }
     }
 
     fn decoder(&mut self) -> Self::Decoder {
@@ -47,13 +47,13 @@ where
 }
 
 fn buffers() -> BufferSettings {
-    BufferSettings::new(BUFFER_BYTES, HAND_OVER_BYTES)
+    BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES)
 }
 
 /// Reserves space for a whole message before encoding it.
 #[derive(Debug)]
 pub struct FittingEncoder<T> {
-    of: PhantomData<T>,
+    marker: PhantomData<T>,
 }
 
 impl<T: Message> Encoder for FittingEncoder<T> {
@@ -69,5 +69,3 @@ impl<T: Message> Encoder for FittingEncoder<T> {
         buffers()
     }
 }
-
-//~ HAND_OVER_BYTES>YIELD_THRESHOLD_BYTES of>marker

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, io, path::Path};
 
 use autoradio_machine::NodeId;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio::sync::watch;
 
 use crate::{Consensus, RaftStatus, files};
@@ -13,7 +13,7 @@ const FORMAT: u8 = 1;
 const FILE: &str = "peers";
 
 #[derive(serde::Serialize, serde::Deserialize)]
-struct Known {
+struct PeersFile {
     format: u8,
     addresses: BTreeMap<String, String>,
 }
@@ -28,18 +28,18 @@ impl Consensus {
 
 /// Reads the cached addresses. The result is empty if the file is missing, invalid or in a newer format.
 pub(crate) fn read(dir: &Path) -> BTreeMap<NodeId, String> {
-    let known = std::fs::read(dir.join(FILE)).ok().and_then(|bytes| serde_json::from_slice::<Known>(&bytes).ok());
+    let known = std::fs::read(dir.join(FILE)).ok().and_then(|bytes| serde_json::from_slice::<PeersFile>(&bytes).ok());
     let addresses = known.filter(|known| known.format <= FORMAT).map(|known| known.addresses).unwrap_or_default();
     addresses.into_iter().filter_map(|(id, addr)| Some((NodeId::from_str_radix(&id, 16).ok()?, addr))).collect()
 }
 
 fn write(dir: &Path, addresses: &BTreeMap<NodeId, String>) -> io::Result<()> {
     let addresses = addresses.iter().map(|(id, addr)| (format!("{id:x}"), addr.clone())).collect();
-    files::replace(&dir.join(FILE), &serde_json::to_vec(&Known { format: FORMAT, addresses })?)
+    files::replace(&dir.join(FILE), &serde_json::to_vec(&PeersFile { format: FORMAT, addresses })?)
 }
 
 /// Spawns a task that keeps the file up to date until the consensus stops.
-pub(crate) fn keep(dir: std::path::PathBuf, mut status: watch::Receiver<RaftStatus>) {
+pub(crate) fn spawn_writer(dir: std::path::PathBuf, mut status: watch::Receiver<RaftStatus>) {
     tokio::spawn(async move {
         let mut written = read(&dir);
         loop {
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn they_come_back_and_garbage_is_nothing() {
+    fn addresses_round_trip_and_invalid_file_reads_as_empty() {
         let dir = tempfile::tempdir().unwrap();
         assert!(read(dir.path()).is_empty());
         let all = BTreeMap::from([(u64::MAX, "http://a:2380".to_owned()), (1, "http://b:2380".to_owned())]);
@@ -76,5 +76,3 @@ mod tests {
         assert!(read(dir.path()).is_empty());
     }
 }
-
-//~ Known>PeersFile keep>spawn_writer they_come_back_and_garbage_is_nothing>addresses_round_trip_and_invalid_file_reads_as_empty

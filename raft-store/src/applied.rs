@@ -12,29 +12,29 @@ use crate::threads::{
 };
 
 /// When this many waiters are registered, those that were cancelled are removed.
-const GIVEN_UP_MAX: usize = 4_096;
+const PRUNE_THRESHOLD: usize = 4_096;
 
 /// The index of the last applied entry. Clones share the same state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Applied {
+pub(crate) struct AppliedIndex {
     inner: Arc<Inner>,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
     index: AtomicU64,
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<Waiters>,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct Waiters {
     by_index: BTreeMap<LogIndex, Vec<oneshot::Sender<()>>>,
     count: usize,
     closed: bool,
 }
 
-impl Applied {
-    fn waiting(&self) -> MutexGuard<'_, Waiting> {
+impl AppliedIndex {
+    fn waiting(&self) -> MutexGuard<'_, Waiters> {
         self.inner.waiting.lock().expect("the waiter lock is not poisoned")
     }
 
@@ -43,7 +43,7 @@ impl Applied {
     }
 
     /// Records that all entries up to `index` are applied, and wakes their waiters.
-    pub(crate) fn reached(&self, index: LogIndex) {
+    pub(crate) fn advance_to(&self, index: LogIndex) {
         let due = {
             let mut waiting = self.waiting();
             self.inner.index.fetch_max(index, Ordering::Release);
@@ -54,13 +54,13 @@ impl Applied {
         };
         // Sending fails only if the waiter was cancelled.
         for waiter in due.into_values().flatten() {
-            let _told = waiter.send(());
+            let _sent = waiter.send(());
         }
     }
 
     /// Fails all current and future waits for entries that are not applied yet.
     pub(crate) fn close(&self) {
-        let over = Waiting { closed: true, ..Waiting::default() };
+        let over = Waiters { closed: true, ..Waiters::default() };
         let waited = std::mem::replace(&mut *self.waiting(), over);
         // Dropping the senders wakes the waiters. Do that after the lock is released.
         drop(waited);
@@ -71,22 +71,22 @@ impl Applied {
         if self.index() >= index {
             return true;
         }
-        let told = {
+        let receiver = {
             let mut waiting = self.waiting();
             // Check again under the lock, because the index only advances while the lock is held.
             if self.index() >= index || waiting.closed {
                 return self.index() >= index;
             }
-            let (sender, told) = oneshot::channel();
-            if waiting.count >= GIVEN_UP_MAX {
+            let (sender, receiver) = oneshot::channel();
+            if waiting.count >= PRUNE_THRESHOLD {
                 waiting.by_index.values_mut().for_each(|waiters| waiters.retain(|waiter| !waiter.is_closed()));
                 waiting.count = waiting.by_index.values().map(Vec::len).sum();
             }
             waiting.by_index.entry(index).or_default().push(sender);
             waiting.count += 1;
-            told
+            receiver
         };
-        told.await.is_ok()
+        receiver.await.is_ok()
     }
 }
 
@@ -95,9 +95,9 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn each_is_told_when_its_own_entry_is_applied() {
-        let applied = Applied::default();
-        applied.reached(3);
+    async fn waiter_wakes_when_its_entry_is_applied() {
+        let applied = AppliedIndex::default();
+        applied.advance_to(3);
         assert!(applied.wait(3).await, "entry 3 is already applied");
         let wait = |index| {
             let applied = applied.clone();
@@ -107,8 +107,8 @@ mod tests {
         while applied.waiting().count < 2 {
             tokio::task::yield_now().await;
         }
-        applied.reached(4);
-        applied.reached(6);
+        applied.advance_to(4);
+        applied.advance_to(6);
         assert!(five.await.expect("no panic"));
         assert_eq!(applied.waiting().count, 1, "the waiter for entry 9 remains");
         applied.close();
@@ -117,14 +117,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_has_given_up_takes_no_room() {
-        let applied = Applied::default();
-        for _ in 0..=GIVEN_UP_MAX {
-            let given_up = tokio::time::timeout(std::time::Duration::ZERO, applied.wait(1)).await;
-            assert!(given_up.is_err());
+    async fn cancelled_waiters_are_pruned() {
+        let applied = AppliedIndex::default();
+        for _ in 0..=PRUNE_THRESHOLD {
+            let timed_out = tokio::time::timeout(std::time::Duration::ZERO, applied.wait(1)).await;
+            assert!(timed_out.is_err());
         }
         assert!(applied.waiting().count <= 1);
     }
 }
-
-//~ Applied>AppliedIndex Waiting>Waiters GIVEN_UP_MAX>PRUNE_THRESHOLD reached>advance_to told>receiver _told>_sent each_is_told_when_its_own_entry_is_applied>waiter_wakes_when_its_entry_is_applied who_has_given_up_takes_no_room>cancelled_waiters_are_pruned given_up>timed_out

@@ -11,21 +11,21 @@ use crate::{ConsensusError, critical_tasks::CriticalTask};
 /// The queue length for readers. It exceeds the number of connections that a node can have.
 const WAITERS_MAX: usize = 65_536;
 
-type Answer = Result<LogIndex, Arc<ConsensusError>>;
+type RoundResult = Result<LogIndex, Arc<ConsensusError>>;
 
 /// Handle to the task that runs the rounds. Cheap to clone. The task ends when the last clone is dropped.
 #[derive(Clone)]
-pub(crate) struct Barrier {
-    waiters: mpsc::Sender<oneshot::Sender<Answer>>,
+pub(crate) struct ReadBarrier {
+    waiters: mpsc::Sender<oneshot::Sender<RoundResult>>,
 }
 
-impl Barrier {
+impl ReadBarrier {
     /// Spawns the task. `round` confirms leadership and returns the read index.
-    pub(crate) fn start<F>(vital: CriticalTask, round: impl Fn() -> F + Send + 'static) -> Self
+    pub(crate) fn start<F>(critical_task: CriticalTask, round: impl Fn() -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<LogIndex, ConsensusError>> + Send,
     {
-        let (waiters, mut receiver) = mpsc::channel::<oneshot::Sender<Answer>>(WAITERS_MAX);
+        let (waiters, mut receiver) = mpsc::channel::<oneshot::Sender<RoundResult>>(WAITERS_MAX);
         tokio::spawn(async move {
             while let Some(first) = receiver.recv().await {
                 // Let other runnable readers enqueue first. Otherwise the first reader of a burst would get a round to
@@ -41,12 +41,12 @@ impl Barrier {
                     drop(waiter.send(answer.clone()));
                 }
             }
-            vital.good_bye();
+            critical_task.finish();
         });
         Self { waiters }
     }
 
-    pub(crate) async fn pass(&self, timeout: Duration) -> Result<LogIndex, ConsensusError> {
+    pub(crate) async fn read_index(&self, timeout: Duration) -> Result<LogIndex, ConsensusError> {
         let (sender, receiver) = oneshot::channel();
         let stopped = || ConsensusError::Stopped("reads are no longer served".into());
         let wait = async {
@@ -64,8 +64,8 @@ mod tests {
     use super::*;
     use crate::critical_tasks::CriticalTasks;
 
-    fn vital() -> CriticalTask {
-        CriticalTasks::default().hold("reads")
+    fn critical_task() -> CriticalTask {
+        CriticalTasks::default().register("reads")
     }
 
     #[tokio::test]
@@ -73,7 +73,7 @@ mod tests {
         let rounds = Arc::new(AtomicU64::new(0));
         let (count, gate) = (rounds.clone(), Arc::new(tokio::sync::Semaphore::new(0)));
         let open = gate.clone();
-        let barrier = Barrier::start(vital(), move || {
+        let barrier = ReadBarrier::start(critical_task(), move || {
             let (count, gate) = (count.clone(), gate.clone());
             async move {
                 gate.acquire().await.expect("never closed").forget();
@@ -83,7 +83,7 @@ mod tests {
         let mut readers = tokio::task::JoinSet::new();
         for _ in 0..100 {
             let barrier = barrier.clone();
-            readers.spawn(async move { barrier.pass(Duration::from_secs(5)).await });
+            readers.spawn(async move { barrier.read_index(Duration::from_secs(5)).await });
         }
         tokio::task::yield_now().await;
         open.add_permits(10);
@@ -95,10 +95,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_round_that_never_ends_is_a_timeout() {
-        let barrier = Barrier::start(vital(), || async { std::future::pending().await });
-        let error = barrier.pass(Duration::from_millis(10)).await.expect_err("the round never completes");
+        let barrier = ReadBarrier::start(critical_task(), || async { std::future::pending().await });
+        let error = barrier.read_index(Duration::from_millis(10)).await.expect_err("the round never completes");
         assert!(matches!(error, ConsensusError::Timeout(_)));
     }
 }
-
-//~ Barrier>ReadBarrier Answer>RoundResult pass>read_index vital>critical_task

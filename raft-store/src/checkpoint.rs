@@ -3,11 +3,11 @@
 use std::{io, sync::Arc};
 
 use crate::{
-    database::{Database, Sync},
-    disk::{Moved, Tree},
+    database::{Database, DatabaseSyncer},
+    disk::{ProgressCallback, Tree},
     journal_over_sled::UNPOISONED,
-    memtable::{Carried, Memtable, Picture},
-    panics::caught,
+    memtable::{Memtable, MemtableSnapshot, SharedCell},
+    panics::catch_panic,
     threads::{
         Mutex,
         mpsc::{Receiver, Sender, TryRecvError, channel},
@@ -24,7 +24,7 @@ const SYNC_EVERY_BYTES: usize = 256 * 1024;
 const CELL_BYTES_MIN: usize = 1024;
 
 /// A report from the checkpoint thread.
-enum Word {
+enum Report {
     /// This many more bytes were written to the database.
     Part(usize),
     /// The checkpoint finished or failed.
@@ -34,8 +34,8 @@ enum Word {
 /// Handle to the checkpoint thread. Dropping it joins the thread.
 pub(crate) struct Checkpointer {
     /// `None` only during `drop`.
-    asked: Option<Sender<(u64, Picture)>>,
-    words: Receiver<Word>,
+    requests: Option<Sender<(u64, MemtableSnapshot)>>,
+    reports: Receiver<Report>,
     busy: bool,
     /// Bytes written by the current checkpoint that `keep_pace` has not consumed yet.
     credit_bytes: usize,
@@ -45,28 +45,28 @@ pub(crate) struct Checkpointer {
 impl Checkpointer {
     /// Spawns the thread. It calls `on_progress` after each batch that it has written.
     pub(crate) fn start(
-        recent: Arc<Mutex<Memtable>>,
+        memtable: Arc<Mutex<Memtable>>,
         database: Database,
-        mut sync: Sync,
-        moved: Moved,
+        mut sync: DatabaseSyncer,
+        on_progress: ProgressCallback,
     ) -> io::Result<Self> {
         // Unbounded channels are safe: there is one checkpoint at a time, with one report per batch.
-        let ((asked, receiver), (sender, words)) = (channel::<(u64, Picture)>(), channel());
+        let ((requests, receiver), (sender, reports)) = (channel::<(u64, MemtableSnapshot)>(), channel());
         let run = move || {
-            while let Ok((upto, picture)) = receiver.recv() {
+            while let Ok((upto, contents)) = receiver.recv() {
                 let part = |bytes| {
-                    moved();
+                    on_progress();
                     // Sending fails only if the disk was dropped.
-                    drop(sender.send(Word::Part(bytes)));
+                    drop(sender.send(Report::Part(bytes)));
                 };
-                let done = caught(|| carry(&recent, &database, &mut sync, (upto, &picture), &part));
-                if sender.send(Word::Done(done)).is_err() {
+                let done = catch_panic(|| write_checkpoint(&memtable, &database, &mut sync, (upto, &contents), &part));
+                if sender.send(Report::Done(done)).is_err() {
                     return;
                 }
             }
         };
         let thread = thread::Builder::new().name("raft-carry".into()).spawn(run)?;
-        Ok(Self { asked: Some(asked), words, busy: false, credit_bytes: 0, thread: Some(thread) })
+        Ok(Self { requests: Some(requests), reports, busy: false, credit_bytes: 0, thread: Some(thread) })
     }
 
     /// Whether no checkpoint is running.
@@ -81,9 +81,9 @@ impl Checkpointer {
     ///
     /// # Errors
     /// The error of the previous checkpoint.
-    pub(crate) fn begin(&mut self, upto: u64, picture: Picture) -> io::Result<()> {
+    pub(crate) fn begin(&mut self, upto: u64, contents: MemtableSnapshot) -> io::Result<()> {
         self.keep_pace(usize::MAX)?;
-        self.asked.as_ref().and_then(|asked| asked.send((upto, picture)).ok()).ok_or_else(gone)?;
+        self.requests.as_ref().and_then(|requests| requests.send((upto, contents)).ok()).ok_or_else(thread_exited)?;
         (self.busy, self.credit_bytes) = (true, 0);
         Ok(())
     }
@@ -95,8 +95,8 @@ impl Checkpointer {
     pub(crate) fn keep_pace(&mut self, bytes: usize) -> io::Result<()> {
         self.check()?;
         while self.busy && self.credit_bytes < bytes {
-            let word = self.words.recv().map_err(|_| gone())?;
-            self.hear(word)?;
+            let report = self.reports.recv().map_err(|_| thread_exited())?;
+            self.handle_report(report)?;
         }
         self.credit_bytes = self.credit_bytes.saturating_sub(bytes);
         Ok(())
@@ -105,21 +105,21 @@ impl Checkpointer {
     /// Returns an error if the checkpoint has failed. Does not block.
     pub(crate) fn check(&mut self) -> io::Result<()> {
         loop {
-            match self.words.try_recv() {
-                Ok(word) => self.hear(word)?,
+            match self.reports.try_recv() {
+                Ok(report) => self.handle_report(report)?,
                 Err(TryRecvError::Empty) => return Ok(()),
-                Err(TryRecvError::Disconnected) => return Err(gone()),
+                Err(TryRecvError::Disconnected) => return Err(thread_exited()),
             }
         }
     }
 
-    fn hear(&mut self, word: Word) -> io::Result<()> {
-        match word {
-            Word::Part(bytes) => {
+    fn handle_report(&mut self, report: Report) -> io::Result<()> {
+        match report {
+            Report::Part(bytes) => {
                 self.credit_bytes = self.credit_bytes.saturating_add(bytes);
                 Ok(())
             }
-            Word::Done(result) => {
+            Report::Done(result) => {
                 self.busy = false;
                 result
             }
@@ -129,47 +129,47 @@ impl Checkpointer {
 
 impl Drop for Checkpointer {
     fn drop(&mut self) {
-        self.asked = None;
+        self.requests = None;
         if let Some(Err(_)) = self.thread.take().map(JoinHandle::join) {
             tracing::error!("the journal checkpoint thread panicked");
         }
     }
 }
 
-fn gone() -> io::Error {
+fn thread_exited() -> io::Error {
     io::Error::other("the journal checkpoint thread has exited")
 }
 
-fn carry(
-    recent: &Mutex<Memtable>,
+fn write_checkpoint(
+    memtable: &Mutex<Memtable>,
     database: &Database,
-    sync: &mut Sync,
-    (upto, picture): (u64, &Picture),
+    sync: &mut DatabaseSyncer,
+    (upto, contents): (u64, &MemtableSnapshot),
     part_done: &dyn Fn(usize),
 ) -> io::Result<()> {
-    recent.lock().expect(UNPOISONED).carry(&picture.log);
-    for (tree, cells) in [(Tree::Log, &picture.log), (Tree::Marks, &picture.marks)] {
-        for part in parts(cells) {
+    memtable.lock().expect(UNPOISONED).begin_checkpoint(&contents.log);
+    for (tree, cells) in [(Tree::Log, &contents.log), (Tree::Marks, &contents.marks)] {
+        for part in batches(cells) {
             database.write(tree, part)?;
             sync.run()?;
             part_done(part.iter().map(size).sum());
         }
     }
     // The checkpoint marker is written last and synced separately, so that it is never durable before its cells.
-    database.set_carried(upto)?;
+    database.set_checkpoint(upto)?;
     sync.run()?;
     part_done(0);
-    recent.lock().expect(UNPOISONED).forget(upto);
+    memtable.lock().expect(UNPOISONED).evict_through(upto);
     Ok(())
 }
 
 /// The size that a cell counts as in a batch.
-fn size((key, value): &Carried) -> usize {
+fn size((key, value): &SharedCell) -> usize {
     (key.len() + value.as_ref().map_or(0, bytes::Bytes::len)).max(CELL_BYTES_MIN)
 }
 
 /// Splits cells into batches of about [`SYNC_EVERY_BYTES`].
-fn parts(cells: &[Carried]) -> impl Iterator<Item = &[Carried]> {
+fn batches(cells: &[SharedCell]) -> impl Iterator<Item = &[SharedCell]> {
     let mut rest = cells;
     std::iter::from_fn(move || {
         let mut bytes = 0;
@@ -189,15 +189,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_are_all_and_none_is_much_too_large() {
+    fn batches_cover_all_cells_and_are_bounded() {
         let cell = |bytes: usize| (vec![1; 10], Some(vec![0; bytes].into()));
-        let cells: Vec<Carried> = [10, SYNC_EVERY_BYTES * 2, 10, SYNC_EVERY_BYTES - 20, 10, 10].map(cell).into();
-        let lengths: Vec<_> = parts(&cells).map(<[_]>::len).collect();
+        let cells: Vec<SharedCell> = [10, SYNC_EVERY_BYTES * 2, 10, SYNC_EVERY_BYTES - 20, 10, 10].map(cell).into();
+        let lengths: Vec<_> = batches(&cells).map(<[_]>::len).collect();
         assert_eq!(lengths, [2, 2, 2]);
-        let removed: Vec<Carried> = (0..600_u64).map(|key| (key.to_be_bytes().into(), None)).collect();
-        assert_eq!(parts(&removed).map(<[_]>::len).collect::<Vec<_>>(), [256, 256, 88]);
-        assert!(parts(&[]).next().is_none());
+        let removed: Vec<SharedCell> = (0..600_u64).map(|key| (key.to_be_bytes().into(), None)).collect();
+        assert_eq!(batches(&removed).map(<[_]>::len).collect::<Vec<_>>(), [256, 256, 88]);
+        assert!(batches(&[]).next().is_none());
     }
 }
-
-//~ Word>Report words>reports word>report hear>handle_report asked>requests recent>memtable moved>on_progress picture>contents carry>write_checkpoint gone>thread_exited parts>batches parts_are_all_and_none_is_much_too_large>batches_cover_all_cells_and_are_bounded

@@ -49,9 +49,7 @@ impl Clock {
                 let now = clock_gettime(ClockId::Boottime);
                 Moment(Duration::new(now.tv_sec.try_into().unwrap_or(0), now.tv_nsec.try_into().unwrap_or(0)))
             }
-            Self::Tokio(beginning) => Moment(Instant::now().saturating_duration_since(beginning)),
+            Self::Tokio(origin) => Moment(Instant::now().saturating_duration_since(origin)),
         }
     }
 }
-
-//~ beginning>origin

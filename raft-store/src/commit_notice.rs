@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use openraft::{CommittedLeaderId, raft::AppendEntriesRequest};
 
 use crate::{
-    Consensus, ConsensusError, Proposed, RpcKind, network,
+    Consensus, ConsensusError, ProposalResult, RpcKind, network,
     read_index::stopped,
     types::{LogId, TypeConfig, Vote},
 };
@@ -21,8 +21,8 @@ impl Consensus {
     ///
     /// # Errors
     /// `Stopped` if the notice cannot be encoded.
-    pub fn commit_notice(&self, proposed: &Proposed) -> Result<Bytes, ConsensusError> {
-        let (node_id, Proposed { index, term, .. }) = (self.with_status(|status| status.node_id), proposed);
+    pub fn commit_notice(&self, proposed: &ProposalResult) -> Result<Bytes, ConsensusError> {
+        let (node_id, ProposalResult { index, term, .. }) = (self.with_status(|status| status.node_id), proposed);
         let entry = LogId::new(CommittedLeaderId::new(*term, node_id), *index);
         let append = AppendEntriesRequest::<TypeConfig> {
             vote: Vote::new_committed(*term, node_id),
@@ -37,10 +37,10 @@ impl Consensus {
     ///
     /// # Errors
     /// As [`Consensus::handle`].
-    pub fn take_commit_notice(&self, index: LogIndex, notice: Bytes) -> BoxFuture<'_, Result<(), ConsensusError>> {
+    pub fn handle_commit_notice(&self, index: LogIndex, notice: Bytes) -> BoxFuture<'_, Result<(), ConsensusError>> {
         Box::pin(async move {
             // Many proposals share an entry, and one notice per entry is enough.
-            if self.noticed.fetch_max(index, std::sync::atomic::Ordering::Relaxed) >= index
+            if self.noticed_commit_index.fetch_max(index, std::sync::atomic::Ordering::Relaxed) >= index
                 || self.applied_index() >= index
             {
                 return Ok(());
@@ -49,5 +49,3 @@ impl Consensus {
         })
     }
 }
-
-//~ take_commit_notice>handle_commit_notice

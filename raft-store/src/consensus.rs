@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_machine::{Command, Level, LogIndex, Machine, NodeId, Response, Revision};
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use openraft::{
@@ -21,44 +21,44 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     ConsensusError, Identity, Observer, Options, RaftStatus, Role, RpcKind, Storage, StoreError, Transport, addresses,
-    applied::Applied,
-    barrier::Barrier,
+    applied::AppliedIndex,
+    barrier::ReadBarrier,
     critical_tasks::CriticalTasks,
     disk_full_guard::FullPeers,
-    disk_space::SpaceWatch,
+    disk_space::SpaceMonitor,
     disk_waits::DiskWaits,
     election::Candidacy,
     erasure::Eraser,
-    handover::Chosen,
+    handover::TransferFlag,
     identity,
-    log::{End, LogStore},
+    log::{LogEnd, LogStore},
     network::Network,
-    open::{self, Folder},
-    proposals::{Place, Proposals},
+    open::{self, NodeFolder},
+    proposals::{LogPosition, ProposalBatcher},
     quarantine,
     quorum::Quorum,
-    read_index::{read_round, stopped, within, write_round},
+    read_index::{read_round, stopped, with_timeout, write_round},
     shared::SharedMachine,
     snapshot::Snapshots,
-    snapshot_fetch::{self, Giving},
+    snapshot_fetch::{self, OutgoingSnapshot},
     state::StateMachine,
     types::{Peer, TypeConfig, Vote},
-    version_too_old::Outdated,
+    version_too_old::VersionGuard,
     votes::Votes,
 };
 
 /// How long shutdown waits for the flusher thread.
-const CLOSE_LIMIT: Duration = Duration::from_secs(3);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often shutdown checks whether the flusher thread has exited.
-const CLOSE_LOOK: Duration = Duration::from_millis(2);
+const CLOSE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// How long to wait for a snapshot before triggering it again.
-const SNAPSHOT_AGAIN: Duration = Duration::from_millis(500);
+const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The largest command: etcd's request limit of 1.5 MiB, plus room for the envelope.
 const COMMAND_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// The result of a proposal that was committed and applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Proposed {
+pub struct ProposalResult {
     /// The log index of the entry that contains the command.
     pub index: LogIndex,
     /// The term of the leader that appended the entry.
@@ -74,26 +74,26 @@ pub struct Proposed {
 pub struct Consensus {
     pub(crate) raft: Raft<TypeConfig>,
     machine: SharedMachine,
-    barrier: Barrier,
-    pub(crate) proposals: Proposals,
+    barrier: ReadBarrier,
+    pub(crate) proposals: ProposalBatcher,
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) chosen: Chosen,
+    pub(crate) transfer_flag: TransferFlag,
     pub(crate) candidacy: Candidacy,
-    pub(crate) outdated: Outdated,
+    pub(crate) outdated: VersionGuard,
     pub(crate) quorum: Quorum,
     pub(crate) votes: Votes,
-    pub(crate) waits: DiskWaits,
-    pub(crate) end: End,
-    applied: Applied,
+    pub(crate) disk_waits: DiskWaits,
+    pub(crate) log_end: LogEnd,
+    applied: AppliedIndex,
     /// The highest log index for which a commit notice was processed.
-    pub(crate) noticed: Arc<AtomicU64>,
+    pub(crate) noticed_commit_index: Arc<AtomicU64>,
     /// The disk space that a partly received snapshot takes.
     pub(crate) received_bytes: Arc<AtomicU64>,
     status: watch::Receiver<RaftStatus>,
     pub(crate) leader: watch::Receiver<Option<NodeId>>,
     pub(crate) snapshots: Snapshots,
-    pub(crate) giving: Giving,
-    pub(crate) space: SpaceWatch,
+    pub(crate) outgoing_snapshot: OutgoingSnapshot,
+    pub(crate) space: SpaceMonitor,
     pub(crate) full_peers: FullPeers,
     /// Cancelled at shutdown. Stops the background tasks and all outgoing RPCs.
     pub(crate) closing: CancellationToken,
@@ -107,8 +107,8 @@ struct Parts {
     log: LogStore,
     state: StateMachine,
     snapshots: Snapshots,
-    space: SpaceWatch,
-    vitals: CriticalTasks,
+    space: SpaceMonitor,
+    critical_tasks: CriticalTasks,
     flusher: Option<JoinHandle<()>>,
 }
 
@@ -124,7 +124,7 @@ impl Consensus {
     /// # Errors
     /// [`StoreError`].
     pub fn identity(dir: &Path) -> Result<Option<Identity>, StoreError> {
-        identity::lives(dir)
+        identity::load(dir)
     }
 
     /// Opens the store in `options.dir` and starts the consensus. A new store is created with `identity`.
@@ -139,16 +139,17 @@ impl Consensus {
     ) -> BoxFuture<'static, Result<Self, StoreError>> {
         Box::pin(async move {
             let dir = options.dir.clone();
-            let (of, who) = (options.clone(), identity.clone());
-            let (log, snapshots, space, vitals, flusher) = blocking(&dir, &identity, move || {
-                let Folder { storage, witness, space, vitals, flusher } = open::folder(&of, &who)?;
-                let (log, snapshots) = open::logs(&of.dir, storage, Some(witness), who.node_id)?;
-                Ok((log, snapshots, space, vitals, flusher))
+            let (open_options, owner) = (options.clone(), identity.clone());
+            let (log, snapshots, space, critical_tasks, flusher) = blocking(&dir, &identity, move || {
+                let NodeFolder { storage, watermark, space, critical_tasks, flusher } =
+                    open::folder(&open_options, &owner)?;
+                let (log, snapshots) = open::logs(&open_options.dir, storage, Some(watermark), owner.node_id)?;
+                Ok((log, snapshots, space, critical_tasks, flusher))
             })
             .await?;
             let read = || {
                 let (dir, log, snapshots, observer) = (dir.clone(), log.clone(), snapshots.clone(), observer.clone());
-                let outdated = Outdated::new(options.level);
+                let outdated = VersionGuard::new(options.level);
                 blocking(&options.dir, &identity, move || open::state(&dir, &log, &snapshots, observer, outdated))
             };
             let state = match read().await {
@@ -163,14 +164,14 @@ impl Consensus {
                 }
                 state => state?,
             };
-            let handing_on = vitals.hold("the task that transfers leadership when the disk is full");
-            let erasing = vitals.hold("the task that erases deleted file content");
+            let transfer_task = critical_tasks.register("the task that transfers leadership when the disk is full");
+            let erasing = critical_tasks.register("the task that erases deleted file content");
             let eraser = Eraser::new(state.erasures(), log.clone(), &options);
-            let parts = Parts { log, state, snapshots, space, vitals, flusher: Some(flusher) };
+            let parts = Parts { log, state, snapshots, space, critical_tasks, flusher: Some(flusher) };
             let consensus = Self::run(&options, &identity, transport, parts).await?;
-            addresses::keep(options.dir, consensus.watch_status());
-            tokio::spawn(handing_on.around(consensus.clone().hand_on_when_full()));
-            tokio::spawn(erasing.around(eraser.run(consensus.clone())));
+            addresses::spawn_writer(options.dir, consensus.watch_status());
+            tokio::spawn(transfer_task.run(consensus.clone().transfer_leadership_when_full()));
+            tokio::spawn(erasing.run(eraser.run(consensus.clone())));
             Ok(consensus)
         })
     }
@@ -189,9 +190,9 @@ impl Consensus {
     ) -> BoxFuture<'static, Result<Self, StoreError>> {
         Box::pin(async move {
             let (log, snapshots) = open::logs(&options.dir, storage, None, identity.node_id)?;
-            let state = open::state(&options.dir, &log, &snapshots, observer, Outdated::new(options.level))?;
-            let (space, vitals) = (SpaceWatch::none(), CriticalTasks::default());
-            let parts = Parts { log, state, snapshots, space, vitals, flusher: None };
+            let state = open::state(&options.dir, &log, &snapshots, observer, VersionGuard::new(options.level))?;
+            let (space, critical_tasks) = (SpaceMonitor::none(), CriticalTasks::default());
+            let parts = Parts { log, state, snapshots, space, critical_tasks, flusher: None };
             Self::run(&options, &identity, transport, parts).await
         })
     }
@@ -202,24 +203,26 @@ impl Consensus {
         transport: Arc<dyn Transport>,
         parts: Parts,
     ) -> Result<Self, StoreError> {
-        let Parts { log, mut state, snapshots, space, vitals, flusher } = parts;
-        state.vital = Some(vitals.hold("the task that applies committed entries").may_end());
+        let Parts { log, mut state, snapshots, space, critical_tasks, flusher } = parts;
+        state.critical_task = Some(critical_tasks.register("the task that applies committed entries").may_end());
         let wrong = |e: &dyn std::fmt::Display| StoreError::Io {
             what: "validating the Raft options".into(),
             source: std::io::Error::other(e.to_string()),
         };
         let config = open::config(options, identity).validate().map_err(|e| wrong(&e))?;
-        let (machine, applied, chosen) = (state.machine(), state.reached(), Chosen::default());
+        let (machine, applied, transfer_flag) = (state.machine(), state.applied_index(), TransferFlag::default());
         let (full_peers, closing) = (FullPeers::default(), CancellationToken::new());
-        let (waits, fate, end, votes) = (log.waits(), log.fate(), log.end(), Votes::default());
+        let (disk_waits, last_proposal, log_end, votes) =
+            (log.waits(), log.last_proposal(), log.end(), Votes::default());
         let (outdated, is_upgraded_from_first_release) = (state.outdated.clone(), log.is_upgraded_from_first_release());
-        let quorum = Quorum::new(options, transport.clone(), log.voted().map_err(|e| unusable(&options.dir, &e))?);
+        let quorum =
+            Quorum::new(options, transport.clone(), log.last_ballot().map_err(|e| startup_error(&options.dir, &e))?);
         let network = Network {
             transport: transport.clone(),
-            chosen: chosen.clone(),
+            transfer_flag: transfer_flag.clone(),
             full_peers: full_peers.clone(),
             unsynced: log.unsynced(),
-            waits: waits.clone(),
+            disk_waits: disk_waits.clone(),
             quorum: quorum.clone(),
             votes: votes.clone(),
             closing: closing.clone(),
@@ -227,13 +230,16 @@ impl Consensus {
         let raft = Raft::new(identity.node_id, Arc::new(config), network, log, state)
             .await
             // The whole log was validated earlier, so this is a disk failure and not corruption.
-            .map_err(|e| unusable(&options.dir, &e))?;
-        let open::Followed { status, leader } =
-            open::follow(raft.metrics(), applied.clone(), quorum.clone(), vitals.clone());
+            .map_err(|e| startup_error(&options.dir, &e))?;
+        let open::StatusChannels { status, leader } =
+            open::publish_status(raft.metrics(), applied.clone(), quorum.clone(), critical_tasks.clone());
         let (reads, writes) = (raft.clone(), raft.clone());
-        let barrier = Barrier::start(vitals.hold("the read index task"), move || read_round(reads.clone()));
-        let writing = vitals.hold("the proposal batching task");
-        let proposals = Proposals::start(writing, move |commands| write_round(writes.clone(), fate.clone(), commands));
+        let barrier =
+            ReadBarrier::start(critical_tasks.register("the read index task"), move || read_round(reads.clone()));
+        let writing = critical_tasks.register("the proposal batching task");
+        let proposals = ProposalBatcher::start(writing, move |commands| {
+            write_round(writes.clone(), last_proposal.clone(), commands)
+        });
         let flusher = Arc::new(Mutex::new(flusher));
         let consensus = Self {
             raft,
@@ -241,29 +247,30 @@ impl Consensus {
             barrier,
             proposals,
             transport,
-            chosen,
+            transfer_flag,
             candidacy: Candidacy::default(),
             outdated,
             quorum,
             votes,
-            waits,
-            end,
+            disk_waits,
+            log_end,
             applied,
-            noticed: Arc::default(),
+            noticed_commit_index: Arc::default(),
             received_bytes: Arc::default(),
             status,
             leader,
             snapshots,
-            giving: Giving::default(),
+            outgoing_snapshot: OutgoingSnapshot::default(),
             space,
             full_peers,
             closing,
             flusher,
             is_upgraded_from_first_release,
         };
-        let (pulse, stand) = (vitals.hold("the heartbeat task"), vitals.hold("the election task"));
-        tokio::spawn(pulse.around(consensus.clone().pulse(options.heartbeat)));
-        tokio::spawn(stand.around(consensus.clone().stand_when_missed(options.seed)));
+        let (heartbeat_task, election_task) =
+            (critical_tasks.register("the heartbeat task"), critical_tasks.register("the election task"));
+        tokio::spawn(heartbeat_task.run(consensus.clone().run_heartbeats(options.heartbeat)));
+        tokio::spawn(election_task.run(consensus.clone().run_election_timer(options.seed)));
         Ok(consensus)
     }
 
@@ -291,7 +298,7 @@ impl Consensus {
         &'a self,
         command: &'a Command,
         timeout: Duration,
-    ) -> BoxFuture<'a, Result<Proposed, ConsensusError>> {
+    ) -> BoxFuture<'a, Result<ProposalResult, ConsensusError>> {
         Box::pin(async move {
             let command = Bytes::from(command.encode());
             if command.len() > COMMAND_BYTES_MAX {
@@ -302,8 +309,8 @@ impl Consensus {
             if self.with_status(|status| status.role) == Role::Leader && !self.leads() {
                 return Err(ConsensusError::NoQuorum);
             }
-            let (Place { index, term }, outcome) = self.proposals.propose(command, timeout).await?;
-            Ok(Proposed { index, term, revision: outcome.revision, response: outcome.result? })
+            let (LogPosition { index, term }, outcome) = self.proposals.propose(command, timeout).await?;
+            Ok(ProposalResult { index, term, revision: outcome.revision, response: outcome.result? })
         })
     }
 
@@ -313,7 +320,7 @@ impl Consensus {
     /// # Errors
     /// [`ConsensusError`].
     pub async fn read_index(&self, timeout: Duration) -> Result<LogIndex, ConsensusError> {
-        self.barrier.pass(timeout).await
+        self.barrier.read_index(timeout).await
     }
 
     /// Waits until this node has applied `index`.
@@ -322,7 +329,7 @@ impl Consensus {
     /// `Timeout`, `Stopped`.
     pub async fn wait_applied(&self, index: LogIndex, timeout: Duration) -> Result<(), ConsensusError> {
         // Usually the index is already applied, which saves creating a timer.
-        if self.applied.index() >= index || within(timeout, self.applied.wait(index)).await? {
+        if self.applied.index() >= index || with_timeout(timeout, self.applied.wait(index)).await? {
             return Ok(());
         }
         let fatal = self.with_status(|status| status.fatal.clone());
@@ -337,18 +344,18 @@ impl Consensus {
 
     /// Calls `f` with the local state. Takes no lock, but a slow `f` should still run on a blocking thread.
     pub fn read<R>(&self, f: impl FnOnce(&Machine) -> R) -> R {
-        self.machine.look(f)
+        self.machine.with(f)
     }
 
     /// Returns an immutable snapshot of the local state. Holding it blocks neither readers nor writers.
     #[must_use]
     pub fn state(&self) -> Arc<Machine> {
-        self.machine.now()
+        self.machine.current()
     }
 
     /// The highest feature level that this node supports.
     #[must_use]
-    pub fn level_known(&self) -> Level {
+    pub fn supported_level(&self) -> Level {
         self.outdated.known
     }
 
@@ -362,7 +369,7 @@ impl Consensus {
     /// The current status.
     #[must_use]
     pub fn status(&self) -> RaftStatus {
-        let now = RaftStatus::of(&self.raft.metrics().value(), &self.quorum);
+        let now = RaftStatus::from_metrics(&self.raft.metrics().value(), &self.quorum);
         // openraft's metrics show no error after a panic or a lost critical task. Only the published status does.
         let over = self.with_status(|status| status.fatal.is_some().then(|| status.clone()));
         over.filter(|_| now.fatal.is_none()).unwrap_or(now)
@@ -371,7 +378,7 @@ impl Consensus {
     /// Calls `f` with the published status, without cloning it. That status may be a few milliseconds old. `f` must be
     /// quick.
     pub(crate) fn with_status<R>(&self, f: impl FnOnce(&RaftStatus) -> R) -> R {
-        self.status.look(f)
+        self.status.with_value(f)
     }
 
     /// Waits while this node leads and is the only member, or until the consensus stops.
@@ -384,19 +391,19 @@ impl Consensus {
 
     /// The latest vote that this node has cast or seen.
     pub(crate) fn last_vote(&self) -> Vote {
-        self.raft.metrics().look(|metrics| metrics.vote)
+        self.raft.metrics().with_value(|metrics| metrics.vote)
     }
 
     /// Waits until the status satisfies `predicate`. Reads openraft's metrics directly, because the published status
     /// lags and may predate this node's leadership.
     pub(crate) async fn wait_for_status(
         &self,
-        mut is_it: impl FnMut(&RaftStatus) -> bool,
+        mut predicate: impl FnMut(&RaftStatus) -> bool,
     ) -> Result<RaftStatus, ConsensusError> {
         let mut metrics = self.raft.metrics();
         loop {
-            let now = RaftStatus::of(&metrics.latest(), &self.quorum);
-            if is_it(&now) {
+            let now = RaftStatus::from_metrics(&metrics.latest(), &self.quorum);
+            if predicate(&now) {
                 return Ok(now);
             }
             metrics.changed().await.map_err(stopped)?;
@@ -417,14 +424,14 @@ impl Consensus {
     pub fn handle(&self, kind: RpcKind, payload: Bytes) -> BoxFuture<'_, Result<Bytes, ConsensusError>> {
         Box::pin(async move {
             match kind {
-                RpcKind::Append => self.append(&payload).await,
-                RpcKind::Vote => self.vote(&payload, false).await,
-                RpcKind::Snapshot => self.install(&payload).await,
-                RpcKind::Fetch => self.give_snapshot(&payload).await,
-                RpcKind::HandedVote => self.vote(&payload, true).await,
-                RpcKind::TakeOver => self.take_over(&payload).await.map(|()| Bytes::new()),
-                RpcKind::Pulse => self.pulsed(&payload),
-                RpcKind::PreVote => self.pre_vote(&payload),
+                RpcKind::Append => self.handle_append(&payload).await,
+                RpcKind::Vote => self.handle_vote(&payload, false).await,
+                RpcKind::Snapshot => self.handle_snapshot_chunk(&payload).await,
+                RpcKind::Fetch => self.handle_fetch(&payload).await,
+                RpcKind::TransferVote => self.handle_vote(&payload, true).await,
+                RpcKind::TakeOver => self.handle_take_over(&payload).await.map(|()| Bytes::new()),
+                RpcKind::Heartbeat => self.handle_heartbeat(&payload),
+                RpcKind::PreVote => self.handle_pre_vote(&payload),
             }
         })
     }
@@ -442,13 +449,13 @@ impl Consensus {
                     // openraft ignores the trigger while it is still writing an older snapshot, so repeat it.
                     self.raft.trigger().snapshot().await.map_err(stopped)?;
                     let done = status.until(|status| status.snapshot_index >= want || status.fatal.is_some());
-                    if let Ok(done) = tokio::time::timeout(SNAPSHOT_AGAIN, done).await {
+                    if let Ok(done) = tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, done).await {
                         let status = done.map_err(stopped)?;
                         return status.fatal.map_or(Ok(status.snapshot_index), |fatal| Err(stopped(fatal)));
                     }
                 }
             };
-            within(timeout, written).await?
+            with_timeout(timeout, written).await?
         })
     }
 
@@ -473,10 +480,10 @@ impl Consensus {
             // still be able to exit.
             let ended = async {
                 while !thread.is_finished() {
-                    tokio::time::sleep(CLOSE_LOOK).await;
+                    tokio::time::sleep(CLOSE_POLL_INTERVAL).await;
                 }
             };
-            within(CLOSE_LIMIT, ended).await?;
+            with_timeout(CLOSE_TIMEOUT, ended).await?;
             thread.join().map_err(|_| stopped("the thread that syncs the log panicked"))
         })
     }
@@ -491,11 +498,11 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, StoreError> {
     tokio::task::spawn_blocking(job)
         .await
-        .unwrap_or_else(|panic| Err(open::panicked(dir, &panic.to_string())))
-        .map_err(|error| set_aside(dir, identity, error))
+        .unwrap_or_else(|panic| Err(open::classify_panic(dir, &panic.to_string())))
+        .map_err(|error| quarantine_if_damaged(dir, identity, error))
 }
 
-fn unusable(dir: &Path, error: &impl std::fmt::Display) -> StoreError {
+fn startup_error(dir: &Path, error: &impl std::fmt::Display) -> StoreError {
     StoreError::Io {
         what: format!("starting with {}", dir.display()),
         source: std::io::Error::other(error.to_string()),
@@ -503,7 +510,7 @@ fn unusable(dir: &Path, error: &impl std::fmt::Display) -> StoreError {
 }
 
 /// Quarantines the folder if `error` reports corruption, so that the store is not rebuilt under the same node id.
-fn set_aside(dir: &Path, identity: &Identity, error: StoreError) -> StoreError {
+fn quarantine_if_damaged(dir: &Path, identity: &Identity, error: StoreError) -> StoreError {
     match error {
         StoreError::Damaged { reason, .. } => quarantine::move_aside(dir, identity, &reason),
         other => other,
@@ -513,5 +520,3 @@ fn set_aside(dir: &Path, identity: &Identity, error: StoreError) -> StoreError {
 /// Runs `openraft::testing::Suite`, which needs the crate's private types.
 #[cfg(test)]
 mod tests;
-
-//~ CLOSE_LIMIT>CLOSE_TIMEOUT CLOSE_LOOK>CLOSE_POLL_INTERVAL SNAPSHOT_AGAIN>SNAPSHOT_RETRY_INTERVAL Proposed>ProposalResult chosen>transfer_flag giving>outgoing_snapshot noticed>noticed_commit_index waits>disk_waits end>log_end vitals>critical_tasks witness>watermark fate>last_proposal is_it>predicate handing_on>transfer_task pulse>heartbeat_task stand>election_task set_aside>quarantine_if_damaged unusable>startup_error level_known>supported_level who>owner of>open_options

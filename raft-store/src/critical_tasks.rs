@@ -4,7 +4,7 @@
 //! therefore holds a [`CriticalTask`] guard. If a guard is dropped without `finish`, for example by a panic, the
 //! consensus stops.
 
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio::sync::watch;
 
 /// Records the first critical task that exited unexpectedly. Clones share the same state.
@@ -14,19 +14,19 @@ pub(crate) struct CriticalTasks(watch::Sender<Option<&'static str>>);
 /// Guard that a critical task or thread holds while it runs.
 #[derive(Debug)]
 pub(crate) struct CriticalTask {
-    what: &'static str,
-    vitals: CriticalTasks,
+    name: &'static str,
+    tasks: CriticalTasks,
     may_end: bool,
 }
 
 impl CriticalTasks {
     /// Creates a guard. `name` identifies the task in the error message.
-    pub(crate) fn hold(&self, what: &'static str) -> CriticalTask {
-        CriticalTask { what, vitals: self.clone(), may_end: false }
+    pub(crate) fn register(&self, name: &'static str) -> CriticalTask {
+        CriticalTask { name, tasks: self.clone(), may_end: false }
     }
 
     /// Waits until a task exits unexpectedly, and returns its name.
-    pub(crate) async fn lost(&self) -> &'static str {
+    pub(crate) async fn wait_for_failure(&self) -> &'static str {
         // `self` holds the sender, so the channel cannot close.
         let lost = self.0.subscribe().until(Option::is_some).await;
         lost.ok().flatten().unwrap_or("nothing")
@@ -41,13 +41,13 @@ impl CriticalTask {
     }
 
     /// Runs `task` under this guard. Its completion counts as a normal exit.
-    pub(crate) async fn around(self, task: impl Future<Output = ()>) {
+    pub(crate) async fn run(self, task: impl Future<Output = ()>) {
         task.await;
-        self.good_bye();
+        self.finish();
     }
 
     /// Marks the task's exit as expected.
-    pub(crate) fn good_bye(mut self) {
+    pub(crate) fn finish(mut self) {
         self.may_end = true;
     }
 }
@@ -56,32 +56,30 @@ impl Drop for CriticalTask {
     fn drop(&mut self) {
         if !self.may_end || std::thread::panicking() {
             // Keep the first name, because later exits may only be consequences of the first.
-            self.vitals.0.send_if_modified(|lost| lost.is_none() && lost.replace(self.what).is_none());
+            self.tasks.0.send_if_modified(|lost| lost.is_none() && lost.replace(self.name).is_none());
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use autoradio_watched::Watched;
+    use autoradio_watched::WatchExt;
 
     use super::*;
 
     #[tokio::test]
-    async fn a_panic_is_heard_of_and_a_good_bye_is_not() {
-        let vitals = CriticalTasks::default();
-        vitals.hold("this may end").good_bye();
-        drop(vitals.hold("this, too").may_end());
-        assert_eq!(vitals.0.value(), None);
-        let vital = vitals.hold("what panics").may_end();
+    async fn panic_is_reported_but_normal_exit_is_not() {
+        let tasks = CriticalTasks::default();
+        tasks.register("this may end").finish();
+        drop(tasks.register("this, too").may_end());
+        assert_eq!(tasks.0.value(), None);
+        let guard = tasks.register("what panics").may_end();
         let panics = tokio::spawn(async move {
-            let _vital = vital;
+            let _guard = guard;
             panic!("on purpose");
         });
         assert!(panics.await.is_err());
-        drop(vitals.hold("what ended with it"));
-        assert_eq!(vitals.lost().await, "what panics");
+        drop(tasks.register("what ended with it"));
+        assert_eq!(tasks.wait_for_failure().await, "what panics");
     }
 }
-
-//~ hold>register what>name vitals>tasks vital>guard _vital>_guard lost#0>wait_for_failure around>run good_bye>finish a_panic_is_heard_of_and_a_good_bye_is_not>panic_is_reported_but_normal_exit_is_not

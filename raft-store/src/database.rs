@@ -12,12 +12,12 @@ use std::{
 
 use crate::{
     StoreError,
-    disk::{CONTENT_KEY_BYTES, Tree, Visit},
+    disk::{CONTENT_KEY_BYTES, Tree, Visitor},
     entry_files::EntryFiles,
     files,
     journal::Journal,
-    memtable::Carried,
-    sled_folder::{Blobs, damaged, open_sled, remove_leftovers},
+    memtable::SharedCell,
+    sled_folder::{Blobs, from_sled_error, open_sled, remove_leftovers},
 };
 
 /// The folder's format version. Version 2 added record checksums, 3 the journal, and 4 [`EntryFiles`].
@@ -26,11 +26,11 @@ pub(crate) const FORMAT: u8 = 4;
 const FORMAT_WITHOUT_ENTRY_FILES: u8 = 3;
 /// Key of the format version, written when the database is created. sled opens a database with a corrupt beginning as
 /// an empty one. The missing key reveals that, which matters because a node that forgot its vote could vote twice.
-const MADE: &[u8] = b"made";
+const FORMAT_KEY: &[u8] = b"made";
 /// Key of the journal's id.
-const JOURNAL: &[u8] = b"journal";
+const JOURNAL_ID_KEY: &[u8] = b"journal";
 /// Key of the number of the last checkpointed journal frame.
-const CARRIED: &[u8] = b"carried";
+const CHECKPOINT_KEY: &[u8] = b"carried";
 
 /// The log and its metadata (marks), as two trees of one sled database. Clones share the same database.
 #[derive(Clone)]
@@ -41,14 +41,14 @@ pub(crate) struct Database {
 }
 
 /// Makes the writes to a [`Database`] durable.
-pub(crate) struct Sync {
+pub(crate) struct DatabaseSyncer {
     db: sled::Db,
     blobs: Blobs,
     file: File,
     entry_files: EntryFiles,
 }
 
-impl Sync {
+impl DatabaseSyncer {
     /// When this returns, all earlier writes are durable.
     pub(crate) fn run(&mut self) -> io::Result<()> {
         let before = self.blobs.names()?;
@@ -62,7 +62,7 @@ impl Sync {
 impl Database {
     /// Opens the database in `dir`. It is created only if `new` is set, which means that the node itself is new. A new
     /// or older-format database also gets an empty journal.
-    pub(crate) fn open(dir: &Path, new: bool) -> Result<(Self, Sync), StoreError> {
+    pub(crate) fn open(dir: &Path, new: bool) -> Result<(Self, DatabaseSyncer), StoreError> {
         let is_damaged = |reason: &str| StoreError::Damaged { dir: dir.to_owned(), reason: reason.into() };
         let fresh = !dir.join("db").exists();
         if fresh && !new {
@@ -80,11 +80,11 @@ impl Database {
             files::sync_folder(dir).map_err(io_error("syncing"))?;
         }
         let file = File::open(dir.join("db")).map_err(io_error("opening db in"))?;
-        let tree = |name: &str| db.open_tree(name).map_err(|e| damaged(dir, &e));
+        let tree = |name: &str| db.open_tree(name).map_err(|e| from_sled_error(dir, &e));
         let entry_files = EntryFiles::open(dir).map_err(io_error("opening the entry files in"))?;
         let database = Self { log: tree("log")?, marks: tree("marks")?, entry_files: entry_files.clone() };
-        let mut sync = Sync { blobs: Blobs::of(dir.join("blobs")), db, file, entry_files };
-        match database.marks.get(MADE).map_err(|e| damaged(dir, &e))?.as_deref() {
+        let mut sync = DatabaseSyncer { blobs: Blobs::new(dir.join("blobs")), db, file, entry_files };
+        match database.marks.get(FORMAT_KEY).map_err(|e| from_sled_error(dir, &e))?.as_deref() {
             Some(&[FORMAT_WITHOUT_ENTRY_FILES | FORMAT]) => {}
             Some(&[found]) if found > FORMAT => {
                 return Err(StoreError::Newer { dir: dir.to_owned(), found, known: FORMAT });
@@ -93,12 +93,12 @@ impl Database {
             // Record the format before the journal is used, so that an older release cannot open the folder and ignore
             // the journal.
             _ => {
-                Journal::make(dir).map_err(io_error("creating the journal in"))?;
+                Journal::create(dir).map_err(io_error("creating the journal in"))?;
                 let id = RandomState::new().hash_one(std::process::id());
                 let mut marks = sled::Batch::default();
-                marks.insert(MADE, &[FORMAT_WITHOUT_ENTRY_FILES]);
-                marks.insert(JOURNAL, &id.to_be_bytes());
-                database.marks.apply_batch(marks).map_err(|e| damaged(dir, &e))?;
+                marks.insert(FORMAT_KEY, &[FORMAT_WITHOUT_ENTRY_FILES]);
+                marks.insert(JOURNAL_ID_KEY, &id.to_be_bytes());
+                database.marks.apply_batch(marks).map_err(|e| from_sled_error(dir, &e))?;
                 sync.run().map_err(io_error("syncing"))?;
             }
         }
@@ -121,12 +121,12 @@ impl Database {
     /// Returns the journal's id and the number of the last checkpointed frame.
     pub(crate) fn journal(&self) -> io::Result<(u64, u64)> {
         let lost = || io::Error::new(io::ErrorKind::InvalidData, "the journal's id is missing");
-        Ok((self.number(JOURNAL)?.ok_or_else(lost)?, self.number(CARRIED)?.unwrap_or(0)))
+        Ok((self.number(JOURNAL_ID_KEY)?.ok_or_else(lost)?, self.number(CHECKPOINT_KEY)?.unwrap_or(0)))
     }
 
     /// Records that the database contains all journal frames up to `upto`.
-    pub(crate) fn set_carried(&self, upto: u64) -> io::Result<()> {
-        self.marks.insert(CARRIED, &upto.to_be_bytes())?;
+    pub(crate) fn set_checkpoint(&self, upto: u64) -> io::Result<()> {
+        self.marks.insert(CHECKPOINT_KEY, &upto.to_be_bytes())?;
         Ok(())
     }
 
@@ -146,15 +146,15 @@ impl Database {
     }
 
     fn write_entry_file(&self, key: &[u8], value: &[u8]) -> io::Result<()> {
-        if self.marks.get(MADE)?.as_deref() != Some(&[FORMAT]) {
+        if self.marks.get(FORMAT_KEY)?.as_deref() != Some(&[FORMAT]) {
             self.entry_files.sync_parent()?;
-            self.marks.insert(MADE, &[FORMAT])?;
+            self.marks.insert(FORMAT_KEY, &[FORMAT])?;
         }
         self.entry_files.write(key, value)
     }
 
     /// Visits the cells with keys in `start..end`.
-    pub(crate) fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
+    pub(crate) fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visitor<'_>) -> io::Result<()> {
         if start >= end {
             return Ok(());
         }
@@ -190,10 +190,10 @@ impl Database {
     }
 
     /// The greatest key for which `is_live` returns true.
-    pub(crate) fn last_key(&self, tree: Tree, stands: impl Fn(&[u8]) -> bool) -> io::Result<Option<Vec<u8>>> {
+    pub(crate) fn last_key(&self, tree: Tree, is_live: impl Fn(&[u8]) -> bool) -> io::Result<Option<Vec<u8>>> {
         for found in self.tree(tree).iter().keys().rev() {
             let key = found?;
-            if stands(&key) {
+            if is_live(&key) {
                 return Ok(Some(key.to_vec()));
             }
         }
@@ -202,7 +202,7 @@ impl Database {
 
     /// Writes cells atomically. Keep batches small: sled holds on to the old cells' disk space and memory until the
     /// whole batch is written.
-    pub(crate) fn write(&self, tree: Tree, cells: &[Carried]) -> io::Result<()> {
+    pub(crate) fn write(&self, tree: Tree, cells: &[SharedCell]) -> io::Result<()> {
         let mut batch = sled::Batch::default();
         for (key, value) in cells {
             match value {
@@ -226,5 +226,3 @@ impl Database {
 fn has_entry_file(tree: Tree, key: &[u8]) -> bool {
     tree == Tree::Log && key.len() == CONTENT_KEY_BYTES
 }
-
-//~ Sync>DatabaseSyncer set_carried>set_checkpoint stands>is_live MADE>FORMAT_KEY JOURNAL>JOURNAL_ID_KEY CARRIED>CHECKPOINT_KEY

@@ -19,13 +19,13 @@ pub type Cell = (Vec<u8>, Option<Vec<u8>>);
 pub(crate) const CONTENT_KEY_BYTES: usize = 12;
 
 /// Called with the result of a sync.
-pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
+pub type SyncCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Called whenever a disk makes progress on background work.
-pub type Moved = Arc<dyn Fn() + Send + Sync>;
+pub type ProgressCallback = Arc<dyn Fn() + Send + Sync>;
 
 /// Called for each cell in key order, until it returns `Break` or an error.
-pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> io::Result<ControlFlow<()>> + 'a;
+pub type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> io::Result<ControlFlow<()>> + 'a;
 
 /// The ordered key-value store that holds the log. A write is visible at once, and is durable when a later
 /// [`Disk::sync`] completes. Each write is atomic, and writes become durable in order.
@@ -40,7 +40,7 @@ pub trait Disk: Send + Sync + 'static {
     ///
     /// # Errors
     /// Any IO error, or the visitor's error.
-    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()>;
+    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visitor<'_>) -> io::Result<()>;
 
     /// Visits the same keys as [`Disk::scan`], in any order, without reading the values.
     ///
@@ -66,16 +66,16 @@ pub trait Disk: Send + Sync + 'static {
     fn write(&self, tree: Tree, cells: Vec<Cell>) -> io::Result<()>;
 
     /// Whether reading the marks, or the log from `start` on, may block on IO and so needs a blocking thread.
-    fn blocks(&self, _start: &[u8]) -> bool {
+    fn may_block(&self, _start: &[u8]) -> bool {
         false
     }
 
     /// Calls `done` when all earlier writes are durable. Does not block.
-    fn sync(&self, done: Done);
+    fn sync(&self, done: SyncCallback);
 
     /// Registers a callback for progress on background work. A sync may have to wait for that work, so progress shows
     /// that the disk is not stalled.
-    fn watch(&self, _moved: Moved) {}
+    fn on_progress(&self, _callback: ProgressCallback) {}
 
     /// Makes the next sync also erase old copies of removed cells. The journal has two files, so it takes two such syncs to erase
     /// all copies.
@@ -83,11 +83,11 @@ pub trait Disk: Send + Sync + 'static {
 }
 
 /// Writes the contents of a new file.
-pub type Fill<'a> = dyn FnMut(&mut dyn io::Write) -> io::Result<()> + 'a;
+pub type ContentWriter<'a> = dyn FnMut(&mut dyn io::Write) -> io::Result<()> + 'a;
 
 /// An open file of [`Files`].
 #[derive(Debug)]
-pub enum Medium {
+pub enum OpenFile {
     /// The contents of an in-memory file.
     Memory(Vec<u8>),
     /// A file in the file system.
@@ -100,7 +100,7 @@ pub trait Files: Send + Sync + 'static {
     fn folder(&self) -> PathBuf;
 
     /// Whether calls may block on IO and so need a blocking thread.
-    fn blocks(&self) -> bool;
+    fn may_block(&self) -> bool;
 
     /// Lists the file names.
     ///
@@ -130,15 +130,15 @@ pub trait Files: Send + Sync + 'static {
     ///
     /// # Errors
     /// Any IO error.
-    fn open(&self, name: &str) -> io::Result<Medium> {
-        self.read(name).map(Medium::Memory)
+    fn open(&self, name: &str) -> io::Result<OpenFile> {
+        self.read(name).map(OpenFile::Memory)
     }
 
     /// Like [`Files::replace`], but `fill` streams the contents.
     ///
     /// # Errors
     /// Any IO error, or the error of `fill`.
-    fn replace_with(&self, name: &str, fill: &mut Fill<'_>) -> io::Result<()> {
+    fn replace_with(&self, name: &str, fill: &mut ContentWriter<'_>) -> io::Result<()> {
         let mut bytes = Vec::new();
         fill(&mut bytes)?;
         self.replace(name, &bytes)
@@ -148,8 +148,8 @@ pub trait Files: Send + Sync + 'static {
     ///
     /// # Errors
     /// Any IO error.
-    fn create_temporary(&self) -> io::Result<Medium> {
-        Ok(Medium::Memory(Vec::new()))
+    fn create_temporary(&self) -> io::Result<OpenFile> {
+        Ok(OpenFile::Memory(Vec::new()))
     }
 
     /// Creates an empty file for the content of audio files. Returning `None` keeps that content in memory.
@@ -160,5 +160,3 @@ pub trait Files: Send + Sync + 'static {
         Ok(None)
     }
 }
-
-//~ Done>SyncCallback Moved>ProgressCallback Visit>Visitor Fill>ContentWriter Medium>OpenFile watch>on_progress _moved>_callback blocks>may_block

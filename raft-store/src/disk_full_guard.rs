@@ -19,19 +19,19 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapsho
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::{
-    Consensus, ConsensusError, RaftStatus, Role, Space, network,
-    read_index::{read, stopped},
+    Consensus, ConsensusError, DiskSpace, RaftStatus, Role, network,
+    read_index::{decode_payload, stopped},
     types::TypeConfig,
     votes::ballot,
 };
 
 /// How long a full node waits before it rejects a snapshot chunk.
-const NO_ROOM_PAUSE: Duration = Duration::from_secs(2);
+const DISK_FULL_PAUSE: Duration = Duration::from_secs(2);
 /// How often a leader checks its disk space.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How often a full leader tries to transfer leadership. The next constant limits each attempt.
-const HAND_ON_EVERY: Duration = Duration::from_secs(3);
-const HAND_ON_LIMIT: Duration = Duration::from_secs(2);
+const TRANSFER_INTERVAL: Duration = Duration::from_secs(3);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The nodes that have reported a full disk to this leader. Clones share the same set.
 #[derive(Clone, Debug, Default)]
@@ -53,7 +53,7 @@ impl FullPeers {
 }
 
 /// The error for a leader that must refuse changes because of a full disk, or `None` if it can accept them.
-fn refusal(status: &RaftStatus, own: Space, full: &BTreeSet<NodeId>) -> Option<ConsensusError> {
+fn refusal(status: &RaftStatus, own: DiskSpace, full: &BTreeSet<NodeId>) -> Option<ConsensusError> {
     if status.role != Role::Leader {
         return None;
     }
@@ -61,12 +61,12 @@ fn refusal(status: &RaftStatus, own: Space, full: &BTreeSet<NodeId>) -> Option<C
         let (left, needed) = (own.available_bytes >> 20, own.needed_bytes >> 20);
         return Some(ConsensusError::NoSpace(format!("the leader has {left} MiB free and needs {needed} MiB")));
     }
-    let with_room = status.voters.iter().filter(|id| !full.contains(id)).count();
+    let with_space = status.voters.iter().filter(|id| !full.contains(id)).count();
     let majority = status.voters.len() / 2 + 1;
-    (with_room < majority && !status.voters.is_empty()).then(|| {
+    (with_space < majority && !status.voters.is_empty()).then(|| {
         let voters = status.voters.len();
         ConsensusError::NoSpace(format!(
-            "only {with_room} of {voters} voters have free space, and {majority} are needed"
+            "only {with_space} of {voters} voters have free space, and {majority} are needed"
         ))
     })
 }
@@ -74,18 +74,18 @@ fn refusal(status: &RaftStatus, own: Space, full: &BTreeSet<NodeId>) -> Option<C
 /// Picks the successor of a full leader. Returns `None` unless a majority of the voters has space. A new leader serves
 /// reads only after it commits an entry, which would be impossible, whereas the current leader can keep serving them.
 fn successor(status: &RaftStatus, full: &BTreeSet<NodeId>) -> Option<NodeId> {
-    let with_room = status.voters.iter().copied().filter(|id| *id != status.node_id && !full.contains(id));
+    let with_space = status.voters.iter().copied().filter(|id| *id != status.node_id && !full.contains(id));
     let majority = status.voters.len() / 2 + 1;
-    if with_room.clone().count() < majority {
+    if with_space.clone().count() < majority {
         return None;
     }
-    with_room.max_by_key(|id| status.matched.get(id).copied())
+    with_space.max_by_key(|id| status.matched.get(id).copied())
 }
 
 impl Consensus {
     /// The free space on this node's disk.
     #[must_use]
-    pub fn space(&self) -> Space {
+    pub fn space(&self) -> DiskSpace {
         self.space.now()
     }
 
@@ -96,40 +96,40 @@ impl Consensus {
     }
 
     /// Handles an `AppendEntries` RPC.
-    pub(crate) async fn append(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let mut request: AppendEntriesRequest<TypeConfig> = read(payload)?;
+    pub(crate) async fn handle_append(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
+        let mut request: AppendEntriesRequest<TypeConfig> = decode_payload(payload)?;
         let refused = self.space().full && !request.entries.is_empty();
         let before = request.prev_log_id;
         if refused {
             request.entries.clear();
         }
         let leader = ballot(&request.vote);
-        if self.quorum.has_let_go(leader) {
+        if self.quorum.is_ignoring(leader) {
             // Accepting the entries would make this log longer than the candidate's, so this node could no longer vote
             // for it.
             return Err(ConsensusError::NotLeader { leader: None });
         }
-        let promises = self.quorum.hear(leader);
-        let mut answer = self.raft.append_entries(request).await;
-        if !promises && !matches!(answer, Ok(AppendEntriesResponse::HigherVote(_)) | Err(_)) {
+        let grants_lease = self.quorum.accept_leader(leader);
+        let mut reply = self.raft.append_entries(request).await;
+        if !grants_lease && !matches!(reply, Ok(AppendEntriesResponse::HigherVote(_)) | Err(_)) {
             // This node is about to vote for a newer leader, so the sender must not count the response towards its
             // lease.
             return Err(ConsensusError::NotLeader { leader: None });
         }
-        if refused && matches!(answer, Ok(AppendEntriesResponse::Success)) {
-            answer = Ok(AppendEntriesResponse::PartialSuccess(before));
+        if refused && matches!(reply, Ok(AppendEntriesResponse::Success)) {
+            reply = Ok(AppendEntriesResponse::PartialSuccess(before));
         }
-        network::encode(&answer).map_err(stopped)
+        network::encode(&reply).map_err(stopped)
     }
 
     /// Handles one chunk of an `InstallSnapshot` RPC. The last chunk triggers the installation. Heartbeats are sent
     /// separately.
-    pub(crate) async fn install(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let request: InstallSnapshotRequest<TypeConfig> = read(payload)?;
+    pub(crate) async fn handle_snapshot_chunk(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
+        let request: InstallSnapshotRequest<TypeConfig> = decode_payload(payload)?;
         // Reject early so that the leader does not send the whole snapshot in vain. Pause first, because it retries at
         // once.
         if self.space().is_full_without(self.received_bytes.load(Ordering::Relaxed)) {
-            tokio::time::sleep(NO_ROOM_PAUSE).await;
+            tokio::time::sleep(DISK_FULL_PAUSE).await;
             return Err(ConsensusError::NoSpace("not enough space to receive a snapshot".into()));
         }
         let (received_bytes, is_last) = (request.offset.saturating_add(request.data.len() as u64), request.done);
@@ -142,20 +142,20 @@ impl Consensus {
     }
 
     /// Transfers leadership whenever this node is the leader and its disk is full. Runs until the consensus stops.
-    pub(crate) async fn hand_on_when_full(self) {
-        let mut tick = tokio::time::interval(LOOK_EVERY);
+    pub(crate) async fn transfer_leadership_when_full(self) {
+        let mut tick = tokio::time::interval(POLL_INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut tried: Option<Instant> = None;
         while self.closing.run_until_cancelled(tick.tick()).await.is_some() {
             self.rest_while_alone().await;
             let now = self.with_status(RaftStatus::clone);
-            let soon = tried.is_some_and(|at| at.elapsed() < HAND_ON_EVERY);
+            let soon = tried.is_some_and(|at| at.elapsed() < TRANSFER_INTERVAL);
             if now.role != Role::Leader || !self.space().full || soon {
                 continue;
             }
             let Some(target) = successor(&now, &self.full_peers.now()) else { continue };
             tried = Some(Instant::now());
-            match self.hand_over(Some(target), HAND_ON_LIMIT).await {
+            match self.transfer_leadership(Some(target), TRANSFER_TIMEOUT).await {
                 Ok(leader) => tracing::info!("the disk is full; transferred leadership to node {leader:x}"),
                 Err(error) => tracing::warn!(%error, "the disk is full and the leadership transfer failed"),
             }
@@ -168,9 +168,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_refuses_where_it_or_a_majority_has_no_room() {
+    fn leader_refuses_changes_if_it_or_a_majority_is_full() {
         let status = RaftStatus { node_id: 1, role: Role::Leader, voters: vec![1, 2, 3], ..RaftStatus::default() };
-        let (room, full) = (Space::default(), Space { full: true, ..Space::default() });
+        let (room, full) = (DiskSpace::default(), DiskSpace { full: true, ..DiskSpace::default() });
         assert!(refusal(&status, room, &BTreeSet::new()).is_none());
         assert!(refusal(&status, room, &[2, 9].into()).is_none());
         assert!(refusal(&status, room, &[2, 3].into()).is_some());
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_leader_hands_on_only_where_changes_can_be_taken_then() {
+    fn full_leader_transfers_only_if_a_majority_has_space() {
         let matched = [(2, 7), (3, 9), (4, 8)].into();
         let status = |voters: Vec<NodeId>| RaftStatus { node_id: 1, voters, matched, ..RaftStatus::default() };
         let three = status(vec![1, 2, 3]);
@@ -191,5 +191,3 @@ mod tests {
         assert_eq!(successor(&RaftStatus { voters: vec![1], ..five }, &BTreeSet::new()), None);
     }
 }
-
-//~ NO_ROOM_PAUSE>DISK_FULL_PAUSE LOOK_EVERY>POLL_INTERVAL HAND_ON_EVERY>TRANSFER_INTERVAL HAND_ON_LIMIT>TRANSFER_TIMEOUT hand_on_when_full>transfer_leadership_when_full append>handle_append install>handle_snapshot_chunk with_room>with_space promises>grants_lease answer>reply a_leader_refuses_where_it_or_a_majority_has_no_room>leader_refuses_changes_if_it_or_a_majority_is_full a_full_leader_hands_on_only_where_changes_can_be_taken_then>full_leader_transfers_only_if_a_majority_has_space

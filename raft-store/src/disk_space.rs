@@ -7,13 +7,13 @@ use std::{
     time::Duration,
 };
 
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 
 use crate::{Options, critical_tasks::CriticalTask};
 
 /// The polling interval. If other programs write 300 MB/s, they use less than the reserve between two polls.
-const TICK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The poll interval while the disk has `AMPLE_BYTES` to spare, which last ten seconds at 300 MB/s.
 const AMPLE_TICK: Duration = Duration::from_secs(1);
 const AMPLE_BYTES: u64 = 3 << 30;
@@ -22,7 +22,7 @@ const SNAPSHOTS: u64 = 2;
 
 /// The free space on the disk that holds a node's folder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Space {
+pub struct DiskSpace {
     /// The space that is available to this process.
     pub available_bytes: u64,
     /// The space that must be available for the node to accept changes.
@@ -31,7 +31,7 @@ pub struct Space {
     pub full: bool,
 }
 
-impl Space {
+impl DiskSpace {
     /// The state after a new measurement. To avoid flapping, a full disk stays full until it has 25% more than the
     /// needed space.
     fn next(self, available_bytes: u64, needed_bytes: u64) -> Self {
@@ -44,45 +44,46 @@ impl Space {
         if self.available_bytes.saturating_sub(self.needed_bytes) >= AMPLE_BYTES && !self.full {
             AMPLE_TICK
         } else {
-            TICK
+            POLL_INTERVAL
         }
     }
 
     /// Whether the disk would be full without a partly received snapshot. Only finishing the transfer frees that space,
     /// so it must not stop the transfer.
     pub(crate) fn is_full_without(self, received_bytes: u64) -> bool {
-        let is_own_doing = received_bytes > 0
+        let is_caused_by_transfer = received_bytes > 0
             && self.available_bytes.saturating_add(received_bytes) >= self.needed_bytes
             && self.available_bytes >= Options::SPACE_RESERVE_BYTES / 2;
-        self.full && !is_own_doing
+        self.full && !is_caused_by_transfer
     }
 }
 
 /// Handle to the thread that polls the free space. The thread exits when the last clone is dropped.
 #[derive(Clone)]
-pub(crate) struct SpaceWatch {
-    now: watch::Receiver<Space>,
+pub(crate) struct SpaceMonitor {
+    now: watch::Receiver<DiskSpace>,
     _end: Option<SyncSender<()>>,
 }
 
-impl SpaceWatch {
+impl SpaceMonitor {
     /// Starts monitoring the disk that holds `dir`, on which `reserve_bytes` must stay free.
-    pub(crate) fn start(dir: PathBuf, reserve_bytes: u64, vital: CriticalTask) -> io::Result<Self> {
-        let first = look(&dir, reserve_bytes).map(|(available, needed)| Space::default().next(available, needed))?;
+    pub(crate) fn start(dir: PathBuf, reserve_bytes: u64, critical_task: CriticalTask) -> io::Result<Self> {
+        let first =
+            measure(&dir, reserve_bytes).map(|(available, needed)| DiskSpace::default().next(available, needed))?;
         let (sender, now) = watch::channel(first);
         let (end, ended) = sync_channel(0);
         let run = move || {
             while ended.recv_timeout(sender.value().tick()) == Err(RecvTimeoutError::Timeout) {
                 // Keep the last measurement. If the disk has failed, the log will report that.
-                let Ok((available, needed)) = look(&dir, reserve_bytes) else { continue };
+                let Ok((available, needed)) = measure(&dir, reserve_bytes) else { continue };
                 let before = sender.value();
                 let next = before.next(available, needed);
                 if next.full != before.full {
-                    tell(&dir, next);
+                    log_transition(&dir, next);
                 }
                 sender.send_replace(next);
             }
-            vital.good_bye();
+            critical_task.finish();
         };
         std::thread::Builder::new().name("raft-space".into()).spawn(run)?;
         Ok(Self { now, _end: Some(end) })
@@ -90,15 +91,15 @@ impl SpaceWatch {
 
     /// A monitor that never reports a full disk, for in-memory storage.
     pub(crate) fn none() -> Self {
-        Self { now: watch::channel(Space::default()).1, _end: None }
+        Self { now: watch::channel(DiskSpace::default()).1, _end: None }
     }
 
-    pub(crate) fn now(&self) -> Space {
+    pub(crate) fn now(&self) -> DiskSpace {
         self.now.value()
     }
 }
 
-fn tell(dir: &Path, space: Space) {
+fn log_transition(dir: &Path, space: DiskSpace) {
     let (left_mib, needed_mib, dir) = (space.available_bytes >> 20, space.needed_bytes >> 20, dir.display());
     if space.full {
         tracing::error!(%dir, left_mib, needed_mib, "the disk is full; changes are refused until space is freed");
@@ -113,7 +114,7 @@ pub(crate) fn available_bytes(space: &rustix::fs::StatVfs) -> u64 {
 }
 
 /// Returns the available and the needed bytes.
-fn look(dir: &Path, reserve_bytes: u64) -> io::Result<(u64, u64)> {
+fn measure(dir: &Path, reserve_bytes: u64) -> io::Result<(u64, u64)> {
     let space = rustix::fs::statvfs(dir)?;
     let largest = match std::fs::read_dir(dir.join("snapshots")) {
         Ok(entries) => entries.flatten().filter_map(|entry| entry.metadata().ok()).map(|meta| meta.len()).max(),
@@ -129,7 +130,7 @@ mod tests {
 
     #[test]
     fn a_snapshot_transfer_is_not_stopped_by_its_own_file() {
-        let space = |available_mib: u64| Space::default().next(available_mib << 20, 576 << 20);
+        let space = |available_mib: u64| DiskSpace::default().next(available_mib << 20, 576 << 20);
         assert!(!space(500).is_full_without(100 << 20));
         assert!(space(500).is_full_without(0) && space(400).is_full_without(100 << 20));
         assert!(space(1).is_full_without(600 << 20), "the log still needs space");
@@ -137,14 +138,14 @@ mod tests {
 
     #[test]
     fn only_a_disk_with_ample_space_is_checked_less_often() {
-        let tick = |available_bytes| Space::default().next(available_bytes, 100).tick();
-        assert_eq!([0, AMPLE_BYTES + 99, AMPLE_BYTES + 100].map(tick), [TICK, TICK, AMPLE_TICK]);
+        let tick = |available_bytes| DiskSpace::default().next(available_bytes, 100).tick();
+        assert_eq!([0, AMPLE_BYTES + 99, AMPLE_BYTES + 100].map(tick), [POLL_INTERVAL, POLL_INTERVAL, AMPLE_TICK]);
     }
 
     #[test]
-    fn it_is_full_below_what_is_needed_and_well_again_a_quarter_above() {
-        let at = |before: Space, available| before.next(available, 100);
-        let well = at(Space::default(), 100);
+    fn full_state_has_hysteresis() {
+        let at = |before: DiskSpace, available| before.next(available, 100);
+        let well = at(DiskSpace::default(), 100);
         assert!(!well.full);
         let full = at(well, 99);
         assert!(full.full && at(full, 124).full);
@@ -152,17 +153,15 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_is_looked_at_with_its_snapshots() {
+    fn needed_space_includes_snapshots() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::create_dir(dir.path().join("snapshots")).unwrap();
         std::fs::write(dir.path().join("snapshots/one.snap"), [0; 1000]).unwrap();
-        let (available, needed) = look(dir.path(), 50).unwrap();
+        let (available, needed) = measure(dir.path(), 50).unwrap();
         assert!(available > 0);
         assert_eq!(needed, 2050);
-        let vital = crate::critical_tasks::CriticalTasks::default().hold("disk space");
-        assert!(SpaceWatch::start(dir.path().to_owned(), u64::MAX, vital).unwrap().now().full);
-        assert!(!SpaceWatch::none().now().full);
+        let critical_task = crate::critical_tasks::CriticalTasks::default().register("disk space");
+        assert!(SpaceMonitor::start(dir.path().to_owned(), u64::MAX, critical_task).unwrap().now().full);
+        assert!(!SpaceMonitor::none().now().full);
     }
 }
-
-//~ Space>DiskSpace SpaceWatch>SpaceMonitor TICK>POLL_INTERVAL look>measure tell>log_transition vital>critical_task is_own_doing>is_caused_by_transfer it_is_full_below_what_is_needed_and_well_again_a_quarter_above>full_state_has_hysteresis a_folder_is_looked_at_with_its_snapshots>needed_space_includes_snapshots

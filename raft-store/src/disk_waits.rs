@@ -12,7 +12,7 @@ use crate::threads::{Mutex, MutexGuard};
 
 /// A disk counts as stalled if an operation is pending and nothing has progressed for this long. A merely slow disk
 /// stays below it.
-const HANGS_AFTER: Duration = Duration::from_millis(1_600);
+const STALL_TIMEOUT: Duration = Duration::from_millis(1_600);
 
 /// The pending disk operations. Clones share the same state.
 #[derive(Clone, Debug, Default)]
@@ -24,16 +24,16 @@ struct Inner {
     /// For each operation, when it started or last made progress.
     since: BTreeMap<u64, Instant>,
     /// When the disk last completed a write.
-    moved: Option<Instant>,
+    last_progress: Option<Instant>,
 }
 
 /// Guard for one pending operation. Dropping it ends the operation.
 #[derive(Debug)]
-pub(crate) struct Wait {
+pub(crate) struct WaitGuard {
     waits: DiskWaits,
     number: u64,
     /// Whether the end of this operation proves that the disk is writable.
-    is_written: bool,
+    is_write: bool,
 }
 
 impl DiskWaits {
@@ -42,27 +42,27 @@ impl DiskWaits {
     }
 
     /// Registers a pending write.
-    pub(crate) fn begin(&self) -> Wait {
+    pub(crate) fn begin(&self) -> WaitGuard {
         self.wait(true)
     }
 
     /// Registers a pending read. Its completion does not count as progress for writes: the data may have been cached,
     /// and a frozen file system still serves reads.
-    pub(crate) fn begin_reading(&self) -> Wait {
+    pub(crate) fn begin_reading(&self) -> WaitGuard {
         self.wait(false)
     }
 
-    fn wait(&self, is_written: bool) -> Wait {
+    fn wait(&self, is_write: bool) -> WaitGuard {
         let mut inner = self.inner();
         let number = inner.next;
         inner.next += 1;
         inner.since.insert(number, Instant::now());
-        Wait { waits: self.clone(), number, is_written }
+        WaitGuard { waits: self.clone(), number, is_write }
     }
 
     /// Records that the disk completed a background write.
-    pub(crate) fn moved(&self) {
-        self.inner().moved = Some(Instant::now());
+    pub(crate) fn record_progress(&self) {
+        self.inner().last_progress = Some(Instant::now());
     }
 
     /// Whether any operation is pending.
@@ -71,26 +71,27 @@ impl DiskWaits {
     }
 
     /// Whether the disk has been stalled for so long that another node should lead.
-    pub(crate) fn hangs(&self) -> bool {
+    pub(crate) fn is_stalled(&self) -> bool {
         let inner = self.inner();
         let oldest = inner.since.values().min().copied();
-        oldest.is_some_and(|since| inner.moved.map_or(since, |moved| moved.max(since)).elapsed() > HANGS_AFTER)
+        oldest
+            .is_some_and(|since| inner.last_progress.map_or(since, |moved| moved.max(since)).elapsed() > STALL_TIMEOUT)
     }
 }
 
-impl Wait {
+impl WaitGuard {
     /// Records that this operation has made progress.
-    pub(crate) fn stirs(&self) {
+    pub(crate) fn report_progress(&self) {
         self.waits.inner().since.insert(self.number, Instant::now());
     }
 }
 
-impl Drop for Wait {
+impl Drop for WaitGuard {
     fn drop(&mut self) {
         let mut inner = self.waits.inner();
         inner.since.remove(&self.number);
-        if self.is_written {
-            inner.moved = Some(Instant::now());
+        if self.is_write {
+            inner.last_progress = Some(Instant::now());
         }
     }
 }
@@ -104,43 +105,41 @@ mod tests {
     const MOMENT: Duration = Duration::from_millis(1);
 
     #[tokio::test(start_paused = true)]
-    async fn a_disk_hangs_that_does_nothing_and_not_one_that_is_slow() {
+    async fn slow_disk_is_not_stalled_but_stuck_disk_is() {
         let waits = DiskWaits::default();
-        advance(HANGS_AFTER * 2).await;
-        assert!(!waits.hangs() && !waits.any(), "no operation is pending");
+        advance(STALL_TIMEOUT * 2).await;
+        assert!(!waits.is_stalled() && !waits.any(), "no operation is pending");
         let (first, second) = (waits.begin(), waits.begin());
-        advance(HANGS_AFTER).await;
-        assert!(!waits.hangs());
+        advance(STALL_TIMEOUT).await;
+        assert!(!waits.is_stalled());
         drop(first);
-        advance(HANGS_AFTER).await;
-        assert!(!waits.hangs(), "the second write was queued behind the first");
+        advance(STALL_TIMEOUT).await;
+        assert!(!waits.is_stalled(), "the second write was queued behind the first");
         advance(MOMENT).await;
-        assert!(waits.hangs());
-        waits.moved();
-        assert!(!waits.hangs(), "background writes count as progress");
-        advance(HANGS_AFTER + MOMENT).await;
-        second.stirs();
-        assert!(!waits.hangs());
+        assert!(waits.is_stalled());
+        waits.record_progress();
+        assert!(!waits.is_stalled(), "background writes count as progress");
+        advance(STALL_TIMEOUT + MOMENT).await;
+        second.report_progress();
+        assert!(!waits.is_stalled());
         drop(second);
-        advance(HANGS_AFTER * 2).await;
-        assert!(!waits.hangs());
+        advance(STALL_TIMEOUT * 2).await;
+        assert!(!waits.is_stalled());
     }
 
     /// A leader with a frozen disk must not look healthy just because a lagging follower keeps reading its log.
     #[tokio::test(start_paused = true)]
-    async fn who_reads_does_not_speak_for_who_writes() {
+    async fn completed_reads_do_not_hide_a_stalled_write() {
         let waits = DiskWaits::default();
         let _writes = waits.begin();
         for _ in 0..4 {
-            advance(HANGS_AFTER / 3).await;
+            advance(STALL_TIMEOUT / 3).await;
             drop(waits.begin_reading());
         }
-        assert!(waits.hangs());
+        assert!(waits.is_stalled());
         let waits = DiskWaits::default();
         let _reads = waits.begin_reading();
-        advance(HANGS_AFTER + MOMENT).await;
-        assert!(waits.hangs(), "a blocked read is a stall too");
+        advance(STALL_TIMEOUT + MOMENT).await;
+        assert!(waits.is_stalled(), "a blocked read is a stall too");
     }
 }
-
-//~ HANGS_AFTER>STALL_TIMEOUT Wait>WaitGuard hangs>is_stalled stirs>report_progress moved#0>last_progress moved#1>record_progress is_written>is_write a_disk_hangs_that_does_nothing_and_not_one_that_is_slow>slow_disk_is_not_stalled_but_stuck_disk_is who_reads_does_not_speak_for_who_writes>completed_reads_do_not_hide_a_stalled_write

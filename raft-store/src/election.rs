@@ -31,7 +31,7 @@ use crate::{
     clock::Moment,
     network,
     quorum::Quorum,
-    read_index::{read, stopped, within},
+    read_index::{decode_payload, stopped, with_timeout},
     timeouts::STEP_ROUND_TRIPS,
     types::LogId,
     votes::ballot,
@@ -40,31 +40,31 @@ use crate::{
 // The first four timeouts are for a LAN. Each is extended by `STEP_ROUND_TRIPS` round trips.
 
 /// Timeout of a pre-vote request. It can be short, because a failed pre-vote is soon retried.
-const POLL_LIMIT: Duration = Duration::from_millis(250);
+const PRE_VOTE_TIMEOUT: Duration = Duration::from_millis(250);
 /// After granting a pre-vote, a node waits this long for the vote request before it may campaign itself.
-const ASKED_LIMIT: Duration = Duration::from_millis(100);
+const VOTE_REQUEST_WAIT: Duration = Duration::from_millis(100);
 /// After granting a pre-vote, a node ignores the old leader for this long. This gives the candidate time to persist its
 /// own vote.
-const LET_GO_LIMIT: Duration = Duration::from_millis(500);
+const IGNORE_LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Base timeout of an election. The election is extended for as long as a node is still persisting its vote.
-const ELECTION_LIMIT: Duration = Duration::from_millis(500);
+const ELECTION_STEP_TIMEOUT: Duration = Duration::from_millis(500);
 /// The longest that an election may take on the slowest supported disks. It allows two syncs each for the candidate's
 /// vote, the other nodes' votes, and the record that the candidate has won.
 pub(crate) const ELECTION_MAX: Duration = Duration::from_secs(10);
 /// How often to check whether this node has finished persisting a vote.
-const WRITING_LOOK: Duration = Duration::from_millis(50);
+const VOTE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A pre-vote request. The node with the more up-to-date log takes priority. If two with equal logs campaign at once,
 /// the higher node id does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-struct Claim {
+struct PreVoteRequest {
     last: Option<LogId>,
     node: NodeId,
 }
 
 /// The response to a pre-vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-enum Opinion {
+enum PreVoteResponse {
     /// This node would vote for the candidate.
     For,
     /// This node has a live leader, or is the better candidate.
@@ -78,78 +78,79 @@ pub(crate) struct Candidacy(Arc<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     /// Notified when a node with a shorter log requests a pre-vote. This node should then campaign at once.
-    wanted: Notify,
-    turn: Mutex<Turn>,
+    campaign_now: Notify,
+    state: Mutex<CampaignState>,
     /// Whether this node should let other nodes campaign first.
     reluctant: AtomicBool,
 }
 
 /// Decides whether this node may campaign now.
 #[derive(Debug, Default)]
-struct Turn {
+struct CampaignState {
     /// This node does not campaign before this time, because another node is being elected.
     after: Moment,
     /// The number of votes that this node is persisting. It does not campaign meanwhile.
     voting: usize,
     /// Whether this node is running a pre-vote or an election.
-    asks: bool,
+    is_campaigning: bool,
     /// Whether this node granted a pre-vote to a better candidate during its own pre-vote. Only one of the two may
     /// proceed.
-    gave_way: bool,
+    has_yielded: bool,
 }
 
 impl Candidacy {
-    fn turn(&self) -> MutexGuard<'_, Turn> {
-        self.0.turn.lock().expect("the campaign lock is not poisoned")
+    fn state(&self) -> MutexGuard<'_, CampaignState> {
+        self.0.state.lock().expect("the campaign lock is not poisoned")
     }
 
     /// The earliest time at which this node may campaign.
     fn after(&self, now: Moment) -> Moment {
-        let turn = self.turn();
-        if turn.voting > 0 { turn.after.max(now + WRITING_LOOK) } else { turn.after }
+        let state = self.state();
+        if state.voting > 0 { state.after.max(now + VOTE_POLL_INTERVAL) } else { state.after }
     }
 
     /// Registers a vote for another node. This node does not campaign until the vote is persisted and the election has
     /// had time to end.
-    fn vote(&self, quorum: &Quorum, candidate: NodeId) -> Voting {
-        self.turn().voting += 1;
-        Voting { candidacy: self.clone(), quorum: quorum.clone(), candidate }
+    fn vote(&self, quorum: &Quorum, candidate: NodeId) -> VoteGuard {
+        self.state().voting += 1;
+        VoteGuard { candidacy: self.clone(), quorum: quorum.clone(), candidate }
     }
 
     /// Decides a pre-vote request, assuming that there is no live leader. If it is granted, this node does not campaign
     /// before `waits_until`.
-    fn judge(&self, mine: Claim, theirs: Claim, waits_until: Moment) -> Opinion {
-        let mut turn = self.turn();
-        if mine.last > theirs.last || turn.asks && mine > theirs {
-            return Opinion::Against;
+    fn decide_pre_vote(&self, mine: PreVoteRequest, theirs: PreVoteRequest, waits_until: Moment) -> PreVoteResponse {
+        let mut state = self.state();
+        if mine.last > theirs.last || state.is_campaigning && mine > theirs {
+            return PreVoteResponse::Against;
         }
-        turn.gave_way = turn.asks;
-        turn.after = waits_until;
-        Opinion::For
+        state.has_yielded = state.is_campaigning;
+        state.after = waits_until;
+        PreVoteResponse::For
     }
 }
 
 /// Guard that exists while this node persists a vote.
-struct Voting {
+struct VoteGuard {
     candidacy: Candidacy,
     quorum: Quorum,
     candidate: NodeId,
 }
 
-impl Drop for Voting {
+impl Drop for VoteGuard {
     fn drop(&mut self) {
-        let after = self.quorum.now() + self.quorum.timeouts.to(self.candidate, ELECTION_LIMIT, STEP_ROUND_TRIPS);
-        let mut turn = self.candidacy.turn();
-        (turn.voting, turn.after) = (turn.voting - 1, after);
+        let after =
+            self.quorum.now() + self.quorum.timeouts.for_node(self.candidate, ELECTION_STEP_TIMEOUT, STEP_ROUND_TRIPS);
+        let mut state = self.candidacy.state();
+        (state.voting, state.after) = (state.voting - 1, after);
     }
 }
 
 /// The responses to a round of pre-vote requests.
-struct Answers(JoinSet<Option<(NodeId, Opinion)>>);
+struct PreVoteResponses(JoinSet<Option<(NodeId, PreVoteResponse)>>);
 
-impl Answers {
+impl PreVoteResponses {
     /// The next response, or `None` when all requests have completed or failed.
-    async fn next(&mut self) -> Option<(NodeId, Opinion)> {
+    async fn next(&mut self) -> Option<(NodeId, PreVoteResponse)> {
         loop {
             if let Ok(Some(answer)) = self.0.join_next().await? {
                 return Some(answer);
@@ -166,13 +167,13 @@ impl Consensus {
     }
 
     /// Campaigns whenever the election timeout expires. Runs until the consensus stops.
-    pub(crate) async fn stand_when_missed(self, seed: Option<u64>) {
-        let mut dice = seed.map_or_else(fastrand::Rng::new, fastrand::Rng::with_seed);
+    pub(crate) async fn run_election_timer(self, seed: Option<u64>) {
+        let mut rng = seed.map_or_else(fastrand::Rng::new, fastrand::Rng::with_seed);
         let mut between = move |(least, most): (Duration, Duration)| {
             let spread_ms = u64::try_from(most.saturating_sub(least).as_millis()).unwrap_or(u64::MAX);
-            least + Duration::from_millis(dice.u64(0..=spread_ms))
+            least + Duration::from_millis(rng.u64(0..=spread_ms))
         };
-        let (lease, spread) = (self.quorum.timeouts.lease(), (Duration::ZERO, self.quorum.timeouts.spread()));
+        let (lease, spread) = (self.quorum.timeouts.lease(), (Duration::ZERO, self.quorum.timeouts.max_jitter()));
         let (mut jitter, mut retry) = (between(spread), Moment::default());
         loop {
             let now = self.quorum.now();
@@ -182,82 +183,86 @@ impl Consensus {
                 Duration::ZERO
             };
             let silence_left =
-                (self.quorum.election_timeout() + jitter + reluctance).saturating_sub(self.quorum.silent());
+                (self.quorum.election_timeout() + jitter + reluctance).saturating_sub(self.quorum.time_since_leader());
             let left = silence_left.max(retry.since(now)).max(self.candidacy.after(now).since(now));
-            let wait = async { timeout(left, self.candidacy.0.wanted.notified()).await.is_ok() };
+            let wait = async { timeout(left, self.candidacy.0.campaign_now.notified()).await.is_ok() };
             let Some(is_wanted) = self.closing.run_until_cancelled(wait).await else { return };
             // The leader, and with it the timeout, may have changed during the wait.
-            let patience = self.quorum.election_timeout() + jitter;
-            let is_due = if is_wanted { self.quorum.misses_leader() } else { self.quorum.silent() >= patience };
+            let election_timeout = self.quorum.election_timeout() + jitter;
+            let is_due = if is_wanted {
+                self.quorum.is_leader_timed_out()
+            } else {
+                self.quorum.time_since_leader() >= election_timeout
+            };
             let now = self.quorum.now();
             // This node may have voted during the wait. Campaigning now would depose the leader that it has just
             // elected.
             if !is_due || self.candidacy.after(now) > now {
                 continue;
             }
-            let may_stand =
+            let may_campaign =
                 |status: &RaftStatus| status.role != Role::Leader && status.voters.contains(&status.node_id);
             // A node that cannot persist its own vote would only keep the others from campaigning.
-            if self.outdated().is_some() || self.waits.hangs() || !self.with_status(may_stand) {
+            if self.outdated().is_some() || self.disk_waits.is_stalled() || !self.with_status(may_campaign) {
                 self.rest_while_alone().await;
                 retry = self.quorum.now() + lease / 4;
                 continue;
             }
-            let Some(stood) = self.closing.run_until_cancelled(self.stand()).await else { return };
-            if let Err(error) = &stood {
+            let Some(outcome) = self.closing.run_until_cancelled(self.campaign()).await else { return };
+            if let Err(error) = &outcome {
                 tracing::debug!(%error, "failed to start an election");
             }
             // Retry a failed campaign after a random delay, so that candidates do not collide again.
-            let pause = if matches!(stood, Ok(true)) { lease } else { between((lease / 4, lease)) };
+            let pause = if matches!(outcome, Ok(true)) { lease } else { between((lease / 4, lease)) };
             (jitter, retry) = (between(spread), self.quorum.now() + pause);
         }
     }
 
-    fn claim(&self) -> Claim {
-        Claim { last: self.end.get(), node: self.with_status(|status| status.node_id) }
+    fn pre_vote_request(&self) -> PreVoteRequest {
+        PreVoteRequest { last: self.log_end.get(), node: self.with_status(|status| status.node_id) }
     }
 
     /// Runs a pre-vote and, if a majority grants it, an election. Returns whether the cluster then has a leader.
-    async fn stand(&self) -> Result<bool, ConsensusError> {
+    async fn campaign(&self) -> Result<bool, ConsensusError> {
         let status = self.status();
         {
-            let mut turn = self.candidacy.turn();
-            (turn.asks, turn.gave_way, turn.after) = (true, false, Moment::default());
+            let mut state = self.candidacy.state();
+            (state.is_campaigning, state.has_yielded, state.after) = (true, false, Moment::default());
         }
         // Worse candidates are rejected until the campaign ends. On a slow disk, that takes longer than their election
         // timeout.
-        let stood = self.stand_by(&status).await;
-        self.candidacy.turn().asks = false;
-        stood
+        let outcome = self.run_campaign(&status).await;
+        self.candidacy.state().is_campaigning = false;
+        outcome
     }
 
-    async fn stand_by(&self, status: &RaftStatus) -> Result<bool, ConsensusError> {
-        if !self.has_majority(status).await || self.candidacy.turn().gave_way {
+    async fn run_campaign(&self, status: &RaftStatus) -> Result<bool, ConsensusError> {
+        if !self.wins_pre_vote(status).await || self.candidacy.state().has_yielded {
             return Ok(false);
         }
         // Give up if the leader was seen during the pre-vote. From here on, the old leader is ignored.
-        if !self.quorum.let_go(status.node_id, ELECTION_MAX) {
+        if !self.quorum.ignore_leader(status.node_id, ELECTION_MAX) {
             return Ok(false);
         }
         let is_decided = match self.elect().await {
-            Ok(()) => Ok(self.is_decided(status.term).await),
+            Ok(()) => Ok(self.wait_for_election(status.term).await),
             Err(error) => Err(error),
         };
-        self.quorum.take_back();
+        self.quorum.stop_ignoring_leader();
         is_decided
     }
 
     /// Waits for the end of an election that started in term `before`, and returns whether there is a leader.
     /// Restarting the election while voters are still writing to slow disks would never produce one.
-    pub(crate) async fn is_decided(&self, before: u64) -> bool {
+    pub(crate) async fn wait_for_election(&self, before: u64) -> bool {
         let over = self.wait_for_status(|now| now.term > before && (now.role == Role::Leader || now.leader.is_some()));
         let (mut over, began) = (pin!(over), self.quorum.now());
-        let limit = ELECTION_LIMIT + self.quorum.timeouts.longest_round_trip(&self.status()) * STEP_ROUND_TRIPS;
+        let limit = ELECTION_STEP_TIMEOUT + self.quorum.timeouts.longest_round_trip(&self.status()) * STEP_ROUND_TRIPS;
         loop {
             if let Ok(ended) = timeout(limit, over.as_mut()).await {
                 return ended.is_ok();
             }
-            if self.quorum.now().since(began) > ELECTION_MAX || !self.is_being_voted().await {
+            if self.quorum.now().since(began) > ELECTION_MAX || !self.is_election_progressing().await {
                 return false;
             }
         }
@@ -265,39 +270,42 @@ impl Consensus {
 
     /// Whether the election is still progressing: this node is persisting its vote or its victory, or a reachable voter
     /// has not responded yet.
-    async fn is_being_voted(&self) -> bool {
-        if self.waits.hangs() {
+    async fn is_election_progressing(&self) -> bool {
+        if self.disk_waits.is_stalled() {
             return false;
         }
         let status = self.with_status(RaftStatus::clone);
-        let awaited = self.votes.awaited();
-        self.waits.any() || self.leading(&status).is_some() || self.ask(&status, awaited).next().await.is_some()
+        let awaited = self.votes.pending();
+        self.disk_waits.any()
+            || self.leader_term(&status).is_some()
+            || self.request_pre_votes(&status, awaited).next().await.is_some()
     }
 
     /// Sends a pre-vote request to each of `nodes`.
-    fn ask(&self, status: &RaftStatus, nodes: impl IntoIterator<Item = NodeId>) -> Answers {
+    fn request_pre_votes(&self, status: &RaftStatus, nodes: impl IntoIterator<Item = NodeId>) -> PreVoteResponses {
         let mut asked = JoinSet::new();
-        let Ok(payload) = network::encode(&self.claim()) else { return Answers(asked) };
+        let Ok(payload) = network::encode(&self.pre_vote_request()) else { return PreVoteResponses(asked) };
         for node in nodes {
             let (transport, payload) = (self.transport.clone(), payload.clone());
             let addr = status.addresses.get(&node).cloned().unwrap_or_default();
-            let limit = self.quorum.timeouts.to(node, POLL_LIMIT, STEP_ROUND_TRIPS);
+            let limit = self.quorum.timeouts.for_node(node, PRE_VOTE_TIMEOUT, STEP_ROUND_TRIPS);
             asked.spawn(async move {
                 let answer = transport.call(node, addr, RpcKind::PreVote, payload, limit).await.ok()?;
                 Some((node, network::decode(&answer).ok()?))
             });
         }
-        Answers(asked)
+        PreVoteResponses(asked)
     }
 
     /// Runs a pre-vote and returns whether a majority granted it.
-    async fn has_majority(&self, status: &RaftStatus) -> bool {
-        let mut answers = self.ask(status, status.voters.iter().copied().filter(|node| *node != status.node_id));
+    async fn wins_pre_vote(&self, status: &RaftStatus) -> bool {
+        let mut answers =
+            self.request_pre_votes(status, status.voters.iter().copied().filter(|node| *node != status.node_id));
         let mut voting = BTreeSet::from([status.node_id]);
         while !status.is_majority(&voting) {
             match answers.next().await {
-                Some((node, Opinion::For)) => drop(voting.insert(node)),
-                Some((_, Opinion::Against)) => {}
+                Some((node, PreVoteResponse::For)) => drop(voting.insert(node)),
+                Some((_, PreVoteResponse::Against)) => {}
                 None => return false,
             }
         }
@@ -305,18 +313,19 @@ impl Consensus {
     }
 
     /// Handles a pre-vote request.
-    pub(crate) fn pre_vote(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let theirs: Claim = read(payload)?;
-        let mine = self.claim();
-        let step = |base| self.quorum.timeouts.to(theirs.node, base, STEP_ROUND_TRIPS);
-        let is_for = !(self.is_bound(theirs.node) || self.waits.hangs())
-            && self.candidacy.judge(mine, theirs, self.quorum.now() + step(ASKED_LIMIT)) == Opinion::For
-            && self.quorum.let_go(theirs.node, step(LET_GO_LIMIT));
-        let opinion = if is_for { Opinion::For } else { Opinion::Against };
-        if mine.last > theirs.last && self.candidacy.turn().voting == 0 {
+    pub(crate) fn handle_pre_vote(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
+        let theirs: PreVoteRequest = decode_payload(payload)?;
+        let mine = self.pre_vote_request();
+        let step = |base| self.quorum.timeouts.for_node(theirs.node, base, STEP_ROUND_TRIPS);
+        let is_for = !(self.is_bound(theirs.node) || self.disk_waits.is_stalled())
+            && self.candidacy.decide_pre_vote(mine, theirs, self.quorum.now() + step(VOTE_REQUEST_WAIT))
+                == PreVoteResponse::For
+            && self.quorum.ignore_leader(theirs.node, step(IGNORE_LEADER_TIMEOUT));
+        let opinion = if is_for { PreVoteResponse::For } else { PreVoteResponse::Against };
+        if mine.last > theirs.last && self.candidacy.state().voting == 0 {
             // This node has the longer log, so campaign now. Otherwise the requester would retry in vain until this
             // node's timeout.
-            self.candidacy.0.wanted.notify_one();
+            self.candidacy.0.campaign_now.notify_one();
         }
         network::encode(&opinion).map_err(stopped)
     }
@@ -327,19 +336,19 @@ impl Consensus {
     }
 
     /// Handles a vote request. `is_transfer` is set if the leader chose the candidate in a leadership transfer.
-    pub(crate) async fn vote(&self, payload: &[u8], is_chosen: bool) -> Result<Bytes, ConsensusError> {
-        let request: VoteRequest<NodeId> = read(payload)?;
-        let (vote, last) = (self.last_vote(), self.end.get());
+    pub(crate) async fn handle_vote(&self, payload: &[u8], is_transfer: bool) -> Result<Bytes, ConsensusError> {
+        let request: VoteRequest<NodeId> = decode_payload(payload)?;
+        let (vote, last) = (self.last_vote(), self.log_end.get());
         let candidate = ballot(&request.vote);
-        let is_bound = !is_chosen && self.is_bound(candidate.1);
-        if is_bound || request.last_log_id < last || !self.quorum.may_vote(candidate, is_chosen) {
+        let is_bound = !is_transfer && self.is_bound(candidate.1);
+        if is_bound || request.last_log_id < last || !self.quorum.may_vote(candidate, is_transfer) {
             let refused: Result<_, RaftError<NodeId>> = Ok(VoteResponse::new(vote, last, false));
             return network::encode(&refused).map_err(stopped);
         }
         let _voting = self.candidacy.vote(&self.quorum, candidate.1);
         // openraft has its own leader lease, which adopting an uncommitted vote ends. It then checks the candidate's
         // log again.
-        within(network::CALL_LIMIT, self.adopt(request.vote)).await??;
+        with_timeout(network::RPC_TIMEOUT_MAX, self.adopt_vote(request.vote)).await??;
         network::encode(&self.raft.vote(request).await).map_err(stopped)
     }
 }
@@ -353,25 +362,24 @@ mod tests {
     /// If every granted pre-vote cancelled the node's next campaign, five nodes that keep polling each other would
     /// never elect a leader.
     #[test]
-    fn only_who_asks_at_the_same_time_is_given_way_to_for_longer_than_a_moment() {
-        let claim = |node| Claim { last: None, node };
+    fn node_yields_only_during_its_own_campaign() {
+        let claim = |node| PreVoteRequest { last: None, node };
         let candidacy = Candidacy::default();
-        assert_eq!(candidacy.judge(claim(2), claim(1), Moment::default()), Opinion::For);
-        assert!(!candidacy.turn().gave_way, "an idle node may still campaign later");
-        candidacy.turn().asks = true;
-        assert_eq!(candidacy.judge(claim(2), claim(1), Moment::default()), Opinion::Against);
-        assert_eq!(candidacy.judge(claim(2), claim(3), Moment::default()), Opinion::For);
-        assert!(candidacy.turn().gave_way);
+        assert_eq!(candidacy.decide_pre_vote(claim(2), claim(1), Moment::default()), PreVoteResponse::For);
+        assert!(!candidacy.state().has_yielded, "an idle node may still campaign later");
+        candidacy.state().is_campaigning = true;
+        assert_eq!(candidacy.decide_pre_vote(claim(2), claim(1), Moment::default()), PreVoteResponse::Against);
+        assert_eq!(candidacy.decide_pre_vote(claim(2), claim(3), Moment::default()), PreVoteResponse::For);
+        assert!(candidacy.state().has_yielded);
     }
 
     #[test]
-    fn who_has_more_of_the_log_has_the_better_claim() {
-        let claim = |term, index, node| Claim { last: Some(LogId::new(CommittedLeaderId::new(term, 1), index)), node };
+    fn longer_log_takes_priority() {
+        let claim =
+            |term, index, node| PreVoteRequest { last: Some(LogId::new(CommittedLeaderId::new(term, 1), index)), node };
         assert!(claim(2, 5, 1) > claim(1, 9, 3), "a later term");
         assert!(claim(2, 6, 1) > claim(2, 5, 3));
         assert!(claim(2, 5, 3) > claim(2, 5, 1), "the node id breaks ties");
-        assert!(Claim { last: None, node: 9 } < claim(1, 0, 1));
+        assert!(PreVoteRequest { last: None, node: 9 } < claim(1, 0, 1));
     }
 }
-
-//~ POLL_LIMIT>PRE_VOTE_TIMEOUT ASKED_LIMIT>VOTE_REQUEST_WAIT LET_GO_LIMIT>IGNORE_LEADER_TIMEOUT ELECTION_LIMIT>ELECTION_STEP_TIMEOUT WRITING_LOOK>VOTE_POLL_INTERVAL Claim>PreVoteRequest Opinion>PreVoteResponse Turn>CampaignState turn>state wanted>campaign_now asks>is_campaigning gave_way>has_yielded judge>decide_pre_vote Voting>VoteGuard Answers>PreVoteResponses stand_when_missed>run_election_timer dice>rng patience>election_timeout stand>campaign stand_by>run_campaign stood>outcome may_stand>may_campaign is_decided#3>wait_for_election is_being_voted>is_election_progressing ask>request_pre_votes has_majority>wins_pre_vote pre_vote>handle_pre_vote vote#1>handle_vote is_chosen>is_transfer claim#0>pre_vote_request only_who_asks_at_the_same_time_is_given_way_to_for_longer_than_a_moment>node_yields_only_during_its_own_campaign who_has_more_of_the_log_has_the_better_claim>longer_log_takes_priority

@@ -29,15 +29,15 @@ const JOURNAL_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct Erasures(Arc<AtomicU64>);
 
 impl Erasures {
-    pub(crate) fn note(&self, index: LogIndex) {
+    pub(crate) fn schedule(&self, index: LogIndex) {
         self.0.fetch_max(index, Ordering::Relaxed);
     }
 
     /// Schedules an erasure when the responsible entry is unknown: after loading a snapshot or raising the feature
     /// level.
-    pub(crate) fn note_state(&self, machine: &Machine, index: LogIndex) {
+    pub(crate) fn schedule_for_state(&self, machine: &Machine, index: LogIndex) {
         if machine.may_have_erased_content() {
-            self.note(index);
+            self.schedule(index);
         }
     }
 
@@ -61,7 +61,7 @@ impl Eraser {
 
     /// Runs until the consensus stops.
     pub(crate) async fn run(self, consensus: Consensus) {
-        let both = async { tokio::join!(tend_content_file(&consensus), self.erase_history(&consensus)) };
+        let both = async { tokio::join!(maintain_content_file(&consensus), self.erase_history(&consensus)) };
         consensus.closing.run_until_cancelled(both).await;
     }
 
@@ -72,7 +72,7 @@ impl Eraser {
             sleep(self.delay).await;
             if let Err(error) = self.erase_through(consensus, index).await {
                 tracing::warn!(%error, "deleted file content is still on disk; retrying");
-                self.erasures.note(index);
+                self.erasures.schedule(index);
             }
         }
     }
@@ -100,7 +100,7 @@ impl Eraser {
 }
 
 /// Erases the unused blocks of the content file, and stops the consensus after a read of that file failed.
-async fn tend_content_file(consensus: &Consensus) {
+async fn maintain_content_file(consensus: &Consensus) {
     let content = &consensus.snapshots.content;
     while content.check().is_ok() {
         sleep(POLL_EVERY).await;
@@ -113,5 +113,3 @@ async fn tend_content_file(consensus: &Consensus) {
         sleep(POLL_EVERY).await;
     }
 }
-
-//~ tend_content_file>maintain_content_file note>schedule note_state>schedule_for_state

@@ -7,13 +7,13 @@ use std::{
     path::Path,
 };
 
-use crate::disk::Fill;
+use crate::disk::ContentWriter;
 
 /// A large file is synced in steps of this size, because syncs of the log wait for pending writes to the same disk.
 const SYNC_EVERY_BYTES: usize = 4 << 20;
 
 /// Creates a folder if needed and makes it private to this user, because logs and snapshots contain password hashes.
-pub(crate) fn private_folder(dir: &Path) -> io::Result<()> {
+pub(crate) fn create_private_folder(dir: &Path) -> io::Result<()> {
     const MODE: u32 = 0o700;
     // The parents keep their default mode: Icecast runs as another user and may need to traverse them.
     dir.parent().map_or(Ok(()), fs::create_dir_all)?;
@@ -38,7 +38,7 @@ pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Like [`replace`], but `fill` streams the contents.
-pub(crate) fn replace_with(path: &Path, fill: &mut Fill<'_>) -> io::Result<()> {
+pub(crate) fn replace_with(path: &Path, fill: &mut ContentWriter<'_>) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let mut out = BufWriter::new(SyncingWriter { file: File::create(&temporary)?, unsynced_bytes: 0 });
     let written = fill(&mut out).and_then(|()| out.into_inner()?.file.sync_all());
@@ -97,17 +97,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_private_folder_is_closed_to_others_new_or_old() {
+    fn new_and_existing_folders_become_private() {
         let top = tempfile::tempdir().unwrap();
         let (new, old) = (top.path().join("data/new"), top.path().join("old"));
         fs::create_dir(&old).unwrap();
         fs::set_permissions(&old, fs::Permissions::from_mode(0o755)).unwrap();
         for dir in [new, old] {
-            private_folder(&dir).unwrap();
+            create_private_folder(&dir).unwrap();
             assert_eq!(fs::metadata(&dir).unwrap().permissions().mode() & 0o777, 0o700);
-            private_folder(&dir).unwrap();
+            create_private_folder(&dir).unwrap();
         }
     }
 }
-
-//~ private_folder>create_private_folder a_private_folder_is_closed_to_others_new_or_old>new_and_existing_folders_become_private

@@ -4,8 +4,8 @@
 use std::io;
 
 use crate::{
-    disk::Done,
-    panics::caught,
+    disk::SyncCallback,
+    panics::catch_panic,
     threads::{
         mpsc::{Receiver, SyncSender, sync_channel},
         thread::{self, JoinHandle},
@@ -16,34 +16,34 @@ use crate::{
 const WAITERS_MAX: usize = 1_024;
 
 /// A function that makes all earlier writes durable.
-pub(crate) type Sync = Box<dyn FnMut() -> io::Result<()> + Send>;
+pub(crate) type SyncFn = Box<dyn FnMut() -> io::Result<()> + Send>;
 
 /// Handle to the flusher thread. The thread exits when the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Flusher {
-    waiters: SyncSender<Done>,
+    waiters: SyncSender<SyncCallback>,
 }
 
 impl Flusher {
-    pub(crate) fn start(sync: Sync) -> io::Result<(Self, JoinHandle<()>)> {
+    pub(crate) fn start(sync: SyncFn) -> io::Result<(Self, JoinHandle<()>)> {
         let (waiters, receiver) = sync_channel(WAITERS_MAX);
         let thread = thread::Builder::new().name("raft-flush".into()).spawn(move || run(&receiver, sync))?;
         Ok((Self { waiters }, thread))
     }
 
     /// Calls `done` when all earlier writes are durable.
-    pub(crate) fn wait(&self, done: Done) {
+    pub(crate) fn wait(&self, done: SyncCallback) {
         if let Err(lost) = self.waiters.send(done) {
-            (lost.0)(Err(gone()));
+            (lost.0)(Err(thread_exited()));
         }
     }
 }
 
-fn gone() -> io::Error {
+fn thread_exited() -> io::Error {
     io::Error::other("the thread that syncs the log has exited")
 }
 
-fn run(receiver: &Receiver<Done>, mut sync: Sync) {
+fn run(receiver: &Receiver<SyncCallback>, mut sync: SyncFn) {
     // After a failed fsync, the kernel marks the unwritten pages as clean and the next fsync succeeds. So every later
     // sync must fail too, until the log is reopened.
     let mut failed: Option<io::Error> = None;
@@ -51,14 +51,14 @@ fn run(receiver: &Receiver<Done>, mut sync: Sync) {
         // Every queued waiter has already done its write, so one sync covers them all.
         let waiters: Vec<_> = std::iter::once(first).chain(receiver.try_iter()).collect();
         if failed.is_none()
-            && let Err(error) = caught(&mut sync)
+            && let Err(error) = catch_panic(&mut sync)
         {
             tracing::error!(%error, "failed to sync the log to disk");
             failed = Some(error);
         }
         for waiter in waiters {
             let result = failed.as_ref().map_or(Ok(()), |e| Err(io::Error::new(e.kind(), e.to_string())));
-            if let Err(error) = caught(|| {
+            if let Err(error) = catch_panic(|| {
                 waiter(result);
                 Ok(())
             }) {
@@ -68,7 +68,7 @@ fn run(receiver: &Receiver<Done>, mut sync: Sync) {
     }
     // Nothing waits for the remaining writes, but syncing them speeds up the next start.
     if failed.is_none()
-        && let Err(error) = caught(&mut sync)
+        && let Err(error) = catch_panic(&mut sync)
     {
         tracing::warn!(%error, "failed to sync the log at shutdown");
     }
@@ -100,14 +100,14 @@ mod tests {
 
     /// If the panic ended the thread, a leader would wait for its disk forever.
     #[test]
-    fn a_sync_that_panics_is_a_disk_that_failed() {
+    fn panic_in_sync_is_an_error() {
         let (flusher, _thread) = Flusher::start(Box::new(|| panic!("sled gave up"))).unwrap();
         assert!(wait(&flusher).unwrap_err().to_string().contains("sled gave up"));
         assert!(wait(&flusher).is_err(), "the thread keeps responding");
     }
 
     #[test]
-    fn a_disk_that_failed_once_is_never_believed_again() {
+    fn sync_failure_is_permanent() {
         let (flusher, syncs) = disk(vec![Ok(()), Err(io::Error::other("no space"))]);
         assert!(wait(&flusher).is_ok());
         assert!(wait(&flusher).is_err());
@@ -115,5 +115,3 @@ mod tests {
         assert_eq!(*syncs.lock().unwrap(), 2);
     }
 }
-
-//~ Sync>SyncFn gone>thread_exited a_sync_that_panics_is_a_disk_that_failed>panic_in_sync_is_an_error a_disk_that_failed_once_is_never_believed_again>sync_failure_is_permanent

@@ -7,7 +7,7 @@ use std::{
 };
 
 use crate::{
-    disk::{Files, Fill, Medium},
+    disk::{ContentWriter, Files, OpenFile},
     files,
 };
 
@@ -35,7 +35,7 @@ impl Files for FolderFiles {
         self.dir.clone()
     }
 
-    fn blocks(&self) -> bool {
+    fn may_block(&self) -> bool {
         true
     }
 
@@ -56,16 +56,16 @@ impl Files for FolderFiles {
         fs::remove_file(self.dir.join(name))
     }
 
-    fn open(&self, name: &str) -> io::Result<Medium> {
-        File::open(self.dir.join(name)).map(Medium::Disk)
+    fn open(&self, name: &str) -> io::Result<OpenFile> {
+        File::open(self.dir.join(name)).map(OpenFile::Disk)
     }
 
-    fn replace_with(&self, name: &str, fill: &mut Fill<'_>) -> io::Result<()> {
+    fn replace_with(&self, name: &str, fill: &mut ContentWriter<'_>) -> io::Result<()> {
         files::replace_with(&self.dir.join(name), fill)
     }
 
-    fn create_temporary(&self) -> io::Result<Medium> {
-        tempfile::tempfile_in(&self.dir).map(Medium::Disk)
+    fn create_temporary(&self) -> io::Result<OpenFile> {
+        tempfile::tempfile_in(&self.dir).map(OpenFile::Disk)
     }
 
     fn create_content_file(&self) -> io::Result<Option<File>> {

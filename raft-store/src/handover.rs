@@ -22,7 +22,7 @@ use crate::{
     Consensus, ConsensusError, RaftStatus, Role, RpcKind, TransportError,
     election::ELECTION_MAX,
     network,
-    read_index::{read, stopped},
+    read_index::{decode_payload, stopped},
     types::{LogId, TypeConfig, Vote},
     votes::Ballot,
 };
@@ -32,26 +32,26 @@ const HANDOVER_ROUND_TRIPS: u32 = 5;
 
 /// Set while this node campaigns as the target of a leadership transfer.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Chosen(Arc<AtomicBool>);
+pub(crate) struct TransferFlag(Arc<AtomicBool>);
 
-impl Chosen {
+impl TransferFlag {
     /// The RPC kind to use for vote requests now.
     pub(crate) fn vote_kind(&self) -> RpcKind {
-        if self.0.load(Ordering::Relaxed) { RpcKind::HandedVote } else { RpcKind::Vote }
+        if self.0.load(Ordering::Relaxed) { RpcKind::TransferVote } else { RpcKind::Vote }
     }
 }
 
 /// Guard that keeps the flag set. Dropping it clears the flag, even if the task is cancelled.
-struct ChosenNow(Chosen);
+struct TransferGuard(TransferFlag);
 
-impl ChosenNow {
-    fn begin(chosen: &Chosen) -> Self {
-        chosen.0.store(true, Ordering::Relaxed);
-        Self(chosen.clone())
+impl TransferGuard {
+    fn begin(flag: &TransferFlag) -> Self {
+        flag.0.store(true, Ordering::Relaxed);
+        Self(flag.clone())
     }
 }
 
-impl Drop for ChosenNow {
+impl Drop for TransferGuard {
     fn drop(&mut self) {
         self.0.0.store(false, Ordering::Relaxed);
     }
@@ -66,7 +66,11 @@ impl Consensus {
     ///
     /// # Errors
     /// `NotLeader`, `Timeout`, or `Membership` if `target` is not a reachable voter.
-    pub fn hand_over(&self, target: Option<NodeId>, limit: Duration) -> BoxFuture<'_, Result<NodeId, ConsensusError>> {
+    pub fn transfer_leadership(
+        &self,
+        target: Option<NodeId>,
+        limit: Duration,
+    ) -> BoxFuture<'_, Result<NodeId, ConsensusError>> {
         Box::pin(async move {
             let status = self.status();
             let limit = limit + self.quorum.timeouts.longest_round_trip(&status) * HANDOVER_ROUND_TRIPS;
@@ -79,41 +83,41 @@ impl Consensus {
             }
             let target = successor(&status, target)?;
             let addr = status.addresses.get(&target).cloned().unwrap_or_default();
-            let late = || ConsensusError::Timeout(limit);
-            let _gate = timeout_at(deadline, self.proposals.hold()).await.map_err(|_| late())?;
+            let timed_out = || ConsensusError::Timeout(limit);
+            let _gate = timeout_at(deadline, self.proposals.pause()).await.map_err(|_| timed_out())?;
             let caught_up = self.wait_for_status(|status| {
                 let matched = status.matched.get(&target).copied().unwrap_or_default();
                 status.role != Role::Leader || matched >= status.last_log_index
             });
-            timeout_at(deadline, caught_up).await.map_err(|_| late())??;
+            timeout_at(deadline, caught_up).await.map_err(|_| timed_out())??;
             let left = deadline.saturating_duration_since(Instant::now());
             // The transfer releases the voters from their promise, so this node can no longer rely on its lease.
-            let _unsure = self.quorum.hand_on(status.term);
+            let _lease_release = self.quorum.begin_transfer(status.term);
             let by: Ballot = (status.term, status.node_id);
             let payload = network::encode(&by).map_err(stopped)?;
             let asked = self.transport.call(target, addr, RpcKind::TakeOver, payload, left).await;
             asked.map_err(|error| match error {
-                TransportError::Timeout { .. } => late(),
+                TransportError::Timeout { .. } => timed_out(),
                 TransportError::Unreachable { .. } => ConsensusError::Membership(error.to_string()),
             })?;
             let replaced = self.wait_for_status(|status| status.leader.is_some_and(|leader| leader != status.node_id));
-            let status = timeout_at(deadline, replaced).await.map_err(|_| late())??;
-            status.leader.ok_or_else(late)
+            let status = timeout_at(deadline, replaced).await.map_err(|_| timed_out())??;
+            status.leader.ok_or_else(timed_out)
         })
     }
 
     /// Handles the leader's request to take over: starts an election and waits for its result.
-    pub(crate) async fn take_over(&self, payload: &[u8]) -> Result<(), ConsensusError> {
+    pub(crate) async fn handle_take_over(&self, payload: &[u8]) -> Result<(), ConsensusError> {
         let status = self.status();
         // Earlier releases send an empty payload, without the requesting leader.
         if !payload.is_empty() {
-            let by: Ballot = read(payload)?;
+            let by: Ballot = decode_payload(payload)?;
             if (status.term, status.leader) != (by.0, Some(by.1)) {
                 // This is a delayed request from an earlier leader. Obeying it would break the current leader's lease.
                 return Err(ConsensusError::NotLeader { leader: status.leader });
             }
         }
-        if self.waits.hangs() {
+        if self.disk_waits.is_stalled() {
             return Err(ConsensusError::Membership("the target node's disk is stalled".into()));
         }
         if !status.voters.contains(&status.node_id) {
@@ -122,22 +126,22 @@ impl Consensus {
         if let Some(reason) = self.outdated() {
             return Err(ConsensusError::Membership(reason.to_owned()));
         }
-        let _chosen = ChosenNow::begin(&self.chosen);
+        let _transfer = TransferGuard::begin(&self.transfer_flag);
         self.elect().await?;
-        if self.is_decided(status.term).await { Ok(()) } else { Err(ConsensusError::Timeout(ELECTION_MAX)) }
+        if self.wait_for_election(status.term).await { Ok(()) } else { Err(ConsensusError::Timeout(ELECTION_MAX)) }
     }
 
     /// Makes openraft adopt an uncommitted vote, unless it has seen a later one. The vote is passed in an append whose
     /// `prev_log_id` cannot exist, so nothing else changes.
-    pub(crate) async fn adopt(&self, vote: Vote) -> Result<(), ConsensusError> {
-        let nowhere = LogId::new(CommittedLeaderId::new(vote.leader_id().term, 0), u64::MAX - 1);
-        let nothing = AppendEntriesRequest::<TypeConfig> {
+    pub(crate) async fn adopt_vote(&self, vote: Vote) -> Result<(), ConsensusError> {
+        let impossible_id = LogId::new(CommittedLeaderId::new(vote.leader_id().term, 0), u64::MAX - 1);
+        let empty_append = AppendEntriesRequest::<TypeConfig> {
             vote,
-            prev_log_id: Some(nowhere),
+            prev_log_id: Some(impossible_id),
             entries: Vec::new(),
             leader_commit: None,
         };
-        self.raft.append_entries(nothing).await.map(drop).map_err(stopped)
+        self.raft.append_entries(empty_append).await.map(drop).map_err(stopped)
     }
 }
 
@@ -148,11 +152,11 @@ fn successor(status: &RaftStatus, wanted: Option<NodeId>) -> Result<NodeId, Cons
         Some(target) => others.find(|id| *id == target),
         None => others.max_by_key(|id| status.matched.get(id).copied().unwrap_or_default()),
     };
-    let nobody = || match wanted {
+    let reason = || match wanted {
         Some(target) => format!("node {target:x} is not a voter, so it cannot become the leader"),
         None => "there is no other voter to become the leader".into(),
     };
-    found.ok_or_else(|| ConsensusError::Membership(nobody()))
+    found.ok_or_else(|| ConsensusError::Membership(reason()))
 }
 
 #[cfg(test)]
@@ -174,5 +178,3 @@ mod tests {
         assert!(successor(&RaftStatus { voters: vec![1], ..status }, None).is_err());
     }
 }
-
-//~ Chosen>TransferFlag ChosenNow>TransferGuard chosen>flag _chosen>_transfer hand_over>transfer_leadership take_over>handle_take_over adopt>adopt_vote late>timed_out _unsure>_lease_release nobody>reason nowhere>impossible_id nothing>empty_append

@@ -20,7 +20,7 @@ pub struct Identity {
 }
 
 #[derive(serde::Serialize, serde::Deserialize)]
-struct File {
+struct IdentityFile {
     format: u8,
     #[serde(with = "autoradio_machine::hex_serde")]
     cluster_id: ClusterId,
@@ -35,16 +35,16 @@ fn checksum(cluster_id: ClusterId, node_id: NodeId) -> u32 {
 }
 
 /// Reads the identity in `dir`, if there is one. Fails if the folder was quarantined.
-pub(crate) fn lives(dir: &Path) -> Result<Option<Identity>, StoreError> {
+pub(crate) fn load(dir: &Path) -> Result<Option<Identity>, StoreError> {
     let found = read(dir)?;
-    quarantine::refuse(dir, found.as_ref())?;
+    quarantine::check(dir, found.as_ref())?;
     Ok(found)
 }
 
 /// Like [`load`], but accepts a quarantined folder if `newcomer` is not the node that was quarantined.
-pub(crate) fn lives_or(dir: &Path, newcomer: &Identity) -> Result<Option<Identity>, StoreError> {
+pub(crate) fn load_for(dir: &Path, newcomer: &Identity) -> Result<Option<Identity>, StoreError> {
     let found = read(dir)?;
-    quarantine::refuse(dir, Some(found.as_ref().unwrap_or(newcomer)))?;
+    quarantine::check(dir, Some(found.as_ref().unwrap_or(newcomer)))?;
     Ok(found)
 }
 
@@ -56,7 +56,7 @@ fn read(dir: &Path) -> Result<Option<Identity>, StoreError> {
         Err(source) => return Err(StoreError::Io { what: format!("reading {}", dir.join(FILE).display()), source }),
     };
     let damaged = |reason: String| StoreError::Damaged { dir: dir.to_owned(), reason };
-    let file: File =
+    let file: IdentityFile =
         serde_json::from_slice(&bytes).map_err(|e| damaged(format!("the identity file is invalid: {e}")))?;
     if file.format > FORMAT {
         return Err(StoreError::Newer { dir: dir.to_owned(), found: file.format, known: FORMAT });
@@ -70,10 +70,8 @@ fn read(dir: &Path) -> Result<Option<Identity>, StoreError> {
 /// Writes the identity of a new node. The file is durable when this returns.
 pub(crate) fn write(dir: &Path, identity: &Identity) -> Result<(), StoreError> {
     let Identity { cluster_id, node_id } = *identity;
-    let file = File { format: FORMAT, cluster_id, node_id, checksum: Some(checksum(cluster_id, node_id)) };
+    let file = IdentityFile { format: FORMAT, cluster_id, node_id, checksum: Some(checksum(cluster_id, node_id)) };
     let text = serde_json::to_vec(&file).expect("an identity is plain data");
     files::replace(&dir.join(FILE), &text)
         .map_err(|source| StoreError::Io { what: format!("writing {}", dir.join(FILE).display()), source })
 }
-
-//~ lives>load lives_or>load_for File>IdentityFile

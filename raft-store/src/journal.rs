@@ -26,13 +26,13 @@ pub(crate) struct Journal {
     id: u64,
     files: [File; 2],
     /// The index of the file being written.
-    turn: usize,
+    active: usize,
     /// The offset of the next frame in that file.
     at: usize,
 }
 
 /// The contents of a journal when it is opened.
-pub(crate) struct Found {
+pub(crate) struct Recovery {
     /// The frames after the last checkpoint, with consecutive numbers.
     pub(crate) frames: Vec<Frame>,
     /// The highest frame number used so far.
@@ -60,7 +60,7 @@ fn read(mut file: &File, id: u64) -> io::Result<Vec<Frame>> {
 
 impl Journal {
     /// Creates or resets both files. They are durable when this returns.
-    pub(crate) fn make(dir: &Path) -> io::Result<()> {
+    pub(crate) fn create(dir: &Path) -> io::Result<()> {
         for which in 0..2 {
             files::replace(&path(dir, which), &vec![0; FILE_BYTES])?;
         }
@@ -71,24 +71,24 @@ impl Journal {
     ///
     /// # Errors
     /// `InvalidData` if the frame numbers have a gap, `NotFound` if a file is missing, or any other IO error.
-    pub(crate) fn open(dir: &Path, id: u64, carried: u64) -> io::Result<(Self, Found)> {
+    pub(crate) fn open(dir: &Path, id: u64, checkpoint: u64) -> io::Result<(Self, Recovery)> {
         let files = [open(dir, 0)?, open(dir, 1)?];
         let [a, b] = files.each_ref().map(|file| read(file, id));
         let (a, b) = (a?, b?);
         let newest = |frames: &[Frame]| frames.iter().max_by_key(|frame| frame.number).map(|f| (f.number, f.end));
         let (of_a, of_b) = (newest(&a).unwrap_or_default(), newest(&b).unwrap_or_default());
-        let turn = usize::from(of_b > of_a);
-        let ((last, at), (other, _)) = if turn == 1 { (of_b, of_a) } else { (of_a, of_b) };
-        let mut frames: Vec<_> = a.into_iter().chain(b).filter(|frame| frame.number > carried).collect();
+        let active = usize::from(of_b > of_a);
+        let ((last, at), (other, _)) = if active == 1 { (of_b, of_a) } else { (of_a, of_b) };
+        let mut frames: Vec<_> = a.into_iter().chain(b).filter(|frame| frame.number > checkpoint).collect();
         frames.sort_unstable_by_key(|frame| frame.number);
-        for (needed, frame) in (carried + 1..).zip(&frames) {
+        for (needed, frame) in (checkpoint + 1..).zip(&frames) {
             if frame.number != needed {
                 let text = format!("journal frame {needed} is unreadable, but the later frame {} exists", frame.number);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
         }
         // The checkpoint may be ahead of the journal if the last frames are unreadable. Those frames are not needed.
-        Ok((Self { id, files, turn, at }, Found { frames, last: last.max(carried), other }))
+        Ok((Self { id, files, active, at }, Recovery { frames, last: last.max(checkpoint), other }))
     }
 
     /// Whether a frame with this body fits into the active file.
@@ -97,8 +97,8 @@ impl Journal {
     }
 
     /// Continues at the start of the other file. All frames in that file must have been checkpointed.
-    pub(crate) fn turn(&mut self) {
-        (self.turn, self.at) = (1 - self.turn, 0);
+    pub(crate) fn rotate(&mut self) {
+        (self.active, self.at) = (1 - self.active, 0);
     }
 
     /// Overwrites the other file with zeros; none of its frames may be needed any more.
@@ -106,7 +106,7 @@ impl Journal {
     /// # Errors
     /// Any IO error.
     pub(crate) fn erase_other(&mut self) -> io::Result<()> {
-        let file = &self.files[1 - self.turn];
+        let file = &self.files[1 - self.active];
         file.set_len(FILE_BYTES as u64)?;
         file.write_all_at(&vec![0; FILE_BYTES], 0)?;
         file.sync_data()
@@ -119,7 +119,7 @@ impl Journal {
     pub(crate) fn append(&mut self, number: u64, body: &[u8]) -> io::Result<()> {
         let bytes =
             frame::encode(self.id, number, body).ok_or_else(|| io::Error::other("a journal frame is too long"))?;
-        let file = &self.files[self.turn];
+        let file = &self.files[self.active];
         file.write_all_at(&bytes, self.at as u64)?;
         file.sync_data()?;
         self.at += bytes.len();
@@ -133,18 +133,18 @@ mod tests {
 
     const ID: u64 = 7;
 
-    fn numbers(found: &Found) -> Vec<u64> {
+    fn numbers(found: &Recovery) -> Vec<u64> {
         found.frames.iter().map(|frame| frame.number).collect()
     }
 
     /// A journal that has rotated twice: frames 1 to 3 in file a, 4 to 6 in file b, and 7 over the start of file a.
     fn written(dir: &Path) -> Journal {
-        Journal::make(dir).unwrap();
+        Journal::create(dir).unwrap();
         let (mut journal, found) = Journal::open(dir, ID, 0).unwrap();
         assert_eq!((found.last, found.other, found.frames.len()), (0, 0, 0));
         for number in 1..=7 {
             if number % 3 == 1 && number > 1 {
-                journal.turn();
+                journal.rotate();
             }
             journal.append(number, &[number as u8; 30]).unwrap();
         }
@@ -152,12 +152,12 @@ mod tests {
     }
 
     #[test]
-    fn what_the_database_does_not_have_comes_back_and_writing_goes_on_behind_it() {
+    fn reopening_recovers_frames_after_the_checkpoint() {
         let dir = tempfile::tempdir().unwrap();
         let at = written(dir.path()).at;
         let (mut journal, found) = Journal::open(dir.path(), ID, 3).unwrap();
         assert_eq!((numbers(&found), found.last, found.other), (vec![4, 5, 6, 7], 7, 6));
-        assert_eq!((journal.turn, journal.at), (0, at));
+        assert_eq!((journal.active, journal.at), (0, at));
         journal.append(8, b"eight").unwrap();
         let (_, found) = Journal::open(dir.path(), ID, 6).unwrap();
         assert_eq!(numbers(&found), [7, 8]);
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_torn_end_is_passed_over_and_a_gap_is_not() {
+    fn torn_tail_is_ignored_but_gap_is_an_error() {
         let dir = tempfile::tempdir().unwrap();
         drop(written(dir.path()));
         // Frame 7 is the first of file a, frame 4 the first of b.
@@ -183,18 +183,16 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_larger_than_a_file_goes_alone() {
+    fn oversized_frame_gets_its_own_file() {
         let dir = tempfile::tempdir().unwrap();
         let mut journal = written(dir.path());
         let large = vec![1; FILE_BYTES * 2];
         assert!(!journal.has_room(&large));
-        journal.turn();
+        journal.rotate();
         assert!(journal.has_room(&large));
         journal.append(8, &large).unwrap();
         assert!(!journal.has_room(&[]));
         let (journal, found) = Journal::open(dir.path(), ID, 7).unwrap();
-        assert_eq!((found.frames[0].body.len(), journal.turn), (large.len(), 1));
+        assert_eq!((found.frames[0].body.len(), journal.active), (large.len(), 1));
     }
 }
-
-//~ Found>Recovery turn#0>active turn#1>active turn#4>rotate make>create carried>checkpoint what_the_database_does_not_have_comes_back_and_writing_goes_on_behind_it>reopening_recovers_frames_after_the_checkpoint a_torn_end_is_passed_over_and_a_gap_is_not>torn_tail_is_ignored_but_gap_is_an_error a_frame_larger_than_a_file_goes_alone>oversized_frame_gets_its_own_file

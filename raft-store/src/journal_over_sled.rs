@@ -17,12 +17,12 @@ use std::{
 use crate::{
     StoreError,
     checkpoint::Checkpointer,
-    database::{Database, Sync},
-    disk::{Cell, Disk, Done, Moved, Tree, Visit},
+    database::{Database, DatabaseSyncer},
+    disk::{Cell, Disk, ProgressCallback, SyncCallback, Tree, Visitor},
     flusher::{self, Flusher},
     journal::Journal,
     memtable::Memtable,
-    sled_folder::fault,
+    sled_folder::to_store_error,
     threads::{Mutex, thread::JoinHandle},
 };
 
@@ -30,52 +30,52 @@ pub(crate) const UNPOISONED: &str = "the memtable lock is not poisoned";
 
 /// The log and its marks, stored in a folder.
 pub(crate) struct SledDisk {
-    recent: Arc<Mutex<Memtable>>,
+    memtable: Arc<Mutex<Memtable>>,
     database: Database,
     flusher: Flusher,
     /// The callback for checkpoint progress.
-    watched: Watched,
+    progress_slot: ProgressSlot,
     /// Whether the next sync is to erase a file of the journal.
     erase: Arc<AtomicBool>,
 }
 
-type Watched = Arc<OnceLock<Moved>>;
+type ProgressSlot = Arc<OnceLock<ProgressCallback>>;
 
 /// Writes the journal and starts checkpoints. Runs on the flusher thread.
-struct Writer {
-    recent: Arc<Mutex<Memtable>>,
+struct JournalWriter {
+    memtable: Arc<Mutex<Memtable>>,
     journal: Journal,
-    carrier: Checkpointer,
+    checkpointer: Checkpointer,
     erase: Arc<AtomicBool>,
 }
 
-impl Writer {
+impl JournalWriter {
     fn sync(&mut self) -> io::Result<()> {
-        self.carrier.check()?;
+        self.checkpointer.check()?;
         let erase = self.erase.swap(false, Ordering::AcqRel);
         if erase {
-            self.carrier.keep_pace(usize::MAX)?;
+            self.checkpointer.keep_pace(usize::MAX)?;
             self.journal.erase_other()?;
             // Rotation needs a frame to write, so remove a mark that never exists.
-            self.recent.lock().expect(UNPOISONED).write(Tree::Marks, vec![(b"erase".to_vec(), None)])?;
+            self.memtable.lock().expect(UNPOISONED).write(Tree::Marks, vec![(b"erase".to_vec(), None)])?;
         }
-        let (number, body, picture) = {
-            let mut recent = self.recent.lock().expect(UNPOISONED);
-            let Some((number, body)) = recent.take() else { return Ok(()) };
+        let (number, body, contents) = {
+            let mut memtable = self.memtable.lock().expect(UNPOISONED);
+            let Some((number, body)) = memtable.take_frame() else { return Ok(()) };
             // Rotate only after the other file's checkpoint has finished. This frame then starts the new file, and
             // makes the whole memtable durable.
-            let is_left = (erase || !self.journal.has_room(&body)) && self.carrier.is_idle();
-            (number, body, is_left.then(|| recent.picture()))
+            let should_rotate = (erase || !self.journal.has_room(&body)) && self.checkpointer.is_idle();
+            (number, body, should_rotate.then(|| memtable.snapshot()))
         };
-        if let Some(picture) = picture {
-            self.journal.turn();
+        if let Some(contents) = contents {
+            self.journal.rotate();
             self.journal.append(number, &body)?;
-            return self.carrier.begin(number - 1, picture);
+            return self.checkpointer.begin(number - 1, contents);
         }
         if !self.journal.has_room(&body) {
             // The full file grows until the checkpoint finishes, at half the checkpoint's rate. Small writes thus
             // hardly wait for a slow disk, and no file grows much beyond twice its preallocated size.
-            self.carrier.keep_pace(body.len().saturating_mul(2))?;
+            self.checkpointer.keep_pace(body.len().saturating_mul(2))?;
         }
         self.journal.append(number, &body)
     }
@@ -86,82 +86,82 @@ impl SledDisk {
     /// should join after dropping the disk.
     pub(crate) fn open(dir: &Path, new: bool) -> Result<(Self, JoinHandle<()>), StoreError> {
         let (database, sync) = Database::open(dir, new)?;
-        let (watched, erase) = (Watched::default(), Arc::default());
-        let (recent, writer) =
-            Self::replay(dir, &database, sync, &watched, &erase).map_err(|error| fault(dir, error))?;
+        let (progress_slot, erase) = (ProgressSlot::default(), Arc::default());
+        let (memtable, writer) =
+            Self::replay(dir, &database, sync, &progress_slot, &erase).map_err(|error| to_store_error(dir, error))?;
         let (flusher, thread) = Flusher::start(writer)
             .map_err(|source| StoreError::Io { what: "starting the thread that syncs the log".into(), source })?;
-        Ok((Self { recent, database, flusher, watched, erase }, thread))
+        Ok((Self { memtable, database, flusher, progress_slot, erase }, thread))
     }
 
     /// Rebuilds the memtable from the journal frames after the last checkpoint, and returns it with the sync function.
     fn replay(
         dir: &Path,
         database: &Database,
-        sync: Sync,
-        watched: &Watched,
+        sync: DatabaseSyncer,
+        progress_slot: &ProgressSlot,
         erase: &Arc<AtomicBool>,
-    ) -> io::Result<(Arc<Mutex<Memtable>>, flusher::Sync)> {
-        let (id, carried) = database.journal()?;
-        let (journal, found) = Journal::open(dir, id, carried)?;
-        let mut recent = Memtable::after(found.last, database.last_key(Tree::Log, |_| true)?);
+    ) -> io::Result<(Arc<Mutex<Memtable>>, flusher::SyncFn)> {
+        let (id, checkpoint) = database.journal()?;
+        let (journal, found) = Journal::open(dir, id, checkpoint)?;
+        let mut memtable = Memtable::new(found.last, database.last_key(Tree::Log, |_| true)?);
         for frame in &found.frames {
-            recent.replay(frame.number, &frame.body)?;
+            memtable.replay(frame.number, &frame.body)?;
         }
-        let recent = Arc::new(Mutex::new(recent));
-        let watched = watched.clone();
-        let moved = move || {
-            if let Some(moved) = watched.get() {
-                moved();
+        let memtable = Arc::new(Mutex::new(memtable));
+        let progress_slot = progress_slot.clone();
+        let callback = move || {
+            if let Some(callback) = progress_slot.get() {
+                callback();
             }
         };
-        let mut carrier = Checkpointer::start(recent.clone(), database.clone(), sync, Arc::new(moved))?;
-        if found.other > carried {
-            let picture = recent.lock().expect(UNPOISONED).picture();
-            carrier.begin(found.other, picture)?;
+        let mut checkpointer = Checkpointer::start(memtable.clone(), database.clone(), sync, Arc::new(callback))?;
+        if found.other > checkpoint {
+            let contents = memtable.lock().expect(UNPOISONED).snapshot();
+            checkpointer.begin(found.other, contents)?;
         }
-        let mut writer = Writer { recent: recent.clone(), journal, carrier, erase: erase.clone() };
-        Ok((recent, Box::new(move || writer.sync())))
+        let mut writer = JournalWriter { memtable: memtable.clone(), journal, checkpointer, erase: erase.clone() };
+        Ok((memtable, Box::new(move || writer.sync())))
     }
 }
 
 /// Visits a cell unless it was removed.
-fn show(visit: &mut Visit<'_>, key: &[u8], value: Option<&[u8]>) -> io::Result<ControlFlow<()>> {
+fn visit_if_present(visit: &mut Visitor<'_>, key: &[u8], value: Option<&[u8]>) -> io::Result<ControlFlow<()>> {
     value.map_or(Ok(ControlFlow::Continue(())), |value| visit(key, value))
 }
 
 impl Disk for SledDisk {
     fn get(&self, tree: Tree, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        let recent = self.recent.lock().expect(UNPOISONED).get(tree, key);
-        recent.map_or_else(|| self.database.get(tree, key), |value| Ok(value.map(|value| value.to_vec())))
+        let memtable = self.memtable.lock().expect(UNPOISONED).get(tree, key);
+        memtable.map_or_else(|| self.database.get(tree, key), |value| Ok(value.map(|value| value.to_vec())))
     }
 
-    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
+    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visitor<'_>) -> io::Result<()> {
         // Read the memtable first. A cell that is checkpointed meanwhile is then found in both places rather than in
         // neither.
-        let (recent, all) = {
-            let recent = self.recent.lock().expect(UNPOISONED);
-            (recent.range(tree, start, end), tree == Tree::Log && recent.has_all_from(start))
+        let (memtable, all) = {
+            let memtable = self.memtable.lock().expect(UNPOISONED);
+            (memtable.range(tree, start, end), tree == Tree::Log && memtable.has_all_from(start))
         };
-        let (mut recent, mut ended) = (recent.iter().peekable(), false);
+        let (mut memtable, mut ended) = (memtable.iter().peekable(), false);
         let end = if all { start } else { end };
         self.database.scan(tree, start, end, &mut |key, value| {
-            let mut shown = ControlFlow::Continue(());
+            let mut flow = ControlFlow::Continue(());
             let mut is_newer = false;
-            while shown.is_continue()
-                && let Some((newer, value)) = recent.next_if(|(newer, _)| newer.as_slice() <= key)
+            while flow.is_continue()
+                && let Some((newer, value)) = memtable.next_if(|(newer, _)| newer.as_slice() <= key)
             {
                 is_newer = newer == key;
-                shown = show(visit, newer, value.as_deref())?;
+                flow = visit_if_present(visit, newer, value.as_deref())?;
             }
-            if shown.is_continue() && !is_newer {
-                shown = visit(key, value)?;
+            if flow.is_continue() && !is_newer {
+                flow = visit(key, value)?;
             }
-            ended = shown.is_break();
-            Ok(shown)
+            ended = flow.is_break();
+            Ok(flow)
         })?;
-        for (key, value) in recent {
-            if ended || show(visit, key, value.as_deref())?.is_break() {
+        for (key, value) in memtable {
+            if ended || visit_if_present(visit, key, value.as_deref())?.is_break() {
                 break;
             }
         }
@@ -170,14 +170,14 @@ impl Disk for SledDisk {
 
     fn scan_keys(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut dyn FnMut(&[u8])) -> io::Result<()> {
         // Read the memtable first, as in `scan`.
-        let (recent, all) = {
-            let recent = self.recent.lock().expect(UNPOISONED);
-            (recent.range(tree, start, end), tree == Tree::Log && recent.has_all_from(start))
+        let (memtable, all) = {
+            let memtable = self.memtable.lock().expect(UNPOISONED);
+            (memtable.range(tree, start, end), tree == Tree::Log && memtable.has_all_from(start))
         };
-        recent.iter().filter(|(_, value)| value.is_some()).for_each(|(key, _)| visit(key));
-        let recent: BTreeSet<&[u8]> = recent.iter().map(|(key, _)| key.as_slice()).collect();
+        memtable.iter().filter(|(_, value)| value.is_some()).for_each(|(key, _)| visit(key));
+        let memtable: BTreeSet<&[u8]> = memtable.iter().map(|(key, _)| key.as_slice()).collect();
         self.database.scan_keys(tree, start, if all { start } else { end }, &mut |key| {
-            if !recent.contains(key) {
+            if !memtable.contains(key) {
                 visit(key);
             }
         })
@@ -185,27 +185,27 @@ impl Disk for SledDisk {
 
     fn last_key(&self, tree: Tree) -> io::Result<Option<Vec<u8>>> {
         let (newest, removed) = {
-            let recent = self.recent.lock().expect(UNPOISONED);
-            (recent.last_key(tree), recent.removed(tree))
+            let memtable = self.memtable.lock().expect(UNPOISONED);
+            (memtable.last_key(tree), memtable.removed(tree))
         };
         Ok(self.database.last_key(tree, |key| !removed.contains(key))?.max(newest))
     }
 
     fn write(&self, tree: Tree, cells: Vec<Cell>) -> io::Result<()> {
-        self.recent.lock().expect(UNPOISONED).write(tree, cells)
+        self.memtable.lock().expect(UNPOISONED).write(tree, cells)
     }
 
-    fn blocks(&self, start: &[u8]) -> bool {
-        !self.recent.lock().expect(UNPOISONED).has_all_from(start)
+    fn may_block(&self, start: &[u8]) -> bool {
+        !self.memtable.lock().expect(UNPOISONED).has_all_from(start)
     }
 
-    fn sync(&self, done: Done) {
+    fn sync(&self, done: SyncCallback) {
         self.flusher.wait(done);
     }
 
-    fn watch(&self, moved: Moved) {
+    fn on_progress(&self, callback: ProgressCallback) {
         // Only one log uses a disk, so the callback is set only once.
-        drop(self.watched.set(moved));
+        drop(self.progress_slot.set(callback));
     }
 
     fn erase_with_next_sync(&self) {
@@ -215,5 +215,3 @@ impl Disk for SledDisk {
 
 #[cfg(test)]
 mod tests;
-
-//~ Watched>ProgressSlot watched>progress_slot moved>callback recent>memtable carrier>checkpointer carried>checkpoint picture>contents is_left>should_rotate show>visit_if_present shown>flow Writer>JournalWriter

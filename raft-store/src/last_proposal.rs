@@ -7,45 +7,45 @@
 //! The entry is definitely lost only when another entry is committed at its index, or a later leader's entry is
 //! committed before it. No log can contain both.
 
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 
 use crate::types::LogId;
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Written {
+struct State {
     entry: Option<LogId>,
     is_lost: Option<bool>,
 }
 
 /// The last proposed entry and whether it is known to be lost. Clones share the same state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LastProposal(watch::Sender<Written>);
+pub(crate) struct LastProposal(watch::Sender<State>);
 
 impl LastProposal {
     /// Starts tracking an entry that this node is appending.
-    pub(crate) fn write(&self, entry: LogId) {
-        self.0.send_replace(Written { entry: Some(entry), is_lost: None });
+    pub(crate) fn track(&self, entry: LogId) {
+        self.0.send_replace(State { entry: Some(entry), is_lost: None });
     }
 
     /// The id of the tracked entry.
     pub(crate) fn entry(&self) -> Option<LogId> {
-        self.0.look(|written| written.entry)
+        self.0.with_value(|state| state.entry)
     }
 
     /// Must be called for every committed entry, to decide the tracked entry's outcome.
-    pub(crate) fn committed(&self, id: LogId) {
-        let decide = |written: &Written| match written.entry {
-            Some(entry) if written.is_lost.is_none() => {
-                let is_after_all =
+    pub(crate) fn on_commit(&self, id: LogId) {
+        let decide = |state: &State| match state.entry {
+            Some(entry) if state.is_lost.is_none() => {
+                let is_inconclusive =
                     id.index > entry.index || (id.index < entry.index && id.leader_id <= entry.leader_id);
-                (!is_after_all).then_some(id != entry)
+                (!is_inconclusive).then_some(id != entry)
             }
             _ => None,
         };
-        self.0.send_if_modified(|written| {
-            let decided = decide(written);
-            written.is_lost = written.is_lost.or(decided);
+        self.0.send_if_modified(|state| {
+            let decided = decide(state);
+            state.is_lost = state.is_lost.or(decided);
             decided.is_some()
         });
     }
@@ -69,30 +69,32 @@ mod tests {
     }
 
     /// Whether entry 7 of term 2 is lost after these entries are committed. `None` if that is still unknown.
-    async fn fate(committed: &[LogId]) -> Option<bool> {
-        let fate = LastProposal::default();
-        fate.write(id(2, 7));
-        committed.iter().for_each(|id| fate.committed(*id));
-        let known = fate.0.look(|written| written.is_lost);
+    async fn outcome_after(committed: &[LogId]) -> Option<bool> {
+        let proposal = LastProposal::default();
+        proposal.track(id(2, 7));
+        committed.iter().for_each(|id| proposal.on_commit(*id));
+        let known = proposal.0.with_value(|state| state.is_lost);
         if known.is_some() {
-            assert_eq!(Some(fate.is_lost(id(2, 7)).await), known);
+            assert_eq!(Some(proposal.is_lost(id(2, 7)).await), known);
         }
         known
     }
 
     /// Retrying an entry that was only overwritten locally could apply it twice, if the new leader dies too.
     #[tokio::test]
-    async fn an_entry_is_lost_when_no_log_can_have_it_any_more() {
-        assert_eq!(fate(&[id(1, 5), id(2, 6)]).await, None);
-        assert_eq!(fate(&[id(2, 6), id(2, 7)]).await, Some(false));
-        assert_eq!(fate(&[id(3, 6)]).await, Some(true), "a later leader's entry precedes it");
-        assert_eq!(fate(&[id(1, 6), id(1, 7), id(3, 8)]).await, Some(true), "an earlier leader's entry has its index");
-        assert_eq!(fate(&[id(3, 9)]).await, None, "a snapshot skipped its index");
-        let fate = LastProposal::default();
-        fate.write(id(2, 7));
-        fate.write(id(4, 9));
-        assert!(!fate.is_lost(id(2, 7)).await, "the entry is no longer tracked");
+    async fn entry_is_lost_once_a_conflicting_entry_commits() {
+        assert_eq!(outcome_after(&[id(1, 5), id(2, 6)]).await, None);
+        assert_eq!(outcome_after(&[id(2, 6), id(2, 7)]).await, Some(false));
+        assert_eq!(outcome_after(&[id(3, 6)]).await, Some(true), "a later leader's entry precedes it");
+        assert_eq!(
+            outcome_after(&[id(1, 6), id(1, 7), id(3, 8)]).await,
+            Some(true),
+            "an earlier leader's entry has its index"
+        );
+        assert_eq!(outcome_after(&[id(3, 9)]).await, None, "a snapshot skipped its index");
+        let proposal = LastProposal::default();
+        proposal.track(id(2, 7));
+        proposal.track(id(4, 9));
+        assert!(!proposal.is_lost(id(2, 7)).await, "the entry is no longer tracked");
     }
 }
-
-//~ Written>State written>state write>track committed#0>on_commit is_after_all>is_inconclusive fate#0>outcome_after fate#1>proposal fate#11>proposal an_entry_is_lost_when_no_log_can_have_it_any_more>entry_is_lost_once_a_conflicting_entry_commits

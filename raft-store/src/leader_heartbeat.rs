@@ -16,7 +16,7 @@ use crate::{
     Consensus, ConsensusError, Options, RaftStatus, Role, RpcKind,
     clock::Moment,
     network,
-    read_index::{read, stopped},
+    read_index::{decode_payload, stopped},
     timeouts::RPC_ROUND_TRIPS,
     votes::ballot,
 };
@@ -27,11 +27,11 @@ const IN_FLIGHT_MAX: usize = 64;
 
 /// A node gets at least this many heartbeats within its own election timeout, whatever the leader's configured
 /// interval.
-const PULSES_PER_TIMEOUT: u32 = 5;
+const HEARTBEATS_PER_TIMEOUT: u32 = 5;
 
 /// A heartbeat request.
 #[derive(Debug, Serialize, Deserialize)]
-struct Pulse {
+struct Heartbeat {
     leader: NodeId,
     term: u64,
     /// The leader's applied index at its previous heartbeat. A follower that keeps up has applied this much.
@@ -40,7 +40,7 @@ struct Pulse {
 
 /// The response to a heartbeat.
 #[derive(Debug, Serialize, Deserialize)]
-struct Heard {
+struct HeartbeatResponse {
     /// Whether the node promises not to vote for another candidate for the duration of a lease.
     promises: bool,
     /// Whether the node follows this leader and has reached the heartbeat's applied index.
@@ -49,8 +49,8 @@ struct Heard {
 
 /// Decodes a [`HeartbeatResponse`], followed by the node's configured election timeout. Earlier releases neither send
 /// nor read the timeout.
-fn read_response(response: &[u8]) -> Option<(Heard, Duration)> {
-    let earlier = |_| network::decode(response).map(|heard| (heard, Options::ELECTION.0));
+fn read_response(response: &[u8]) -> Option<(HeartbeatResponse, Duration)> {
+    let earlier = |_| network::decode(response).map(|reply| (reply, Options::ELECTION.0));
     network::decode(response).or_else(earlier).ok()
 }
 
@@ -60,7 +60,7 @@ struct Recipient {
     /// Each task returns the node's election timeout, if the node responded.
     in_flight: JoinSet<Option<Duration>>,
     election_timeout: Duration,
-    ticks_since_pulse: u32,
+    ticks_since_heartbeat: u32,
 }
 
 impl Recipient {
@@ -69,10 +69,11 @@ impl Recipient {
         while let Some(ended) = self.in_flight.try_join_next() {
             self.election_timeout = ended.ok().flatten().unwrap_or_default();
         }
-        self.ticks_since_pulse += 1;
-        let can_wait = tick * (self.ticks_since_pulse + 1) <= interval.min(self.election_timeout / PULSES_PER_TIMEOUT);
+        self.ticks_since_heartbeat += 1;
+        let can_wait =
+            tick * (self.ticks_since_heartbeat + 1) <= interval.min(self.election_timeout / HEARTBEATS_PER_TIMEOUT);
         if !can_wait {
-            self.ticks_since_pulse = 0;
+            self.ticks_since_heartbeat = 0;
         }
         !can_wait && self.in_flight.len() < IN_FLIGHT_MAX
     }
@@ -86,17 +87,18 @@ fn tick_for(interval: Duration) -> Duration {
 
 impl Consensus {
     /// Handles a heartbeat from a leader.
-    pub(crate) fn pulsed(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let Pulse { leader, term, applied } = read(payload)?;
-        let promises = self.quorum.hear((term, leader));
+    pub(crate) fn handle_heartbeat(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
+        let Heartbeat { leader, term, applied } = decode_payload(payload)?;
+        let promises = self.quorum.accept_leader((term, leader));
         let is_followed = self.with_status(|status| status.term == term && status.leader == Some(leader));
         let follows = is_followed && self.applied_index() >= applied;
-        network::encode(&(Heard { promises, follows }, self.quorum.timeouts.configured().0)).map_err(stopped)
+        network::encode(&(HeartbeatResponse { promises, follows }, self.quorum.timeouts.configured().0))
+            .map_err(stopped)
     }
 
     /// Sends heartbeats to all nodes while this node is the leader and its disk works. Runs until the consensus stops.
-    pub(crate) async fn pulse(self, every: Duration) {
-        let mut tick = tokio::time::interval(tick_for(every));
+    pub(crate) async fn run_heartbeats(self, period: Duration) {
+        let mut tick = tokio::time::interval(tick_for(period));
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut recipients: BTreeMap<NodeId, Recipient> = BTreeMap::new();
         let (mut applied, mut tried) = (0, Moment::default());
@@ -105,11 +107,13 @@ impl Consensus {
             let is_voted_out = !status.voters.contains(&status.node_id) && status.applied_index >= status.members_index;
             // A leader that can send but not receive would keep its followers forever and commit nothing. So it only
             // probes occasionally, which leaves the others time for an election in between.
-            let is_unheard = status.role == Role::Leader && !self.quorum.hears_leader(&status);
-            self.quorum.set_unheard(is_unheard);
-            let waits = is_unheard && self.quorum.now().since(tried) < self.quorum.unheard_max(&status);
+            let is_isolated = status.role == Role::Leader && !self.quorum.has_live_leader(&status);
+            self.quorum.set_isolated(is_isolated);
+            let waits = is_isolated && self.quorum.now().since(tried) < self.quorum.leader_loss_timeout(&status);
             // Withholding heartbeats makes the other nodes elect a new leader.
-            let Some(term) = self.leading(&status).filter(|_| !(self.waits.hangs() || is_voted_out || waits)) else {
+            let Some(term) =
+                self.leader_term(&status).filter(|_| !(self.disk_waits.is_stalled() || is_voted_out || waits))
+            else {
                 // When heartbeats resume, the first one is due at once.
                 recipients.values_mut().for_each(|recipient| recipient.election_timeout = Duration::ZERO);
                 continue;
@@ -119,9 +123,9 @@ impl Consensus {
             recipients.retain(|node, _| status.addresses.contains_key(node));
             for (node, addr) in status.addresses.into_iter().filter(|(node, _)| *node != status.node_id) {
                 let recipient = recipients.entry(node).or_default();
-                if recipient.tick(tick.period(), every) {
-                    let pulse = Pulse { leader: status.node_id, term, applied: before };
-                    recipient.in_flight.spawn(self.clone().tell(node, addr, pulse));
+                if recipient.tick(tick.period(), period) {
+                    let request = Heartbeat { leader: status.node_id, term, applied: before };
+                    recipient.in_flight.spawn(self.clone().send_heartbeat(node, addr, request));
                 }
             }
             self.rest_while_alone().await;
@@ -130,30 +134,30 @@ impl Consensus {
 
     /// The term that this node leads or has just won. Heartbeats must start before the victory is persisted. Otherwise,
     /// on a slow disk, the other nodes would time out and elect another leader.
-    pub(crate) fn leading(&self, status: &RaftStatus) -> Option<u64> {
+    pub(crate) fn leader_term(&self, status: &RaftStatus) -> Option<u64> {
         if status.role == Role::Leader {
             return Some(status.term);
         }
         let (term, mut voters) = self.votes.granted();
         voters.insert(status.node_id);
         let mine = (term, status.node_id);
-        let stands = self.quorum.stands(mine) && ballot(&self.last_vote()) == mine;
-        (stands && status.is_majority(&voters)).then_some(term)
+        let is_candidate = self.quorum.is_highest_ballot(mine) && ballot(&self.last_vote()) == mine;
+        (is_candidate && status.is_majority(&voters)).then_some(term)
     }
 
     /// Sends one heartbeat, and returns the node's election timeout if it responds.
-    async fn tell(self, node: NodeId, addr: String, pulse: Pulse) -> Option<Duration> {
-        let (asked, timeouts) = (self.quorum.now(), &self.quorum.timeouts);
-        let payload = network::encode(&pulse).ok()?;
-        let limit = timeouts.to(node, timeouts.configured().0, RPC_ROUND_TRIPS);
-        let call = self.transport.call(node, addr, RpcKind::Pulse, payload, limit);
+    async fn send_heartbeat(self, node: NodeId, addr: String, request: Heartbeat) -> Option<Duration> {
+        let (sent_at, timeouts) = (self.quorum.now(), &self.quorum.timeouts);
+        let payload = network::encode(&request).ok()?;
+        let limit = timeouts.for_node(node, timeouts.configured().0, RPC_ROUND_TRIPS);
+        let call = self.transport.call(node, addr, RpcKind::Heartbeat, payload, limit);
         // Errors need no handling: the node's last acknowledgement simply gets older.
         let answer = self.closing.run_until_cancelled(call).await?.ok()?;
-        let (Heard { promises, follows }, election_timeout) = read_response(&answer)?;
+        let (HeartbeatResponse { promises, follows }, election_timeout) = read_response(&answer)?;
         if promises {
-            self.quorum.answered(pulse.term, node, asked);
+            self.quorum.record_ack(request.term, node, sent_at);
         } else {
-            self.quorum.refused(node);
+            self.quorum.record_rejection(node);
         }
         if !(promises && follows) {
             // An append tells the node the current leader and commit index, or tells this node about a later term.
@@ -169,25 +173,23 @@ mod tests {
 
     #[test]
     fn responses_are_readable_across_releases() {
-        let (heard, timeout) = (|| Heard { promises: true, follows: false }, Duration::from_secs(5));
-        let (earlier, current) = (network::encode(&heard()).unwrap(), network::encode(&(heard(), timeout)).unwrap());
-        assert!(network::decode::<Heard>(&current).unwrap().promises);
+        let (reply, timeout) = (|| HeartbeatResponse { promises: true, follows: false }, Duration::from_secs(5));
+        let (earlier, current) = (network::encode(&reply()).unwrap(), network::encode(&(reply(), timeout)).unwrap());
+        assert!(network::decode::<HeartbeatResponse>(&current).unwrap().promises);
         assert_eq!(read_response(&earlier).unwrap().1, Options::ELECTION.0);
         assert_eq!(read_response(&current).unwrap().1, timeout);
     }
 
     #[test]
-    fn a_node_with_a_shorter_timeout_gets_more_pulses_than_configured() {
-        let pulses_in_ten_intervals = |interval_ms, timeout_ms| {
+    fn node_with_shorter_timeout_gets_more_heartbeats() {
+        let heartbeats_in_ten_intervals = |interval_ms, timeout_ms| {
             let (interval, election_timeout) = (Duration::from_millis(interval_ms), Duration::from_millis(timeout_ms));
             let (mut recipient, tick) = (Recipient { election_timeout, ..Recipient::default() }, tick_for(interval));
             (0..10 * interval.as_nanos() / tick.as_nanos()).filter(|_| recipient.tick(tick, interval)).count()
         };
-        assert_eq!(pulses_in_ten_intervals(100, 500), 10);
-        assert_eq!(pulses_in_ten_intervals(250, 2_500), 10);
-        assert_eq!(pulses_in_ten_intervals(1_000, 10_000), 10);
-        assert_eq!(pulses_in_ten_intervals(1_000, 500), 100);
+        assert_eq!(heartbeats_in_ten_intervals(100, 500), 10);
+        assert_eq!(heartbeats_in_ten_intervals(250, 2_500), 10);
+        assert_eq!(heartbeats_in_ten_intervals(1_000, 10_000), 10);
+        assert_eq!(heartbeats_in_ten_intervals(1_000, 500), 100);
     }
 }
-
-//~ PULSES_PER_TIMEOUT>HEARTBEATS_PER_TIMEOUT Pulse>Heartbeat Heard>HeartbeatResponse heard>reply ticks_since_pulse>ticks_since_heartbeat pulsed>handle_heartbeat pulse#0>run_heartbeats pulse#1>request pulse#3>request tell>send_heartbeat leading>leader_term asked>sent_at is_unheard>is_isolated stands>is_candidate every>period a_node_with_a_shorter_timeout_gets_more_pulses_than_configured>node_with_shorter_timeout_gets_more_heartbeats pulses_in_ten_intervals>heartbeats_in_ten_intervals

@@ -12,14 +12,14 @@ impl Consensus {
     /// to start work that goes through the log. Use [`Consensus::vouch`] for responses that bypass the log.
     #[must_use]
     pub fn leads(&self) -> bool {
-        let is_heard = self.with_status(|status| status.role == Role::Leader && self.quorum.hears_leader(status));
-        is_heard && !self.waits.hangs()
+        let has_quorum = self.with_status(|status| status.role == Role::Leader && self.quorum.has_live_leader(status));
+        has_quorum && !self.disk_waits.is_stalled()
     }
 
     /// Whether this node holds the leader lease: a majority has promised not to vote for another node yet.
     #[must_use]
-    pub fn is_sure(&self) -> bool {
-        self.with_status(|status| self.quorum.is_sure(status))
+    pub fn has_leader_lease(&self) -> bool {
+        self.with_status(|status| self.quorum.has_lease(status))
     }
 
     /// Computes a response from state that only the leader has, such as the remaining time of an etcd lease.
@@ -32,18 +32,18 @@ impl Consensus {
     /// `NotLeader`, `NoQuorum`, `Timeout`.
     pub async fn vouch<T>(&self, limit: Duration, answer: impl FnOnce() -> T) -> Result<T, ConsensusError> {
         // A newly elected leader may not have applied all previously acknowledged entries yet.
-        let has_all = self.with_status(|status| status.applied_term == status.term);
-        if !(has_all && self.is_sure()) {
+        let is_caught_up = self.with_status(|status| status.applied_term == status.term);
+        if !(is_caught_up && self.has_leader_lease()) {
             let index = self.read_index(limit).await?;
             self.wait_applied(index, limit).await?;
         }
-        let led = self.last_vote();
+        let vote_before = self.last_vote();
         let answer = answer();
-        if !self.is_sure() {
+        if !self.has_leader_lease() {
             self.read_index(limit).await?;
         }
         // Confirmation of a later term does not prove that this node was the leader when `answer` ran.
-        if self.last_vote() == led { Ok(answer) } else { Err(ConsensusError::NoQuorum) }
+        if self.last_vote() == vote_before { Ok(answer) } else { Err(ConsensusError::NoQuorum) }
     }
 
     /// The time on the lease clock, in milliseconds. That clock keeps running while the process is stopped or the
@@ -65,5 +65,3 @@ impl Consensus {
         self.leader.clone()
     }
 }
-
-//~ is_sure>has_leader_lease is_heard>has_quorum has_all>is_caught_up led>vote_before

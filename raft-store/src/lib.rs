@@ -64,14 +64,14 @@ mod votes;
 mod watermark;
 
 pub use clock::{Clock, Moment};
-pub use consensus::{Consensus, Proposed};
-pub use disk::{Cell, Disk, Done, Files, Fill, Medium, Moved, Tree, Visit};
-pub use disk_space::Space;
+pub use consensus::{Consensus, ProposalResult};
+pub use disk::{Cell, ContentWriter, Disk, Files, OpenFile, ProgressCallback, SyncCallback, Tree, Visitor};
+pub use disk_space::DiskSpace;
 pub use error::{ConsensusError, StoreError};
 pub use identity::Identity;
 pub use observer::Observer;
 pub use open::Storage;
 pub use options::Options;
-pub use restore::Salvage;
+pub use restore::SalvagedState;
 pub use status::{RaftStatus, Role};
 pub use transport::{BoxFuture, RpcKind, Transport, TransportError};

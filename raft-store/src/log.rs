@@ -27,7 +27,7 @@ use tokio::sync::oneshot;
 
 use crate::{
     disk::{CONTENT_KEY_BYTES, Disk, Tree},
-    disk_waits::{DiskWaits, Wait},
+    disk_waits::{DiskWaits, WaitGuard},
     last_proposal::LastProposal,
     shared::SharedMachine,
     threads::Mutex,
@@ -39,7 +39,7 @@ use crate::{
 
 use record::{decode, encode};
 
-const PIECE_BYTES: usize = 100 * 1024;
+const CHUNK_BYTES: usize = 100 * 1024;
 /// The most bytes in one append to a follower, unless a single entry is larger. It is small so that a lost message is
 /// cheap to resend.
 const READ_BYTES_MAX: usize = 512 * 1024;
@@ -53,17 +53,17 @@ const PURGED: &str = "purged";
 pub(crate) struct LogStore {
     disk: Arc<dyn Disk>,
     /// Updated on the flusher thread after each sync.
-    witness: Option<Arc<Mutex<Watermark>>>,
+    watermark: Option<Arc<Mutex<Watermark>>>,
     node_id: NodeId,
     /// Whether the saved vote makes this node the leader. If so, appended entries are its own.
-    leads: Arc<AtomicBool>,
+    is_leader: Arc<AtomicBool>,
     unsynced: UnsyncedAppends,
     /// Pending disk operations of any kind. A node whose disk is stalled cannot lead.
     waits: DiskWaits,
-    fate: LastProposal,
-    end: End,
+    last_proposal: LastProposal,
+    end: LogEnd,
     /// The ballot of the last durable vote.
-    kept_vote: Arc<Mutex<Option<Ballot>>>,
+    durable_ballot: Arc<Mutex<Option<Ballot>>>,
     first_release: Arc<Mutex<Option<first_release::Boundary>>>,
     /// The applied state, for its feature level.
     applied: Arc<Mutex<Option<SharedMachine>>>,
@@ -71,9 +71,9 @@ pub(crate) struct LogStore {
 
 /// The id of the last log entry. It stays readable after the log is closed. Clones share the same value.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct End(Arc<Mutex<Option<LogId>>>);
+pub(crate) struct LogEnd(Arc<Mutex<Option<LogId>>>);
 
-impl End {
+impl LogEnd {
     pub(crate) fn get(&self) -> Option<LogId> {
         *self.0.lock().expect("the log end lock is not poisoned")
     }
@@ -86,27 +86,27 @@ impl End {
 const UNPOISONED: &str = "the log's locks are not poisoned";
 
 impl LogStore {
-    pub(crate) fn new(disk: Arc<dyn Disk>, witness: Option<Watermark>, node_id: NodeId) -> Self {
+    pub(crate) fn new(disk: Arc<dyn Disk>, watermark: Option<Watermark>, node_id: NodeId) -> Self {
         let waits = DiskWaits::default();
         let watching = waits.clone();
-        disk.watch(Arc::new(move || watching.moved()));
+        disk.on_progress(Arc::new(move || watching.record_progress()));
         Self {
             disk,
-            witness: witness.map(|witness| Arc::new(Mutex::new(witness))),
+            watermark: watermark.map(|watermark| Arc::new(Mutex::new(watermark))),
             node_id,
-            leads: Arc::default(),
+            is_leader: Arc::default(),
             unsynced: UnsyncedAppends::default(),
             waits,
-            fate: LastProposal::default(),
-            end: End::default(),
-            kept_vote: Arc::default(),
+            last_proposal: LastProposal::default(),
+            end: LogEnd::default(),
+            durable_ballot: Arc::default(),
             first_release: Arc::default(),
             applied: Arc::default(),
         }
     }
 
     /// A handle that follows the end of the log.
-    pub(crate) fn end(&self) -> End {
+    pub(crate) fn end(&self) -> LogEnd {
         self.end.clone()
     }
 
@@ -120,16 +120,16 @@ impl LogStore {
     }
 
     /// The outcome of the last entry that this node proposed as leader.
-    pub(crate) fn fate(&self) -> LastProposal {
-        self.fate.clone()
+    pub(crate) fn last_proposal(&self) -> LastProposal {
+        self.last_proposal.clone()
     }
 
-    fn kept_vote(&self) -> Option<Ballot> {
-        *self.kept_vote.lock().expect(UNPOISONED)
+    fn durable_ballot(&self) -> Option<Ballot> {
+        *self.durable_ballot.lock().expect(UNPOISONED)
     }
 
     /// The ballot that this node last voted for or followed. `None` for a new node.
-    pub(crate) fn voted(&self) -> io::Result<Option<Ballot>> {
+    pub(crate) fn last_ballot(&self) -> io::Result<Option<Ballot>> {
         let vote = self.mark::<Vote>(VOTE)?;
         let is_new = vote.is_none() && self.last()?.is_none() && self.purged()?.is_none();
         Ok((!is_new).then(|| vote.as_ref().map(ballot).unwrap_or_default()))
@@ -149,47 +149,50 @@ impl LogStore {
     }
 
     /// Waits until all earlier writes are durable and `update` has been applied to the watermark.
-    async fn synced(&self, note: impl FnOnce(&mut Watermark) -> io::Result<()> + Send + 'static) -> io::Result<()> {
+    async fn sync_and_update(
+        &self,
+        update: impl FnOnce(&mut Watermark) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
-        let (witness, wait) = (self.witness.clone(), self.waits.begin());
+        let (watermark, wait) = (self.watermark.clone(), self.waits.begin());
         self.disk.sync(Box::new(move |result| {
             drop(wait);
-            let noted = result.and_then(|()| match witness {
-                Some(witness) => note(&mut witness.lock().expect(UNPOISONED)),
+            let updated = result.and_then(|()| match watermark {
+                Some(watermark) => update(&mut watermark.lock().expect(UNPOISONED)),
                 None => Ok(()),
             });
             // Sending fails only if the caller was cancelled.
-            drop(sender.send(noted));
+            drop(sender.send(updated));
         }));
         receiver.await.map_err(|_| io::Error::other("the log was closed"))?
     }
 
     /// Makes the commit mark durable, so that a restart applies the log up to it without asking a leader.
     pub(crate) async fn sync_committed(&self) -> io::Result<()> {
-        self.synced(|_| Ok(())).await
+        self.sync_and_update(|_| Ok(())).await
     }
 
     /// See [`Disk::erase_with_next_sync`].
     pub(crate) async fn erase_removed(&self) -> io::Result<()> {
         self.disk.erase_with_next_sync();
-        self.synced(|_| Ok(())).await
+        self.sync_and_update(|_| Ok(())).await
     }
 
     /// Calls `done` when all earlier writes are durable. The watermark is updated afterwards, so that it adds no
     /// latency.
-    fn sync_before_noting(
+    fn sync_then_update(
         &self,
-        note: impl FnOnce(&mut Watermark) -> io::Result<()> + Send + 'static,
+        update: impl FnOnce(&mut Watermark) -> io::Result<()> + Send + 'static,
         done: impl FnOnce(io::Result<()>) + Send + 'static,
     ) {
-        let (witness, unsynced, wait) = (self.witness.clone(), self.unsynced(), self.waits.begin());
+        let (watermark, unsynced, wait) = (self.watermark.clone(), self.unsynced(), self.waits.begin());
         self.disk.sync(Box::new(move |result| {
             drop(wait);
             let is_durable = result.is_ok();
             done(result);
             if is_durable
-                && let Some(witness) = witness
-                && let Err(error) = note(&mut witness.lock().expect(UNPOISONED))
+                && let Some(watermark) = watermark
+                && let Err(error) = update(&mut watermark.lock().expect(UNPOISONED))
             {
                 unsynced.fail(&error);
             }
@@ -203,7 +206,7 @@ impl LogStore {
     /// Release `5b3473c` cannot open a folder with entry files, and a node may be downgraded to it until the feature
     /// level is raised.
     fn may_use_entry_files(&self) -> bool {
-        self.applied.lock().expect(UNPOISONED).as_ref().is_some_and(|it| it.look(Machine::level) >= Level::THIRD)
+        self.applied.lock().expect(UNPOISONED).as_ref().is_some_and(|it| it.with(Machine::level) >= Level::THIRD)
     }
 
     /// Writes entries and returns the ids of the first and the last.
@@ -216,8 +219,8 @@ impl LogStore {
             if self.may_use_entry_files() && carries_file_content(&entry) {
                 cells.push((content_key(index), Some(record)));
             } else {
-                for (piece, bytes) in (0u16..).zip(record.chunks(PIECE_BYTES)) {
-                    cells.push((key(index, piece).to_vec(), Some(bytes.to_vec())));
+                for (chunk, bytes) in (0u16..).zip(record.chunks(CHUNK_BYTES)) {
+                    cells.push((key(index, chunk).to_vec(), Some(bytes.to_vec())));
                 }
             }
             ends = ends.map_or(Some((entry.log_id, entry.log_id)), |(first, _)| Some((first, entry.log_id)));
@@ -230,10 +233,10 @@ impl LogStore {
     }
 
     /// Removes the cells with keys in `start..end`, and reports progress to `wait`.
-    fn remove(&self, start: &[u8], end: &[u8], wait: &Wait) -> io::Result<()> {
+    fn remove(&self, start: &[u8], end: &[u8], wait: &WaitGuard) -> io::Result<()> {
         let mut cells = Vec::new();
         self.disk.scan_keys(Tree::Log, start, end, &mut |key| {
-            wait.stirs();
+            wait.report_progress();
             cells.push((key.to_vec(), None));
         })?;
         self.disk.write(Tree::Log, cells)
@@ -242,13 +245,13 @@ impl LogStore {
     /// Runs a job that reads the log from `start` on. It runs inline if that part is in memory, and otherwise on a
     /// blocking thread so that a slow disk stalls no other task. Old entries are read for lagging followers and for the
     /// purge after each snapshot.
-    async fn reading<T: Send + 'static>(
+    async fn run_read<T: Send + 'static>(
         &self,
         start: &[u8],
-        job: impl FnOnce(&Self, &Wait) -> io::Result<T> + Send + 'static,
+        job: impl FnOnce(&Self, &WaitGuard) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let wait = self.waits.begin_reading();
-        if !self.disk.blocks(start) {
+        if !self.disk.may_block(start) {
             return job(self, &wait);
         }
         let log = self.clone();
@@ -256,27 +259,27 @@ impl LogStore {
     }
 
     /// Reads the entries in `range`. Stops at the first entry boundary after `max_bytes`.
-    fn read_entries(&self, range: impl RangeBounds<u64>, most: usize) -> io::Result<Vec<Entry>> {
-        let (start, end) = ends(&range);
+    fn read_entries(&self, range: impl RangeBounds<u64>, max_bytes: usize) -> io::Result<Vec<Entry>> {
+        let (start, end) = half_open(&range);
         if start >= end {
             return Ok(Vec::new());
         }
         let (mut entries, mut read) = (Vec::new(), 0usize);
         let (mut name, mut bytes): ([u8; 8], Vec<u8>) = ([0; 8], Vec::new());
-        self.disk.scan(Tree::Log, &key(start, 0), &key(end, 0), &mut |found, piece| {
+        self.disk.scan(Tree::Log, &key(start, 0), &key(end, 0), &mut |found, chunk| {
             // The first chunk of an entry completes the previous entry.
             if found.ends_with(&[0, 0]) && !bytes.is_empty() {
                 entries.push(decode(&name, &bytes)?);
                 bytes.clear();
-                if read > most {
+                if read > max_bytes {
                     return Ok(ControlFlow::Break(()));
                 }
             }
             if bytes.is_empty() {
                 name = *found.first_chunk().ok_or_else(|| invalid("a log key is too short"))?;
             }
-            read = read.saturating_add(piece.len());
-            bytes.extend_from_slice(piece);
+            read = read.saturating_add(chunk.len());
+            bytes.extend_from_slice(chunk);
             Ok(ControlFlow::Continue(()))
         })?;
         if !bytes.is_empty() {
@@ -294,7 +297,7 @@ impl LogStore {
 }
 
 /// Converts a range to half-open bounds.
-fn ends(range: &impl RangeBounds<u64>) -> (u64, u64) {
+fn half_open(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let start = match range.start_bound() {
         Bound::Included(index) => *index,
         Bound::Excluded(index) => index.saturating_add(1),
@@ -308,10 +311,10 @@ fn ends(range: &impl RangeBounds<u64>) -> (u64, u64) {
     (start, end)
 }
 
-fn key(index: u64, piece: u16) -> [u8; 10] {
+fn key(index: u64, chunk: u16) -> [u8; 10] {
     let mut key = [0; 10];
     key[..8].copy_from_slice(&index.to_be_bytes());
-    key[8..].copy_from_slice(&piece.to_be_bytes());
+    key[8..].copy_from_slice(&chunk.to_be_bytes());
     key
 }
 
@@ -331,11 +334,11 @@ fn invalid(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.to_owned())
 }
 
-fn reading(error: io::Error) -> StorageError {
+fn read_error(error: io::Error) -> StorageError {
     StorageIOError::read_logs(openraft::AnyError::new(&error)).into()
 }
 
-fn writing(error: io::Error) -> StorageError {
+fn write_error(error: io::Error) -> StorageError {
     StorageIOError::write_logs(openraft::AnyError::new(&error)).into()
 }
 
@@ -344,12 +347,14 @@ impl RaftLogReader<TypeConfig> for LogStore {
         &mut self,
         range: RB,
     ) -> Result<Vec<Entry>, StorageError> {
-        let (start, end) = ends(&range);
-        self.reading(&key(start, 0), move |log, _| log.read_entries(start..end, usize::MAX)).await.map_err(reading)
+        let (start, end) = half_open(&range);
+        self.run_read(&key(start, 0), move |log, _| log.read_entries(start..end, usize::MAX)).await.map_err(read_error)
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, StorageError> {
-        self.reading(&key(start, 0), move |log, _| log.read_entries(start..end, READ_BYTES_MAX)).await.map_err(reading)
+        self.run_read(&key(start, 0), move |log, _| log.read_entries(start..end, READ_BYTES_MAX))
+            .await
+            .map_err(read_error)
     }
 }
 
@@ -357,9 +362,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError> {
-        let last_purged_log_id = self.purged().map_err(reading)?;
+        let last_purged_log_id = self.purged().map_err(read_error)?;
         // The purge mark is synced before the entries are removed. After a crash in between, older entries still exist.
-        let last_log_id = self.last().map_err(reading)?.max(last_purged_log_id);
+        let last_log_id = self.last().map_err(read_error)?.max(last_purged_log_id);
         self.end.set(last_log_id);
         Ok(LogState { last_purged_log_id, last_log_id })
     }
@@ -371,16 +376,16 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     /// Skips the write if only the `committed` flag changed, because `read_vote` clears that flag anyway. This saves
     /// two sequential syncs per election: one on the leader and one on its voters.
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
-        self.leads.store(false, Ordering::Release);
-        let (vote, whose) = (*vote, Some(ballot(vote)));
-        if self.kept_vote() != whose {
-            self.set_mark(VOTE, &vote).map_err(writing)?;
+        self.is_leader.store(false, Ordering::Release);
+        let (vote, new_ballot) = (*vote, Some(ballot(vote)));
+        if self.durable_ballot() != new_ballot {
+            self.set_mark(VOTE, &vote).map_err(write_error)?;
             // This sync also makes all earlier appends durable.
-            self.synced(move |witness| witness.note(Some(vote), None)).await.map_err(writing)?;
-            *self.kept_vote.lock().expect(UNPOISONED) = whose;
+            self.sync_and_update(move |watermark| watermark.advance(Some(vote), None)).await.map_err(write_error)?;
+            *self.durable_ballot.lock().expect(UNPOISONED) = new_ballot;
         }
-        let leads = vote.committed && vote.leader_id.voted_for() == Some(self.node_id);
-        self.leads.store(leads, Ordering::Release);
+        let is_leader = vote.committed && vote.leader_id.voted_for() == Some(self.node_id);
+        self.is_leader.store(is_leader, Ordering::Release);
         Ok(())
     }
 
@@ -390,7 +395,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     /// miss acknowledged writes. It could also append different entries at indexes that followers have but its own disk
     /// lost. A new term establishes what is committed.
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        let vote: Option<Vote> = self.mark(VOTE).map_err(reading)?;
+        let vote: Option<Vote> = self.mark(VOTE).map_err(read_error)?;
         Ok(vote.map(|vote| Vote { committed: false, ..vote }))
     }
 
@@ -398,13 +403,13 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     /// through [`LogStore::sync_committed`].
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         match committed {
-            Some(id) => self.set_mark(COMMITTED, &id).map_err(writing),
+            Some(id) => self.set_mark(COMMITTED, &id).map_err(write_error),
             None => Ok(()),
         }
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        self.mark(COMMITTED).map_err(reading)
+        self.mark(COMMITTED).map_err(read_error)
     }
 
     async fn append<I>(&mut self, entries: I, callback: LogFlushed<TypeConfig>) -> Result<(), StorageError>
@@ -412,54 +417,52 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        self.unsynced.check().map_err(writing)?;
+        self.unsynced.check().map_err(write_error)?;
         let entries: Vec<_> = entries.into_iter().collect();
-        self.check_skipped_release(&entries).await.map_err(writing)?;
+        self.check_skipped_release(&entries).await.map_err(write_error)?;
         let mut proposed = None;
         let entries = entries.into_iter().inspect(|entry| {
             proposed = matches!(entry.payload, EntryPayload::Normal(_)).then_some(entry.log_id).or(proposed);
         });
-        let ends = self.write_entries(entries).map_err(writing)?;
-        let note = move |witness: &mut Watermark| witness.note(None, ends.map(|(_, last)| last));
-        let Some((first, _)) = ends.filter(|_| self.leads.load(Ordering::Acquire)) else {
-            self.sync_before_noting(note, |result| callback.log_io_completed(result));
+        let ends = self.write_entries(entries).map_err(write_error)?;
+        let update = move |watermark: &mut Watermark| watermark.advance(None, ends.map(|(_, last)| last));
+        let Some((first, _)) = ends.filter(|_| self.is_leader.load(Ordering::Acquire)) else {
+            self.sync_then_update(update, |result| callback.log_io_completed(result));
             return Ok(());
         };
         if let Some(entry) = proposed {
-            self.fate.write(entry);
+            self.last_proposal.track(entry);
         }
         // Report the leader's append as complete at once, so that followers write in parallel. See `UnsyncedAppends`.
         let unsynced = self.unsynced();
         unsynced.begin(first.index);
-        self.sync_before_noting(note, move |result| unsynced.end(first.index, result));
+        self.sync_then_update(update, move |result| unsynced.end(first.index, result));
         callback.log_io_completed(Ok(()));
         Ok(())
     }
 
     async fn truncate(&mut self, from: LogId) -> Result<(), StorageError> {
         // Reset the watermark first, because it must never point to a removed entry.
-        self.synced(Watermark::forget_entries).await.map_err(writing)?;
+        self.sync_and_update(Watermark::forget_entries).await.map_err(write_error)?;
         // Finding the new last entry may need a disk read before `from`, hence the empty start key.
-        let removed = self.reading(&[], move |log, wait| {
+        let removed = self.run_read(&[], move |log, wait| {
             log.remove(&key(from.index, 0), &key(u64::MAX, u16::MAX), wait)?;
             Ok(log.last()?.max(log.purged()?))
         });
-        self.end.set(removed.await.map_err(writing)?);
-        self.synced(|_| Ok(())).await.map_err(writing)
+        self.end.set(removed.await.map_err(write_error)?);
+        self.sync_and_update(|_| Ok(())).await.map_err(write_error)
     }
 
     /// Syncs the purge mark first. Entries that are missing without the mark would look like corruption.
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
-        self.set_mark(PURGED, &upto).map_err(writing)?;
-        self.synced(|_| Ok(())).await.map_err(writing)?;
+        self.set_mark(PURGED, &upto).map_err(write_error)?;
+        self.sync_and_update(|_| Ok(())).await.map_err(write_error)?;
         // An installed snapshot may be ahead of the log.
         self.end.set(self.end.get().max(Some(upto)));
         let end = key(upto.index.saturating_add(1), 0);
-        self.reading(&[], move |log, wait| log.remove(&[], &end, wait)).await.map_err(writing)
+        self.run_read(&[], move |log, wait| log.remove(&[], &end, wait)).await.map_err(write_error)
     }
 }
 
 #[cfg(test)]
 mod tests;
-
-//~ PIECE_BYTES>CHUNK_BYTES piece>chunk End>LogEnd witness>watermark fate>last_proposal kept_vote>durable_ballot voted>last_ballot note>update noted>updated synced>sync_and_update sync_before_noting>sync_then_update reading#0>run_read reading#1>read_error writing>write_error most>max_bytes whose>new_ballot ends#6>half_open leads>is_leader

@@ -11,7 +11,7 @@ use openraft::ChangeMembers;
 
 use crate::{
     Consensus, ConsensusError,
-    read_index::{within, write_error},
+    read_index::{with_timeout, write_error},
     types::Peer,
 };
 
@@ -32,7 +32,7 @@ impl Consensus {
             if self.status().addresses.contains_key(&node) {
                 return self.change(ChangeMembers::SetNodes(BTreeMap::from([(node, peer)])), true, timeout).await;
             }
-            within(timeout, self.raft.add_learner(node, peer, false)).await?.map_err(write_error)?;
+            with_timeout(timeout, self.raft.add_learner(node, peer, false)).await?.map_err(write_error)?;
             Ok(())
         })
     }
@@ -65,7 +65,7 @@ impl Consensus {
         timeout: Duration,
     ) -> Result<(), ConsensusError> {
         self.check_space()?;
-        within(timeout, self.raft.change_membership(change, retain)).await?.map_err(write_error)?;
+        with_timeout(timeout, self.raft.change_membership(change, retain)).await?.map_err(write_error)?;
         Ok(())
     }
 }

@@ -12,22 +12,22 @@ use crate::disk::{Cell, Tree};
 
 /// A cell's value, and the number of the journal frame that contains it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Recently {
+struct Slot {
     frame: u64,
     /// `None` is a tombstone.
     value: Option<Bytes>,
 }
 
-type Cells = BTreeMap<Vec<u8>, Recently>;
+type Cells = BTreeMap<Vec<u8>, Slot>;
 
 /// A key with its value, or with `None` if the cell was removed.
-pub(crate) type Carried = (Vec<u8>, Option<Bytes>);
+pub(crate) type SharedCell = (Vec<u8>, Option<Bytes>);
 
 /// A point-in-time copy of the memtable's cells.
 #[derive(Debug)]
-pub(crate) struct Picture {
-    pub(crate) log: Vec<Carried>,
-    pub(crate) marks: Vec<Carried>,
+pub(crate) struct MemtableSnapshot {
+    pub(crate) log: Vec<SharedCell>,
+    pub(crate) marks: Vec<SharedCell>,
 }
 
 /// The recent cells of both trees, and the body of the next journal frame.
@@ -40,26 +40,26 @@ pub(crate) struct Memtable {
     /// The encoded writes for the next frame.
     body: Vec<u8>,
     /// An upper bound on the log keys in the database.
-    carried_end: Option<Vec<u8>>,
+    database_end: Option<Vec<u8>>,
 }
 
 impl Memtable {
     /// Creates an empty memtable. `last` is the journal's last frame number, and `database_end` is the database's last
     /// log key.
-    pub(crate) fn after(last: u64, carried_end: Option<Vec<u8>>) -> Self {
-        Self { log: Cells::new(), marks: Cells::new(), next: last + 1, body: Vec::new(), carried_end }
+    pub(crate) fn new(last: u64, database_end: Option<Vec<u8>>) -> Self {
+        Self { log: Cells::new(), marks: Cells::new(), next: last + 1, body: Vec::new(), database_end }
     }
 
     /// Whether all log cells from `start` on are in the memtable, so that a read can skip the database.
     pub(crate) fn has_all_from(&self, start: &[u8]) -> bool {
-        self.carried_end.as_deref().is_none_or(|end| start > end)
+        self.database_end.as_deref().is_none_or(|end| start > end)
     }
 
     /// Must be called before these log cells are written to the database.
-    pub(crate) fn carry(&mut self, cells: &[Carried]) {
+    pub(crate) fn begin_checkpoint(&mut self, cells: &[SharedCell]) {
         let last = cells.iter().rev().find(|(_, value)| value.is_some()).map(|(key, _)| key);
-        if last > self.carried_end.as_ref() {
-            self.carried_end = last.cloned();
+        if last > self.database_end.as_ref() {
+            self.database_end = last.cloned();
         }
     }
 
@@ -76,7 +76,7 @@ impl Memtable {
             Tree::Marks => &mut self.marks,
         };
         for (key, value) in cells {
-            of.insert(key, Recently { frame, value: value.map(Bytes::from) });
+            of.insert(key, Slot { frame, value: value.map(Bytes::from) });
         }
     }
 
@@ -96,7 +96,7 @@ impl Memtable {
 
     /// Takes the next frame's number and body, which the caller must write to the journal. `None` if nothing was
     /// written.
-    pub(crate) fn take(&mut self) -> Option<(u64, Vec<u8>)> {
+    pub(crate) fn take_frame(&mut self) -> Option<(u64, Vec<u8>)> {
         let body = std::mem::take(&mut self.body);
         if body.is_empty() {
             return None;
@@ -121,40 +121,40 @@ impl Memtable {
 
     /// Looks up a cell. `Some(None)` means that it was removed, and `None` that the database must be consulted.
     pub(crate) fn get(&self, tree: Tree, key: &[u8]) -> Option<Option<Bytes>> {
-        self.cells(tree).get(key).map(|recently| recently.value.clone())
+        self.cells(tree).get(key).map(|slot| slot.value.clone())
     }
 
     /// The cells with keys in `start..end`, including tombstones.
-    pub(crate) fn range(&self, tree: Tree, start: &[u8], end: &[u8]) -> Vec<Carried> {
+    pub(crate) fn range(&self, tree: Tree, start: &[u8], end: &[u8]) -> Vec<SharedCell> {
         let range = (Bound::Included(start), Bound::Excluded(end));
         let cells = self.cells(tree).range::<[u8], _>(range);
-        cells.map(|(key, recently)| (key.clone(), recently.value.clone())).collect()
+        cells.map(|(key, slot)| (key.clone(), slot.value.clone())).collect()
     }
 
     /// The greatest key that is not a tombstone.
     pub(crate) fn last_key(&self, tree: Tree) -> Option<Vec<u8>> {
-        self.cells(tree).iter().rev().find(|(_, recently)| recently.value.is_some()).map(|(key, _)| key.clone())
+        self.cells(tree).iter().rev().find(|(_, slot)| slot.value.is_some()).map(|(key, _)| key.clone())
     }
 
     /// The keys of all tombstones.
     pub(crate) fn removed(&self, tree: Tree) -> BTreeSet<Vec<u8>> {
-        let removed = self.cells(tree).iter().filter(|(_, recently)| recently.value.is_none());
+        let removed = self.cells(tree).iter().filter(|(_, slot)| slot.value.is_none());
         removed.map(|(key, _)| key.clone()).collect()
     }
 
     /// Copies all cells for a checkpoint.
-    pub(crate) fn picture(&self) -> Picture {
+    pub(crate) fn snapshot(&self) -> MemtableSnapshot {
         let all = |tree| {
             let cells = self.cells(tree).iter();
-            cells.map(|(key, recently)| (key.clone(), recently.value.clone())).collect()
+            cells.map(|(key, slot)| (key.clone(), slot.value.clone())).collect()
         };
-        Picture { log: all(Tree::Log), marks: all(Tree::Marks) }
+        MemtableSnapshot { log: all(Tree::Log), marks: all(Tree::Marks) }
     }
 
     /// Drops the cells of all frames up to `upto`, after they have been checkpointed.
-    pub(crate) fn forget(&mut self, upto: u64) {
-        self.log.retain(|_, recently| recently.frame > upto);
-        self.marks.retain(|_, recently| recently.frame > upto);
+    pub(crate) fn evict_through(&mut self, upto: u64) {
+        self.log.retain(|_, slot| slot.frame > upto);
+        self.marks.retain(|_, slot| slot.frame > upto);
     }
 }
 
@@ -166,8 +166,8 @@ mod tests {
         (key.into(), value.map(Into::into))
     }
 
-    fn text(cells: Vec<Carried>) -> Vec<String> {
-        let shown = |(key, value): Carried| {
+    fn text(cells: Vec<SharedCell>) -> Vec<String> {
+        let shown = |(key, value): SharedCell| {
             format!(
                 "{}={}",
                 String::from_utf8_lossy(&key),
@@ -178,50 +178,48 @@ mod tests {
     }
 
     fn written() -> Memtable {
-        let mut recent = Memtable::after(4, Some(b"Z".to_vec()));
-        recent.write(Tree::Log, vec![cell("a", Some("1")), cell("b", Some("1"))]).unwrap();
-        recent.write(Tree::Marks, vec![cell("vote", Some("1"))]).unwrap();
-        assert_eq!(recent.take().map(|(number, _)| number), Some(5));
-        recent.write(Tree::Log, vec![cell("b", None), cell("c", Some("2"))]).unwrap();
-        recent
+        let mut memtable = Memtable::new(4, Some(b"Z".to_vec()));
+        memtable.write(Tree::Log, vec![cell("a", Some("1")), cell("b", Some("1"))]).unwrap();
+        memtable.write(Tree::Marks, vec![cell("vote", Some("1"))]).unwrap();
+        assert_eq!(memtable.take_frame().map(|(number, _)| number), Some(5));
+        memtable.write(Tree::Log, vec![cell("b", None), cell("c", Some("2"))]).unwrap();
+        memtable
     }
 
     #[test]
-    fn what_is_read_is_what_was_written_last() {
-        let recent = written();
-        assert_eq!(recent.get(Tree::Log, b"a"), Some(Some("1".into())));
-        assert_eq!((recent.get(Tree::Log, b"b"), recent.get(Tree::Log, b"d")), (Some(None), None));
-        assert_eq!(recent.get(Tree::Marks, b"a"), None);
-        assert_eq!(text(recent.range(Tree::Log, b"a", b"c")), ["a=1", "b=-"]);
-        assert_eq!(recent.removed(Tree::Log), [b"b".to_vec()].into());
-        assert_eq!(recent.last_key(Tree::Log), Some(b"c".to_vec()));
-        assert_eq!(recent.last_key(Tree::Marks), Some(b"vote".to_vec()));
+    fn reads_return_the_latest_write() {
+        let memtable = written();
+        assert_eq!(memtable.get(Tree::Log, b"a"), Some(Some("1".into())));
+        assert_eq!((memtable.get(Tree::Log, b"b"), memtable.get(Tree::Log, b"d")), (Some(None), None));
+        assert_eq!(memtable.get(Tree::Marks, b"a"), None);
+        assert_eq!(text(memtable.range(Tree::Log, b"a", b"c")), ["a=1", "b=-"]);
+        assert_eq!(memtable.removed(Tree::Log), [b"b".to_vec()].into());
+        assert_eq!(memtable.last_key(Tree::Log), Some(b"c".to_vec()));
+        assert_eq!(memtable.last_key(Tree::Marks), Some(b"vote".to_vec()));
     }
 
     #[test]
-    fn what_the_database_got_is_forgotten_and_what_came_since_is_not() {
-        let mut recent = written();
-        assert_eq!(text(recent.picture().log), ["a=1", "b=-", "c=2"]);
-        recent.forget(5);
-        assert_eq!(text(recent.range(Tree::Log, b"a", b"z")), ["b=-", "c=2"]);
-        assert!(recent.picture().marks.is_empty());
-        assert!(recent.has_all_from(b"a") && !recent.has_all_from(b"A"));
-        recent.carry(&recent.picture().log);
-        assert!(recent.has_all_from(b"d") && !recent.has_all_from(b"c"));
+    fn checkpoint_evicts_only_older_cells() {
+        let mut memtable = written();
+        assert_eq!(text(memtable.snapshot().log), ["a=1", "b=-", "c=2"]);
+        memtable.evict_through(5);
+        assert_eq!(text(memtable.range(Tree::Log, b"a", b"z")), ["b=-", "c=2"]);
+        assert!(memtable.snapshot().marks.is_empty());
+        assert!(memtable.has_all_from(b"a") && !memtable.has_all_from(b"A"));
+        memtable.begin_checkpoint(&memtable.snapshot().log);
+        assert!(memtable.has_all_from(b"d") && !memtable.has_all_from(b"c"));
     }
 
     #[test]
-    fn a_frame_read_again_makes_the_same_cells_and_a_broken_one_says_so() {
-        let mut recent = written();
-        recent.forget(5);
-        let (number, body) = recent.take().unwrap();
-        assert!(recent.take().is_none());
-        let mut again = Memtable::after(number, None);
+    fn replay_restores_cells_and_rejects_truncated_frames() {
+        let mut memtable = written();
+        memtable.evict_through(5);
+        let (number, body) = memtable.take_frame().unwrap();
+        assert!(memtable.take_frame().is_none());
+        let mut again = Memtable::new(number, None);
         again.replay(number, &body).unwrap();
-        assert_eq!((&again.log, &again.marks), (&recent.log, &recent.marks));
+        assert_eq!((&again.log, &again.marks), (&memtable.log, &memtable.marks));
         let error = again.replay(9, &body[..body.len() - 1]).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
 }
-
-//~ Recently>Slot recently>slot Carried>SharedCell Picture>MemtableSnapshot picture>snapshot carried_end>database_end carry>begin_checkpoint forget>evict_through take>take_frame after>new recent>memtable what_is_read_is_what_was_written_last>reads_return_the_latest_write what_the_database_got_is_forgotten_and_what_came_since_is_not>checkpoint_evicts_only_older_cells a_frame_read_again_makes_the_same_cells_and_a_broken_one_says_so>replay_restores_cells_and_rejects_truncated_frames

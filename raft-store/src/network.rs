@@ -21,7 +21,7 @@ use crate::{
     RpcKind, Transport, TransportError,
     disk_full_guard::FullPeers,
     disk_waits::DiskWaits,
-    handover::Chosen,
+    handover::TransferFlag,
     quorum::Quorum,
     timeouts::RPC_ROUND_TRIPS,
     types::{LogId, Peer, TypeConfig},
@@ -35,18 +35,18 @@ const FORMAT: u8 = 1;
 const BACKOFF: Duration = Duration::from_millis(200);
 /// The base timeout of an RPC that needs at most one sync on a slow disk. A timeout is cheap, because the retry finds
 /// the entries already stored.
-const ANSWER_LIMIT: Duration = Duration::from_millis(500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// The timeout of a vote request. It allows two syncs on a disk that is almost stalled (earlier writes, then the vote),
 /// plus a margin.
-pub(crate) const VOTE_LIMIT: Duration = Duration::from_secs(5);
+pub(crate) const VOTE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The slowest supported link between nodes (0.5 Mbit/s), which sets the extra time for a large entry. An entry that
 /// always timed out would be resent forever and block all changes.
 const SLOWEST_BYTES_PER_MS: usize = 64;
 /// The longest RPC timeout: enough for the largest entry on the slowest link.
-pub(crate) const CALL_LIMIT: Duration = Duration::from_secs(30);
+pub(crate) const RPC_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 /// How long an append waits for the leader's own sync in order to carry the commit index. After that, a later message
 /// carries it.
-const COMMIT_LIMIT: Duration = Duration::from_millis(50);
+const COMMIT_SYNC_TIMEOUT: Duration = Duration::from_millis(50);
 /// The delay before retrying a follower whose disk is full.
 const FULL_BACKOFF: Duration = Duration::from_millis(50);
 /// How often a leader gets a chance to purge its log while a full follower blocks the purge.
@@ -57,10 +57,10 @@ type RpcError<E> = RPCError<NodeId, Peer, RaftError<NodeId, E>>;
 /// Creates connections. They are cheap, because the transport pools the real ones.
 pub(crate) struct Network {
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) chosen: Chosen,
+    pub(crate) transfer_flag: TransferFlag,
     pub(crate) full_peers: FullPeers,
     pub(crate) unsynced: UnsyncedAppends,
-    pub(crate) waits: DiskWaits,
+    pub(crate) disk_waits: DiskWaits,
     pub(crate) quorum: Quorum,
     pub(crate) votes: Votes,
     /// Cancels all RPCs at shutdown, which would otherwise wait for them.
@@ -72,10 +72,10 @@ pub(crate) struct Connection {
     target: NodeId,
     peer: Peer,
     transport: Arc<dyn Transport>,
-    chosen: Chosen,
+    transfer_flag: TransferFlag,
     full_peers: FullPeers,
     unsynced: UnsyncedAppends,
-    waits: DiskWaits,
+    disk_waits: DiskWaits,
     quorum: Quorum,
     votes: Votes,
     closing: CancellationToken,
@@ -91,10 +91,10 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             target,
             peer: node.clone(),
             transport: self.transport.clone(),
-            chosen: self.chosen.clone(),
+            transfer_flag: self.transfer_flag.clone(),
             full_peers: self.full_peers.clone(),
             unsynced: self.unsynced.clone(),
-            waits: self.waits.clone(),
+            disk_waits: self.disk_waits.clone(),
             quorum: self.quorum.clone(),
             votes: self.votes.clone(),
             closing: self.closing.clone(),
@@ -120,9 +120,9 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
 }
 
 /// The timeout for a request of this size.
-fn answer_limit(bytes: usize) -> Duration {
-    let on_its_way_ms = u64::try_from(bytes / SLOWEST_BYTES_PER_MS).unwrap_or(u64::MAX);
-    (ANSWER_LIMIT + Duration::from_millis(on_its_way_ms)).min(CALL_LIMIT)
+fn response_timeout(bytes: usize) -> Duration {
+    let transfer_ms = u64::try_from(bytes / SLOWEST_BYTES_PER_MS).unwrap_or(u64::MAX);
+    (RESPONSE_TIMEOUT + Duration::from_millis(transfer_ms)).min(RPC_TIMEOUT_MAX)
 }
 
 impl Connection {
@@ -137,8 +137,8 @@ impl Connection {
 
     /// The commit index that may be sent to a follower. Waits briefly until it is durable on this leader. If the disk
     /// is too slow, returns `None`, and a later message carries the index.
-    async fn committed(&self, committed: Option<LogId>) -> Option<LogId> {
-        let durable = tokio::time::timeout(COMMIT_LIMIT, self.unsynced.settled(committed?.index)).await;
+    async fn durable_commit(&self, committed: Option<LogId>) -> Option<LogId> {
+        let durable = tokio::time::timeout(COMMIT_SYNC_TIMEOUT, self.unsynced.wait_durable(committed?.index)).await;
         committed.filter(|_| matches!(durable, Ok(Ok(()))))
     }
 
@@ -151,17 +151,17 @@ impl Connection {
         let network = |text: String| RPCError::Network(NetworkError::new(&std::io::Error::other(text)));
         let payload = encode(request).map_err(|e| network(e.to_string()))?;
         let limit = match kind {
-            RpcKind::Vote | RpcKind::HandedVote => VOTE_LIMIT,
-            _ => answer_limit(payload.len()),
+            RpcKind::Vote | RpcKind::TransferVote => VOTE_TIMEOUT,
+            _ => response_timeout(payload.len()),
         };
-        let limit = self.quorum.timeouts.to(self.target, limit, RPC_ROUND_TRIPS);
+        let limit = self.quorum.timeouts.for_node(self.target, limit, RPC_ROUND_TRIPS);
         let call = self.transport.call(self.target, self.peer.addr.clone(), kind, payload, limit);
-        let answer = self.closing.run_until_cancelled(call).await.ok_or_else(|| network("shutting down".into()))?;
-        let answer = answer.map_err(|error| match error {
+        let response = self.closing.run_until_cancelled(call).await.ok_or_else(|| network("shutting down".into()))?;
+        let response = response.map_err(|error| match error {
             TransportError::Unreachable { .. } => RPCError::Unreachable(Unreachable::new(&error)),
             TransportError::Timeout { .. } => RPCError::Network(NetworkError::new(&error)),
         })?;
-        let result: Result<A, RaftError<NodeId, E>> = decode(&answer).map_err(network)?;
+        let result: Result<A, RaftError<NodeId, E>> = decode(&response).map_err(network)?;
         result.map_err(|error| RPCError::RemoteError(RemoteError::new_with_node(self.target, self.peer.clone(), error)))
     }
 
@@ -170,14 +170,14 @@ impl Connection {
     /// openraft would retry at once, so this pauses first. openraft also never purges entries that are in flight, and
     /// here some always are. So the follower is periodically reported as unreachable, which lets the purge run before
     /// the entries are resent.
-    async fn without_room(
+    async fn handle_full_follower(
         &mut self,
         matching: Option<LogId>,
     ) -> Result<AppendEntriesResponse<NodeId>, RPCError<NodeId, Peer, RaftError<NodeId>>> {
         self.set_full(true);
         tokio::time::sleep(FULL_BACKOFF).await;
-        let is_cut_due = self.full.is_some_and(|since| since.elapsed() > PURGE_EVERY);
-        if matching.is_some() && !is_cut_due {
+        let is_purge_due = self.full.is_some_and(|since| since.elapsed() > PURGE_EVERY);
+        if matching.is_some() && !is_purge_due {
             return Ok(AppendEntriesResponse::PartialSuccess(matching));
         }
         // This also covers `matching == None`, which openraft does not accept as a partial success.
@@ -192,7 +192,7 @@ impl RaftNetwork<TypeConfig> for Connection {
         mut rpc: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<NodeId>, RPCError<NodeId, Peer, RaftError<NodeId>>> {
-        if self.waits.hangs() || self.quorum.is_unheard_by(self.target) {
+        if self.disk_waits.is_stalled() || self.quorum.should_withhold_from(self.target) {
             // Send nothing, so that the followers time out and elect another leader.
             let lost = std::io::Error::other("this leader has a stalled disk or cannot reach a majority");
             return Err(RPCError::Unreachable(Unreachable::new(&lost)));
@@ -202,23 +202,23 @@ impl RaftNetwork<TypeConfig> for Connection {
             // Probe a full follower with a single entry.
             rpc.entries.truncate(1);
         }
-        rpc.leader_commit = self.committed(rpc.leader_commit).await;
-        let asked = self.quorum.now();
-        let answer = self.call(RpcKind::Append, &rpc).await?;
-        if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
-            self.quorum.answered(rpc.vote.leader_id.term, self.target, asked);
+        rpc.leader_commit = self.durable_commit(rpc.leader_commit).await;
+        let sent_at = self.quorum.now();
+        let response = self.call(RpcKind::Append, &rpc).await?;
+        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+            self.quorum.record_ack(rpc.vote.leader_id.term, self.target, sent_at);
         }
-        let Some(last) = rpc.entries.last().map(|entry| entry.log_id) else { return Ok(answer) };
-        match answer {
+        let Some(last) = rpc.entries.last().map(|entry| entry.log_id) else { return Ok(response) };
+        match response {
             AppendEntriesResponse::PartialSuccess(matching) if matching == rpc.prev_log_id => {
-                self.without_room(matching).await
+                self.handle_full_follower(matching).await
             }
             AppendEntriesResponse::Success => {
                 self.set_full(false);
                 let all = rpc.entries.len() == offered;
-                Ok(if all { answer } else { AppendEntriesResponse::PartialSuccess(Some(last)) })
+                Ok(if all { response } else { AppendEntriesResponse::PartialSuccess(Some(last)) })
             }
-            answer => Ok(answer),
+            response => Ok(response),
         }
     }
 
@@ -235,15 +235,15 @@ impl RaftNetwork<TypeConfig> for Connection {
         rpc: VoteRequest<NodeId>,
         _: RPCOption,
     ) -> Result<VoteResponse<NodeId>, RPCError<NodeId, Peer, RaftError<NodeId>>> {
-        let kind = self.chosen.vote_kind();
-        if !self.quorum.may_vote(ballot(&rpc.vote), kind == RpcKind::HandedVote) {
-            let heard = std::io::Error::other("a leader has appeared since the election started");
-            return Err(RPCError::Unreachable(Unreachable::new(&heard)));
+        let kind = self.transfer_flag.vote_kind();
+        if !self.quorum.may_vote(ballot(&rpc.vote), kind == RpcKind::TransferVote) {
+            let cause = std::io::Error::other("a leader has appeared since the election started");
+            return Err(RPCError::Unreachable(Unreachable::new(&cause)));
         }
-        let awaited = self.votes.ask(rpc.vote.leader_id.term, self.target);
-        let answer: VoteResponse<NodeId> = self.call(kind, &rpc).await?;
-        awaited.end(answer.vote_granted);
-        Ok(answer)
+        let awaited = self.votes.begin_request(rpc.vote.leader_id.term, self.target);
+        let response: VoteResponse<NodeId> = self.call(kind, &rpc).await?;
+        awaited.complete(response.vote_granted);
+        Ok(response)
     }
 
     fn backoff(&self) -> Backoff {
@@ -256,18 +256,18 @@ mod tests {
     use openraft::CommittedLeaderId;
 
     use super::*;
-    use crate::{Options, timeouts::Unanswered};
+    use crate::{Options, timeouts::UnresponsiveTransport};
 
     #[tokio::test]
-    async fn no_follower_hears_that_something_is_committed_before_it_is_on_the_leaders_disk() {
+    async fn commit_index_is_sent_only_after_leader_sync() {
         let unsynced = UnsyncedAppends::default();
-        let transport = Arc::new(Unanswered(Duration::ZERO));
+        let transport = Arc::new(UnresponsiveTransport(Duration::ZERO));
         let mut network = Network {
             transport: transport.clone(),
-            chosen: Chosen::default(),
+            transfer_flag: TransferFlag::default(),
             full_peers: FullPeers::default(),
             unsynced: unsynced.clone(),
-            waits: DiskWaits::default(),
+            disk_waits: DiskWaits::default(),
             quorum: Quorum::new(&Options::new("".into()), transport, None),
             votes: Votes::default(),
             closing: CancellationToken::new(),
@@ -275,20 +275,18 @@ mod tests {
         let connection = network.new_client(2, &Peer::default()).await;
         let id = |index| Some(LogId::new(CommittedLeaderId::new(1, 1), index));
         unsynced.begin(5);
-        assert_eq!(connection.committed(id(4)).await, id(4));
-        assert_eq!(connection.committed(id(5)).await, None);
+        assert_eq!(connection.durable_commit(id(4)).await, id(4));
+        assert_eq!(connection.durable_commit(id(5)).await, None);
         unsynced.end(5, Ok(()));
-        assert_eq!(connection.committed(id(5)).await, id(5));
-        assert_eq!(connection.committed(None).await, None);
+        assert_eq!(connection.durable_commit(id(5)).await, id(5));
+        assert_eq!(connection.durable_commit(None).await, None);
     }
 
     /// With a fixed timeout of one heartbeat, a 1.4 MB value on a 100 Mbit/s link would be resent forever.
     #[test]
-    fn a_large_entry_has_the_time_that_it_takes() {
-        assert_eq!(answer_limit(100), Duration::from_millis(501));
-        assert!(answer_limit(1_400_000) > Duration::from_secs(20));
-        assert_eq!(answer_limit(usize::MAX), CALL_LIMIT);
+    fn timeout_grows_with_payload_size() {
+        assert_eq!(response_timeout(100), Duration::from_millis(501));
+        assert!(response_timeout(1_400_000) > Duration::from_secs(20));
+        assert_eq!(response_timeout(usize::MAX), RPC_TIMEOUT_MAX);
     }
 }
-
-//~ ANSWER_LIMIT>RESPONSE_TIMEOUT VOTE_LIMIT>VOTE_TIMEOUT CALL_LIMIT>RPC_TIMEOUT_MAX COMMIT_LIMIT>COMMIT_SYNC_TIMEOUT chosen>transfer_flag waits>disk_waits answer_limit>response_timeout on_its_way_ms>transfer_ms without_room>handle_full_follower is_cut_due>is_purge_due asked>sent_at answer>response heard>cause committed#0>durable_commit no_follower_hears_that_something_is_committed_before_it_is_on_the_leaders_disk>commit_index_is_sent_only_after_leader_sync a_large_entry_has_the_time_that_it_takes>timeout_grows_with_payload_size

@@ -61,7 +61,7 @@ impl Options {
             keep_entries: 2_000,
             space_reserve_bytes: Self::SPACE_RESERVE_BYTES,
             erase_after: Duration::from_secs(30),
-            level: Level::KNOWN,
+            level: Level::LATEST,
         }
     }
 }

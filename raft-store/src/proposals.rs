@@ -20,60 +20,64 @@ const BYTES_MAX: usize = 256 * 1024;
 
 /// The index and term of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct LogPosition {
     pub(crate) index: LogIndex,
     pub(crate) term: u64,
 }
 
-type Answer = Result<(Place, Outcome), Arc<ConsensusError>>;
+type ProposalReply = Result<(LogPosition, Outcome), Arc<ConsensusError>>;
 
-struct Waiting {
+struct QueuedProposal {
     command: Bytes,
-    answer: oneshot::Sender<Answer>,
+    answer: oneshot::Sender<ProposalReply>,
 }
 
 /// Handle to the batching task. Cheap to clone. The task ends when the last clone is dropped.
 #[derive(Clone)]
-pub(crate) struct Proposals {
-    queue: mpsc::Sender<Waiting>,
+pub(crate) struct ProposalBatcher {
+    queue: mpsc::Sender<QueuedProposal>,
     /// Held while an entry is in flight, and during a pause.
-    turn: Arc<Mutex<()>>,
+    write_lock: Arc<Mutex<()>>,
 }
 
-impl Proposals {
+impl ProposalBatcher {
     /// Spawns the task. `write` appends the commands as one entry, waits until it is applied, and returns its position
     /// and each command's outcome.
-    pub(crate) fn start<F>(vital: CriticalTask, write: impl Fn(Vec<Bytes>) -> F + Send + 'static) -> Self
+    pub(crate) fn start<F>(critical_task: CriticalTask, write: impl Fn(Vec<Bytes>) -> F + Send + 'static) -> Self
     where
-        F: Future<Output = Result<(Place, Vec<Outcome>), ConsensusError>> + Send,
+        F: Future<Output = Result<(LogPosition, Vec<Outcome>), ConsensusError>> + Send,
     {
-        let (queue, mut receiver) = mpsc::channel::<Waiting>(WAITING_MAX);
-        let turn = Arc::new(Mutex::new(()));
-        let turns = turn.clone();
+        let (queue, mut receiver) = mpsc::channel::<QueuedProposal>(WAITING_MAX);
+        let write_lock = Arc::new(Mutex::new(()));
+        let task_lock = write_lock.clone();
         tokio::spawn(async move {
             let mut left_over = None;
             while let Some(first) = next(&mut left_over, &mut receiver).await {
-                let _turn = turns.lock().await;
+                let _guard = task_lock.lock().await;
                 let batch = fill(first, &mut left_over, &mut receiver);
                 let (commands, answers): (Vec<_>, Vec<_>) = batch.into_iter().map(|w| (w.command, w.answer)).unzip();
-                answer(answers, write(commands).await);
+                send_results(answers, write(commands).await);
             }
-            vital.good_bye();
+            critical_task.finish();
         });
-        Self { queue, turn }
+        Self { queue, write_lock }
     }
 
     /// Waits until no entry is in flight. No new entry is written until the returned guard is dropped.
-    pub(crate) async fn hold(&self) -> OwnedMutexGuard<()> {
-        self.turn.clone().lock_owned().await
+    pub(crate) async fn pause(&self) -> OwnedMutexGuard<()> {
+        self.write_lock.clone().lock_owned().await
     }
 
     /// Waits until the command is applied locally. A command that times out while still queued is never proposed.
-    pub(crate) async fn propose(&self, command: Bytes, limit: Duration) -> Result<(Place, Outcome), ConsensusError> {
+    pub(crate) async fn propose(
+        &self,
+        command: Bytes,
+        limit: Duration,
+    ) -> Result<(LogPosition, Outcome), ConsensusError> {
         let (answer, receiver) = oneshot::channel();
         let stopped = || ConsensusError::Stopped("proposals are no longer accepted".into());
         let wait = async {
-            self.queue.send(Waiting { command, answer }).await.map_err(|_| stopped())?;
+            self.queue.send(QueuedProposal { command, answer }).await.map_err(|_| stopped())?;
             receiver.await.map_err(|_| stopped())?.map_err(|shared| shared.copy())
         };
         tokio::time::timeout(limit, wait).await.map_err(|_| ConsensusError::Timeout(limit))?
@@ -81,7 +85,10 @@ impl Proposals {
 }
 
 /// The next proposal that has not been cancelled.
-async fn next(left_over: &mut Option<Waiting>, receiver: &mut mpsc::Receiver<Waiting>) -> Option<Waiting> {
+async fn next(
+    left_over: &mut Option<QueuedProposal>,
+    receiver: &mut mpsc::Receiver<QueuedProposal>,
+) -> Option<QueuedProposal> {
     loop {
         let found = match left_over.take() {
             Some(waiting) => waiting,
@@ -94,7 +101,11 @@ async fn next(left_over: &mut Option<Waiting>, receiver: &mut mpsc::Receiver<Wai
 }
 
 /// Builds a batch from the queued proposals. The first one that does not fit goes into `left_over`.
-fn fill(first: Waiting, left_over: &mut Option<Waiting>, receiver: &mut mpsc::Receiver<Waiting>) -> Vec<Waiting> {
+fn fill(
+    first: QueuedProposal,
+    left_over: &mut Option<QueuedProposal>,
+    receiver: &mut mpsc::Receiver<QueuedProposal>,
+) -> Vec<QueuedProposal> {
     let mut bytes = first.command.len();
     let mut batch = vec![first];
     while batch.len() < COMMANDS_MAX
@@ -114,11 +125,14 @@ fn fill(first: Waiting, left_over: &mut Option<Waiting>, receiver: &mut mpsc::Re
 }
 
 /// Sends each proposer its result. Sending fails only if the proposer was cancelled.
-fn answer(answers: Vec<oneshot::Sender<Answer>>, written: Result<(Place, Vec<Outcome>), ConsensusError>) {
+fn send_results(
+    answers: Vec<oneshot::Sender<ProposalReply>>,
+    written: Result<(LogPosition, Vec<Outcome>), ConsensusError>,
+) {
     match written {
-        Ok((place, outcomes)) => {
+        Ok((position, outcomes)) => {
             for (answer, outcome) in answers.into_iter().zip(outcomes) {
-                drop(answer.send(Ok((place, outcome))));
+                drop(answer.send(Ok((position, outcome))));
             }
         }
         Err(error) => {
@@ -139,16 +153,16 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(5);
+    const TIMEOUT: Duration = Duration::from_secs(5);
 
     type Entries = Arc<Mutex<Vec<Vec<Bytes>>>>;
 
     /// A batcher that records the commands of each entry. Writing an entry takes one permit from the semaphore.
-    fn scripted() -> (Proposals, Entries, Arc<Semaphore>) {
+    fn scripted() -> (ProposalBatcher, Entries, Arc<Semaphore>) {
         let (entries, gate) = (Entries::default(), Arc::new(Semaphore::new(0)));
         let (written, pass) = (entries.clone(), gate.clone());
-        let vital = crate::critical_tasks::CriticalTasks::default().hold("proposals");
-        let proposals = Proposals::start(vital, move |commands: Vec<Bytes>| {
+        let critical_task = crate::critical_tasks::CriticalTasks::default().register("proposals");
+        let proposals = ProposalBatcher::start(critical_task, move |commands: Vec<Bytes>| {
             let (written, pass) = (written.clone(), pass.clone());
             async move {
                 pass.acquire().await.expect("never closed").forget();
@@ -159,19 +173,19 @@ mod tests {
                 let outcomes = commands.iter().map(outcome).collect();
                 let mut all = written.lock().unwrap();
                 all.push(commands);
-                Ok((Place { index: all.len() as u64, term: 1 }, outcomes))
+                Ok((LogPosition { index: all.len() as u64, term: 1 }, outcomes))
             }
         });
         (proposals, entries, gate)
     }
 
     #[tokio::test]
-    async fn those_who_come_meanwhile_share_an_entry_and_each_gets_its_own_answer() {
+    async fn concurrent_proposals_share_an_entry_and_get_their_own_results() {
         let (proposals, entries, gate) = scripted();
         let mut writers = tokio::task::JoinSet::new();
         for i in 0..50 {
             let (proposals, command) = (proposals.clone(), if i == 7 { "bad" } else { "good" });
-            writers.spawn(async move { proposals.propose(command.into(), PATIENCE).await.unwrap().1.result.is_err() });
+            writers.spawn(async move { proposals.propose(command.into(), TIMEOUT).await.unwrap().1.result.is_err() });
         }
         tokio::task::yield_now().await;
         gate.add_permits(50);
@@ -180,27 +194,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_given_up_before_its_turn_is_not_proposed_and_large_ones_go_alone() {
+    async fn cancelled_proposals_are_skipped_and_large_ones_are_not_batched() {
         let (proposals, entries, gate) = scripted();
-        let first = proposals.propose("first".into(), PATIENCE);
+        let first = proposals.propose("first".into(), TIMEOUT);
         let later = tokio::time::sleep(Duration::from_millis(10));
-        let given_up = async {
+        let cancelled = async {
             later.await;
             proposals.propose("given up".into(), Duration::from_millis(10)).await
         };
         let large = async || {
             tokio::time::sleep(Duration::from_millis(10)).await;
-            proposals.propose(vec![0; BYTES_MAX].into(), PATIENCE).await
+            proposals.propose(vec![0; BYTES_MAX].into(), TIMEOUT).await
         };
         let open = async {
             tokio::time::sleep(Duration::from_millis(60)).await;
             gate.add_permits(10);
         };
-        let (first, given_up, one, two, ()) = tokio::join!(first, given_up, large(), large(), open);
+        let (first, cancelled, one, two, ()) = tokio::join!(first, cancelled, large(), large(), open);
         assert!(first.is_ok() && one.is_ok() && two.is_ok());
-        assert!(matches!(given_up, Err(ConsensusError::Timeout(_))));
+        assert!(matches!(cancelled, Err(ConsensusError::Timeout(_))));
         assert_eq!(entries.lock().unwrap().iter().map(Vec::len).collect::<Vec<_>>(), [1, 1, 1]);
     }
 }
-
-//~ Place>LogPosition place>position Answer>ProposalReply Waiting>QueuedProposal Proposals>ProposalBatcher turn>write_lock turns>task_lock _turn>_guard hold>pause vital>critical_task answer#7>send_results PATIENCE>TIMEOUT given_up>cancelled those_who_come_meanwhile_share_an_entry_and_each_gets_its_own_answer>concurrent_proposals_share_an_entry_and_get_their_own_results what_was_given_up_before_its_turn_is_not_proposed_and_large_ones_go_alone>cancelled_proposals_are_skipped_and_large_ones_are_not_batched

@@ -19,7 +19,7 @@ const FILE: &str = "moved-aside";
 
 /// The marker file in a quarantined folder.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-struct Note {
+struct Marker {
     format: u8,
     #[serde(with = "autoradio_machine::hex_serde")]
     cluster_id: ClusterId,
@@ -33,11 +33,11 @@ struct Note {
 pub(crate) fn move_aside(dir: &Path, identity: &Identity, reason: &str) -> StoreError {
     let moved_to = free_name(dir);
     let Identity { cluster_id, node_id } = *identity;
-    let note = Note { format: FORMAT, cluster_id, node_id, reason: reason.to_owned(), moved_to };
-    let text = serde_json::to_vec_pretty(&note).expect("a marker is plain data");
-    let moved = files::replace(&dir.join(FILE), &text).and_then(|()| carry(dir, &note.moved_to));
+    let marker = Marker { format: FORMAT, cluster_id, node_id, reason: reason.to_owned(), moved_to };
+    let text = serde_json::to_vec_pretty(&marker).expect("a marker is plain data");
+    let moved = files::replace(&dir.join(FILE), &text).and_then(|()| move_contents(dir, &marker.moved_to));
     match moved {
-        Ok(()) => note.error(dir),
+        Ok(()) => marker.error(dir),
         Err(error) => {
             tracing::error!(%error, dir = %dir.display(), "the damaged folder could not be moved aside");
             StoreError::Damaged { dir: dir.to_owned(), reason: reason.to_owned() }
@@ -47,27 +47,27 @@ pub(crate) fn move_aside(dir: &Path, identity: &Identity, reason: &str) -> Store
 
 /// Fails if `dir` has a quarantine marker for `identity`, or has any marker and `identity` is `None`. A node with
 /// another identity may use the folder.
-pub(crate) fn refuse(dir: &Path, identity: Option<&Identity>) -> Result<(), StoreError> {
-    let Some(note) = read(dir)? else { return Ok(()) };
-    let of_note = Identity { cluster_id: note.cluster_id, node_id: note.node_id };
-    if identity.is_some_and(|identity| *identity != of_note) {
+pub(crate) fn check(dir: &Path, identity: Option<&Identity>) -> Result<(), StoreError> {
+    let Some(marker) = read(dir)? else { return Ok(()) };
+    let quarantined = Identity { cluster_id: marker.cluster_id, node_id: marker.node_id };
+    if identity.is_some_and(|identity| *identity != quarantined) {
         return Ok(());
     }
     // Finish the move, in case a crash interrupted it.
-    carry(dir, &note.moved_to)
+    move_contents(dir, &marker.moved_to)
         .map_err(|source| StoreError::Io { what: format!("moving {} aside", dir.display()), source })?;
-    Err(note.error(dir))
+    Err(marker.error(dir))
 }
 
 /// Removes the marker, once a new node owns the folder.
-pub(crate) fn forget(dir: &Path) -> io::Result<()> {
+pub(crate) fn clear(dir: &Path) -> io::Result<()> {
     match fs::remove_file(dir.join(FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         other => other.and_then(|()| files::sync_folder(dir)),
     }
 }
 
-impl Note {
+impl Marker {
     fn error(&self, dir: &Path) -> StoreError {
         StoreError::MovedAside {
             dir: dir.to_owned(),
@@ -78,7 +78,7 @@ impl Note {
     }
 }
 
-fn read(dir: &Path) -> Result<Option<Note>, StoreError> {
+fn read(dir: &Path) -> Result<Option<Marker>, StoreError> {
     let path = dir.join(FILE);
     match fs::read(&path) {
         Ok(bytes) => {
@@ -91,8 +91,8 @@ fn read(dir: &Path) -> Result<Option<Note>, StoreError> {
 }
 
 /// Moves everything except the marker.
-fn carry(dir: &Path, to: &Path) -> io::Result<()> {
-    files::private_folder(to)?;
+fn move_contents(dir: &Path, to: &Path) -> io::Result<()> {
+    files::create_private_folder(to)?;
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         if entry.file_name() != FILE {
@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_moved_is_whole_and_only_another_node_may_follow() {
+    fn quarantine_keeps_the_files_and_admits_only_a_new_node() {
         let parent = tempfile::tempdir().unwrap();
         let dir = parent.path().join("raft");
         let (old, new) = (Identity { cluster_id: 1, node_id: 0xab }, Identity { cluster_id: 1, node_id: 0xcd });
@@ -133,14 +133,12 @@ mod tests {
         }
         // Simulate a crash during the move, which leaves a file behind.
         fs::write(dir.join("witness"), "").unwrap();
-        let error = refuse(&dir, Some(&old)).unwrap_err();
+        let error = check(&dir, Some(&old)).unwrap_err();
         assert!(error.to_string().contains("node ab") && error.to_string().contains("join HOST"), "{error}");
         assert!(!dir.join("witness").exists());
-        assert!(refuse(&dir, None).is_err());
-        refuse(&dir, Some(&new)).unwrap();
-        forget(&dir).unwrap();
-        refuse(&dir, Some(&old)).unwrap();
+        assert!(check(&dir, None).is_err());
+        check(&dir, Some(&new)).unwrap();
+        clear(&dir).unwrap();
+        check(&dir, Some(&old)).unwrap();
     }
 }
-
-//~ Note>Marker note>marker of_note>quarantined refuse>check forget>clear carry>move_contents what_was_moved_is_whole_and_only_another_node_may_follow>quarantine_keeps_the_files_and_admits_only_a_new_node

@@ -13,15 +13,15 @@ use crate::{
     ConsensusError,
     last_proposal::LastProposal,
     network,
-    proposals::Place,
+    proposals::LogPosition,
     types::{LogId, Outcome, Payload, Peer, Reply, TypeConfig},
 };
 
 /// The timeout of one read-index round or one batched write.
-const ROUND_LIMIT: Duration = Duration::from_secs(5);
+const ROUND_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait for the outcome of an entry that a new leader overwrote. It is known once that leader commits an
 /// entry.
-const FATE_LIMIT: Duration = Duration::from_secs(2);
+const OUTCOME_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Wraps an error as [`ConsensusError::Stopped`].
 pub(crate) fn stopped(error: impl std::fmt::Display) -> ConsensusError {
@@ -29,13 +29,13 @@ pub(crate) fn stopped(error: impl std::fmt::Display) -> ConsensusError {
 }
 
 /// Awaits `future`, or fails with [`ConsensusError::Timeout`].
-pub(crate) async fn within<T>(limit: Duration, future: impl Future<Output = T>) -> Result<T, ConsensusError> {
+pub(crate) async fn with_timeout<T>(limit: Duration, future: impl Future<Output = T>) -> Result<T, ConsensusError> {
     tokio::time::timeout(limit, future).await.map_err(|_| ConsensusError::Timeout(limit))
 }
 
 /// Confirms leadership with a majority, and returns the commit index as of the start of the call.
 pub(crate) async fn read_round(raft: Raft<TypeConfig>) -> Result<LogIndex, ConsensusError> {
-    match within(ROUND_LIMIT, raft.get_read_log_id()).await? {
+    match with_timeout(ROUND_TIMEOUT, raft.get_read_log_id()).await? {
         Ok((read, applied)) => Ok(read.max(applied).map_or(0, |id| id.index)),
         Err(RaftError::APIError(CheckIsLeaderError::ForwardToLeader(forward))) => {
             Err(ConsensusError::NotLeader { leader: forward.leader_id })
@@ -48,17 +48,17 @@ pub(crate) async fn read_round(raft: Raft<TypeConfig>) -> Result<LogIndex, Conse
 /// Writes commands as one entry, and returns their outcomes in order.
 pub(crate) async fn write_round(
     raft: Raft<TypeConfig>,
-    fate: LastProposal,
+    last_proposal: LastProposal,
     commands: Vec<Bytes>,
-) -> Result<(Place, Vec<Outcome>), ConsensusError> {
-    let (count, before) = (commands.len(), fate.entry());
-    let written = within(ROUND_LIMIT, raft.client_write(Payload(commands))).await?.map_err(write_error);
-    let written = match (written, fate.entry()) {
+) -> Result<(LogPosition, Vec<Outcome>), ConsensusError> {
+    let (count, before) = (commands.len(), last_proposal.entry());
+    let written = with_timeout(ROUND_TIMEOUT, raft.client_write(Payload(commands))).await?.map_err(write_error);
+    let written = match (written, last_proposal.entry()) {
         // The entry was written and then overwritten by a new leader. Callers retry on `NotLeader`, so return that only
         // if the entry is definitely lost.
         (Err(error @ ConsensusError::NotLeader { .. }), Some(entry)) if Some(entry) != before => {
-            let is_lost = within(FATE_LIMIT, fate.is_lost(entry)).await?;
-            return Err(if is_lost { error } else { ConsensusError::Timeout(FATE_LIMIT) });
+            let is_lost = with_timeout(OUTCOME_TIMEOUT, last_proposal.is_lost(entry)).await?;
+            return Err(if is_lost { error } else { ConsensusError::Timeout(OUTCOME_TIMEOUT) });
         }
         (written, _) => written?,
     };
@@ -67,11 +67,11 @@ pub(crate) async fn write_round(
         return Err(stopped(format!("{count} commands produced {} results", outcomes.len())));
     }
     let LogId { leader_id, index } = written.log_id;
-    Ok((Place { index, term: leader_id.term }, outcomes))
+    Ok((LogPosition { index, term: leader_id.term }, outcomes))
 }
 
 /// Decodes an RPC payload from another node.
-pub(crate) fn read<T: serde::de::DeserializeOwned>(payload: &[u8]) -> Result<T, ConsensusError> {
+pub(crate) fn decode_payload<T: serde::de::DeserializeOwned>(payload: &[u8]) -> Result<T, ConsensusError> {
     network::decode(payload).map_err(stopped)
 }
 
@@ -87,5 +87,3 @@ pub(crate) fn write_error(error: RaftError<NodeId, ClientWriteError<NodeId, Peer
         RaftError::Fatal(fatal) => stopped(fatal),
     }
 }
-
-//~ ROUND_LIMIT>ROUND_TIMEOUT FATE_LIMIT>OUTCOME_TIMEOUT fate>last_proposal within>with_timeout read#2>decode_payload

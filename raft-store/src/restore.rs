@@ -17,16 +17,16 @@ use openraft::{
 
 use crate::{
     Consensus, Identity, Observer, Options, StoreError, files,
-    open::{self, Folder},
-    snapshot::{Snapshots, State},
+    open::{self, NodeFolder},
+    snapshot::{SnapshotState, Snapshots},
     state::StateMachine,
     types::{LogId, Membership, Peer, SnapshotMeta, StorageError},
-    version_too_old::Outdated,
+    version_too_old::VersionGuard,
 };
 
 /// The state that was recovered from a stopped node's folder.
 #[derive(Debug)]
-pub struct Salvage {
+pub struct SalvagedState {
     /// The node that owned the folder.
     pub identity: Identity,
     /// The state after applying the whole log. That includes entries not known to be committed: they may have been
@@ -39,9 +39,9 @@ pub struct Salvage {
 }
 
 /// An observer that ignores everything.
-struct Nobody;
+struct NoopObserver;
 
-impl Observer for Nobody {
+impl Observer for NoopObserver {
     fn applied(&self, _: &Machine, _: LogIndex, _: &[Event]) {}
     fn restored(&self, _: &Machine, _: LogIndex) {}
 }
@@ -63,7 +63,7 @@ impl Consensus {
         if new.exists() {
             fs::remove_dir_all(&new).map_err(io("removing an unfinished copy of"))?;
         }
-        let Folder { storage, witness, space, flusher, .. } = open::folder(&Options::new(new.clone()), identity)?;
+        let NodeFolder { storage, watermark, space, flusher, .. } = open::folder(&Options::new(new.clone()), identity)?;
         let voters = BTreeSet::from([identity.node_id]);
         let nodes = BTreeMap::from([(identity.node_id, Peer { addr: addr.to_owned() })]);
         let first = LogId::new(CommittedLeaderId::new(0, 0), 1);
@@ -72,8 +72,9 @@ impl Consensus {
             last_membership: Membership::new(Some(first), openraft::Membership::new(vec![voters], nodes)),
             snapshot_id: "seed".into(),
         };
-        let written = Snapshots::new(storage.files.clone()).write(&State { meta, machine: machine.clone() }).map(drop);
-        drop((storage, witness, space));
+        let written =
+            Snapshots::new(storage.files.clone()).write(&SnapshotState { meta, machine: machine.clone() }).map(drop);
+        drop((storage, watermark, space));
         // The flusher thread holds the database, which must be closed before its folder is renamed.
         let closed = flusher.join().map_err(|_| std::io::Error::other("the thread that syncs the log panicked"));
         written.and(closed).map_err(io("writing"))?;
@@ -85,15 +86,21 @@ impl Consensus {
     ///
     /// # Errors
     /// [`StoreError`], in particular `InUse` if a daemon is running on the folder.
-    pub fn salvage(dir: &Path) -> BoxFuture<'_, Result<Salvage, StoreError>> {
+    pub fn salvage(dir: &Path) -> BoxFuture<'_, Result<SalvagedState, StoreError>> {
         Box::pin(async move {
             let damaged = |reason: String| StoreError::Damaged { dir: dir.to_owned(), reason };
             let identity = Self::identity(dir)?.ok_or_else(|| damaged("the identity file is missing".into()))?;
-            let (of, who) = (Options::new(dir.to_owned()), identity.clone());
+            let (options, owner) = (Options::new(dir.to_owned()), identity.clone());
             let opened = tokio::task::spawn_blocking(move || {
-                let Folder { storage, witness, flusher, .. } = open::folder(&of, &who)?;
-                let (log, snapshots) = open::logs(&of.dir, storage, Some(witness), who.node_id)?;
-                let state = open::state(&of.dir, &log, &snapshots, Arc::new(Nobody), Outdated::new(of.level))?;
+                let NodeFolder { storage, watermark, flusher, .. } = open::folder(&options, &owner)?;
+                let (log, snapshots) = open::logs(&options.dir, storage, Some(watermark), owner.node_id)?;
+                let state = open::state(
+                    &options.dir,
+                    &log,
+                    &snapshots,
+                    Arc::new(NoopObserver),
+                    VersionGuard::new(options.level),
+                )?;
                 Ok::<_, StoreError>(((log, state), flusher))
             });
             let ((mut log, mut state), flusher) = opened.await.map_err(|error| damaged(error.to_string()))??;
@@ -108,7 +115,7 @@ impl Consensus {
             if !matches!(closed, Ok(Ok(()))) {
                 return Err(damaged("the thread that syncs the log panicked".into()));
             }
-            Ok(Salvage { identity, machine: machine.look(Machine::clone), last_index, voters })
+            Ok(SalvagedState { identity, machine: machine.with(Machine::clone), last_index, voters })
         })
     }
 }
@@ -134,5 +141,3 @@ async fn apply_all(
     let (applied, membership) = state.applied_state().await?;
     Ok((applied.map_or(0, |id| id.index), membership.membership().voter_ids().collect()))
 }
-
-//~ Salvage>SalvagedState Nobody>NoopObserver witness>watermark of>options who>owner

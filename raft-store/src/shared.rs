@@ -15,12 +15,12 @@ impl SharedMachine {
     }
 
     /// Returns an immutable snapshot of the current state.
-    pub(crate) fn now(&self) -> Arc<Machine> {
+    pub(crate) fn current(&self) -> Arc<Machine> {
         self.0.load_full()
     }
 
     /// Calls `f` with the current state.
-    pub(crate) fn look<R>(&self, f: impl FnOnce(&Machine) -> R) -> R {
+    pub(crate) fn with<R>(&self, f: impl FnOnce(&Machine) -> R) -> R {
         f(&self.0.load())
     }
 
@@ -30,5 +30,3 @@ impl SharedMachine {
         self.0.swap(Arc::new(machine))
     }
 }
-
-//~ now>current look>with

@@ -12,7 +12,7 @@ use std::{
 use crate::{StoreError, files};
 
 /// How long to wait for sled's file lock, which a dropped database releases with a short delay.
-const LOCK_PATIENCE: Duration = Duration::from_secs(2);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 const CACHE_BYTES: u64 = 32 * 1024 * 1024;
 /// sled's blob files. sled writes each large tree node to its own file, and syncs neither the file nor the folder.
 pub(crate) struct Blobs {
@@ -21,7 +21,7 @@ pub(crate) struct Blobs {
 }
 
 impl Blobs {
-    pub(crate) fn of(dir: PathBuf) -> Self {
+    pub(crate) fn new(dir: PathBuf) -> Self {
         Self { dir, synced: BTreeSet::new() }
     }
 
@@ -81,24 +81,24 @@ pub(crate) fn open_sled(dir: &Path) -> Result<sled::Db, StoreError> {
         match config.open() {
             Ok(db) => return Ok(db),
             Err(sled::Error::Io(error)) if error.to_string().contains("could not acquire lock") => {
-                if start.elapsed() > LOCK_PATIENCE {
+                if start.elapsed() > LOCK_TIMEOUT {
                     return Err(StoreError::InUse { dir: dir.to_owned() });
                 }
                 // Sleeping is fine, because this runs on a blocking thread.
                 std::thread::sleep(Duration::from_millis(20));
             }
-            Err(error) => return Err(damaged(dir, &error)),
+            Err(error) => return Err(from_sled_error(dir, &error)),
         }
     }
 }
 
 /// Converts a sled error.
-pub(crate) fn damaged(dir: &Path, error: &sled::Error) -> StoreError {
-    fault(dir, error.clone().into())
+pub(crate) fn from_sled_error(dir: &Path, error: &sled::Error) -> StoreError {
+    to_store_error(dir, error.clone().into())
 }
 
 /// Classifies an error from reading the log as corruption or as a disk failure.
-pub(crate) fn fault(dir: &Path, source: io::Error) -> StoreError {
+pub(crate) fn to_store_error(dir: &Path, source: io::Error) -> StoreError {
     use io::ErrorKind::{InvalidData, InvalidInput, NotFound, Other, UnexpectedEof};
     match source.kind() {
         // These mean that a file of sled is missing or truncated. sled reports its internal errors as `Other`.
@@ -117,7 +117,7 @@ mod tests {
     #[test]
     fn a_blob_that_came_during_a_flush_is_synced_again_after_the_next() {
         let dir = tempfile::tempdir().unwrap();
-        let mut blobs = Blobs::of(dir.path().to_owned());
+        let mut blobs = Blobs::new(dir.path().to_owned());
         fs::write(dir.path().join("1"), "whole").unwrap();
         let before = blobs.names().unwrap();
         fs::write(dir.path().join("2"), "half").unwrap();
@@ -127,5 +127,3 @@ mod tests {
         assert_eq!(blobs.synced, ["1".into(), "2".into()].into());
     }
 }
-
-//~ LOCK_PATIENCE>LOCK_TIMEOUT fault>to_store_error damaged>from_sled_error of>new

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::{LogIndex, Machine, SnapshotError};
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use crc32c::{Crc32cReader, Crc32cWriter};
 use tokio::{sync::watch, time::timeout};
 
@@ -19,10 +19,10 @@ use crate::{
 /// The format that this program writes, and the newest that it reads.
 const FORMAT: u8 = 1;
 const MAGIC: &[u8; 7] = b"ARSNAP\n";
-const KEPT: usize = 2;
+const RETAINED_SNAPSHOTS: usize = 2;
 const CHECKSUM_BYTES: usize = 4;
 /// The header size: the magic, the format version, and the length of openraft's metadata.
-const HEAD_BYTES: usize = MAGIC.len() + 1 + 4;
+const HEADER_BYTES: usize = MAGIC.len() + 1 + 4;
 /// The buffer size for verifying a file.
 const READ_BYTES: usize = 64 << 10;
 
@@ -34,7 +34,7 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_
 pub(crate) struct Snapshots {
     files: Arc<dyn Files>,
     /// Serializes access to the files, because a local snapshot and a received one may be written at the same time.
-    turn: Arc<Mutex<()>>,
+    file_lock: Arc<Mutex<()>>,
     closed: Arc<watch::Sender<bool>>,
     /// Holds the file content of states that are loaded from snapshots.
     pub(crate) content: ContentFile,
@@ -43,12 +43,12 @@ pub(crate) struct Snapshots {
 const UNPOISONED: &str = "the snapshot lock is not poisoned";
 
 /// An encoded snapshot: openraft's metadata and the serialized state machine.
-pub(crate) struct Kept {
+pub(crate) struct StoredSnapshot {
     pub(crate) meta: SnapshotMeta,
     pub(crate) machine: SnapshotData,
 }
 
-impl Kept {
+impl StoredSnapshot {
     /// The format version of the serialized state machine.
     pub(crate) fn state_format(&self) -> io::Result<u8> {
         self.machine.chunk(0, 1)?.first().copied().ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
@@ -57,14 +57,14 @@ impl Kept {
 
 /// A decoded snapshot. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct State {
+pub(crate) struct SnapshotState {
     pub(crate) meta: SnapshotMeta,
     pub(crate) machine: Machine,
 }
 
 impl Snapshots {
     pub(crate) fn new(files: Arc<dyn Files>) -> Self {
-        Self { content: ContentFile::new(files.clone()), files, turn: Arc::default(), closed: Arc::default() }
+        Self { content: ContentFile::new(files.clone()), files, file_lock: Arc::default(), closed: Arc::default() }
     }
 
     /// Stops all retries, at shutdown.
@@ -74,14 +74,14 @@ impl Snapshots {
 
     /// Writes a snapshot, retrying until it succeeds or the consensus stops. openraft treats a failure as fatal, but a
     /// full disk or a lack of file descriptors is temporary.
-    pub(crate) async fn keep(&self, state: State) -> io::Result<Kept> {
+    pub(crate) async fn write_with_retry(&self, state: SnapshotState) -> io::Result<StoredSnapshot> {
         let (mut closed, mut wait, state) = (self.closed.subscribe(), RETRY.0, Arc::new(state));
         loop {
             // Retrying does not bring lost content back; a restart does.
             self.content.check()?;
             let state = state.clone();
             let error = match self.run(move |snapshots| snapshots.write(&state)).await.map_err(io::Error::other)? {
-                Ok(kept) => return Ok(kept),
+                Ok(stored) => return Ok(stored),
                 Err(error) => error,
             };
             tracing::warn!(%error, wait_ms = wait.as_millis(), "failed to write a snapshot; retrying");
@@ -97,7 +97,7 @@ impl Snapshots {
         &self,
         job: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Result<T, tokio::task::JoinError> {
-        if !self.files.blocks() {
+        if !self.files.may_block() {
             return Ok(job(self));
         }
         let snapshots = self.clone();
@@ -113,13 +113,13 @@ impl Snapshots {
         Ok(names)
     }
 
-    pub(crate) fn write(&self, state: &State) -> io::Result<Kept> {
+    pub(crate) fn write(&self, state: &SnapshotState) -> io::Result<StoredSnapshot> {
         let meta = postcard::to_stdvec(&state.meta).map_err(io::Error::other)?;
         let meta_length = u32::try_from(meta.len()).map_err(io::Error::other)?.to_be_bytes();
         let head = [&MAGIC[..], &[FORMAT], &meta_length, &meta].concat();
-        let _turn = self.turn.lock().expect(UNPOISONED);
+        let _guard = self.file_lock.lock().expect(UNPOISONED);
         let (index, term) = state.meta.last_log_id.map_or((0, 0), |id| (id.index, id.leader_id.term));
-        let name = format!("{}-{term:010}.snap", name_start(index));
+        let name = format!("{}-{term:010}.snap", name_prefix(index));
         self.files.replace_with(&name, &mut |out| {
             let mut out = Crc32cWriter::new(out);
             out.write_all(&head)?;
@@ -128,17 +128,17 @@ impl Snapshots {
             out.write_all(&checksum.to_be_bytes())
         })?;
         let file = SnapshotData::new(self.files.open(&name)?)?;
-        for old in self.names()?.into_iter().skip(KEPT) {
+        for old in self.names()?.into_iter().skip(RETAINED_SNAPSHOTS) {
             self.files.remove(&old)?;
         }
         let (start, end) = (head.len() as u64, file.length().saturating_sub(CHECKSUM_BYTES as u64));
-        Ok(Kept { meta: state.meta.clone(), machine: file.part(start..end.max(start)) })
+        Ok(StoredSnapshot { meta: state.meta.clone(), machine: file.part(start..end.max(start)) })
     }
 
     /// Removes the snapshots that end before `index`; there must be a newer one.
     pub(crate) fn remove_before(&self, index: LogIndex) -> io::Result<()> {
-        let _turn = self.turn.lock().expect(UNPOISONED);
-        let first_kept = name_start(index);
+        let _guard = self.file_lock.lock().expect(UNPOISONED);
+        let first_kept = name_prefix(index);
         self.names()?.iter().filter(|name| **name < first_kept).try_for_each(|name| self.files.remove(name))
     }
 
@@ -151,52 +151,55 @@ impl Snapshots {
     }
 
     /// Decodes a snapshot, with its file content on disk.
-    pub(crate) fn load(&self, Kept { meta, machine: mut data }: Kept) -> Result<State, SnapshotError> {
+    pub(crate) fn load(
+        &self,
+        StoredSnapshot { meta, machine: mut data }: StoredSnapshot,
+    ) -> Result<SnapshotState, SnapshotError> {
         data.rewind();
-        Ok(State { meta, machine: Machine::read_snapshot(&mut data, Some(&self.content))? })
+        Ok(SnapshotState { meta, machine: Machine::read_snapshot(&mut data, Some(&self.content))? })
     }
 
     /// Returns the newest readable snapshot, and an error message for each newer one.
-    pub(crate) fn newest(&self) -> Result<(Option<Kept>, Vec<String>), StoreError> {
+    pub(crate) fn newest(&self) -> Result<(Option<StoredSnapshot>, Vec<String>), StoreError> {
         let dir = self.files.folder();
         let listing = |source| StoreError::Io { what: format!("listing {}", dir.display()), source };
-        let _turn = self.turn.lock().expect(UNPOISONED);
-        let mut wrong = Vec::new();
+        let _guard = self.file_lock.lock().expect(UNPOISONED);
+        let mut problems = Vec::new();
         for name in self.names().map_err(listing)? {
-            match self.files.open(&name).and_then(SnapshotData::new).map_err(Unreadable::from).and_then(verify) {
-                Ok(kept) => return Ok((Some(kept), wrong)),
-                Err(Unreadable::Newer(found)) => return Err(StoreError::Newer { dir, found, known: FORMAT }),
-                Err(Unreadable::Damaged(reason)) => wrong.push(format!("{}: {reason}", dir.join(name).display())),
+            match self.files.open(&name).and_then(SnapshotData::new).map_err(VerifyError::from).and_then(verify) {
+                Ok(stored) => return Ok((Some(stored), problems)),
+                Err(VerifyError::Newer(found)) => return Err(StoreError::Newer { dir, found, known: FORMAT }),
+                Err(VerifyError::Damaged(reason)) => problems.push(format!("{}: {reason}", dir.join(name).display())),
             }
         }
-        Ok((None, wrong))
+        Ok((None, problems))
     }
 }
 
-fn name_start(index: LogIndex) -> String {
+fn name_prefix(index: LogIndex) -> String {
     format!("snapshot-{index:020}")
 }
 
-enum Unreadable {
+enum VerifyError {
     Newer(u8),
     Damaged(String),
 }
 
-impl From<io::Error> for Unreadable {
+impl From<io::Error> for VerifyError {
     fn from(error: io::Error) -> Self {
         Self::Damaged(error.to_string())
     }
 }
 
 /// Verifies a file's checksum and locates its metadata and state.
-fn verify(mut file: SnapshotData) -> Result<Kept, Unreadable> {
-    let damaged = |reason: &str| Unreadable::Damaged(reason.to_owned());
+fn verify(mut file: SnapshotData) -> Result<StoredSnapshot, VerifyError> {
+    let damaged = |reason: &str| VerifyError::Damaged(reason.to_owned());
     let end = file.length().saturating_sub(CHECKSUM_BYTES as u64);
-    if end < HEAD_BYTES as u64 {
+    if end < HEADER_BYTES as u64 {
         return Err(damaged("the file is truncated"));
     }
     let mut body = BufReader::with_capacity(READ_BYTES, Crc32cReader::new((&mut file).take(end)));
-    let mut head = [0; HEAD_BYTES];
+    let mut head = [0; HEADER_BYTES];
     body.read_exact(&mut head)?;
     let [magic @ .., format, a, b, c, d] = head;
     if magic != *MAGIC {
@@ -208,16 +211,14 @@ fn verify(mut file: SnapshotData) -> Result<Kept, Unreadable> {
         return Err(damaged("wrong checksum"));
     }
     if format > FORMAT {
-        return Err(Unreadable::Newer(format));
+        return Err(VerifyError::Newer(format));
     }
     let meta_length = u32::from_be_bytes([a, b, c, d]);
-    let start = HEAD_BYTES as u64 + u64::from(meta_length);
+    let start = HEADER_BYTES as u64 + u64::from(meta_length);
     if start > end {
         return Err(damaged("the file is truncated"));
     }
-    let meta = file.chunk(HEAD_BYTES as u64, meta_length as usize)?;
-    let meta = postcard::from_bytes(&meta).map_err(|e| Unreadable::Damaged(e.to_string()))?;
-    Ok(Kept { meta, machine: file.part(start..end) })
+    let meta = file.chunk(HEADER_BYTES as u64, meta_length as usize)?;
+    let meta = postcard::from_bytes(&meta).map_err(|e| VerifyError::Damaged(e.to_string()))?;
+    Ok(StoredSnapshot { meta, machine: file.part(start..end) })
 }
-
-//~ Kept>StoredSnapshot kept>stored KEPT>RETAINED_SNAPSHOTS State>SnapshotState keep>write_with_retry turn>file_lock _turn>_guard wrong>problems Unreadable>VerifyError HEAD_BYTES>HEADER_BYTES name_start>name_prefix

@@ -10,12 +10,12 @@ use std::{
 
 use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 
-use crate::{blocking::blocking, disk::Medium};
+use crate::{blocking::blocking, disk::OpenFile};
 
 /// A range of a file, with a position in it. Writing extends the range.
 #[derive(Debug)]
 pub(crate) struct SnapshotData {
-    medium: Medium,
+    medium: OpenFile,
     start: u64,
     length: u64,
     position: u64,
@@ -23,16 +23,16 @@ pub(crate) struct SnapshotData {
 
 impl SnapshotData {
     /// Covers a whole file.
-    pub(crate) fn new(medium: Medium) -> io::Result<Self> {
+    pub(crate) fn new(medium: OpenFile) -> io::Result<Self> {
         let length = match &medium {
-            Medium::Memory(bytes) => bytes.len() as u64,
-            Medium::Disk(file) => file.metadata()?.len(),
+            OpenFile::Memory(bytes) => bytes.len() as u64,
+            OpenFile::Disk(file) => file.metadata()?.len(),
         };
         Ok(Self { medium, start: 0, length, position: 0 })
     }
 
     pub(crate) fn in_memory(bytes: Vec<u8>) -> Self {
-        Self { length: bytes.len() as u64, medium: Medium::Memory(bytes), start: 0, position: 0 }
+        Self { length: bytes.len() as u64, medium: OpenFile::Memory(bytes), start: 0, position: 0 }
     }
 
     /// Narrows the data to a subrange, which must be in bounds.
@@ -49,27 +49,27 @@ impl SnapshotData {
     }
 
     /// Reads up to `max_bytes` from `offset`.
-    pub(crate) fn chunk(&self, offset: u64, most: usize) -> io::Result<Vec<u8>> {
-        let mut bytes = vec![0; self.left(offset).min(most)];
+    pub(crate) fn chunk(&self, offset: u64, max_bytes: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; self.remaining(offset).min(max_bytes)];
         self.read_at(&mut bytes, offset)?;
         Ok(bytes)
     }
 
-    fn left(&self, offset: u64) -> usize {
+    fn remaining(&self, offset: u64) -> usize {
         usize::try_from(self.length.saturating_sub(offset)).unwrap_or(usize::MAX)
     }
 
     /// Fills `buffer`, or reads up to the end.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
-        let count = self.left(offset).min(buffer.len());
+        let count = self.remaining(offset).min(buffer.len());
         let (buffer, at) = (&mut buffer[..count], self.start + offset.min(self.length));
         match &self.medium {
-            Medium::Memory(bytes) => {
+            OpenFile::Memory(bytes) => {
                 let mut cursor = io::Cursor::new(bytes);
                 cursor.set_position(at);
                 cursor.read_exact(buffer)?;
             }
-            Medium::Disk(file) => blocking(|| file.read_exact_at(buffer, at))?,
+            OpenFile::Disk(file) => blocking(|| file.read_exact_at(buffer, at))?,
         }
         Ok(count)
     }
@@ -85,12 +85,12 @@ impl Write for SnapshotData {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let at = self.start + self.position;
         match &mut self.medium {
-            Medium::Memory(all) => {
+            OpenFile::Memory(all) => {
                 let mut cursor = io::Cursor::new(all);
                 cursor.set_position(at);
                 cursor.write_all(bytes)?;
             }
-            Medium::Disk(file) => blocking(|| file.write_all_at(bytes, at))?,
+            OpenFile::Disk(file) => blocking(|| file.write_all_at(bytes, at))?,
         }
         self.position += bytes.len() as u64;
         self.length = self.length.max(self.position);
@@ -138,5 +138,3 @@ impl AsyncSeek for SnapshotData {
         Poll::Ready(Ok(self.position))
     }
 }
-
-//~ most>max_bytes left>remaining

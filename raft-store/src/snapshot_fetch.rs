@@ -18,16 +18,16 @@ use crate::{
     Consensus, ConsensusError, RpcKind, StoreError, Transport,
     log::LogStore,
     network,
-    read_index::{read, stopped},
-    snapshot::{Kept, Snapshots, State},
+    read_index::{decode_payload, stopped},
+    snapshot::{SnapshotState, Snapshots, StoredSnapshot},
     threads::Mutex,
     types::SnapshotMeta,
 };
 
 /// The chunk size. It must stay well below the message size limit between peers.
-const PIECE_BYTES: usize = 1024 * 1024;
+const CHUNK_BYTES: usize = 1024 * 1024;
 /// The timeout for one chunk. Before the first chunk, the peer may have to write a snapshot.
-const PIECE_LIMIT: Duration = Duration::from_secs(10);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many times each peer is tried. The next constant is the pause between those rounds.
 const ROUNDS: u32 = 3;
 const BETWEEN_ROUNDS: Duration = Duration::from_secs(1);
@@ -35,7 +35,7 @@ const BETWEEN_ROUNDS: Duration = Duration::from_secs(1);
 const SNAPSHOT_BYTES_MAX: u64 = 4 << 30;
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Wanted {
+struct ChunkRequest {
     /// The log index that the snapshot must reach.
     at_least: LogIndex,
     /// The snapshot's id. `None` in the request for the first chunk.
@@ -44,7 +44,7 @@ struct Wanted {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Piece {
+struct ChunkResponse {
     meta: SnapshotMeta,
     total_bytes: u64,
     bytes: Bytes,
@@ -52,54 +52,55 @@ struct Piece {
 
 /// Caches the snapshot that is being sent, so that the file is not verified again for each chunk.
 #[derive(Clone, Default)]
-pub(crate) struct Giving(Arc<Mutex<Option<Arc<Kept>>>>);
+pub(crate) struct OutgoingSnapshot(Arc<Mutex<Option<Arc<StoredSnapshot>>>>);
 
-impl Giving {
-    fn find(&self, id: &str) -> Option<Arc<Kept>> {
-        let giving = self.0.lock().expect("the snapshot cache lock is not poisoned");
-        giving.clone().filter(|kept| kept.meta.snapshot_id == id)
+impl OutgoingSnapshot {
+    fn find(&self, id: &str) -> Option<Arc<StoredSnapshot>> {
+        let cached = self.0.lock().expect("the snapshot cache lock is not poisoned");
+        cached.clone().filter(|stored| stored.meta.snapshot_id == id)
     }
 
-    fn set(&self, kept: Option<Arc<Kept>>) {
-        *self.0.lock().expect("the snapshot cache lock is not poisoned") = kept;
+    fn set(&self, stored: Option<Arc<StoredSnapshot>>) {
+        *self.0.lock().expect("the snapshot cache lock is not poisoned") = stored;
     }
 }
 
-fn reaches(kept: &Kept, at_least: LogIndex) -> bool {
-    kept.meta.last_log_id.is_some_and(|id| id.index >= at_least)
+fn reaches(stored: &StoredSnapshot, at_least: LogIndex) -> bool {
+    stored.meta.last_log_id.is_some_and(|id| id.index >= at_least)
 }
 
 impl Consensus {
     /// Responds with a chunk of this node's newest snapshot. Writes a new snapshot first if the newest is too old.
-    pub(crate) async fn give_snapshot(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let wanted: Wanted = read(payload)?;
-        let kept = match wanted.id.as_deref().and_then(|id| self.giving.find(id)) {
-            Some(kept) => kept,
-            None => self.choose_snapshot(wanted.at_least).await?,
+    pub(crate) async fn handle_fetch(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
+        let request: ChunkRequest = decode_payload(payload)?;
+        let stored = match request.id.as_deref().and_then(|id| self.outgoing_snapshot.find(id)) {
+            Some(stored) => stored,
+            None => self.choose_snapshot(request.at_least).await?,
         };
-        let bytes = Bytes::from(kept.machine.chunk(wanted.offset, PIECE_BYTES).map_err(stopped)?);
-        let piece = Piece { meta: kept.meta.clone(), total_bytes: kept.machine.length(), bytes };
-        self.giving.set((wanted.offset.saturating_add(PIECE_BYTES as u64) < piece.total_bytes).then_some(kept));
-        network::encode(&piece).map_err(stopped)
+        let bytes = Bytes::from(stored.machine.chunk(request.offset, CHUNK_BYTES).map_err(stopped)?);
+        let response = ChunkResponse { meta: stored.meta.clone(), total_bytes: stored.machine.length(), bytes };
+        self.outgoing_snapshot
+            .set((request.offset.saturating_add(CHUNK_BYTES as u64) < response.total_bytes).then_some(stored));
+        network::encode(&response).map_err(stopped)
     }
 
-    async fn choose_snapshot(&self, at_least: LogIndex) -> Result<Arc<Kept>, ConsensusError> {
+    async fn choose_snapshot(&self, at_least: LogIndex) -> Result<Arc<StoredSnapshot>, ConsensusError> {
         let newest = async || {
             let found = self.snapshots.run(Snapshots::newest).await.map_err(stopped)?.map_err(stopped)?;
-            Ok::<_, ConsensusError>(found.0.filter(|kept| reaches(kept, at_least)))
+            Ok::<_, ConsensusError>(found.0.filter(|stored| reaches(stored, at_least)))
         };
-        if let Some(kept) = newest().await? {
-            return Ok(Arc::new(kept));
+        if let Some(stored) = newest().await? {
+            return Ok(Arc::new(stored));
         }
-        self.snapshot_now(PIECE_LIMIT / 2).await?;
+        self.snapshot_now(CHUNK_TIMEOUT / 2).await?;
         let missing = || stopped(format!("this node has no snapshot that reaches entry {at_least} yet"));
         newest().await?.map(Arc::new).ok_or_else(missing)
     }
 }
 
 /// A snapshot from another node, and the format version in which it arrived.
-pub(crate) struct Fetched {
-    state: State,
+pub(crate) struct FetchedSnapshot {
+    state: SnapshotState,
     format: u8,
 }
 
@@ -109,7 +110,7 @@ pub(crate) async fn fetch(
     snapshots: &Snapshots,
     nodes: &BTreeMap<NodeId, String>,
     at_least: LogIndex,
-) -> Result<Fetched, String> {
+) -> Result<FetchedSnapshot, String> {
     let mut last = "no other node is known".to_owned();
     for round in 0..ROUNDS {
         if round > 0 && !nodes.is_empty() {
@@ -126,7 +127,7 @@ pub(crate) async fn fetch(
 }
 
 /// Writes the snapshot that [`fetch`] returned.
-pub(crate) async fn store(snapshots: &Snapshots, log: LogStore, fetched: Fetched) -> Result<(), StoreError> {
+pub(crate) async fn store(snapshots: &Snapshots, log: LogStore, fetched: FetchedSnapshot) -> Result<(), StoreError> {
     let write = move |snapshots: &Snapshots| {
         // Do this first: the snapshot is rewritten in the current format, which hides that the log is from the first
         // release.
@@ -144,32 +145,30 @@ async fn fetch_from(
     node: NodeId,
     addr: &str,
     at_least: LogIndex,
-) -> Result<Fetched, String> {
+) -> Result<FetchedSnapshot, String> {
     let mut machine = snapshots.run(Snapshots::receiver).await.map_err(|e| e.to_string())?;
     let mut id: Option<String> = None;
     loop {
-        let wanted = Wanted { at_least, id: id.clone(), offset: machine.length() };
-        let payload = network::encode(&wanted).map_err(|e| e.to_string())?;
-        let answer = transport.call(node, addr.to_owned(), RpcKind::Fetch, payload, PIECE_LIMIT);
-        let piece: Piece = network::decode(&answer.await.map_err(|e| e.to_string())?)?;
-        if id.get_or_insert_with(|| piece.meta.snapshot_id.clone()) != &piece.meta.snapshot_id {
+        let request = ChunkRequest { at_least, id: id.clone(), offset: machine.length() };
+        let payload = network::encode(&request).map_err(|e| e.to_string())?;
+        let answer = transport.call(node, addr.to_owned(), RpcKind::Fetch, payload, CHUNK_TIMEOUT);
+        let response: ChunkResponse = network::decode(&answer.await.map_err(|e| e.to_string())?)?;
+        if id.get_or_insert_with(|| response.meta.snapshot_id.clone()) != &response.meta.snapshot_id {
             return Err(format!("node {node:x} switched to another snapshot during the transfer"));
         }
-        machine.write_all(&piece.bytes).map_err(|e| format!("the snapshot of {node:x} cannot be stored: {e}"))?;
-        if machine.length() >= piece.total_bytes {
-            let kept = Kept { meta: piece.meta, machine };
-            if !reaches(&kept, at_least) {
+        machine.write_all(&response.bytes).map_err(|e| format!("the snapshot of {node:x} cannot be stored: {e}"))?;
+        if machine.length() >= response.total_bytes {
+            let stored = StoredSnapshot { meta: response.meta, machine };
+            if !reaches(&stored, at_least) {
                 return Err(format!("the snapshot of node {node:x} is too old"));
             }
-            let format = kept.state_format().map_err(|e| format!("{node:x}: {e}"))?;
+            let format = stored.state_format().map_err(|e| format!("{node:x}: {e}"))?;
             // Loading verifies the checksum.
-            let state = snapshots.run(move |snapshots| snapshots.load(kept)).await.map_err(|e| e.to_string())?;
-            return state.map(|state| Fetched { state, format }).map_err(|e| format!("{node:x}: {e}"));
+            let state = snapshots.run(move |snapshots| snapshots.load(stored)).await.map_err(|e| e.to_string())?;
+            return state.map(|state| FetchedSnapshot { state, format }).map_err(|e| format!("{node:x}: {e}"));
         }
-        if piece.bytes.is_empty() || piece.total_bytes > SNAPSHOT_BYTES_MAX {
+        if response.bytes.is_empty() || response.total_bytes > SNAPSHOT_BYTES_MAX {
             return Err(format!("node {node:x} sent an incomplete or oversized snapshot"));
         }
     }
 }
-
-//~ PIECE_BYTES>CHUNK_BYTES PIECE_LIMIT>CHUNK_TIMEOUT Wanted>ChunkRequest wanted>request Piece>ChunkResponse piece>response Giving>OutgoingSnapshot giving>cached kept>stored give_snapshot>handle_fetch Fetched>FetchedSnapshot

@@ -11,17 +11,17 @@ use openraft::{
 
 use crate::{
     Observer,
-    applied::Applied,
+    applied::AppliedIndex,
     critical_tasks::CriticalTask,
     erasure::Erasures,
     last_proposal::LastProposal,
     log::LogStore,
     shared::SharedMachine,
-    snapshot::{Kept, Snapshots, State},
+    snapshot::{SnapshotState, Snapshots, StoredSnapshot},
     snapshot_data::SnapshotData,
     types::{Entry, LogId, Membership, Outcome, Reply, Snapshot, SnapshotMeta, StorageError, TypeConfig},
     unsynced_appends::UnsyncedAppends,
-    version_too_old::Outdated,
+    version_too_old::VersionGuard,
 };
 
 /// The state machine, together with the metadata that openraft needs.
@@ -30,48 +30,48 @@ pub(crate) struct StateMachine {
     /// The copy that readers see. It is updated only after a whole batch of entries.
     shared: SharedMachine,
     applied: Option<LogId>,
-    reached: Applied,
+    applied_index: AppliedIndex,
     membership: Membership,
     snapshots: Snapshots,
     observer: Arc<dyn Observer>,
     log: LogStore,
     unsynced: UnsyncedAppends,
-    fate: LastProposal,
+    last_proposal: LastProposal,
     erasures: Erasures,
-    pub(crate) outdated: Outdated,
+    pub(crate) outdated: VersionGuard,
     /// Reports a panic in the openraft task that owns this state machine.
-    pub(crate) vital: Option<CriticalTask>,
+    pub(crate) critical_task: Option<CriticalTask>,
 }
 
 impl StateMachine {
     pub(crate) fn new(
-        kept: Option<(SnapshotMeta, Machine)>,
+        stored: Option<(SnapshotMeta, Machine)>,
         snapshots: Snapshots,
         observer: Arc<dyn Observer>,
         log: LogStore,
-        outdated: Outdated,
+        outdated: VersionGuard,
     ) -> Self {
-        let (meta, machine) = kept.unwrap_or_default();
+        let (meta, machine) = stored.unwrap_or_default();
         let index = meta.last_log_id.map_or(0, |id| id.index);
         observer.restored(&machine, index);
-        let reached = Applied::default();
-        reached.reached(index);
+        let applied_index = AppliedIndex::default();
+        applied_index.advance_to(index);
         let erasures = Erasures::default();
-        erasures.note_state(&machine, index);
+        erasures.schedule_for_state(&machine, index);
         Self {
             shared: SharedMachine::new(machine.clone()),
             machine,
             applied: meta.last_log_id,
-            reached,
+            applied_index,
             membership: meta.last_membership,
             snapshots,
             observer,
             unsynced: log.unsynced(),
-            fate: log.fate(),
+            last_proposal: log.last_proposal(),
             log,
             erasures,
             outdated,
-            vital: None,
+            critical_task: None,
         }
     }
 
@@ -80,8 +80,8 @@ impl StateMachine {
     }
 
     /// A handle for waiting until an index is applied.
-    pub(crate) fn reached(&self) -> Applied {
-        self.reached.clone()
+    pub(crate) fn applied_index(&self) -> AppliedIndex {
+        self.applied_index.clone()
     }
 
     /// The entries that erased file content.
@@ -99,13 +99,13 @@ impl StateMachine {
         events: &mut Vec<Event>,
     ) -> io::Result<Outcome> {
         let level = self.machine.level();
-        let applied = self.machine.apply_by(rules, index, command);
+        let applied = self.machine.apply_with_rules(rules, index, command);
         self.snapshots.content.check()?;
         self.machine.offload_content(&applied.events, &self.snapshots.content);
         if self.machine.erased_content(&applied.events) {
-            self.erasures.note(index);
+            self.erasures.schedule(index);
         } else if self.machine.level() != level {
-            self.erasures.note_state(&self.machine, index);
+            self.erasures.schedule_for_state(&self.machine, index);
         }
         events.extend(applied.events);
         Ok(Outcome { revision: applied.revision, result: applied.result })
@@ -120,7 +120,7 @@ impl StateMachine {
             self.outdated.set(reason);
         }
         for entry in entries {
-            self.fate.committed(entry.log_id);
+            self.last_proposal.on_commit(entry.log_id);
             if self.outdated.get().is_some() {
                 continue;
             }
@@ -158,36 +158,40 @@ impl StateMachine {
         if !replies.is_empty() {
             self.shared.publish(self.machine.clone());
             self.observer.applied(&self.machine, index, &events);
-            self.reached.reached(index);
+            self.applied_index.advance_to(index);
         }
         replies.resize_with(all, || Reply(Vec::new()));
         Ok(replies)
     }
 }
 
-fn failed(verb: ErrorVerb, error: &(impl std::error::Error + 'static)) -> StorageError {
+fn snapshot_error(verb: ErrorVerb, error: &(impl std::error::Error + 'static)) -> StorageError {
     StorageIOError::new(ErrorSubject::Snapshot(None), verb, AnyError::new(error)).into()
 }
 
 /// Writes a snapshot of the state as it was when the builder was created.
-pub(crate) struct Builder {
-    state: State,
+pub(crate) struct SnapshotWriter {
+    state: SnapshotState,
     snapshots: Snapshots,
 }
 
-impl RaftSnapshotBuilder<TypeConfig> for Builder {
+impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
-        let kept = self.snapshots.keep(self.state.clone()).await.map_err(|e| failed(ErrorVerb::Write, &e))?;
-        Ok(given(kept))
+        let stored = self
+            .snapshots
+            .write_with_retry(self.state.clone())
+            .await
+            .map_err(|e| snapshot_error(ErrorVerb::Write, &e))?;
+        Ok(to_raft_snapshot(stored))
     }
 }
 
-fn given(kept: Kept) -> Snapshot {
-    Snapshot { meta: kept.meta, snapshot: Box::new(kept.machine) }
+fn to_raft_snapshot(stored: StoredSnapshot) -> Snapshot {
+    Snapshot { meta: stored.meta, snapshot: Box::new(stored.machine) }
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {
-    type SnapshotBuilder = Builder;
+    type SnapshotBuilder = SnapshotWriter;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership), StorageError> {
         Ok((self.applied, self.membership.clone()))
@@ -200,44 +204,48 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         let entries: Vec<_> = entries.into_iter().collect();
         if let Some(last) = entries.last() {
-            let settled = self.unsynced.settled(last.log_id.index).await;
-            settled.map_err(|error| StorageIOError::write_logs(AnyError::new(&error)))?;
+            let durable = self.unsynced.wait_durable(last.log_id.index).await;
+            durable.map_err(|error| StorageIOError::write_logs(AnyError::new(&error)))?;
         }
         Ok(self.apply_all(entries).await.map_err(|error| StorageIOError::read_state_machine(AnyError::new(&error)))?)
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder {
+    async fn get_snapshot_builder(&mut self) -> SnapshotWriter {
         let snapshot_id = self.applied.map_or_else(|| "empty".into(), |id| format!("{}-{}", id.index, id.leader_id));
         let meta = SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone(), snapshot_id };
-        Builder { state: State { meta, machine: self.machine.clone() }, snapshots: self.snapshots.clone() }
+        SnapshotWriter {
+            state: SnapshotState { meta, machine: self.machine.clone() },
+            snapshots: self.snapshots.clone(),
+        }
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotData>, StorageError> {
-        self.snapshots.run(Snapshots::receiver).await.map(Box::new).map_err(|e| failed(ErrorVerb::Write, &e))
+        self.snapshots.run(Snapshots::receiver).await.map(Box::new).map_err(|e| snapshot_error(ErrorVerb::Write, &e))
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Box<SnapshotData>) -> Result<(), StorageError> {
-        let received = Kept { meta: meta.clone(), machine: *snapshot };
+        let received = StoredSnapshot { meta: meta.clone(), machine: *snapshot };
         let read = self.snapshots.run(move |snapshots| snapshots.load(received)).await;
-        let state = read.map_err(|e| failed(ErrorVerb::Read, &e))?.map_err(|e| failed(ErrorVerb::Read, &e))?;
+        let state =
+            read.map_err(|e| snapshot_error(ErrorVerb::Read, &e))?.map_err(|e| snapshot_error(ErrorVerb::Read, &e))?;
         let machine = state.machine.clone();
-        self.snapshots.keep(state).await.map_err(|e| failed(ErrorVerb::Write, &e))?;
+        self.snapshots.write_with_retry(state).await.map_err(|e| snapshot_error(ErrorVerb::Write, &e))?;
         let before = (std::mem::replace(&mut self.machine, machine.clone()), self.shared.publish(machine));
         // Dropping a large state is slow, so do it on a blocking thread.
         let dropped = self.snapshots.run(move |_| drop(before)).await;
-        dropped.map_err(|e| failed(ErrorVerb::Write, &e))?;
+        dropped.map_err(|e| snapshot_error(ErrorVerb::Write, &e))?;
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         let index = meta.last_log_id.map_or(0, |id| id.index);
-        self.erasures.note_state(&self.machine, index);
+        self.erasures.schedule_for_state(&self.machine, index);
         self.observer.restored(&self.machine, index);
-        self.reached.reached(index);
+        self.applied_index.advance_to(index);
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
         let wrong = match self.snapshots.run(Snapshots::newest).await {
-            Ok(Ok((kept, wrong))) if wrong.is_empty() => return Ok(kept.map(given)),
+            Ok(Ok((stored, wrong))) if wrong.is_empty() => return Ok(stored.map(to_raft_snapshot)),
             Ok(Ok((_, wrong))) => wrong.join("; "),
             Ok(Err(error)) => error.to_string(),
             Err(error) => error.to_string(),
@@ -253,12 +261,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 let mut machine = SnapshotData::in_memory(Vec::new());
                 state.machine.write_snapshot(&mut machine)?;
                 machine.rewind();
-                Ok::<_, io::Error>(Kept { meta: state.meta, machine })
+                Ok::<_, io::Error>(StoredSnapshot { meta: state.meta, machine })
             })
         });
-        let kept = written.await.map_err(|e| failed(ErrorVerb::Write, &e))?.map_err(|e| failed(ErrorVerb::Read, &e))?;
-        Ok(Some(given(kept)))
+        let stored = written
+            .await
+            .map_err(|e| snapshot_error(ErrorVerb::Write, &e))?
+            .map_err(|e| snapshot_error(ErrorVerb::Read, &e))?;
+        Ok(Some(to_raft_snapshot(stored)))
     }
 }
-
-//~ fate>last_proposal vital>critical_task reached>applied_index kept>stored given>to_raft_snapshot failed>snapshot_error Builder>SnapshotWriter settled>durable

@@ -81,12 +81,12 @@ impl RaftStatus {
 
     /// Marks the consensus as stopped, with no role and no leader. An earlier fatal error takes precedence over
     /// `reason`.
-    pub(crate) fn end(&mut self, reason: String) {
+    pub(crate) fn mark_stopped(&mut self, reason: String) {
         self.fatal.get_or_insert(reason);
         (self.role, self.leader) = (Role::Learner, None);
     }
 
-    pub(crate) fn of(metrics: &Metrics, quorum: &Quorum) -> Self {
+    pub(crate) fn from_metrics(metrics: &Metrics, quorum: &Quorum) -> Self {
         let membership = metrics.membership_config.membership();
         let index = |id: &Option<openraft::LogId<NodeId>>| id.map_or(0, |id| id.index);
         let voters: Vec<NodeId> = membership.voter_ids().collect();
@@ -114,7 +114,7 @@ impl RaftStatus {
             fatal: metrics.running_state.as_ref().err().map(ToString::to_string),
             storage_failed: matches!(metrics.running_state, Err(Fatal::StorageError(_))),
         };
-        Self { leader: status.leader.filter(|_| quorum.hears_leader(&status)), ..status }
+        Self { leader: status.leader.filter(|_| quorum.has_live_leader(&status)), ..status }
     }
 }
 
@@ -132,5 +132,3 @@ mod tests {
         assert!(!RaftStatus { role: Role::Candidate, ..alone }.leads_alone());
     }
 }
-
-//~ end>mark_stopped of>from_metrics

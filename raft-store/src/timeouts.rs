@@ -49,7 +49,7 @@ impl Timeouts {
     }
 
     /// The maximum jitter of the election timeout.
-    pub(crate) fn spread(&self) -> Duration {
+    pub(crate) fn max_jitter(&self) -> Duration {
         self.election.1.saturating_sub(self.election.0)
     }
 
@@ -69,17 +69,17 @@ impl Timeouts {
     }
 
     /// `base` plus `round_trips` times the round-trip time to `node`.
-    pub(crate) fn to(&self, node: NodeId, base: Duration, round_trips: u32) -> Duration {
+    pub(crate) fn for_node(&self, node: NodeId, base: Duration, round_trips: u32) -> Duration {
         base.saturating_add(self.round_trip(node) * round_trips)
     }
 }
 
 /// A transport for unit tests. Every node has this round-trip time, and none responds.
 #[cfg(test)]
-pub(crate) struct Unanswered(pub(crate) Duration);
+pub(crate) struct UnresponsiveTransport(pub(crate) Duration);
 
 #[cfg(test)]
-impl Transport for Unanswered {
+impl Transport for UnresponsiveTransport {
     fn call(
         &self,
         target: NodeId,
@@ -95,5 +95,3 @@ impl Transport for Unanswered {
         self.0
     }
 }
-
-//~ Unanswered>UnresponsiveTransport to>for_node spread>max_jitter

@@ -16,13 +16,13 @@ pub enum RpcKind {
     /// Sends a chunk of a snapshot to a follower.
     Snapshot = 3,
     /// Requests a vote during a leadership transfer. Voters grant it even though their leader is alive.
-    HandedVote = 4,
+    TransferVote = 4,
     /// Asks a voter to take over leadership. The voter responds when the election is decided.
     TakeOver = 5,
     /// Requests a chunk of the newest snapshot, for a node whose own snapshot is corrupt.
     Fetch = 6,
     /// The leader's heartbeat. It is answered from memory and bypasses the log and the disk.
-    Pulse = 7,
+    Heartbeat = 7,
     /// Asks whether a voter would vote for the sender, before the sender starts an election.
     PreVote = 8,
 }
@@ -69,5 +69,3 @@ pub trait Transport: Send + Sync + 'static {
         Duration::ZERO
     }
 }
-
-//~ HandedVote>TransferVote Pulse>Heartbeat

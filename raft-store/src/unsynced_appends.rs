@@ -11,7 +11,7 @@
 use std::{collections::BTreeSet, io};
 
 use autoradio_machine::LogIndex;
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 
 #[derive(Clone, Debug, Default)]
@@ -23,7 +23,7 @@ struct State {
 }
 
 impl State {
-    fn is_settled(&self, upto: LogIndex) -> bool {
+    fn is_durable(&self, upto: LogIndex) -> bool {
         self.firsts.first().is_none_or(|first| *first > upto)
     }
 }
@@ -57,24 +57,24 @@ impl UnsyncedAppends {
 
     /// Returns an error if any sync has failed.
     pub(crate) fn check(&self) -> io::Result<()> {
-        self.0.look(|state| state.failed.clone()).map_or(Ok(()), |(kind, text)| Err(io::Error::new(kind, text)))
+        self.0.with_value(|state| state.failed.clone()).map_or(Ok(()), |(kind, text)| Err(io::Error::new(kind, text)))
     }
 
-    fn is_settled(&self, upto: LogIndex) -> bool {
-        self.0.look(|state| state.is_settled(upto))
+    fn is_durable(&self, upto: LogIndex) -> bool {
+        self.0.with_value(|state| state.is_durable(upto))
     }
 
     /// Waits until all appended entries up to `upto` are durable.
     ///
     /// # Errors
     /// The error of the failed sync.
-    pub(crate) async fn settled(&self, upto: LogIndex) -> io::Result<()> {
-        if self.is_settled(upto) {
+    pub(crate) async fn wait_durable(&self, upto: LogIndex) -> io::Result<()> {
+        if self.is_durable(upto) {
             return Ok(());
         }
         // `self` holds the sender, so the channel cannot close.
-        let _ended = self.0.subscribe().until(|state| state.failed.is_some() || state.is_settled(upto)).await;
-        if self.is_settled(upto) { Ok(()) } else { self.check() }
+        let _ended = self.0.subscribe().until(|state| state.failed.is_some() || state.is_durable(upto)).await;
+        if self.is_durable(upto) { Ok(()) } else { self.check() }
     }
 }
 
@@ -84,37 +84,35 @@ mod tests {
 
     use super::*;
 
-    async fn settles(unsynced: &UnsyncedAppends, upto: LogIndex) -> Option<io::Result<()>> {
-        tokio::time::timeout(Duration::from_millis(5), unsynced.settled(upto)).await.ok()
+    async fn try_wait(unsynced: &UnsyncedAppends, upto: LogIndex) -> Option<io::Result<()>> {
+        tokio::time::timeout(Duration::from_millis(5), unsynced.wait_durable(upto)).await.ok()
     }
 
     #[tokio::test]
-    async fn what_is_before_the_first_on_its_way_is_settled() {
+    async fn entries_before_the_first_pending_append_are_durable() {
         let unsynced = UnsyncedAppends::default();
-        assert!(matches!(settles(&unsynced, 9).await, Some(Ok(()))));
+        assert!(matches!(try_wait(&unsynced, 9).await, Some(Ok(()))));
         unsynced.begin(5);
         unsynced.begin(7);
-        assert!(matches!(settles(&unsynced, 4).await, Some(Ok(()))));
-        assert!(settles(&unsynced, 5).await.is_none());
+        assert!(matches!(try_wait(&unsynced, 4).await, Some(Ok(()))));
+        assert!(try_wait(&unsynced, 5).await.is_none());
         let waits = tokio::spawn({
             let unsynced = unsynced.clone();
-            async move { unsynced.settled(6).await }
+            async move { unsynced.wait_durable(6).await }
         });
         unsynced.end(5, Ok(()));
         waits.await.expect("no panic").expect("the sync succeeded");
-        assert!(settles(&unsynced, 7).await.is_none());
+        assert!(try_wait(&unsynced, 7).await.is_none());
     }
 
     #[tokio::test]
-    async fn what_failed_never_settles() {
+    async fn failed_append_never_becomes_durable() {
         let unsynced = UnsyncedAppends::default();
         unsynced.begin(5);
         unsynced.end(5, Err(io::Error::from(io::ErrorKind::StorageFull)));
-        let error = settles(&unsynced, 5).await.expect("the wait ends at once").expect_err("the sync failed");
+        let error = try_wait(&unsynced, 5).await.expect("the wait ends at once").expect_err("the sync failed");
         assert_eq!(error.kind(), io::ErrorKind::StorageFull);
         assert!(unsynced.check().is_err());
-        assert!(matches!(settles(&unsynced, 4).await, Some(Ok(()))));
+        assert!(matches!(try_wait(&unsynced, 4).await, Some(Ok(()))));
     }
 }
-
-//~ settled>wait_durable is_settled>is_durable settles>try_wait what_is_before_the_first_on_its_way_is_settled>entries_before_the_first_pending_append_are_durable what_failed_never_settles>failed_append_never_becomes_durable

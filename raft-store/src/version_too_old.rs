@@ -7,13 +7,13 @@ use autoradio_machine::{Command, Level, Machine, Rules};
 
 /// Records why this node has stopped applying entries, if it has. Clones share the same state.
 #[derive(Clone, Debug)]
-pub(crate) struct Outdated {
+pub(crate) struct VersionGuard {
     /// The highest feature level that this release supports.
     pub(crate) known: Level,
     reason: Arc<OnceLock<String>>,
 }
 
-impl Outdated {
+impl VersionGuard {
     pub(crate) fn new(known: Level) -> Self {
         Self { known, reason: Arc::default() }
     }
@@ -34,7 +34,7 @@ impl Outdated {
     /// # Errors
     /// A message that tells the operator to upgrade.
     pub(crate) fn check(&self, machine: &Machine) -> Result<(), String> {
-        self.follows(machine.level())
+        self.check_level(machine.level())
     }
 
     /// Decodes a command from the log.
@@ -44,14 +44,14 @@ impl Outdated {
     pub(crate) fn read(&self, command: &[u8]) -> Result<(Rules, Command), String> {
         let (rules, command) = Command::decode_logged(command).map_err(|error| too_old(&error.to_string()))?;
         match &command {
-            Command::Raise { to } => self.follows(*to)?,
-            command if command.level() > self.known => self.follows(command.level())?,
+            Command::Raise { to } => self.check_level(*to)?,
+            command if command.level() > self.known => self.check_level(command.level())?,
             _ => {}
         }
         Ok((rules, command))
     }
 
-    fn follows(&self, level: Level) -> Result<(), String> {
+    fn check_level(&self, level: Level) -> Result<(), String> {
         let known = self.known;
         if level <= known {
             return Ok(());
@@ -66,5 +66,3 @@ fn too_old(why: &str) -> String {
         this node serves its last known configuration and receives no changes"
     )
 }
-
-//~ Outdated>VersionGuard follows>check_level

@@ -24,15 +24,15 @@ pub(crate) struct Votes(Arc<Mutex<Inner>>);
 #[derive(Debug, Default)]
 struct Inner {
     term: u64,
-    awaited: BTreeSet<NodeId>,
+    pending: BTreeSet<NodeId>,
     granted: BTreeSet<NodeId>,
 }
 
 /// Guard for a vote request. The request counts as pending until the guard is dropped.
-pub(crate) struct Awaited {
+pub(crate) struct PendingVote {
     votes: Votes,
     term: u64,
-    of: NodeId,
+    voter: NodeId,
 }
 
 impl Votes {
@@ -41,20 +41,20 @@ impl Votes {
     }
 
     /// Registers a vote request to `voter`.
-    pub(crate) fn ask(&self, term: u64, of: NodeId) -> Awaited {
+    pub(crate) fn begin_request(&self, term: u64, voter: NodeId) -> PendingVote {
         let mut inner = self.inner();
         if term > inner.term {
             *inner = Inner { term, ..Inner::default() };
         }
         if term == inner.term {
-            inner.awaited.insert(of);
+            inner.pending.insert(voter);
         }
-        Awaited { votes: self.clone(), term, of }
+        PendingVote { votes: self.clone(), term, voter }
     }
 
     /// The voters that have not responded yet.
-    pub(crate) fn awaited(&self) -> BTreeSet<NodeId> {
-        self.inner().awaited.clone()
+    pub(crate) fn pending(&self) -> BTreeSet<NodeId> {
+        self.inner().pending.clone()
     }
 
     /// The term of the latest election, and the voters that granted their vote.
@@ -64,21 +64,21 @@ impl Votes {
     }
 }
 
-impl Awaited {
+impl PendingVote {
     /// Records the voter's response.
-    pub(crate) fn end(self, is_granted: bool) {
+    pub(crate) fn complete(self, is_granted: bool) {
         let mut inner = self.votes.inner();
         if is_granted && inner.term == self.term {
-            inner.granted.insert(self.of);
+            inner.granted.insert(self.voter);
         }
     }
 }
 
-impl Drop for Awaited {
+impl Drop for PendingVote {
     fn drop(&mut self) {
         let mut inner = self.votes.inner();
         if inner.term == self.term {
-            inner.awaited.remove(&self.of);
+            inner.pending.remove(&self.voter);
         }
     }
 }
@@ -88,18 +88,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_those_of_the_last_candidacy_count() {
+    fn only_votes_of_the_latest_election_count() {
         let votes = Votes::default();
-        let (late, first) = (votes.ask(3, 2), votes.ask(4, 2));
-        let second = votes.ask(4, 3);
-        late.end(true);
-        assert_eq!((votes.granted(), votes.awaited()), ((4, BTreeSet::new()), BTreeSet::from([2, 3])));
-        first.end(true);
-        second.end(false);
-        assert_eq!((votes.granted(), votes.awaited()), ((4, BTreeSet::from([2])), BTreeSet::new()));
-        drop(votes.ask(5, 3));
-        assert_eq!((votes.granted(), votes.awaited()), ((5, BTreeSet::new()), BTreeSet::new()));
+        let (late, first) = (votes.begin_request(3, 2), votes.begin_request(4, 2));
+        let second = votes.begin_request(4, 3);
+        late.complete(true);
+        assert_eq!((votes.granted(), votes.pending()), ((4, BTreeSet::new()), BTreeSet::from([2, 3])));
+        first.complete(true);
+        second.complete(false);
+        assert_eq!((votes.granted(), votes.pending()), ((4, BTreeSet::from([2])), BTreeSet::new()));
+        drop(votes.begin_request(5, 3));
+        assert_eq!((votes.granted(), votes.pending()), ((5, BTreeSet::new()), BTreeSet::new()));
     }
 }
-
-//~ Awaited>PendingVote awaited>pending ask>begin_request of>voter end>complete only_those_of_the_last_candidacy_count>only_votes_of_the_latest_election_count

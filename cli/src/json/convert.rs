@@ -5,11 +5,11 @@ use autoradio_proto::admin as wire;
 use super::{Mount, Node, Playing, Status, playlist_urls};
 use crate::on_air::playing_of;
 
-fn given(text: String) -> Option<String> {
+fn non_empty(text: String) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-fn limit(number: u32) -> Option<u32> {
+fn non_zero(number: u32) -> Option<u32> {
     (number > 0).then_some(number)
 }
 
@@ -21,9 +21,9 @@ impl From<wire::StatusReply> for Status {
             voters: it.voters,
             can_lose: it.can_lose,
             problems: it.problems,
-            without_majority: given(it.without_majority),
+            without_majority: non_empty(it.without_majority),
             cluster_id: it.cluster_id,
-            domain: given(it.domain),
+            domain: non_empty(it.domain),
             answered_by: it.answered_by,
             revision: it.revision,
             nodes: it.nodes.into_iter().map(Into::into).collect(),
@@ -41,13 +41,13 @@ impl From<wire::NodeInfo> for Node {
             state: it.state,
             listeners: it.listeners,
             sent_bytes_per_s: it.sent_bytes_per_s,
-            bwlimit_mbit_per_s: limit(it.bwlimit_mbit_per_s),
-            max_clients: limit(it.max_clients),
-            icecast: given(it.icecast),
-            dns: given(it.dns),
-            transcoder: given(it.transcoder),
+            bwlimit_mbit_per_s: non_zero(it.bwlimit_mbit_per_s),
+            max_clients: non_zero(it.max_clients),
+            icecast: non_empty(it.icecast),
+            dns: non_empty(it.dns),
+            transcoder: non_empty(it.transcoder),
             encodes: it.encodes,
-            version: given(it.version),
+            version: non_empty(it.version),
             uptime_s: it.uptime_s,
             peer_urls: it.peer_urls,
             public_ips: it.public_ips,
@@ -70,22 +70,22 @@ impl From<wire::MountInfo> for Mount {
             playing: Playing::from(&it),
             name: it.name,
             username: it.username,
-            origin: given(it.origin),
+            origin: non_empty(it.origin),
             waiting: it.waiting,
             epoch: it.epoch,
-            codec: given(it.codec),
-            content_type: given(it.content_type),
+            codec: non_empty(it.codec),
+            content_type: non_empty(it.content_type),
             bitrate_bits_per_s: it.bitrate_bits_per_s,
             listeners: it.listeners,
-            title: given(it.title),
-            source: given(it.source),
-            user_agent: given(it.user_agent),
-            dj: given(it.dj),
-            fallback: given(it.fallback),
+            title: non_empty(it.title),
+            source: non_empty(it.source),
+            user_agent: non_empty(it.user_agent),
+            dj: non_empty(it.dj),
+            fallback: non_empty(it.fallback),
             settings: (&it.settings.unwrap_or_default()).into(),
             followers: it.followers,
             listen_urls: it.listen_urls,
-            source_url: given(it.source_url),
+            source_url: non_empty(it.source_url),
         }
     }
 }
@@ -95,15 +95,13 @@ impl From<&wire::MountInfo> for Playing {
         let it = playing_of(mount);
         Self {
             kind: it.kind,
-            name: given(it.name),
+            name: non_empty(it.name),
             since_ms: it.since_ms,
             for_s: it.for_s,
-            reason: given(it.reason),
-            detail: given(it.detail),
+            reason: non_empty(it.reason),
+            detail: non_empty(it.detail),
             impaired: it.impaired,
             waiting_sources: it.waiting_sources,
         }
     }
 }
-
-//~ given>non_empty limit>non_zero

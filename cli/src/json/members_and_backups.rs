@@ -14,7 +14,7 @@ pub(crate) struct Nodes {
 
 /// `node remove` and `node leave`.
 #[derive(Debug, Serialize)]
-pub(crate) struct Removed {
+pub(crate) struct NodeRemoval {
     /// The node's id, in hexadecimal.
     removed_id: String,
     /// The node's name.
@@ -23,7 +23,7 @@ pub(crate) struct Removed {
     voters_left: u32,
 }
 
-impl From<wire::RemoveNodeReply> for Removed {
+impl From<wire::RemoveNodeReply> for NodeRemoval {
     fn from(reply: wire::RemoveNodeReply) -> Self {
         Self { removed_id: reply.id, removed_name: reply.name, voters_left: reply.voters_left }
     }
@@ -31,7 +31,7 @@ impl From<wire::RemoveNodeReply> for Removed {
 
 /// `restore`.
 #[derive(Debug, Serialize)]
-pub(crate) struct Restored {
+pub(crate) struct RestoreResult {
     /// The new cluster's id, hexadecimal.
     cluster_id: String,
     /// This node's new id, hexadecimal.
@@ -42,7 +42,7 @@ pub(crate) struct Restored {
     mounts: u32,
 }
 
-impl From<wire::RestoreReply> for Restored {
+impl From<wire::RestoreReply> for RestoreResult {
     fn from(reply: wire::RestoreReply) -> Self {
         let wire::RestoreReply { cluster_id, node_id, revision, mounts } = reply;
         Self { cluster_id, node_id, revision, mounts }
@@ -81,7 +81,7 @@ struct Voter {
 
 impl From<wire::RecoverReply> for Recovery {
     fn from(reply: wire::RecoverReply) -> Self {
-        let some = |text: String| (!text.is_empty()).then_some(text);
+        let non_empty = |text: String| (!text.is_empty()).then_some(text);
         let voter = |voter: wire::Voter| Voter { name: voter.name, answers: voter.answers, heard_ms: voter.heard_ms };
         Self {
             done: reply.done,
@@ -90,11 +90,9 @@ impl From<wire::RecoverReply> for Recovery {
             voters: reply.voters.into_iter().map(voter).collect(),
             last_index: reply.last_index,
             revision: reply.revision,
-            new_cluster_id: some(reply.new_cluster_id),
-            new_node_id: some(reply.new_node_id),
-            kept_in: some(reply.kept_in),
+            new_cluster_id: non_empty(reply.new_cluster_id),
+            new_node_id: non_empty(reply.new_node_id),
+            kept_in: non_empty(reply.kept_in),
         }
     }
 }
-
-//~ Removed>NodeRemoval Restored>RestoreResult some>non_empty

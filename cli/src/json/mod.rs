@@ -5,7 +5,7 @@
 mod convert;
 mod members_and_backups;
 
-pub(crate) use members_and_backups::{Nodes, Recovery, Removed, Restored};
+pub(crate) use members_and_backups::{NodeRemoval, Nodes, Recovery, RestoreResult};
 
 use autoradio_proto::admin as wire;
 use serde::Serialize;
@@ -177,14 +177,14 @@ pub(crate) struct OneMount {
 
 /// `delete-mount`, `dj delete`, `user delete`.
 #[derive(Debug, Serialize)]
-pub(crate) struct Deleted {
+pub(crate) struct Deletion {
     /// The mount's path, or the name of the DJ or user.
     pub(crate) deleted: String,
 }
 
 /// `drain` and `undrain`.
 #[derive(Debug, Serialize)]
-pub(crate) struct Drained {
+pub(crate) struct DrainState {
     /// The node's name or id, as given on the command line.
     pub(crate) node: String,
     /// Whether the node is now drained.
@@ -202,12 +202,12 @@ pub(crate) struct Version {
 #[derive(Debug, Serialize)]
 pub(crate) struct Failure {
     /// The error's code and message.
-    pub(crate) error: Fault,
+    pub(crate) error: ErrorDetails,
 }
 
 /// The details of an error.
 #[derive(Debug, Serialize)]
-pub(crate) struct Fault {
+pub(crate) struct ErrorDetails {
     /// The exit code's name.
     pub(crate) code: &'static str,
     /// The human-readable message.
@@ -216,8 +216,8 @@ pub(crate) struct Fault {
 
 /// Serializes a value, either indented or on one line.
 pub(crate) fn text(value: &impl Serialize, one_line: bool) -> String {
-    let written = if one_line { serde_json::to_string(value) } else { serde_json::to_string_pretty(value) };
-    sanitize::json(&written.expect("these structs have string keys and no fallible parts"))
+    let serialized = if one_line { serde_json::to_string(value) } else { serde_json::to_string_pretty(value) };
+    sanitize::json(&serialized.expect("these structs have string keys and no fallible parts"))
 }
 
 /// The URL of the M3U playlist for each of the mount's stream URLs.
@@ -238,5 +238,3 @@ mod tests {
         insta::assert_snapshot!(text(&Status::from(status), false));
     }
 }
-
-//~ Deleted>Deletion Drained>DrainState Fault>ErrorDetails written>serialized

@@ -24,7 +24,7 @@ const TIME_PER_PASSWORD: Duration = Duration::from_millis(200);
 
 impl Session {
     pub(super) async fn apply(&self, file: &Path, prune: bool, dry_run: bool) -> Result<Outcome, CliError> {
-        let mounts = mounts_file::read(&input::read(file, FILE_BYTES_MAX)?).map_err(unfit(file))?;
+        let mounts = mounts_file::read(&input::read(file, FILE_BYTES_MAX)?).map_err(invalid_file(file))?;
         let known_settings = autoradio_settings::clearable().map(String::from).collect();
         self.send("apply", ApplyMountsRequest { mounts, known_settings, prune, dry_run, only_new: false }, &[]).await
     }
@@ -32,32 +32,33 @@ impl Session {
     pub(super) async fn import(
         &self,
         file: &Path,
-        more: &[String],
+        extra_mounts: &[String],
         except: &[String],
         dry_run: bool,
     ) -> Result<Outcome, CliError> {
-        let import::Imported { mounts, notes } =
-            import::read(&input::read(file, FILE_BYTES_MAX)?, more, except).map_err(unfit(file))?;
+        let import::Import { mounts, notes } =
+            import::read(&input::read(file, FILE_BYTES_MAX)?, extra_mounts, except).map_err(invalid_file(file))?;
         self.send("import", ApplyMountsRequest { mounts, dry_run, only_new: true, ..Default::default() }, &notes).await
     }
 
-    async fn send(&self, what: &str, request: ApplyMountsRequest, notes: &[String]) -> Result<Outcome, CliError> {
+    async fn send(&self, command: &str, request: ApplyMountsRequest, notes: &[String]) -> Result<Outcome, CliError> {
         if request.encoded_len() > APPLY_BYTES_MAX {
             let limit = size(APPLY_BYTES_MAX as u64);
             return Err(CliError::Usage(format!(
-                "{what}: the mounts' settings exceed the limit of {limit}; split the file"
+                "{command}: the mounts' settings exceed the limit of {limit}; split the file"
             )));
         }
         let dry_run = request.dry_run;
         let effect = if dry_run { Effect::Reads } else { Effect::Changes };
-        let patient = Self { timeout: self.timeout + extra_time(&request), ..self.clone() };
-        let reply = patient.ask_ops(what, effect, async |mut ops: Ops| ops.apply_mounts(request).await).await?;
-        let written = || {
-            let (changes, failure) = (reply.changes.iter().map(object).collect::<Vec<_>>(), some(&reply.failure));
+        let session = Self { timeout: self.timeout + extra_time(&request), ..self.clone() };
+        let reply = session.call_ops(command, effect, async |mut ops: Ops| ops.apply_mounts(request).await).await?;
+        let to_json = || {
+            let (changes, failure) =
+                (reply.changes.iter().map(change_to_json).collect::<Vec<_>>(), non_empty(&reply.failure));
             json!({"dry_run": dry_run, "changes": changes, "unchanged": reply.unchanged, "notes": notes, "failure": failure})
         };
         let exit = if reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
-        Ok(Outcome { exit, ..self.done(|| render::applied(&reply, notes, dry_run, self.look), written) })
+        Ok(Outcome { exit, ..self.format_outcome(|| render::applied(&reply, notes, dry_run, self.style), to_json) })
     }
 }
 
@@ -67,18 +68,16 @@ fn extra_time(request: &ApplyMountsRequest) -> Duration {
     TIME_PER_MOUNT * times(request.mounts.len()) + TIME_PER_PASSWORD * times(given.collect::<BTreeSet<_>>().len())
 }
 
-fn unfit(file: &Path) -> impl Fn(String) -> CliError {
+fn invalid_file(file: &Path) -> impl Fn(String) -> CliError {
     move |reason| CliError::Usage(format!("{}: {reason}", file.display()))
 }
 
-fn object(change: &MountChange) -> Value {
-    let setting = |it: &SettingChange| json!({"name": it.name, "old": some(&it.old), "new": some(&it.new)});
+fn change_to_json(change: &MountChange) -> Value {
+    let setting = |it: &SettingChange| json!({"name": it.name, "old": non_empty(&it.old), "new": non_empty(&it.new)});
     let settings: Vec<_> = change.settings.iter().map(setting).collect();
-    json!({"mount": change.name, "action": change.action, "settings": settings, "password": some(&change.password)})
+    json!({"mount": change.name, "action": change.action, "settings": settings, "password": non_empty(&change.password)})
 }
 
-fn some(text: &str) -> Option<&str> {
+fn non_empty(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)
 }
-
-//~ unfit>invalid_file patient>session some>non_empty object>change_to_json written>to_json what>command more>extra_mounts

@@ -15,10 +15,10 @@ use crate::{
 
 impl Session {
     pub(super) async fn doctor(&self, resolver: Option<IpAddr>) -> Result<Outcome, CliError> {
-        let _progress = progress::waiting("checking all nodes");
+        let _progress = progress::spinner("checking all nodes");
         let request = DoctorRequest { resolver: resolver.map(|ip| ip.to_string()).unwrap_or_default() };
-        let ask = async |mut ops: Ops| ops.doctor(request).await;
-        let DoctorReply { findings, links } = self.ask_ops("doctor", Effect::Reads, ask).await?;
+        let call = async |mut ops: Ops| ops.doctor(request).await;
+        let DoctorReply { findings, links } = self.call_ops("doctor", Effect::Reads, call).await?;
         let one =
             |it: &FindingInfo| json!({"topic": it.topic, "severity": it.severity, "text": it.text, "cure": it.cure});
         let link = |it: &LinkInfo| {
@@ -32,8 +32,6 @@ impl Session {
             json!({"findings": findings.iter().map(one).collect::<Vec<_>>(), "links": links})
         };
         let exit = if findings.iter().any(|it| it.severity == "problem") { Exit::Degraded } else { Exit::Ok };
-        Ok(Outcome { exit, ..self.done(|| render::findings(&findings, self.look), all) })
+        Ok(Outcome { exit, ..self.format_outcome(|| render::findings(&findings, self.style), all) })
     }
 }
-
-//~ ask>call

@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Delay between reconnection attempts. The same as the refresh interval of `status --watch`.
-const AGAIN: Duration = Duration::from_secs(2);
+const RECONNECT_DELAY: Duration = Duration::from_secs(2);
 
 impl Session {
     /// Streams events until interrupted or until access is denied. Reconnects if the node restarts.
@@ -28,34 +28,32 @@ impl Session {
             (only.is_empty() || only.iter().any(|kind| event["event"] == *kind))
                 && mount.is_none_or(|mount| event["mount"] == mount)
         };
-        let mut events = self.follow().await?;
+        let mut events = self.subscribe().await?;
         loop {
             while let Ok(Some(EventInfo { json, notice })) = events.message().await {
                 match serde_json::from_str(&json) {
                     Ok(event) if !is_wanted(&event) => {}
                     Ok(event) if self.output == Output::Json => crate::print(&(json::text(&event, true) + "\n"))?,
                     Ok(event) => crate::print(&render::event(&event))?,
-                    Err(_) => say(&notice)?,
+                    Err(_) => print_notice(&notice)?,
                 }
             }
-            say("connection lost; reconnecting (events in the meantime will be missed)")?;
+            print_notice("connection lost; reconnecting (events in the meantime will be missed)")?;
             events = loop {
-                tokio::time::sleep(AGAIN).await;
-                match self.follow().await {
+                tokio::time::sleep(RECONNECT_DELAY).await;
+                match self.subscribe().await {
                     Err(error) if error.exit() != Exit::NotAllowed => {}
-                    followed => break followed?,
+                    result => break result?,
                 }
             };
         }
     }
 
-    async fn follow(&self) -> Result<Streaming<EventInfo>, CliError> {
-        self.ask_ops("events", Effect::Reads, async |mut ops: Ops| ops.events(EventsRequest {}).await).await
+    async fn subscribe(&self) -> Result<Streaming<EventInfo>, CliError> {
+        self.call_ops("events", Effect::Reads, async |mut ops: Ops| ops.events(EventsRequest {}).await).await
     }
 }
 
-fn say(notice: &str) -> Result<(), CliError> {
+fn print_notice(notice: &str) -> Result<(), CliError> {
     writeln!(io::stderr(), "radioctl: {}", sanitize::line(notice)).map_err(CliError::Output)
 }
-
-//~ AGAIN>RECONNECT_DELAY say>print_notice follow>subscribe followed>result

@@ -45,27 +45,25 @@ impl Session {
                     }
                     url => url.to_owned(),
                 };
-                let ask = async |mut ops: Ops| ops.add_hook(HookInfo { id: 0, event: event.clone(), url }).await;
-                (self.ask_ops("hook add", Effect::Changes, ask).await?, "added")
+                let call = async |mut ops: Ops| ops.add_hook(HookInfo { id: 0, event: event.clone(), url }).await;
+                (self.call_ops("hook add", Effect::Changes, call).await?, "added")
             }
             &HookCommand::Delete { id } => {
-                let ask = async |mut ops: Ops| ops.delete_hook(DeleteHookRequest { id }).await;
-                (self.ask_ops("hook delete", Effect::Changes, ask).await?, "deleted")
+                let call = async |mut ops: Ops| ops.delete_hook(DeleteHookRequest { id }).await;
+                (self.call_ops("hook delete", Effect::Changes, call).await?, "deleted")
             }
             HookCommand::List => {
-                let ask = async |mut ops: Ops| ops.list_hooks(ListHooksRequest {}).await;
-                let hooks = self.ask_ops("hook list", Effect::Reads, ask).await?.hooks;
-                let all = || json!({"hooks": hooks.iter().map(object).collect::<Vec<_>>()});
-                return Ok(self.done(|| render::hooks(&hooks, self.look), all));
+                let call = async |mut ops: Ops| ops.list_hooks(ListHooksRequest {}).await;
+                let hooks = self.call_ops("hook list", Effect::Reads, call).await?.hooks;
+                let all = || json!({"hooks": hooks.iter().map(hook_json).collect::<Vec<_>>()});
+                return Ok(self.format_outcome(|| render::hooks(&hooks, self.style), all));
             }
         };
-        let said = || sanitize::line(&format!("Hook {} {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
-        Ok(self.done(said, || json!({"hook": object(&hook)})))
+        let to_text = || sanitize::line(&format!("Hook {} {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
+        Ok(self.format_outcome(to_text, || json!({"hook": hook_json(&hook)})))
     }
 }
 
-fn object(hook: &HookInfo) -> Value {
+fn hook_json(hook: &HookInfo) -> Value {
     json!({"id": hook.id, "event": hook.event, "url": hook.url})
 }
-
-//~ ask>call said>to_text object>hook_json

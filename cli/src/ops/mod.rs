@@ -18,7 +18,7 @@ use tonic::{Response, Status};
 pub(crate) use self::check::unknown;
 use self::hook::HookCommand;
 use crate::{
-    command::{ANSWER_MAX, Connection, Outcome, Session},
+    command::{Connection, Outcome, RESPONSE_BYTES_MAX, Session},
     error::{CliError, Effect},
 };
 
@@ -26,7 +26,7 @@ use crate::{
 const EVENTS: [&str; 7] = ["source-up", "source-down", "title", "listener-in", "listener-out", "node-down", "node-up"];
 
 /// Minimum timeout for commands that query external servers or hash many passwords.
-const LONG: Duration = Duration::from_secs(60);
+const SLOW_COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OpsCommand {
@@ -89,27 +89,27 @@ pub(crate) enum OpsCommand {
 type Ops = OpsClient<Connection>;
 
 impl Session {
-    pub(crate) async fn operate(&self, command: &OpsCommand) -> Result<Outcome, CliError> {
-        let patient = Self { timeout: self.timeout.max(LONG), ..self.clone() };
+    pub(crate) async fn run_ops(&self, command: &OpsCommand) -> Result<Outcome, CliError> {
+        let long_session = Self { timeout: self.timeout.max(SLOW_COMMAND_TIMEOUT), ..self.clone() };
         match command {
-            OpsCommand::Doctor { resolver } => patient.doctor(*resolver).await,
+            OpsCommand::Doctor { resolver } => long_session.doctor(*resolver).await,
             OpsCommand::Check { mount } => self.check(mount).await,
-            OpsCommand::Apply { file, dry_run, prune, .. } => patient.apply(file, *prune, *dry_run).await,
-            OpsCommand::Import { file, mount, except, dry_run } => patient.import(file, mount, except, *dry_run).await,
+            OpsCommand::Apply { file, dry_run, prune, .. } => long_session.apply(file, *prune, *dry_run).await,
+            OpsCommand::Import { file, mount, except, dry_run } => {
+                long_session.import(file, mount, except, *dry_run).await
+            }
             OpsCommand::Events { only, mount } => self.events(only, mount.as_deref()).await,
             OpsCommand::Hook(command) => self.hook(command).await,
         }
     }
 
     /// Connects and makes one `Ops` RPC. The session's timeout covers both steps.
-    async fn ask_ops<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(Ops) -> F) -> Result<T, CliError>
+    async fn call_ops<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(Ops) -> F) -> Result<T, CliError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let deadline = Instant::now() + self.timeout;
-        let ops = OpsClient::new(self.connect(deadline).await?).max_decoding_message_size(ANSWER_MAX);
-        self.within(what, effect, deadline, call(ops)).await
+        let ops = OpsClient::new(self.connect(deadline).await?).max_decoding_message_size(RESPONSE_BYTES_MAX);
+        self.await_response(what, effect, deadline, call(ops)).await
     }
 }
-
-//~ LONG>SLOW_COMMAND_TIMEOUT ask_ops>call_ops operate>run_ops patient>long_session

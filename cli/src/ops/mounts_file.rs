@@ -42,11 +42,11 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
         return Err("the file defines no mounts; see radioctl apply --help".into());
     }
     check_count(all.len())?;
-    let one = |(name, value): (String, Value)| match value {
+    let parse_entry = |(name, value): (String, Value)| match value {
         Value::Table(table) if name.starts_with('/') => mount(&name, table),
         _ => Err(format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]")),
     };
-    all.into_iter().map(one).collect()
+    all.into_iter().map(parse_entry).collect()
 }
 
 /// A hint about characters that are common in text pasted from a web page or chat, and that the parser's error does not
@@ -89,14 +89,14 @@ pub(super) fn check_count(mounts: usize) -> Result<(), String> {
 
 /// Parses one mount from its table.
 pub(super) fn mount(name: &str, mut table: Table) -> Result<WantedMount, String> {
-    let of_mount = |why| format!("{name}: {why}");
-    let username = table.remove("username").map(|value| text("username", &value)).transpose().map_err(of_mount)?;
+    let with_name = |reason| format!("{name}: {reason}");
+    let username = table.remove("username").map(|value| text("username", &value)).transpose().map_err(with_name)?;
     let transcode = match table.remove("transcode") {
-        Some(Value::Table(table)) => Some(options::<TranscodeArgs>(&table).map_err(of_mount)?.to_wire()),
-        Some(_) => return Err(of_mount("transcode must be a table with source and codec".into())),
+        Some(Value::Table(table)) => Some(options::<TranscodeArgs>(&table).map_err(with_name)?.to_wire()),
+        Some(_) => return Err(with_name("transcode must be a table with source and codec".into())),
         None => None,
     };
-    let settings = Some(MountSettings { transcode, ..options::<Settings>(&table).map_err(of_mount)?.to_wire() });
+    let settings = Some(MountSettings { transcode, ..options::<Settings>(&table).map_err(with_name)?.to_wire() });
     Ok(WantedMount { name: name.into(), username: username.unwrap_or_default(), settings, password: String::new() })
 }
 
@@ -136,7 +136,7 @@ fn text(key: &str, value: &Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text.clone()),
         Value::Integer(number) => Ok(number.to_string()),
-        Value::Boolean(truth) => Ok(truth.to_string()),
+        Value::Boolean(flag) => Ok(flag.to_string()),
         other => Err(format!("{key} cannot be a {}", other.type_str())),
     }
 }
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_file_of_the_help_and_every_kind_of_value_are_read() {
+    fn help_example_and_all_value_types_are_parsed() {
         let mut file: Vec<_> = HELP.lines().filter(|line| line.starts_with("  ")).collect();
         file.push("['/r']\nrelay = ['http://a.test/1,2']\nrelay_on_demand = true\nallow-private = false\nhold = '2m'");
         let mounts = read(file.join("\n").as_bytes()).unwrap();
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn files_that_would_exhaust_memory_or_stack_are_refused() {
-        for (file, said) in [
+        for (file, expected) in [
             ("\n".repeat(TOKENS_MAX + 1), "TOML tokens"),
             ("a.".repeat(TABLES_MAX + 1), "tables and lists"),
             ((0..=APPLY_MOUNTS_MAX).map(|n| format!("['/{n}']\n")).collect(), "50001 mounts"),
@@ -176,13 +176,13 @@ mod tests {
             (format!("a = {}", "[".repeat(100_000)), "line 1"),
         ] {
             let error = read(file.as_bytes()).unwrap_err();
-            assert!(error.contains(said), "{error}");
+            assert!(error.contains(expected), "{error}");
         }
     }
 
     #[test]
-    fn mistakes_are_named() {
-        for (file, said) in [
+    fn errors_name_the_mistake() {
+        for (file, expected) in [
             ("", "defines no mounts"),
             ("['/a']\ntitle = ", "line 2"),
             ("['/a']\ntitle\u{a0}= 'x'", "no-break space"),
@@ -194,9 +194,7 @@ mod tests {
             ("['/a']\ntranscode = { codec = 'mp3' }", "source"),
         ] {
             let error = read(file.as_bytes()).unwrap_err();
-            assert!(error.contains(said) && !error.contains('\n'), "{error}");
+            assert!(error.contains(expected) && !error.contains('\n'), "{error}");
         }
     }
 }
-
-//~ of_mount>with_name why>reason said>expected one>parse_entry truth>flag the_file_of_the_help_and_every_kind_of_value_are_read>help_example_and_all_value_types_are_parsed mistakes_are_named>errors_name_the_mistake

@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_and_defaults_are_told_apart() {
+    fn defaults_are_marked() {
         let info = |name: &str, value: &str, is_default| SettingInfo {
             name: name.into(),
             value: value.into(),
@@ -39,5 +39,3 @@ mod tests {
         ");
     }
 }
-
-//~ values_and_defaults_are_told_apart>defaults_are_marked

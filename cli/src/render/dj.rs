@@ -4,7 +4,7 @@ use autoradio_proto::admin::{DjInfo, MountInfo};
 use autoradio_text::shell;
 
 use super::{
-    Look,
+    OutputStyle,
     mount::encoder,
     people::time,
     table::{Column, table},
@@ -15,16 +15,16 @@ use crate::sanitize;
 pub(crate) fn new_dj(mount: &MountInfo, dj: &DjInfo, password: &str) -> String {
     let (name, path) = (sanitize::line(&dj.name), sanitize::line(&mount.name));
     let own = MountInfo { username: dj.name.clone(), ..mount.clone() };
-    let lost = format!(
+    let reset_hint = format!(
         "radioctl dj delete {} {}, then create the DJ again",
         shell::quote(&mount.name),
         shell::quote(&dj.name)
     );
-    format!("{name} can stream to {path}{}.\n{}", times(dj), encoder(&own, password, &lost))
+    format!("{name} can stream to {path}{}.\n{}", times(dj), encoder(&own, password, &reset_hint))
 }
 
 /// The table of a mount's DJs.
-pub(crate) fn djs(mount: &str, djs: &[DjInfo], look: Look) -> String {
+pub(crate) fn djs(mount: &str, djs: &[DjInfo], style: OutputStyle) -> String {
     if djs.is_empty() {
         return format!("This mount has no DJs. To add one: radioctl dj create {} NAME\n", shell::quote(mount));
     }
@@ -36,7 +36,7 @@ pub(crate) fn djs(mount: &str, djs: &[DjInfo], look: Look) -> String {
         let on_air = if dj.on_air { "yes" } else { "" };
         vec![dj.name.clone(), dj.priority.to_string(), times.to_owned(), on_air.to_owned()]
     };
-    table(look, &columns, djs.iter().map(row).collect())
+    table(style, &columns, djs.iter().map(row).collect())
 }
 
 fn times(dj: &DjInfo) -> String {
@@ -50,16 +50,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list() {
+    fn list_shows_priority_and_schedule() {
         let anna = DjInfo { name: "anna".into(), priority: 10, on_air: true, ..DjInfo::default() };
         let ben = DjInfo { name: "ben".into(), until_ms: Some(1_795_892_430_000), ..DjInfo::default() };
-        insta::assert_snapshot!(djs("/a", &[anna, ben], Look::default()), @r"
+        insta::assert_snapshot!(djs("/a", &[anna, ben], OutputStyle::default()), @r"
         DJ    PRIORITY  SCHEDULE                    ON AIR
         anna        10  always                      yes
         ben          0  until 2026-11-28T19:00:30Z
         ");
-        assert!(djs("/a", &[], Look::default()).contains("dj create /a NAME"));
+        assert!(djs("/a", &[], OutputStyle::default()).contains("dj create /a NAME"));
     }
 }
-
-//~ look>style a_list>list_shows_priority_and_schedule lost>reset_hint

@@ -140,7 +140,7 @@ pub(crate) fn no_majority() -> StatusReply {
 }
 
 /// A single-node cluster without a domain.
-pub(crate) fn alone() -> StatusReply {
+pub(crate) fn single_node() -> StatusReply {
     StatusReply {
         domain: String::new(),
         nodes: vec![NodeInfo { bwlimit_mbit_per_s: 0, max_clients: 0, listeners: 0, ..node(1, "leader") }],
@@ -161,5 +161,3 @@ pub(crate) fn wide() -> StatusReply {
     reply.mounts.push(MountInfo { title: "short".into(), ..mount(&long) });
     reply
 }
-
-//~ alone>single_node

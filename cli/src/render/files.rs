@@ -3,12 +3,12 @@
 use autoradio_proto::admin::FileInfo;
 
 use super::{
-    Look,
+    OutputStyle,
     table::{Column, table},
 };
 
 /// The table of fallback audio files.
-pub(crate) fn files(files: &[FileInfo], look: Look) -> String {
+pub(crate) fn files(files: &[FileInfo], style: OutputStyle) -> String {
     if files.is_empty() {
         return "No files. To upload one: radioctl put-file night.mp3\n".into();
     }
@@ -19,7 +19,5 @@ pub(crate) fn files(files: &[FileInfo], look: Look) -> String {
         vec![file.name.clone(), file.bytes.div_ceil(1_024).to_string(), mounts.join(", ")]
     };
     let columns = [("FILE", Column::Text), ("KIB", Column::Number), ("FALLBACK FOR", Column::Text)];
-    table(look, &columns, files.iter().map(row).collect())
+    table(style, &columns, files.iter().map(row).collect())
 }
-
-//~ look>style

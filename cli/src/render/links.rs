@@ -3,19 +3,19 @@
 use autoradio_proto::admin::NodeInfo;
 
 use super::{
-    Look,
+    OutputStyle,
     table::{Column, table},
 };
 use crate::sanitize;
 
 /// Shows each node's round-trip time, packet loss and lag, followed by the links that are too slow for their streams.
 /// Empty if there are no measurements, as with a single node or an older daemon.
-pub(super) fn links(nodes: &[NodeInfo], look: Look) -> String {
+pub(super) fn links(nodes: &[NodeInfo], style: OutputStyle) -> String {
     if nodes.iter().all(|node| node.rtt_ms.is_none()) {
         return String::new();
     }
     let columns = [
-        ("NODE", Column::Cut),
+        ("NODE", Column::Truncated),
         ("ROUND TRIP", Column::Number),
         ("LOSS", Column::Number),
         ("AUDIO LAG", Column::Number),
@@ -30,9 +30,9 @@ pub(super) fn links(nodes: &[NodeInfo], look: Look) -> String {
         ];
         std::iter::once(node.name.clone()).chain(figures.map(|figure| figure.unwrap_or_else(|| "-".into()))).collect()
     };
-    let mut out = format!("\n{}", table(look, &columns, nodes.iter().map(row).collect()));
+    let mut out = format!("\n{}", table(style, &columns, nodes.iter().map(row).collect()));
     for problem in nodes.iter().flat_map(|node| &node.link_problems) {
-        out += &format!("{}\n", look.wrap(&sanitize::line(problem), 0));
+        out += &format!("{}\n", style.wrap(&sanitize::line(problem), 0));
     }
     out
 }
@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_that_are_unknown_are_dashes() {
+    fn unknown_figures_are_dashes() {
         let unknown = |name: &str| NodeInfo { name: name.into(), ..NodeInfo::default() };
         let far = NodeInfo {
             rtt_ms: Some(150),
@@ -52,15 +52,13 @@ mod tests {
             link_problems: vec!["The link cannot carry its streams.".into()],
             ..unknown("host2")
         };
-        assert_eq!(links(&[unknown("host1")], Look::default()), "");
+        assert_eq!(links(&[unknown("host1")], OutputStyle::default()), "");
         let expected = "
 NODE   ROUND TRIP   LOSS  AUDIO LAG  LOG LAG
 host1           -      -          -        -
 host2      150 ms  1.0 %     12.4 s        3
 The link cannot carry its streams.
 ";
-        assert_eq!(links(&[unknown("host1"), far], Look::default()), expected);
+        assert_eq!(links(&[unknown("host1"), far], OutputStyle::default()), expected);
     }
 }
-
-//~ look>style figures_that_are_unknown_are_dashes>unknown_figures_are_dashes

@@ -9,7 +9,7 @@ use autoradio_proto::{
 use autoradio_text::shell;
 
 use super::{
-    Look,
+    OutputStyle,
     status::state,
     table::{Column, table},
     units::plural,
@@ -17,9 +17,9 @@ use super::{
 use crate::{duration, sanitize};
 
 /// The node table, followed by link quality and how many failures the cluster tolerates.
-pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
+pub(crate) fn nodes(reply: &StatusReply, style: OutputStyle) -> String {
     let columns = [
-        ("NODE", Column::Cut),
+        ("NODE", Column::Truncated),
         ("ID", Column::Text),
         ("ROLE", Column::Text),
         ("STATE", Column::Text),
@@ -30,11 +30,11 @@ pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
         let urls = node.peer_urls.join(",");
         vec![node.name.clone(), node.id.clone(), node.role.clone(), state(node), urls, node.version.clone()]
     };
-    let mut out = table(look, &columns, reply.nodes.iter().map(row).collect());
-    out += &super::links::links(&reply.nodes, look);
-    out += &format!("\n{}\n", look.wrap(&super::status::survival(reply), 0));
+    let mut out = table(style, &columns, reply.nodes.iter().map(row).collect());
+    out += &super::links::links(&reply.nodes, style);
+    out += &format!("\n{}\n", style.wrap(&super::status::fault_tolerance(reply), 0));
     for line in transcoders(&reply.nodes) {
-        out += &format!("{}\n", look.wrap(&line, 0));
+        out += &format!("{}\n", style.wrap(&line, 0));
     }
     if let Some(silent) = reply.nodes.iter().find(|node| node.state == "silent") {
         let name = sanitize::line(&silent.name);
@@ -46,9 +46,9 @@ pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
 
 /// One line for each group of nodes that have the same transcoder and codecs.
 fn transcoders(nodes: &[NodeInfo]) -> Vec<String> {
-    let mut alike: BTreeMap<(&str, String), Vec<String>> = BTreeMap::new();
+    let mut groups: BTreeMap<(&str, String), Vec<String>> = BTreeMap::new();
     for node in nodes.iter().filter(|node| !node.encodes.is_empty()) {
-        alike.entry((&node.transcoder, node.encodes.join(", "))).or_default().push(sanitize::line(&node.name));
+        groups.entry((&node.transcoder, node.encodes.join(", "))).or_default().push(sanitize::line(&node.name));
     }
     let line = |((program, codecs), names): (&(&str, String), &Vec<String>)| {
         format!(
@@ -58,7 +58,7 @@ fn transcoders(nodes: &[NodeInfo]) -> Vec<String> {
             sanitize::line(program)
         )
     };
-    alike.iter().map(line).collect()
+    groups.iter().map(line).collect()
 }
 
 /// The result of `node remove`.
@@ -67,7 +67,7 @@ pub(crate) fn removed(reply: &RemoveNodeReply) -> String {
     format!(
         "Removed {name}; {}.\nIf the node starts again, it will serve nothing. To add it back, run on that node: \
         autoradio-node join HOST\n",
-        left_over(reply.voters_left)
+        remaining_tolerance(reply.voters_left)
     )
 }
 
@@ -77,7 +77,7 @@ pub(crate) fn left(reply: &RemoveNodeReply) -> String {
         "{} is leaving the cluster; {}.\nThe node stops once the others have removed it. To rejoin with a new id: \
         autoradio-node join HOST\n",
         label(reply),
-        left_over(reply.voters_left)
+        remaining_tolerance(reply.voters_left)
     )
 }
 
@@ -86,7 +86,7 @@ fn label(reply: &RemoveNodeReply) -> String {
 }
 
 /// Describes how many failures the remaining voters tolerate.
-fn left_over(voters: u32) -> String {
+fn remaining_tolerance(voters: u32) -> String {
     match voters {
         0 | 1 => "1 voter is left, and the cluster cannot survive its loss".into(),
         2 => "2 voters are left, and losing either would block configuration changes".into(),
@@ -105,7 +105,7 @@ pub(crate) fn restored(reply: &RestoreReply) -> String {
 }
 
 /// What a recovery would do, or has done.
-pub(crate) fn recovery(reply: &RecoverReply, look: Look) -> String {
+pub(crate) fn recovery(reply: &RecoverReply, style: OutputStyle) -> String {
     if reply.done {
         return format!(
             "Abandoned cluster {}. Created cluster {} from the data of {} at revision {}; {} is its only member.\n\
@@ -121,14 +121,14 @@ pub(crate) fn recovery(reply: &RecoverReply, look: Look) -> String {
         );
     }
     let mut out = format!("Cluster {} has no majority. Its voters, as seen from this node:\n\n", reply.cluster_id);
-    let columns = [("VOTER", Column::Cut), ("STATE", Column::Text)];
-    out += &table(look, &columns, reply.voters.iter().map(voter).collect());
+    let columns = [("VOTER", Column::Truncated), ("STATE", Column::Text)];
+    out += &table(style, &columns, reply.voters.iter().map(voter).collect());
     let name = sanitize::line(&reply.name);
-    let answering = reply.voters.iter().filter(|voter| voter.answers).count();
+    let reachable = reply.voters.iter().filter(|voter| voter.answers).count();
     let warnings = [
         format!(
             "Bring the other nodes back instead if you can. Reachable now: {} of {}. The cluster resumes without data loss once {} are reachable.",
-            answering,
+            reachable,
             plural(reply.voters.len(), "voter"),
             reply.voters.len() / 2 + 1
         ),
@@ -143,7 +143,7 @@ pub(crate) fn recovery(reply: &RecoverReply, look: Look) -> String {
             .into(),
     ];
     for warning in warnings {
-        out += &format!("\n! {}\n", look.wrap(&warning, 2));
+        out += &format!("\n! {}\n", style.wrap(&warning, 2));
     }
     out + &format!("\nTo proceed: radioctl raft recover --confirm {}\n", reply.cluster_id)
 }
@@ -161,7 +161,7 @@ fn voter(voter: &Voter) -> Vec<String> {
 mod tests {
     use super::{super::example, *};
 
-    const TERMINAL: Look = Look { width: Some(80), colour: false };
+    const TERMINAL: OutputStyle = OutputStyle { width: Some(80), colour: false };
 
     fn recover() -> RecoverReply {
         let voter = |name: &str, answers, heard_ms| Voter { name: name.into(), answers, heard_ms };
@@ -180,12 +180,12 @@ mod tests {
     }
 
     #[test]
-    fn nodes_with_a_silent_one() {
+    fn node_list_with_an_unreachable_node() {
         insta::assert_snapshot!(nodes(&example::degraded(), TERMINAL));
     }
 
     #[test]
-    fn removals_say_what_is_left_and_what_is_next() {
+    fn removal_and_restore_show_next_steps() {
         let reply = |name: &str, voters_left| RemoveNodeReply { id: "ab12".into(), name: name.into(), voters_left };
         let said = [
             removed(&reply("host3", 4)),
@@ -202,14 +202,14 @@ mod tests {
     }
 
     #[test]
-    fn a_recovery_is_told_before_it_is_done() {
+    fn recovery_preview_lists_consequences() {
         let text = recovery(&recover(), TERMINAL);
         assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
         insta::assert_snapshot!(text);
     }
 
     #[test]
-    fn a_recovery_that_is_done_says_what_is_next() {
+    fn completed_recovery_shows_next_steps() {
         let reply = RecoverReply {
             done: true,
             new_cluster_id: "c2".into(),
@@ -221,5 +221,3 @@ mod tests {
         insta::assert_snapshot!(recovery(&reply, TERMINAL));
     }
 }
-
-//~ look>style left_over>remaining_tolerance alike>groups answering>reachable nodes_with_a_silent_one>node_list_with_an_unreachable_node removals_say_what_is_left_and_what_is_next>removal_and_restore_show_next_steps a_recovery_is_told_before_it_is_done>recovery_preview_lists_consequences a_recovery_that_is_done_says_what_is_next>completed_recovery_shows_next_steps

@@ -25,7 +25,7 @@ pub(crate) use files::files;
 pub(crate) use members_and_backups::{left, nodes, recovery, removed, restored};
 pub(crate) use mount::{created, list, reset, show};
 pub(crate) use ops::{applied, event, findings, hooks};
-pub(crate) use people::{added, audit, renewed, users};
+pub(crate) use people::{added, audit, password_reset, users};
 pub(crate) use playing::{impaired_mounts, playing_sentence};
 pub(crate) use route::route;
 pub(crate) use status::status;
@@ -33,7 +33,7 @@ pub(crate) use token::tokens;
 
 /// Width and colour support of the output.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Look {
+pub(crate) struct OutputStyle {
     /// Terminal width in columns. With `None`, nothing is truncated or wrapped.
     pub(crate) width: Option<u16>,
     /// Whether colours may be used.
@@ -44,18 +44,18 @@ pub(crate) struct Look {
 #[derive(Clone, Copy, Debug)]
 enum Colour {
     Good,
-    Poor,
+    Warning,
     Bad,
-    Strong,
+    Bold,
 }
 
-impl Look {
+impl OutputStyle {
     fn paint(self, colour: Colour, text: &str) -> String {
         let code = match colour {
             Colour::Good => 32,
-            Colour::Poor => 33,
+            Colour::Warning => 33,
             Colour::Bad => 31,
-            Colour::Strong => 1,
+            Colour::Bold => 1,
         };
         if self.colour { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
     }
@@ -80,5 +80,3 @@ impl Look {
         out
     }
 }
-
-//~ Look>OutputStyle Poor>Warning Strong>Bold

@@ -5,7 +5,7 @@ use autoradio_text::shell;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
-    Look, mount_settings,
+    OutputStyle, mount_settings,
     playing::{self, playing_sentence},
     table::{Column, pairs, table},
     units::{count, kbit},
@@ -13,7 +13,7 @@ use super::{
 use crate::{json::playlist_urls, on_air::playing_of, sanitize};
 
 /// All mounts, and a sentence for each that is impaired or has a waiting source.
-pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
+pub(crate) fn list(mounts: &[MountInfo], look: OutputStyle) -> String {
     let is_notable = |mount: &&MountInfo| {
         let playing = playing_of(mount);
         playing.impaired || !playing.waiting_sources.is_empty()
@@ -22,18 +22,18 @@ pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
 }
 
 /// A table with one row per mount.
-pub(super) fn overview<'a>(mounts: impl IntoIterator<Item = &'a MountInfo>, look: Look) -> String {
+pub(super) fn overview<'a>(mounts: impl IntoIterator<Item = &'a MountInfo>, look: OutputStyle) -> String {
     let mut mounts = mounts.into_iter().peekable();
     if mounts.peek().is_none() {
         return "No mounts yet. Create one: radioctl create-mount /live.mp3\n".into();
     }
     let columns = [
-        ("MOUNT", Column::Cut),
+        ("MOUNT", Column::Truncated),
         ("ORIGIN", Column::Text),
         ("PLAYING", Column::Text),
-        ("CODEC", Column::Cut),
+        ("CODEC", Column::Truncated),
         ("LISTENERS", Column::Number),
-        ("NOW", Column::Cut),
+        ("NOW", Column::Truncated),
     ];
     let row = |mount: &MountInfo| {
         let playing = playing_of(mount);
@@ -52,7 +52,7 @@ pub(crate) fn show(mount: &MountInfo) -> String {
     if !playing.waiting_sources.is_empty() {
         rows.push(("waiting", format!("a source at {}", playing.waiting_sources.join(", "))));
     }
-    rows.extend(said("now", &mount.title));
+    rows.extend(row_if_set("now", &mount.title));
     if !mount.origin.is_empty() {
         rows.extend([("codec", codec(mount)), ("type", mount.content_type.clone())]);
         rows.push(("copies at", if mount.followers.is_empty() { "-".into() } else { mount.followers.join(", ") }));
@@ -68,16 +68,17 @@ pub(crate) fn show(mount: &MountInfo) -> String {
 
 /// A new mount with its password.
 pub(crate) fn created(mount: &MountInfo, password: &str) -> String {
-    let made = format!("{} is ready. Encoders and listeners can connect to any node.\n", sanitize::line(&mount.name));
+    let headline =
+        format!("{} is ready. Encoders and listeners can connect to any node.\n", sanitize::line(&mount.name));
     if mount.settings.as_ref().is_some_and(|settings| settings.relay.is_some() || settings.transcode.is_some()) {
-        return made + &listeners(mount) + &before_delegation(mount);
+        return headline + &listeners(mount) + &delegation_hint(mount);
     }
-    made + &encoder(mount, password, &reset_by(mount)) + &listeners(mount) + &before_delegation(mount)
+    headline + &encoder(mount, password, &reset_command(mount)) + &listeners(mount) + &delegation_hint(mount)
 }
 
 /// A hint to use a node's address. Most people create their first mount before they delegate the domain.
-fn before_delegation(mount: &MountInfo) -> String {
-    let server = |url| server_of(url).map(|(host, _)| host);
+fn delegation_hint(mount: &MountInfo) -> String {
+    let server = |url| host_and_port(url).map(|(host, _)| host);
     match (server(&mount.source_url), server(&mount.node_url)) {
         (Some(domain), Some(node)) => format!(
             "\nUntil {} is delegated to the nodes, use a node's name or address instead, such as {}\n",
@@ -91,24 +92,29 @@ fn before_delegation(mount: &MountInfo) -> String {
 /// A mount with its new password.
 pub(crate) fn reset(mount: &MountInfo, password: &str) -> String {
     let name = sanitize::line(&mount.name);
-    format!("{name} has a new password; the old one no longer works.\n") + &encoder(mount, password, &reset_by(mount))
+    format!("{name} has a new password; the old one no longer works.\n")
+        + &encoder(mount, password, &reset_command(mount))
 }
 
-fn reset_by(mount: &MountInfo) -> String {
+fn reset_command(mount: &MountInfo) -> String {
     format!("radioctl reset-password {}", shell::quote(&mount.name))
 }
 
 /// The settings to enter in an encoder. `lost` is the command that replaces a lost password.
-pub(super) fn encoder(mount: &MountInfo, password: &str, lost: &str) -> String {
+pub(super) fn encoder(mount: &MountInfo, password: &str, reset_hint: &str) -> String {
     let mut rows = vec![("user", mount.username.clone()), ("password", password.to_owned())];
-    if let Some((server, port)) = server_of(&mount.source_url) {
+    if let Some((server, port)) = host_and_port(&mount.source_url) {
         rows.extend([("server", server), ("port", port), ("mount", mount.name.clone())]);
     }
     if let Some(icecast) = icecast_url(mount, &mount.source_url, password) {
         rows.push(("as URL", icecast));
     }
     let once = "The password is shown only once, because only its hash is stored.";
-    format!("\nEncoder (Icecast 2)\n{}  {once}\n  If you lose it: {lost}\n{}", pairs(&rows), ffmpeg(mount, password))
+    format!(
+        "\nEncoder (Icecast 2)\n{}  {once}\n  If you lose it: {reset_hint}\n{}",
+        pairs(&rows),
+        ffmpeg(mount, password)
+    )
 }
 
 /// A shell loop that streams with ffmpeg. The loop is needed because ffmpeg exits when its node dies.
@@ -118,14 +124,14 @@ fn ffmpeg(mount: &MountInfo, password: &str) -> String {
     let urls: Vec<_> = urls.map(shell::quote).collect();
     // Without `-rw_timeout`, ffmpeg takes minutes to notice that a machine has lost power.
     let send = format!("ffmpeg -re -i show.flac {} -rw_timeout 4000000", output_options(&mount.name));
-    let turn = match urls.as_slice() {
+    let loop_body = match urls.as_slice() {
         [] => return String::new(),
         [url] => format!("{send} {url}"),
         urls => format!("for url in {}; do {send} \"$url\"; done", urls.join(" ")),
     };
     format!(
         "\nffmpeg exits if its node dies. This loop makes it reconnect, as butt, Mixxx and liquidsoap do:\n  \
-         while sleep 1; do {turn}; done\n"
+         while sleep 1; do {loop_body}; done\n"
     )
 }
 
@@ -147,7 +153,7 @@ fn listeners(mount: &MountInfo) -> String {
 }
 
 fn urls(mount: &MountInfo) -> String {
-    let source = said("send to", &mount.source_url);
+    let source = row_if_set("send to", &mount.source_url);
     let text = listeners(mount);
     match source {
         Some(row) => format!("\nEncoder\n{}{text}", pairs(&[row])),
@@ -173,9 +179,9 @@ fn on_air(mount: &MountInfo) -> String {
     if !mount.fallback.is_empty() {
         return format!("no source: the fallback {} is heard (origin {})", mount.fallback, mount.origin);
     }
-    let from = said(" from ", &mount.source).map_or_else(String::new, |(word, source)| format!("{word}{source}"));
-    let by = said("", &mount.user_agent).map_or_else(String::new, |(_, agent)| format!(" ({agent})"));
-    let dj = said(", dj ", &mount.dj).map_or_else(String::new, |(word, dj)| format!("{word}{dj}"));
+    let from = row_if_set(" from ", &mount.source).map_or_else(String::new, |(word, source)| format!("{word}{source}"));
+    let by = row_if_set("", &mount.user_agent).map_or_else(String::new, |(_, agent)| format!(" ({agent})"));
+    let dj = row_if_set(", dj ", &mount.dj).map_or_else(String::new, |(word, dj)| format!("{word}{dj}"));
     format!("at {}{dj}{from}{by}", mount.origin)
 }
 
@@ -187,12 +193,12 @@ fn codec(mount: &MountInfo) -> String {
     if both.trim().is_empty() { "-".into() } else { both.trim().to_owned() }
 }
 
-fn said<'a>(name: &'a str, value: &str) -> Option<(&'a str, String)> {
+fn row_if_set<'a>(name: &'a str, value: &str) -> Option<(&'a str, String)> {
     (!value.is_empty()).then(|| (name, value.to_owned()))
 }
 
 /// The host and port of an HTTP URL, which encoders take as separate fields.
-fn server_of(url: &str) -> Option<(String, String)> {
+fn host_and_port(url: &str) -> Option<(String, String)> {
     let authority = url.strip_prefix("http://")?.split('/').next()?;
     let (host, port) = match authority.rsplit_once(':') {
         Some((host, port)) if port.bytes().all(|b| b.is_ascii_digit()) => (host, port),
@@ -231,7 +237,7 @@ mod tests {
 
     /// Without a domain, the loop must move on to the next node when one dies.
     #[test]
-    fn a_loop_over_all_nodes_sends_what_the_mount_is_called() {
+    fn ffmpeg_loop_covers_all_nodes_and_matches_the_extension() {
         let listen_urls = vec!["http://192.0.2.1/talk.ogg".into(), "http://192.0.2.2/talk.ogg".into()];
         let text = ffmpeg(&MountInfo { listen_urls, ..example::mount("/talk.ogg") }, "pw");
         let urls = "for url in icecast://source:pw@192.0.2.1/talk.ogg icecast://source:pw@192.0.2.2/talk.ogg; do";
@@ -261,22 +267,20 @@ mod tests {
     #[test]
     fn a_silent_mount() {
         insta::assert_snapshot!(show(&example::mount("/talk.ogg")));
-        insta::assert_snapshot!(list(&[example::mount("/talk.ogg")], Look { width: Some(80), colour: false }));
+        insta::assert_snapshot!(list(&[example::mount("/talk.ogg")], OutputStyle { width: Some(80), colour: false }));
     }
 
     #[test]
     fn no_mounts() {
-        assert!(list(&[], Look::default()).contains("create-mount"));
+        assert!(list(&[], OutputStyle::default()).contains("create-mount"));
     }
 
     #[test]
-    fn servers_have_hosts_and_ports() {
+    fn host_and_port_are_parsed() {
         let both = |host: &str, port: &str| Some((host.to_owned(), port.to_owned()));
-        assert_eq!(server_of("http://radio.test/a"), both("radio.test", "80"));
-        assert_eq!(server_of("http://[2001:db8::1]:8080/a"), both("2001:db8::1", "8080"));
-        assert_eq!(server_of("http://[2001:db8::1]/a"), both("2001:db8::1", "80"));
-        assert_eq!(server_of(""), None);
+        assert_eq!(host_and_port("http://radio.test/a"), both("radio.test", "80"));
+        assert_eq!(host_and_port("http://[2001:db8::1]:8080/a"), both("2001:db8::1", "8080"));
+        assert_eq!(host_and_port("http://[2001:db8::1]/a"), both("2001:db8::1", "80"));
+        assert_eq!(host_and_port(""), None);
     }
 }
-
-//~ said>row_if_set made#0>headline reset_by>reset_command lost>reset_hint turn>loop_body before_delegation>delegation_hint server_of>host_and_port a_loop_over_all_nodes_sends_what_the_mount_is_called>ffmpeg_loop_covers_all_nodes_and_matches_the_extension servers_have_hosts_and_ports>host_and_port_are_parsed

@@ -4,7 +4,7 @@ use autoradio_proto::admin::{ApplyMountsReply, FindingInfo, HookInfo};
 use serde_json::Value;
 
 use super::{
-    Colour, Look,
+    Colour, OutputStyle,
     table::{Column, table},
     units::plural,
 };
@@ -14,18 +14,18 @@ use crate::sanitize;
 const INDENT: usize = 23;
 
 /// One line per finding, with the suggested fix below it.
-pub(crate) fn findings(findings: &[FindingInfo], look: Look) -> String {
+pub(crate) fn findings(findings: &[FindingInfo], style: OutputStyle) -> String {
     let mut out = String::new();
     for FindingInfo { topic, severity, text, cure } in findings {
         let word = match severity.as_str() {
-            "ok" => look.paint(Colour::Good, "ok     "),
-            "problem" => look.paint(Colour::Bad, "PROBLEM"),
-            _ => look.paint(Colour::Poor, "note   "),
+            "ok" => style.paint(Colour::Good, "ok     "),
+            "problem" => style.paint(Colour::Bad, "PROBLEM"),
+            _ => style.paint(Colour::Warning, "note   "),
         };
-        out += &format!("{word}  {:12}  {}\n", sanitize::line(topic), look.wrap(&sanitize::line(text), INDENT));
+        out += &format!("{word}  {:12}  {}\n", sanitize::line(topic), style.wrap(&sanitize::line(text), INDENT));
         for (n, line) in cure.lines().map(sanitize::line).enumerate() {
             // Later lines are meant to be copied, so they are not wrapped.
-            let line = if n == 0 { format!("→ {}", look.wrap(&line, INDENT + 2)) } else { format!("  {line}") };
+            let line = if n == 0 { format!("→ {}", style.wrap(&line, INDENT + 2)) } else { format!("  {line}") };
             out += &format!("{:INDENT$}{line}\n", "");
         }
     }
@@ -33,11 +33,11 @@ pub(crate) fn findings(findings: &[FindingInfo], look: Look) -> String {
 }
 
 /// The changes that were applied or, in a dry run, would be.
-pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool, look: Look) -> String {
-    let line = |colour, text: String| look.paint(colour, &sanitize::line(&text)) + "\n";
+pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool, style: OutputStyle) -> String {
+    let line = |colour, text: String| style.paint(colour, &sanitize::line(&text)) + "\n";
     let mut out = String::new();
     for change in &reply.changes {
-        out += &line(Colour::Strong, format!("{} {}", change.action, change.name));
+        out += &line(Colour::Bold, format!("{} {}", change.action, change.name));
         for setting in &change.settings {
             let sides = [(Colour::Bad, '-', &setting.old), (Colour::Good, '+', &setting.new)];
             for (colour, sign, value) in sides.into_iter().filter(|(.., value)| !value.is_empty()) {
@@ -48,7 +48,7 @@ pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool,
             out += &line(Colour::Good, format!("  + password = {} (shown only once)", change.password));
         }
     }
-    out.extend(notes.iter().map(|note| format!("! {}\n", look.wrap(&sanitize::line(note), 2))));
+    out.extend(notes.iter().map(|note| format!("! {}\n", style.wrap(&sanitize::line(note), 2))));
     let [new, changed, gone] =
         ["create", "change", "delete"].map(|action| reply.changes.iter().filter(|it| it.action == action).count());
     let same = reply.unchanged;
@@ -66,12 +66,12 @@ pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool,
     out
 }
 
-pub(crate) fn hooks(hooks: &[HookInfo], look: Look) -> String {
+pub(crate) fn hooks(hooks: &[HookInfo], style: OutputStyle) -> String {
     if hooks.is_empty() {
         return "No hooks. To add one: radioctl hook add source-down https://example.org/hook\n".into();
     }
     let rows = hooks.iter().map(|hook| vec![hook.id.to_string(), hook.event.clone(), hook.url.clone()]).collect();
-    table(look, &[("ID", Column::Number), ("EVENT", Column::Text), ("URL", Column::Cut)], rows)
+    table(style, &[("ID", Column::Number), ("EVENT", Column::Text), ("URL", Column::Truncated)], rows)
 }
 
 /// One line with the event's time, type, node and mount, followed by its other fields.
@@ -83,5 +83,3 @@ pub(crate) fn event(event: &Value) -> String {
     let others: String = others.map(|(name, value)| format!(" {name}={value}")).collect();
     sanitize::line(&format!("{time}  {kind:12}  {node}  {mount} {others}")) + "\n"
 }
-
-//~ look>style

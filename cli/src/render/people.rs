@@ -3,7 +3,7 @@
 use autoradio_proto::admin::{AuditEntry, UserInfo};
 
 use super::{
-    Look,
+    OutputStyle,
     table::{Column, pairs, table},
 };
 use crate::sanitize;
@@ -28,7 +28,7 @@ pub(crate) fn added(user: &UserInfo, password: &str) -> String {
 }
 
 /// The result of `user reset-password`.
-pub(crate) fn renewed(user: &UserInfo, password: &str) -> String {
+pub(crate) fn password_reset(user: &UserInfo, password: &str) -> String {
     let rows = [("user", user.name.clone()), ("password", password.to_owned())];
     format!(
         "The old password no longer works. The new one is shown only once; only its hash is stored.\n{}",
@@ -37,16 +37,16 @@ pub(crate) fn renewed(user: &UserInfo, password: &str) -> String {
 }
 
 /// The table of users, with a note if authentication is disabled.
-pub(crate) fn users(users: &[UserInfo], enabled: bool, look: Look) -> String {
+pub(crate) fn users(users: &[UserInfo], enabled: bool, style: OutputStyle) -> String {
     let row = |user: &UserInfo| {
         let login = if user.password { "password" } else { "certificate" };
         vec![user.name.clone(), roles(user), login.to_owned()]
     };
-    let columns = [("USER", Column::Text), ("ROLE", Column::Cut), ("LOGIN", Column::Text)];
+    let columns = [("USER", Column::Text), ("ROLE", Column::Truncated), ("LOGIN", Column::Text)];
     let mut text = if users.is_empty() {
         "No users. To add one: radioctl user add NAME --role owner|operator|viewer\n".to_owned()
     } else {
-        table(look, &columns, users.iter().map(row).collect())
+        table(style, &columns, users.iter().map(row).collect())
     };
     if !enabled {
         text.push_str("Authentication is not enabled, so clients on port 2379 need no login. To enable it: radioctl auth enable\n");
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_those_of_the_calendar() {
+    fn times_are_rfc_3339() {
         for (at_ms, text) in [(0, "1970-01-01T00:00:00Z"), (1_795_892_430_000, "2026-11-28T19:00:30Z"), (u64::MAX, "?")]
         {
             assert_eq!(time(at_ms), text);
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn an_audit_log_is_read_by_people() {
+    fn audit_log_shows_old_and_new_values() {
         let entry = AuditEntry {
             seq: 2,
             at_ms: 1_795_892_430_000,
@@ -126,14 +126,12 @@ mod tests {
             password: true,
         };
         let root = UserInfo { name: "root".into(), roles: vec!["owner".into()], ..UserInfo::default() };
-        insta::assert_snapshot!(users(&[operator.clone(), root], true, Look::default()), @r"
+        insta::assert_snapshot!(users(&[operator.clone(), root], true, OutputStyle::default()), @r"
         USER  ROLE                     LOGIN
         dj    operator of /dj/, etcds  password
         root  owner                    certificate
         ");
-        assert!(users(&[], false, Look::default()).contains("not enabled"));
+        assert!(users(&[], false, OutputStyle::default()).contains("not enabled"));
         assert!(added(&operator, "secret").contains("secret"));
     }
 }
-
-//~ look>style renewed>password_reset times_are_those_of_the_calendar>times_are_rfc_3339 an_audit_log_is_read_by_people>audit_log_shows_old_and_new_values

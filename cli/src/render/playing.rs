@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use autoradio_proto::admin::{MountInfo, Playing};
 
-use super::{Colour, Look};
+use super::{Colour, OutputStyle};
 use crate::{duration, on_air::playing_of, sanitize};
 
 /// `check` names this many impaired mounts and counts the rest.
 const NAMED_MAX: usize = 5;
 
-fn after(separator: &str, text: &str) -> String {
+fn prefixed(separator: &str, text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("{separator}{text}") }
 }
 
@@ -21,13 +21,20 @@ fn time(playing: &Playing) -> String {
 /// Short form for tables, such as `fallback 3 min`. The duration shows only its largest unit.
 pub(super) fn brief(playing: &Playing) -> String {
     let time = time(playing);
-    format!("{}{}", playing.kind, after(" ", &time.split(' ').take(2).collect::<Vec<_>>().join(" ")))
+    format!("{}{}", playing.kind, prefixed(" ", &time.split(' ').take(2).collect::<Vec<_>>().join(" ")))
 }
 
 /// Long form, such as `fallback silence for 3 min 2 s: the source stalled`, followed by the underlying error, if any.
 pub(super) fn full(playing: &Playing) -> String {
     let Playing { kind, name, reason, detail, .. } = playing;
-    [kind.clone(), after(" ", name), after(" for ", &time(playing)), after(": ", reason), after(": ", detail)].concat()
+    [
+        kind.clone(),
+        prefixed(" ", name),
+        prefixed(" for ", &time(playing)),
+        prefixed(": ", reason),
+        prefixed(": ", detail),
+    ]
+    .concat()
 }
 
 /// `/live.mp3 plays fallback silence for 3 min: the source stalled.`
@@ -37,7 +44,7 @@ pub(crate) fn playing_sentence(mount: &MountInfo) -> String {
         "{} plays {}{}.",
         mount.name,
         full(&playing),
-        after("; a source waits at ", &playing.waiting_sources.join(", "))
+        prefixed("; a source waits at ", &playing.waiting_sources.join(", "))
     )
 }
 
@@ -51,9 +58,7 @@ pub(crate) fn impaired_mounts<'a>(mounts: impl Iterator<Item = &'a MountInfo>) -
 }
 
 /// Formats each sentence as a warning that starts with `!`.
-pub(super) fn warnings(sentences: impl IntoIterator<Item = String>, look: Look) -> String {
-    let sign = look.paint(Colour::Poor, "!");
-    sentences.into_iter().map(|sentence| format!("{sign} {}\n", look.wrap(&sanitize::line(&sentence), 2))).collect()
+pub(super) fn warnings(sentences: impl IntoIterator<Item = String>, style: OutputStyle) -> String {
+    let sign = style.paint(Colour::Warning, "!");
+    sentences.into_iter().map(|sentence| format!("{sign} {}\n", style.wrap(&sanitize::line(&sentence), 2))).collect()
 }
-
-//~ look>style after>prefixed

@@ -3,22 +3,23 @@
 use autoradio_proto::admin::{ExplainRouteReply, RouteInfo};
 
 use super::{
-    Look,
+    OutputStyle,
     table::{Column, table},
 };
 use crate::sanitize;
 
 /// The table of nodes with their share of listeners, their score and the reason for it.
-pub(crate) fn route(route: &ExplainRouteReply, look: Look) -> String {
+pub(crate) fn route(route: &ExplainRouteReply, style: OutputStyle) -> String {
     let columns =
-        [("NODE", Column::Text), ("SHARE", Column::Number), ("SCORE", Column::Number), ("REASON", Column::Cut)];
-    let row =
-        |node: &RouteInfo| vec![node.node.clone(), format!("{} %", node.share), format!("{} %", node.score), why(node)];
+        [("NODE", Column::Text), ("SHARE", Column::Number), ("SCORE", Column::Number), ("REASON", Column::Truncated)];
+    let row = |node: &RouteInfo| {
+        vec![node.node.clone(), format!("{} %", node.share), format!("{} %", node.score), reason(node)]
+    };
     let policy = sanitize::line(&route.policy);
-    table(look, &columns, route.nodes.iter().map(row).collect()) + &format!("Policy: {policy}\n")
+    table(style, &columns, route.nodes.iter().map(row).collect()) + &format!("Policy: {policy}\n")
 }
 
-fn why(node: &RouteInfo) -> String {
+fn reason(node: &RouteInfo) -> String {
     let log = if node.has_log { "has the stream" } else { "would have to fetch the stream" };
     let address = if node.reachable { "" } else { "; no address in the listener's IP family" };
     match node.unfit.as_str() {
@@ -40,7 +41,7 @@ mod tests {
             RouteInfo { unfit: "it is drained".into(), reachable: false, ..node("host3") },
         ];
         let reply = ExplainRouteReply { policy: "listeners_score,weighted".into(), nodes };
-        insta::assert_snapshot!(route(&reply, Look::default()), @r"
+        insta::assert_snapshot!(route(&reply, OutputStyle::default()), @r"
         NODE   SHARE  SCORE  REASON
         host1  100 %   80 %  has the stream
         host2    0 %   90 %  would have to fetch the stream
@@ -49,5 +50,3 @@ mod tests {
         ");
     }
 }
-
-//~ look>style why>reason

@@ -5,7 +5,7 @@ use std::{cmp::Reverse, time::Duration};
 use autoradio_proto::admin::{MountInfo, NodeInfo, StatusReply};
 
 use super::{
-    Colour, Look, mount, playing,
+    Colour, OutputStyle, mount, playing,
     table::{Column, table},
     units::{count, mbit, plural},
 };
@@ -23,15 +23,16 @@ const ROWS_MIN: usize = 3;
 
 /// Formats the status. With `rows`, the text fits a terminal of that height: each section shows its most important
 /// items and counts the rest.
-pub(crate) fn status(reply: &StatusReply, look: Look, rows: Option<usize>) -> String {
-    let headline = headline(reply, look);
+pub(crate) fn status(reply: &StatusReply, style: OutputStyle, rows: Option<usize>) -> String {
+    let headline = headline(reply, style);
     // Without a majority, the first problem already reports that, in more detail.
-    let is_said = !reply.quorum && !reply.problems.is_empty();
-    let survival = if is_said { String::new() } else { format!("{}\n", look.wrap(&survival(reply), 0)) };
-    let (warnings, mut nodes, mut mounts) = (warnings(reply, look), nodes_by_urgency(reply), mounts_by_urgency(reply));
+    let is_reported = !reply.quorum && !reply.problems.is_empty();
+    let fault_tolerance =
+        if is_reported { String::new() } else { format!("{}\n", style.wrap(&fault_tolerance(reply), 0)) };
+    let (warnings, mut nodes, mut mounts) = (warnings(reply, style), nodes_by_urgency(reply), mounts_by_urgency(reply));
     let heights = [warnings.iter().map(|it| it.lines().count()).collect(), vec![1; nodes.len()], vec![1; mounts.len()]];
     // The shell's prompt takes the last row.
-    let taken = headline.lines().count() + survival.lines().count() + TABLE_LINES + 1;
+    let taken = headline.lines().count() + fault_tolerance.lines().count() + TABLE_LINES + 1;
     let shown = share_lines(&heights, rows.map_or(usize::MAX, |rows| rows.saturating_sub(taken)));
     let [more_warnings, more_nodes, more_mounts] =
         [(0, "problem"), (1, "node"), (2, "mount")].map(|(part, noun)| match heights[part].len() - shown[part] {
@@ -41,13 +42,15 @@ pub(crate) fn status(reply: &StatusReply, look: Look, rows: Option<usize>) -> St
     let (problems, impaired) = warnings[..shown[0]].split_at(shown[0].min(reply.problems.len()));
     nodes.truncate(shown[1]);
     nodes.sort_by(|a, b| {
-        let is_well = |node: &NodeInfo| more_nodes.is_empty() || !needs_attention(node);
-        is_well(a).cmp(&is_well(b)).then_with(|| alphanumeric_sort::compare_str(&a.name, &b.name))
+        let is_healthy = |node: &NodeInfo| more_nodes.is_empty() || !needs_attention(node);
+        is_healthy(a).cmp(&is_healthy(b)).then_with(|| alphanumeric_sort::compare_str(&a.name, &b.name))
     });
     mounts.truncate(shown[2]);
-    let (nodes, mounts) = (node_table(&nodes, look), mount::overview(mounts, look));
+    let (nodes, mounts) = (node_table(&nodes, style), mount::overview(mounts, style));
     let (impaired, problems) = (impaired.concat(), problems.concat());
-    format!("{headline}{impaired}{survival}{problems}{more_warnings}\n{nodes}{more_nodes}\n{mounts}{more_mounts}")
+    format!(
+        "{headline}{impaired}{fault_tolerance}{problems}{more_warnings}\n{nodes}{more_nodes}\n{mounts}{more_mounts}"
+    )
 }
 
 /// Computes how many problems, nodes and mounts fit into `lines`, given the height of each item. Each section shows at
@@ -83,11 +86,11 @@ fn share_lines(heights: &[Vec<usize>; 3], lines: usize) -> [usize; 3] {
 }
 
 /// The cluster's problems, then the impaired mounts, busiest first. Each ends with a line feed.
-fn warnings(reply: &StatusReply, look: Look) -> Vec<String> {
-    let sign = look.paint(if reply.quorum { Colour::Poor } else { Colour::Bad }, "!");
-    let problems = reply.problems.iter().map(|problem| format!("{sign} {}\n", look.wrap(&sanitize::line(problem), 2)));
+fn warnings(reply: &StatusReply, style: OutputStyle) -> Vec<String> {
+    let sign = style.paint(if reply.quorum { Colour::Warning } else { Colour::Bad }, "!");
+    let problems = reply.problems.iter().map(|problem| format!("{sign} {}\n", style.wrap(&sanitize::line(problem), 2)));
     let impaired = mounts_by_urgency(reply).into_iter().take_while(|mount| playing_of(mount).impaired);
-    problems.chain(impaired.map(|mount| playing::warnings([playing::playing_sentence(mount)], look))).collect()
+    problems.chain(impaired.map(|mount| playing::warnings([playing::playing_sentence(mount)], style))).collect()
 }
 
 /// Impaired mounts first, then the busiest, then those that are on air.
@@ -113,20 +116,20 @@ fn needs_attention(node: &NodeInfo) -> bool {
 }
 
 /// The first two lines: the cluster's name and health, then the totals.
-fn headline(reply: &StatusReply, look: Look) -> String {
+fn headline(reply: &StatusReply, style: OutputStyle) -> String {
     let name = if reply.domain.is_empty() { format!("cluster {}", reply.cluster_id) } else { reply.domain.clone() };
     let (sign, colour) = match reply.health.as_str() {
         "healthy" => ("●", Colour::Good),
         "unavailable" => ("✗", Colour::Bad),
-        _ => ("▲", Colour::Poor),
+        _ => ("▲", Colour::Warning),
     };
-    let well = reply.nodes.iter().filter(|node| node.state != "silent").count();
+    let up = reply.nodes.iter().filter(|node| node.state != "silent").count();
     let on_air = reply.mounts.iter().filter(|mount| is_on_air(mount)).count();
-    let heard = reply.nodes.iter().filter(|node| node.state != "silent");
-    let listeners = heard.map(|node| node.listeners).fold(0, u32::saturating_add);
-    let health = look.paint(colour, &format!("{sign} {}", sanitize::line(&reply.health)));
+    let reachable = reply.nodes.iter().filter(|node| node.state != "silent");
+    let listeners = reachable.map(|node| node.listeners).fold(0, u32::saturating_add);
+    let health = style.paint(colour, &format!("{sign} {}", sanitize::line(&reply.health)));
     let listeners = if listeners == 1 { "1 listener".into() } else { format!("{} listeners", count(listeners)) };
-    let nodes = format!("{well} of {} up", plural(reply.nodes.len(), "node"));
+    let nodes = format!("{up} of {} up", plural(reply.nodes.len(), "node"));
     let on_fallback = match reply.mounts.iter().filter(|mount| playing_of(mount).kind == "fallback").count() {
         0 => String::new(),
         count => format!(" ({count} on fallback)"),
@@ -134,14 +137,14 @@ fn headline(reply: &StatusReply, look: Look) -> String {
     let mounts = format!("{on_air} of {} on air{on_fallback}", plural(reply.mounts.len(), "mount"));
     format!(
         "{}  {health}  reported by {}, revision {}\n{nodes}, {mounts}, {listeners}\n",
-        look.paint(Colour::Strong, &sanitize::line(&name)),
+        style.paint(Colour::Bold, &sanitize::line(&name)),
         sanitize::line(&reply.answered_by),
         reply.revision,
     )
 }
 
 /// Describes how many voter failures the cluster can survive.
-pub(super) fn survival(reply: &StatusReply) -> String {
+pub(super) fn fault_tolerance(reply: &StatusReply) -> String {
     let without_majority = match reply.without_majority.as_str() {
         // Older nodes do not send this sentence.
         "" => "Running streams continue; new sources and configuration changes are rejected.".into(),
@@ -165,10 +168,10 @@ pub(super) fn survival(reply: &StatusReply) -> String {
     }
 }
 
-fn node_table(nodes: &[&NodeInfo], look: Look) -> String {
+fn node_table(nodes: &[&NodeInfo], style: OutputStyle) -> String {
     // Icecast has no column: it is enabled on all nodes or none, and a crash is listed as a problem.
     let columns = [
-        ("NODE", Column::Cut),
+        ("NODE", Column::Truncated),
         ("ROLE", Column::Text),
         ("STATE", Column::Text),
         ("LISTENERS", Column::Number),
@@ -176,7 +179,7 @@ fn node_table(nodes: &[&NodeInfo], look: Look) -> String {
         ("UPTIME", Column::Text),
         ("VERSION", Column::Text),
     ];
-    table(look, &columns, nodes.iter().copied().map(node).collect())
+    table(style, &columns, nodes.iter().copied().map(node).collect())
 }
 
 fn node(node: &NodeInfo) -> Vec<String> {
@@ -186,8 +189,8 @@ fn node(node: &NodeInfo) -> Vec<String> {
         ["-", "-", "-"].map(String::from)
     } else {
         [
-            of(count(node.listeners), node.max_clients),
-            of(mbit(node.sent_bytes_per_s), node.bwlimit_mbit_per_s),
+            with_limit(count(node.listeners), node.max_clients),
+            with_limit(mbit(node.sent_bytes_per_s), node.bwlimit_mbit_per_s),
             duration::show(Duration::from_secs(node.uptime_s)),
         ]
     });
@@ -205,18 +208,18 @@ pub(super) fn state(node: &NodeInfo) -> String {
 }
 
 /// Formats usage against a limit as `66/300`, or `66` if there is no limit.
-fn of(is: String, limit: u32) -> String {
-    if limit == 0 { is } else { format!("{is}/{}", count(limit)) }
+fn with_limit(value: String, limit: u32) -> String {
+    if limit == 0 { value } else { format!("{value}/{}", count(limit)) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::{super::example, *};
 
-    const TERMINAL: Look = Look { width: Some(80), colour: false };
+    const TERMINAL: OutputStyle = OutputStyle { width: Some(80), colour: false };
 
-    fn status(reply: &StatusReply, look: Look) -> String {
-        super::status(reply, look, look.width.map(|_| 24))
+    fn status(reply: &StatusReply, style: OutputStyle) -> String {
+        super::status(reply, style, style.width.map(|_| 24))
     }
 
     /// A cluster of 50 nodes and 1,000 mounts, in which `failed` nodes and `failed` mounts have a problem.
@@ -251,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn it_fills_the_screen_and_no_more() {
+    fn output_fills_the_screen_exactly() {
         for (failed, rows) in [0, 1, 20, 50].into_iter().flat_map(|failed| [16, 24, 70].map(|rows| (failed, rows))) {
             let text = super::status(&large(failed), TERMINAL, Some(rows));
             assert!(fits(&text) && text.lines().count() == rows - 1, "{text}");
@@ -260,7 +263,7 @@ mod tests {
 
     #[test]
     fn without_a_height_nothing_is_left_out_and_host2_comes_before_host10() {
-        let text = super::status(&large(20), Look::default(), None);
+        let text = super::status(&large(20), OutputStyle::default(), None);
         let first_words =
             |start| text.lines().filter(move |line| line.starts_with(start)).filter_map(|line| line.split(' ').next());
         assert!(first_words("host").eq((1..=50).map(|n| format!("host{n}"))), "{text}");
@@ -294,7 +297,7 @@ mod tests {
         let text = status(&example::impaired(), TERMINAL);
         assert!(fits(&text), "{text}");
         insta::assert_snapshot!(text);
-        assert!(mount::list(&example::impaired().mounts, Look::default()).contains("the server answers 404"));
+        assert!(mount::list(&example::impaired().mounts, OutputStyle::default()).contains("the server answers 404"));
         assert!(
             mount::show(&example::impaired().mounts[0]).contains("fallback silence for 3 min 5 s: the source stalled")
         );
@@ -307,7 +310,7 @@ mod tests {
 
     #[test]
     fn one_node_without_a_mount() {
-        insta::assert_snapshot!(status(&example::alone(), TERMINAL));
+        insta::assert_snapshot!(status(&example::single_node(), TERMINAL));
     }
 
     #[test]
@@ -318,24 +321,24 @@ mod tests {
     }
 
     #[test]
-    fn into_a_file_nothing_is_cut() {
-        insta::assert_snapshot!(status(&example::wide(), Look::default()));
+    fn redirected_output_is_not_truncated() {
+        insta::assert_snapshot!(status(&example::wide(), OutputStyle::default()));
     }
 
     #[test]
     fn colours_are_around_words_and_not_in_tables() {
-        let text = status(&example::healthy(), Look { colour: true, ..TERMINAL });
+        let text = status(&example::healthy(), OutputStyle { colour: true, ..TERMINAL });
         assert!(text.contains("\u{1b}[32m● healthy\u{1b}[0m"), "{text}");
         assert_eq!(text.matches('\u{1b}').count(), 4);
     }
 
     #[test]
-    fn what_it_survives_is_a_sentence() {
+    fn fault_tolerance_sentences() {
         let said = [(true, 1, 0), (true, 2, 0), (true, 3, 1), (true, 3, 0), (true, 5, 2), (false, 3, 0)].map(
-            |(quorum, voters, can_lose)| survival(&StatusReply { quorum, voters, can_lose, ..example::healthy() }),
+            |(quorum, voters, can_lose)| {
+                fault_tolerance(&StatusReply { quorum, voters, can_lose, ..example::healthy() })
+            },
         );
         insta::assert_snapshot!(said.join("\n"));
     }
 }
-
-//~ look>style is_said>is_reported is_well>is_healthy well>up heard>reachable of>with_limit is>value survival>fault_tolerance it_fills_the_screen_and_no_more>output_fills_the_screen_exactly what_it_survives_is_a_sentence>fault_tolerance_sentences into_a_file_nothing_is_cut>redirected_output_is_not_truncated

@@ -2,7 +2,7 @@
 
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Row, Table, presets::NOTHING};
 
-use super::Look;
+use super::OutputStyle;
 use crate::sanitize;
 
 /// How a column is laid out.
@@ -13,11 +13,11 @@ pub(super) enum Column {
     /// Right-aligned and never truncated.
     Number,
     /// Left-aligned, and truncated if the table is wider than the terminal.
-    Cut,
+    Truncated,
 }
 
 /// Formats a table with one line per row and a trailing newline.
-pub(super) fn table(look: Look, columns: &[(&str, Column)], rows: Vec<Vec<String>>) -> String {
+pub(super) fn table(style: OutputStyle, columns: &[(&str, Column)], rows: Vec<Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(NOTHING).set_truncation_indicator("…");
     table.set_header(columns.iter().map(|(title, _)| *title));
@@ -26,7 +26,7 @@ pub(super) fn table(look: Look, columns: &[(&str, Column)], rows: Vec<Vec<String
         row.max_height(1);
         table.add_row(row);
     }
-    if let Some(width) = look.width {
+    if let Some(width) = style.width {
         table.set_width(width).set_content_arrangement(ContentArrangement::Dynamic);
     }
     for (column, (_, kind)) in table.column_iter_mut().zip(columns) {
@@ -34,7 +34,7 @@ pub(super) fn table(look: Look, columns: &[(&str, Column)], rows: Vec<Vec<String
         if *kind == Column::Number {
             column.set_cell_alignment(CellAlignment::Right);
         }
-        if *kind != Column::Cut {
+        if *kind != Column::Truncated {
             column.set_constraint(ColumnConstraint::ContentWidth);
         }
     }
@@ -46,5 +46,3 @@ pub(super) fn pairs(rows: &[(&str, String)]) -> String {
     let width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or_default();
     rows.iter().map(|(name, value)| format!("  {name:width$}  {}\n", sanitize::line(value))).collect()
 }
-
-//~ look>style Cut>Truncated

@@ -5,17 +5,17 @@ use std::time::Duration;
 use autoradio_proto::admin::TokenInfo;
 
 use super::{
-    Look,
+    OutputStyle,
     table::{Column, table},
 };
 use crate::duration;
 
 /// The table of join tokens.
-pub(crate) fn tokens(tokens: &[TokenInfo], look: Look) -> String {
+pub(crate) fn tokens(tokens: &[TokenInfo], style: OutputStyle) -> String {
     if tokens.is_empty() {
         return "No join tokens. To create one: radioctl token create\n".into();
     }
-    let columns = [("TOKEN", Column::Text), ("ROLE", Column::Text), ("STATE", Column::Cut)];
+    let columns = [("TOKEN", Column::Text), ("ROLE", Column::Text), ("STATE", Column::Truncated)];
     let row = |token: &TokenInfo| {
         let state = match token.state.as_str() {
             "open" => format!("open, {} left", duration::show(Duration::from_secs(token.left_ms / 1_000))),
@@ -24,7 +24,7 @@ pub(crate) fn tokens(tokens: &[TokenInfo], look: Look) -> String {
         };
         vec![token.id.clone(), token.role.clone(), state]
     };
-    table(look, &columns, tokens.iter().map(row).collect())
+    table(style, &columns, tokens.iter().map(row).collect())
 }
 
 #[cfg(test)]
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_state_is_told() {
+    fn list_shows_each_state() {
         let token = |id: &str, state: &str| TokenInfo {
             id: id.into(),
             role: "voter".into(),
@@ -42,15 +42,13 @@ mod tests {
             ..TokenInfo::default()
         };
         let all = [token("a1", "open"), token("b2", "used"), token("c3", "expired"), token("d4", "revoked")];
-        insta::assert_snapshot!(tokens(&all, Look::default()), @r"
+        insta::assert_snapshot!(tokens(&all, OutputStyle::default()), @r"
         TOKEN  ROLE   STATE
         a1     voter  open, 1 min 30 s left
         b2     voter  used by host3
         c3     voter  expired
         d4     voter  revoked
         ");
-        assert!(tokens(&[], Look::default()).contains("token create"));
+        assert!(tokens(&[], OutputStyle::default()).contains("token create"));
     }
 }
-
-//~ look>style each_state_is_told>list_shows_each_state

@@ -1,7 +1,7 @@
 //! Extracts the caller's credentials from a request and its connection. The services on the client port and on the
 //! admin socket share this code.
 
-use autoradio_machine::{Caller, Credentials, LogIndex, Machine, MountName, Refusal, Right, Who};
+use autoradio_machine::{Caller, CallerIdentity, Credentials, LogIndex, Machine, MountName, Refusal, Right};
 use autoradio_runtime::input;
 use axum::http::{
     Extensions, HeaderMap,
@@ -46,7 +46,7 @@ fn name_of(list: &str, uid: u32) -> Option<String> {
 
 /// The credentials and address of a caller, before they are checked against the store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Asker {
+pub struct Requester {
     /// The credentials that the request presents.
     pub credentials: Credentials,
     /// The log entry that issued the token. The token is unknown on this node until that entry is applied.
@@ -56,7 +56,7 @@ pub struct Asker {
     scope: Option<Vec<MountName>>,
 }
 
-impl Asker {
+impl Requester {
     /// Extracts the credentials of a gRPC request.
     #[must_use]
     pub fn of<T>(request: &tonic::Request<T>) -> Self {
@@ -129,7 +129,7 @@ impl Asker {
     }
 
     /// Combines the verified identity with the caller's address and the current time.
-    pub(crate) fn caller(&self, who: Who) -> Caller {
+    pub(crate) fn caller(&self, who: CallerIdentity) -> Caller {
         let now_ms = jiff::Timestamp::now().as_millisecond();
         Caller { who, from: self.from.clone(), at_ms: u64::try_from(now_ms).unwrap_or(0) }
     }
@@ -146,55 +146,53 @@ fn token(headers: &HeaderMap) -> Option<&str> {
 mod tests {
     use super::*;
 
-    fn asker(headers: &[(HeaderName, &'static str)], extensions: &Extensions) -> Asker {
+    fn requester(headers: &[(HeaderName, &'static str)], extensions: &Extensions) -> Requester {
         let mut map = HeaderMap::new();
         for (name, value) in headers {
             map.insert(name.clone(), axum::http::HeaderValue::from_static(value));
         }
-        Asker::from_parts(extensions, &map)
+        Requester::from_parts(extensions, &map)
     }
 
     #[test]
-    fn tokens_come_before_certificates_and_the_admin_socket_before_both() {
+    fn admin_socket_overrides_token_and_token_overrides_certificate() {
         let mut extensions = Extensions::new();
-        assert_eq!(asker(&[], &extensions).credentials, Credentials::None);
+        assert_eq!(requester(&[], &extensions).credentials, Credentials::None);
         extensions.insert(PeerCommonName("anna".into()));
         extensions.insert(PeerAddress(([10, 0, 0, 9], 7).into()));
-        let by_name = asker(&[], &extensions);
+        let by_name = requester(&[], &extensions);
         assert_eq!(
             (by_name.credentials, by_name.from.as_str()),
             (Credentials::CommonName("anna".into()), "10.0.0.9:7")
         );
-        let by_token = asker(&[(TOKEN, "abc.17")], &extensions);
-        assert_eq!((&by_token.credentials, by_token.token_index), (&Asker::by_token("abc.17").credentials, 17));
-        assert_eq!(asker(&[(AUTHORIZATION, "Bearer abc.17")], &extensions), by_token);
-        assert_eq!(asker(&[(AUTHORIZATION, "abc.17")], &extensions), by_token);
+        let by_token = requester(&[(TOKEN, "abc.17")], &extensions);
+        assert_eq!((&by_token.credentials, by_token.token_index), (&Requester::by_token("abc.17").credentials, 17));
+        assert_eq!(requester(&[(AUTHORIZATION, "Bearer abc.17")], &extensions), by_token);
+        assert_eq!(requester(&[(AUTHORIZATION, "abc.17")], &extensions), by_token);
         assert_eq!(
-            asker(&[(AUTHORIZATION, "Basic YTpi")], &extensions).credentials,
+            requester(&[(AUTHORIZATION, "Basic YTpi")], &extensions).credentials,
             Credentials::CommonName("anna".into())
         );
         extensions.insert(SocketUser("root".into()));
-        assert_eq!(asker(&[(TOKEN, "abc.17")], &extensions).credentials, Credentials::Trusted("root".into()));
+        assert_eq!(requester(&[(TOKEN, "abc.17")], &extensions).credentials, Credentials::Trusted("root".into()));
     }
 
     /// In etcd's CVE-2018-16886, gateway requests carried the server's certificate, and its common name was accepted as
     /// a user name.
     #[test]
-    fn cve_2018_16886_no_certificate_speaks_for_the_gateway() {
+    fn cve_2018_16886_certificate_does_not_authenticate_gateway_requests() {
         let mut extensions = Extensions::new();
         extensions.insert(PeerCommonName("root".into()));
-        assert_eq!(asker(&[(GATEWAY, "x")], &extensions).credentials, Credentials::None);
-        let with_token = asker(&[(GATEWAY, "x"), (TOKEN, "t")], &extensions);
-        assert_eq!(with_token.credentials, Asker::by_token("t").credentials);
+        assert_eq!(requester(&[(GATEWAY, "x")], &extensions).credentials, Credentials::None);
+        let with_token = requester(&[(GATEWAY, "x"), (TOKEN, "t")], &extensions);
+        assert_eq!(with_token.credentials, Requester::by_token("t").credentials);
     }
 
     #[test]
-    fn users_are_named_as_the_system_has_them() {
+    fn user_names_come_from_passwd() {
         let list = "root:x:0:0:root:/root:/bin/bash\nbroken\nanna:x:1000:1000::/home/anna:/bin/sh\n";
         assert_eq!(name_of(list, 1000).as_deref(), Some("anna"));
         assert_eq!(name_of(list, 5), None);
         assert!(SocketUser::of(u32::MAX - 1).0.starts_with("uid "));
     }
 }
-
-//~ Asker>Requester asker>requester tokens_come_before_certificates_and_the_admin_socket_before_both>admin_socket_overrides_token_and_token_overrides_certificate cve_2018_16886_no_certificate_speaks_for_the_gateway>cve_2018_16886_certificate_does_not_authenticate_gateway_requests users_are_named_as_the_system_has_them>user_names_come_from_passwd

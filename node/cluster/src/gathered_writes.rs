@@ -19,39 +19,39 @@ use tonic::transport::server::Connected;
 
 /// Shorter writes are buffered until the next write or flush, because h2 writes a large frame's header and payload
 /// separately.
-const SHORT_BYTES: usize = 2_048;
+const BUFFER_BYTES_MAX: usize = 2_048;
 
 /// A connection that coalesces its writes.
 ///
 /// It reports no support for vectored writes. h2 then copies all frames under 1 KiB into one buffer, instead of only
 /// those under 256 bytes.
-pub struct Gathered<S> {
+pub struct CoalescingStream<S> {
     stream: S,
-    turn: Turn,
+    phase: WritePhase,
     /// Short writes that have not been passed to `stream` yet.
-    held: Vec<u8>,
+    buffered: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Turn {
+enum WritePhase {
     /// Nothing is being written.
     Idle,
     /// A write is pending, and the task has yielded to the other ready tasks.
-    Waits,
+    Yielded,
     /// Writes go through until the connection next polls for a read.
-    Writes,
+    Writing,
 }
 
-impl<S> Gathered<S> {
+impl<S> CoalescingStream<S> {
     /// Wraps `stream`.
     #[must_use]
     pub fn new(stream: S) -> Self {
-        Self { stream, turn: Turn::Idle, held: Vec::new() }
+        Self { stream, phase: WritePhase::Idle, buffered: Vec::new() }
     }
 
-    fn is_turn(&mut self, cx: &Context<'_>) -> bool {
-        if self.turn == Turn::Idle {
-            self.turn = Turn::Waits;
+    fn may_write(&mut self, cx: &Context<'_>) -> bool {
+        if self.phase == WritePhase::Idle {
+            self.phase = WritePhase::Yielded;
             // A task that wakes itself is scheduled after all tasks that are already ready.
             cx.waker().wake_by_ref();
             return false;
@@ -60,10 +60,10 @@ impl<S> Gathered<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> Gathered<S> {
-    fn poll_held(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.held.is_empty() {
-            let written = ready!(Pin::new(&mut self.stream).poll_write(cx, &self.held))?;
+impl<S: AsyncWrite + Unpin> CoalescingStream<S> {
+    fn poll_write_buffered(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.buffered.is_empty() {
+            let written = ready!(Pin::new(&mut self.stream).poll_write(cx, &self.buffered))?;
             self.release(written)?;
         }
         Poll::Ready(Ok(()))
@@ -74,13 +74,13 @@ impl<S: AsyncWrite + Unpin> Gathered<S> {
         if written == 0 {
             return Err(io::ErrorKind::WriteZero.into());
         }
-        let of_held = written.min(self.held.len());
-        self.held.drain(..of_held);
-        Ok(written - of_held)
+        let from_buffer = written.min(self.buffered.len());
+        self.buffered.drain(..from_buffer);
+        Ok(written - from_buffer)
     }
 }
 
-impl<S: Connected> Connected for Gathered<S> {
+impl<S: Connected> Connected for CoalescingStream<S> {
     type ConnectInfo = S::ConnectInfo;
 
     fn connect_info(&self) -> S::ConnectInfo {
@@ -88,45 +88,46 @@ impl<S: Connected> Connected for Gathered<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Gathered<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for CoalescingStream<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         // h2 polls for a read before it writes, so a write phase begins and ends here.
-        self.turn = if self.turn == Turn::Waits { Turn::Writes } else { Turn::Idle };
+        self.phase = if self.phase == WritePhase::Yielded { WritePhase::Writing } else { WritePhase::Idle };
         Pin::new(&mut self.stream).poll_read(cx, buf)
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Gathered<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for CoalescingStream<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        if !self.is_turn(cx) {
+        if !self.may_write(cx) {
             return Poll::Pending;
         }
-        if self.held.len() + buf.len() <= SHORT_BYTES {
-            self.held.extend_from_slice(buf);
+        if self.buffered.len() + buf.len() <= BUFFER_BYTES_MAX {
+            self.buffered.extend_from_slice(buf);
             return Poll::Ready(Ok(buf.len()));
         }
         loop {
             let gathered = &mut *self;
-            let (stream, both) = (Pin::new(&mut gathered.stream), [IoSlice::new(&gathered.held), IoSlice::new(buf)]);
+            let (stream, both) =
+                (Pin::new(&mut gathered.stream), [IoSlice::new(&gathered.buffered), IoSlice::new(buf)]);
             let written = match &both {
-                _ if gathered.held.is_empty() => return stream.poll_write(cx, buf),
+                _ if gathered.buffered.is_empty() => return stream.poll_write(cx, buf),
                 both if stream.is_write_vectored() => ready!(stream.poll_write_vectored(cx, both))?,
-                [held, _] => ready!(stream.poll_write(cx, held))?,
+                [buffered, _] => ready!(stream.poll_write(cx, buffered))?,
             };
-            let of_these = self.release(written)?;
-            if of_these > 0 {
-                return Poll::Ready(Ok(of_these));
+            let from_input = self.release(written)?;
+            if from_input > 0 {
+                return Poll::Ready(Ok(from_input));
             }
         }
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.poll_held(cx))?;
+        ready!(self.poll_write_buffered(cx))?;
         Pin::new(&mut self.stream).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.poll_held(cx))?;
+        ready!(self.poll_write_buffered(cx))?;
         Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }
@@ -145,15 +146,15 @@ mod tests {
 
     /// A mock socket that accepts a limited number of bytes per write and records each write.
     struct Socket {
-        most: usize,
+        write_bytes_max: usize,
         vectored: bool,
         writes: Vec<Vec<u8>>,
         closed: bool,
     }
 
     impl Socket {
-        fn taking(most: usize) -> Self {
-            Self { most, vectored: true, writes: Vec::new(), closed: false }
+        fn taking(write_bytes_max: usize) -> Self {
+            Self { write_bytes_max, vectored: true, writes: Vec::new(), closed: false }
         }
     }
 
@@ -165,7 +166,7 @@ mod tests {
 
     impl AsyncWrite for Socket {
         fn poll_write(mut self: Pin<&mut Self>, _: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-            let taken = buf.len().min(self.most);
+            let taken = buf.len().min(self.write_bytes_max);
             self.writes.push(buf[..taken].to_vec());
             Poll::Ready(Ok(taken))
         }
@@ -193,24 +194,24 @@ mod tests {
     }
 
     #[derive(Default)]
-    struct Woken(AtomicUsize);
+    struct WakeCounter(AtomicUsize);
 
-    impl Wake for Woken {
+    impl Wake for WakeCounter {
         fn wake(self: Arc<Self>) {
             self.0.fetch_add(1, Relaxed);
         }
     }
 
-    fn read(gathered: &mut Gathered<Socket>, cx: &mut Context<'_>) {
+    fn read(gathered: &mut CoalescingStream<Socket>, cx: &mut Context<'_>) {
         let mut buf = [0; 8];
         assert!(Pin::new(gathered).poll_read(cx, &mut ReadBuf::new(&mut buf)).is_pending());
     }
 
-    fn write(gathered: &mut Gathered<Socket>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<usize> {
+    fn write(gathered: &mut CoalescingStream<Socket>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<usize> {
         Pin::new(gathered).poll_write(cx, buf).map(|written| written.expect("the mock socket never fails"))
     }
 
-    fn write_all(gathered: &mut Gathered<Socket>, cx: &mut Context<'_>, mut buf: &[u8]) {
+    fn write_all(gathered: &mut CoalescingStream<Socket>, cx: &mut Context<'_>, mut buf: &[u8]) {
         while !buf.is_empty() {
             let Poll::Ready(written) = write(gathered, cx, buf) else { panic!("the write should not yield") };
             buf = &buf[written..];
@@ -218,9 +219,9 @@ mod tests {
     }
 
     #[test]
-    fn others_have_their_turn_before_a_burst_and_not_within_it() {
-        let woken = Arc::new(Woken::default());
-        let (waker, mut gathered) = (Waker::from(woken.clone()), Gathered::new(Socket::taking(usize::MAX)));
+    fn yields_once_before_each_burst_of_writes() {
+        let woken = Arc::new(WakeCounter::default());
+        let (waker, mut gathered) = (Waker::from(woken.clone()), CoalescingStream::new(Socket::taking(usize::MAX)));
         let mut cx = Context::from_waker(&waker);
         for burst in 1..=2 {
             read(&mut gathered, &mut cx);
@@ -238,21 +239,23 @@ mod tests {
     }
 
     #[test]
-    fn every_byte_is_written_once_and_in_order_however_the_socket_takes_them() {
+    fn partial_writes_keep_every_byte_in_order() {
         let waker = Waker::noop();
         let mut cx = Context::from_waker(waker);
-        let large = vec![7; SHORT_BYTES + 1];
-        for (most, vectored) in [(usize::MAX, true), (1_000, true), (3, true), (usize::MAX, false), (1_000, false)] {
-            let mut gathered = Gathered::new(Socket { vectored, ..Socket::taking(most) });
-            gathered.turn = Turn::Writes;
-            for piece in [b"head".as_slice(), &large, b"another", b"tail"] {
-                write_all(&mut gathered, &mut cx, piece);
+        let large = vec![7; BUFFER_BYTES_MAX + 1];
+        for (write_bytes_max, vectored) in
+            [(usize::MAX, true), (1_000, true), (3, true), (usize::MAX, false), (1_000, false)]
+        {
+            let mut gathered = CoalescingStream::new(Socket { vectored, ..Socket::taking(write_bytes_max) });
+            gathered.phase = WritePhase::Writing;
+            for chunk in [b"head".as_slice(), &large, b"another", b"tail"] {
+                write_all(&mut gathered, &mut cx, chunk);
             }
             assert!(Pin::new(&mut gathered).poll_shutdown(&mut cx).is_ready());
             let written = gathered.stream.writes.concat();
             assert_eq!(written, [b"head".as_slice(), &large, b"another", b"tail"].concat());
             assert!(gathered.stream.closed, "shutdown follows the buffered data");
-            if most == usize::MAX && vectored {
+            if write_bytes_max == usize::MAX && vectored {
                 assert_eq!(
                     gathered.stream.writes.len(),
                     2,
@@ -262,5 +265,3 @@ mod tests {
         }
     }
 }
-
-//~ Gathered>CoalescingStream Turn>WritePhase turn>phase Waits>Yielded Writes>Writing is_turn>may_write held>buffered poll_held>poll_write_buffered of_held>from_buffer of_these>from_input SHORT_BYTES>BUFFER_BYTES_MAX most>write_bytes_max Woken>WakeCounter piece>chunk others_have_their_turn_before_a_burst_and_not_within_it>yields_once_before_each_burst_of_writes every_byte_is_written_once_and_in_order_however_the_socket_takes_them>partial_writes_keep_every_byte_in_order

@@ -22,4 +22,4 @@ pub mod tls;
 pub mod trust;
 pub mod view;
 
-pub use gathered_writes::Gathered;
+pub use gathered_writes::CoalescingStream;

@@ -4,12 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_placement::{
     ClusterView,
-    cluster_log::{Chronicle, Line},
-    reach::Told,
+    cluster_log::{ClusterLog, Line},
+    reach::ReachabilityReport,
 };
 use autoradio_runtime::aligned;
 use autoradio_store::RaftStatus;
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -52,28 +52,28 @@ impl ViewHandle {
 }
 
 /// The longest time between two views. Load reports age, and their counters change, without triggering a rebuild.
-const REFRESH: Duration = Duration::from_millis(500);
+const REFRESH_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
 /// The shortest time between two views. With a thousand mounts, building a view is expensive.
-const SETTLE: Duration = Duration::from_millis(20);
+const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(20);
 
 /// Logs each change in the cluster's state once, until `stop`.
-pub fn tell(
+pub fn log_cluster_changes(
     view: ViewHandle,
     raft: RaftHandle,
-    chronicle: &mut Chronicle,
+    chronicle: &mut ClusterLog,
     stop: CancellationToken,
 ) -> BoxFuture<'_, ()> {
     Box::pin(async move {
-        let mut pictures = view.watch();
+        let mut views = view.watch();
         loop {
-            for line in chronicle.look(&pictures.latest(), raft.now_ms()) {
+            for line in chronicle.poll(&views.latest(), raft.now_ms()) {
                 match line {
                     Line::Warn(text) => tracing::warn!("{text}"),
                     Line::Info(text) => tracing::info!("{text}"),
                 }
             }
-            if !matches!(stop.run_until_cancelled(pictures.changed()).await, Some(Ok(()))) {
+            if !matches!(stop.run_until_cancelled(views.changed()).await, Some(Ok(()))) {
                 return;
             }
         }
@@ -82,12 +82,12 @@ pub fn tell(
 
 /// Builds a view from the current state.
 #[must_use]
-pub fn picture(raft: &RaftHandle, loads: &Loads) -> ClusterView {
+pub fn build_view(raft: &RaftHandle, loads: &Loads) -> ClusterView {
     let (me, status) = (raft.node_id(), raft.status());
-    let mut told = loads.told();
+    let mut told = loads.reachability_reports();
     // This node's own reachability data is newer than its last report.
-    let unreached = Arc::new(raft.peers().doors().unreached());
-    told.insert(me, Told { unreached, ..Told::default() });
+    let unreached = Arc::new(raft.peers().reachability().unreached());
+    told.insert(me, ReachabilityReport { unreached, ..ReachabilityReport::default() });
     ClusterView {
         me,
         catalog: raft.catalog(),
@@ -96,18 +96,18 @@ pub fn picture(raft: &RaftHandle, loads: &Loads) -> ClusterView {
         leader: status.leader,
         voters: status.voters,
         voter_sets: status.voter_sets,
-        loads: loads.heard(),
-        told,
+        loads: loads.reports(),
+        reachability: told,
     }
 }
 
 /// Whether `view` matches the Raft status. Most status fields change with every entry and are not part of a view.
-fn shows(view: &ClusterView, status: &RaftStatus) -> bool {
+fn is_current(view: &ClusterView, status: &RaftStatus) -> bool {
     view.leader == status.leader && view.voter_sets == status.voter_sets
 }
 
 /// Publishes a new view after every significant change, until `stop`.
-pub fn keep_view(
+pub fn publish_views(
     raft: RaftHandle,
     loads: Loads,
     sender: watch::Sender<Arc<ClusterView>>,
@@ -118,20 +118,18 @@ pub fn keep_view(
         loop {
             catalog.mark_unchanged();
             reports.mark_unchanged();
-            let shown = Arc::new(picture(&raft, &loads));
-            sender.send_replace(shown.clone());
+            let published = Arc::new(build_view(&raft, &loads));
+            sender.send_replace(published.clone());
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = aligned::sleep(REFRESH) => continue,
+                () = aligned::sleep(REFRESH_INTERVAL_MAX) => continue,
                 Ok(()) = catalog.changed() => {}
-                Ok(_) = status.until(|status| !shows(&shown, status)) => {}
+                Ok(_) = status.until(|status| !is_current(&published, status)) => {}
                 Ok(()) = reports.changed() => {}
             }
-            if stop.run_until_cancelled(tokio::time::sleep(SETTLE)).await.is_none() {
+            if stop.run_until_cancelled(tokio::time::sleep(REFRESH_INTERVAL_MIN)).await.is_none() {
                 return;
             }
         }
     })
 }
-
-//~ REFRESH>REFRESH_INTERVAL_MAX SETTLE>REFRESH_INTERVAL_MIN tell>log_cluster_changes pictures>views picture>build_view shows>is_current shown>published keep_view>publish_views

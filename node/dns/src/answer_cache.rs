@@ -17,29 +17,29 @@ use crate::{
 };
 
 /// The record types that resolvers, browsers and CAs commonly query. Only these are cached.
-const KINDS: [RecordType; 9] = {
+const CACHED_TYPES: [RecordType; 9] = {
     use RecordType::{A, AAAA, CAA, CNAME, HTTPS, MX, NS, SOA, TXT};
     [A, AAAA, HTTPS, NS, SOA, TXT, MX, CAA, CNAME]
 };
 /// Number of randomized address responses cached for the apex. The next view, at most 500 ms later, draws new ones.
-const ORDERS: usize = 16;
+const ADDRESS_ORDERS: usize = 16;
 
 /// Holds `None` if the response cannot be encoded.
 type Slot = OnceLock<Option<Template>>;
 
 /// A snapshot of a zone with its cached responses. The zone's names bound its size, whatever clients query.
-pub(super) struct Prepared<Z> {
+pub(super) struct AnswerCache<Z> {
     pub(super) zone: Arc<Z>,
     /// Like the keys of `names`, in lower case and in wire format.
     apex: Vec<u8>,
     /// The apex's A responses, then its AAAA responses.
-    addresses: [[Slot; ORDERS]; 2],
-    names: BTreeMap<Vec<u8>, [Slot; KINDS.len()]>,
+    addresses: [[Slot; ADDRESS_ORDERS]; 2],
+    names: BTreeMap<Vec<u8>, [Slot; CACHED_TYPES.len()]>,
     no_such_name: Slot,
 }
 
-impl<Z: Zone> Prepared<Z> {
-    pub(super) fn of(zone: Arc<Z>) -> Self {
+impl<Z: Zone> AnswerCache<Z> {
+    pub(super) fn new(zone: Arc<Z>) -> Self {
         let names: Vec<Vec<u8>> = zone.names().iter().filter_map(|name| name.to_lowercase().to_bytes().ok()).collect();
         Self {
             zone,
@@ -51,15 +51,17 @@ impl<Z: Zone> Prepared<Z> {
     }
 
     /// Returns the cached response, or `None` for an uncommon query. `random` selects the order of addresses.
-    pub(super) fn find(&self, query: &Query<'_>, dice: u8) -> Option<&Template> {
+    pub(super) fn find(&self, query: &Query<'_>, random: u8) -> Option<&Template> {
         let kind = RecordType::from(query.kind);
-        let column = KINDS.iter().position(|known| *known == kind)?;
+        let column = CACHED_TYPES.iter().position(|known| *known == kind)?;
         let mut lower = [0; NAME_BYTES_MAX];
         let name = lower.get_mut(..query.name.len())?;
         name.copy_from_slice(query.name);
         name.make_ascii_lowercase();
         let (slot, code) = match (self.addresses.get(column), self.names.get(&*name)) {
-            (Some(orders), _) if *name == self.apex => (&orders[usize::from(dice) % ORDERS], ResponseCode::NoError),
+            (Some(orders), _) if *name == self.apex => {
+                (&orders[usize::from(random) % ADDRESS_ORDERS], ResponseCode::NoError)
+            }
             (_, Some(slots)) => (&slots[column], ResponseCode::NoError),
             _ if suffixes(name).any(|suffix| suffix == self.apex) => (&self.no_such_name, ResponseCode::NXDomain),
             _ => return None,
@@ -90,5 +92,3 @@ fn suffixes(name: &[u8]) -> impl Iterator<Item = &[u8]> {
         name.get(1 + usize::from(*name.first()?)..).filter(|rest| !rest.is_empty())
     })
 }
-
-//~ Prepared>AnswerCache of>new dice>random KINDS>CACHED_TYPES ORDERS>ADDRESS_ORDERS

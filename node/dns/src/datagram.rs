@@ -17,18 +17,18 @@ use nix::{
 use socket2::{MsgHdr, SockAddr, SockRef};
 
 /// A UDP socket that remembers the destination address of the last query.
-pub(super) struct Datagrams {
+pub(super) struct ReplySocket {
     socket: UdpSocket,
     /// The packet-info control message, received with a query and sent back with the response. Empty if the socket is
     /// bound to a single address.
     control: Vec<u8>,
     /// Offset of the interface index in `control`.
-    device_at: usize,
+    ifindex_offset: usize,
 }
 
-impl Datagrams {
+impl ReplySocket {
     pub(super) fn new(socket: UdpSocket) -> io::Result<Self> {
-        let (control, device_at) = match socket.local_addr()? {
+        let (control, ifindex_offset) = match socket.local_addr()? {
             own if !own.ip().is_unspecified() => (Vec::new(), 0),
             SocketAddr::V4(_) => {
                 setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?;
@@ -40,7 +40,7 @@ impl Datagrams {
                 (nix::cmsg_space!(in6_pktinfo), offset_of!(in6_pktinfo, ipi6_ifindex))
             }
         };
-        Ok(Self { socket, control, device_at: size_of::<cmsghdr>() + device_at })
+        Ok(Self { socket, control, ifindex_offset: size_of::<cmsghdr>() + ifindex_offset })
     }
 
     /// Receives a query. Returns its length and the client's address.
@@ -67,13 +67,13 @@ impl Datagrams {
     }
 
     /// Responds to the last query. Fails instead of blocking if the send buffer is full.
-    pub(super) fn answer(&mut self, bytes: &[u8], client: SocketAddr) -> io::Result<usize> {
+    pub(super) fn reply(&mut self, bytes: &[u8], client: SocketAddr) -> io::Result<usize> {
         let (socket, to) = (SockRef::from(&self.socket), SockAddr::from(client));
         if self.control.is_empty() {
             return socket.send_to_with_flags(bytes, &to, MSG_DONTWAIT);
         }
         // Clear the interface index: the return route may use another interface.
-        self.control[self.device_at..][..size_of::<u32>()].fill(0);
+        self.control[self.ifindex_offset..][..size_of::<u32>()].fill(0);
         let parts = [IoSlice::new(bytes)];
         socket.sendmsg(&MsgHdr::new().with_addr(&to).with_buffers(&parts).with_control(&self.control), MSG_DONTWAIT)
     }
@@ -84,21 +84,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_answer_comes_from_the_address_that_was_asked() {
+    fn response_is_sent_from_the_queried_address() {
         // Not every machine has IPv6.
         let sockets = [Some(UdpSocket::bind("0.0.0.0:0").unwrap()), UdpSocket::bind("[::]:0").ok()];
         for socket in sockets.into_iter().flatten() {
             let port = socket.local_addr().unwrap().port();
-            let (mut server, client) = (Datagrams::new(socket).unwrap(), UdpSocket::bind("127.0.0.1:0").unwrap());
+            let (mut server, client) = (ReplySocket::new(socket).unwrap(), UdpSocket::bind("127.0.0.1:0").unwrap());
             for asked in [9, 8].map(|last| SocketAddr::from(([127, 0, 0, last], port))) {
                 client.send_to(b"who", asked).unwrap();
                 let (length, from) = server.receive(&mut [0; 8]).unwrap();
                 assert_eq!(length, 3);
-                server.answer(b"me", from).unwrap();
+                server.reply(b"me", from).unwrap();
                 assert_eq!(client.recv_from(&mut [0; 8]).unwrap(), (2, asked));
             }
         }
     }
 }
-
-//~ Datagrams>ReplySocket device_at>ifindex_offset answer>reply the_answer_comes_from_the_address_that_was_asked>response_is_sent_from_the_queried_address

@@ -15,7 +15,7 @@ pub(super) const MAX_UDP_PAYLOAD: u16 = 1_232;
 /// The size limit of a response. A larger response is sent without records and with TC=1, so the client retries over
 /// TCP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Room {
+pub(super) enum SizeLimit {
     /// No records, because the client is over the rate limit.
     None,
     /// The UDP payload size that the client advertises.
@@ -49,13 +49,13 @@ impl Reply {
 /// A snapshot of a DNS zone.
 pub(super) trait Zone: Send + Sync + 'static {
     /// Answers one question. `qname` has the client's letter case, which owner names preserve.
-    fn reply(&self, asked: &Name, kind: RecordType, class: DNSClass) -> Reply;
+    fn reply(&self, qname: &Name, kind: RecordType, class: DNSClass) -> Reply;
     /// All names that exist, the apex first.
     fn names(&self) -> Vec<Name>;
 }
 
 /// Returns the encoded response to an encoded request, or `None` if nothing should be sent.
-pub(super) fn respond(zone: &impl Zone, bytes: &[u8], room: Room) -> Option<Vec<u8>> {
+pub(super) fn respond(zone: &impl Zone, bytes: &[u8], size_limit: SizeLimit) -> Option<Vec<u8>> {
     let &[id_high, id_low, flags, _, ref counts @ ..] = bytes.first_chunk::<12>()?;
     // hickory allocates space for as many records as the header claims, so accept only one question and a few records.
     let request =
@@ -64,13 +64,14 @@ pub(super) fn respond(zone: &impl Zone, bytes: &[u8], room: Room) -> Option<Vec<
         let (id, op_code) = (u16::from_be_bytes([id_high, id_low]), OpCode::from_u8((flags >> 3) & 0x0f));
         return Message::error_msg(id, op_code, ResponseCode::FormErr).to_vec().ok();
     };
-    let response = if room == Room::None { with_reply(&request, Reply::default()) } else { response(zone, &request) };
+    let response =
+        if size_limit == SizeLimit::None { with_reply(&request, Reply::default()) } else { response(zone, &request) };
     let whole =
         response.to_vec().inspect_err(|error| tracing::debug!(%error, "failed to encode a DNS response")).ok()?;
-    match room {
-        Room::Stream => Some(whole),
-        Room::Datagram if whole.len() <= usize::from(response.max_payload()) => Some(whole),
-        Room::Datagram | Room::None => response.truncate().to_vec().ok(),
+    match size_limit {
+        SizeLimit::Stream => Some(whole),
+        SizeLimit::Datagram if whole.len() <= usize::from(response.max_payload()) => Some(whole),
+        SizeLimit::Datagram | SizeLimit::None => response.truncate().to_vec().ok(),
     }
 }
 
@@ -83,13 +84,13 @@ fn decide(zone: &impl Zone, request: &Message) -> Reply {
     if request.metadata.op_code != OpCode::Query {
         return Reply::error(ResponseCode::NotImp);
     }
-    let [asked] = &request.queries[..] else { return Reply::error(ResponseCode::FormErr) };
+    let [question] = &request.queries[..] else { return Reply::error(ResponseCode::FormErr) };
     if request.version() > 0 {
         return Reply::error(ResponseCode::BADVERS);
     }
-    let reply = || zone.reply(asked.name(), asked.query_type(), asked.query_class());
+    let reply = || zone.reply(question.name(), question.query_type(), question.query_class());
     catch_unwind(AssertUnwindSafe(reply)).unwrap_or_else(|_| {
-        tracing::error!(name = %asked.name(), kind = %asked.query_type(), "panic while answering a DNS query; this is a bug");
+        tracing::error!(name = %question.name(), kind = %question.query_type(), "panic while answering a DNS query; this is a bug");
         Reply::error(ResponseCode::ServFail)
     })
 }
@@ -110,5 +111,3 @@ fn with_reply(request: &Message, reply: Reply) -> Message {
     });
     response
 }
-
-//~ Room>SizeLimit room>size_limit asked#0>qname asked#1>question

@@ -34,15 +34,15 @@ use autoradio_placement::{
     ClusterView,
     health::{DNS_IDLE, DNS_OFF, DNS_SERVING},
 };
-use autoradio_runtime::{backoff::Backoff, port_owner, supervisor::Lasting};
-use autoradio_watched::News;
+use autoradio_runtime::{backoff::Backoff, port_owner, supervisor::Supervisor};
+use autoradio_watched::WatchReceiverExt;
 use tokio::time::timeout;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use self::{rate_limit::RateLimit, server::Server};
 
 /// Initial and maximum delay before a failed bind is retried.
-const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+const BIND_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
 /// A failure to listen on an address.
 #[derive(Debug, thiserror::Error)]
@@ -60,15 +60,15 @@ impl DnsError {
 }
 
 /// How long to wait for the socket loops to stop. They normally stop at once.
-const END_LIMIT: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serves DNS on all of `ctx.listen` whenever the cluster has a domain, until the node stops. A failed bind is retried,
 /// and reported in `ctx.metrics.state`.
-pub fn start(ctx: Context, lasting: &Lasting) {
-    lasting.keep("DNS server", ctx, |ctx, stop| Box::pin(keep(ctx, stop)));
+pub fn start(ctx: Context, supervisor: &Supervisor) {
+    supervisor.supervise("DNS server", ctx, |ctx, stop| Box::pin(run(ctx, stop)));
 }
 
-async fn keep(ctx: &Context, stop: CancellationToken) {
+async fn run(ctx: &Context, stop: CancellationToken) {
     if ctx.listen.is_empty() {
         ctx.metrics.state.set(DNS_OFF.into());
         return stop.cancelled().await;
@@ -90,8 +90,8 @@ async fn keep(ctx: &Context, stop: CancellationToken) {
         }
         drop(ended);
         tasks.close();
-        if timeout(END_LIMIT, tasks.wait()).await.is_err() {
-            tracing::warn!("some DNS sockets did not close within {END_LIMIT:?}");
+        if timeout(SHUTDOWN_TIMEOUT, tasks.wait()).await.is_err() {
+            tracing::warn!("some DNS sockets did not close within {SHUTDOWN_TIMEOUT:?}");
         }
         if stop.is_cancelled() {
             return;
@@ -108,11 +108,11 @@ fn has_domain(view: &Arc<ClusterView>) -> bool {
 async fn serve(ctx: &Context, stop: &CancellationToken, tasks: &TaskTracker) {
     let (zones, limit) = (ctx.view.clone(), RateLimit::new(ctx.rate_limit_per_s));
     let server = Server::new(zones, limit, ctx.connections, ctx.metrics.clone(), stop.clone(), tasks.clone());
-    let mut left = ctx.listen.clone();
-    let mut backoff = Backoff::new(RETRY.0, RETRY.1);
+    let mut unbound = ctx.listen.clone();
+    let mut backoff = Backoff::new(BIND_BACKOFF.0, BIND_BACKOFF.1);
     loop {
         let mut failed = None;
-        left.retain(|&address| match sockets::bind(address) {
+        unbound.retain(|&address| match sockets::bind(address) {
             Ok(sockets) => {
                 tracing::info!(address = %sockets.address, "answering DNS queries");
                 server.serve(sockets);
@@ -131,8 +131,6 @@ async fn serve(ctx: &Context, stop: &CancellationToken, tasks: &TaskTracker) {
         if ctx.metrics.state.set(error.to_string().into()) {
             tracing::warn!("DNS is unavailable: {error}; retrying");
         }
-        tokio::time::sleep(backoff.step()).await;
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
-
-//~ END_LIMIT>SHUTDOWN_TIMEOUT lasting>supervisor keep#2>run left>unbound RETRY>BIND_BACKOFF

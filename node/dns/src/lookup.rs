@@ -15,8 +15,8 @@ use hickory_proto::{
 use tokio::{net::UdpSocket, time::timeout};
 
 /// How long to wait for a response to each attempt.
-const ANSWER_LIMIT: Duration = Duration::from_millis(1_500);
-const TRIES: usize = 2;
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_500);
+const ATTEMPTS: usize = 2;
 /// Enough for 13 name servers with their glue records.
 const PAYLOAD_BYTES: u16 = 1_232;
 /// Maximum number of the parent zone's name servers to try.
@@ -28,7 +28,7 @@ const PORT: u16 = 53;
 /// # Errors
 /// The server does not respond, returns an error, or is not authoritative.
 pub async fn probe(server: SocketAddr, domain: &str) -> io::Result<()> {
-    let answer = ask(server, &name(domain)?, RecordType::SOA, false).await?;
+    let answer = query(server, &name(domain)?, RecordType::SOA, false).await?;
     if answer.metadata.authoritative {
         Ok(())
     } else {
@@ -47,7 +47,7 @@ pub async fn delegation(resolver: IpAddr, domain: &str) -> io::Result<Delegation
     let mut failure = io::Error::other(format!("no name server of {} has an address", text(&parent)));
     for host in hosts.iter().take(SERVERS_MAX) {
         for ip in resolve(resolver, host).await {
-            let referral = match ask((ip, PORT).into(), &domain, RecordType::NS, false).await {
+            let referral = match query((ip, PORT).into(), &domain, RecordType::NS, false).await {
                 Ok(referral) => referral,
                 Err(error) => {
                     failure = error;
@@ -66,7 +66,7 @@ pub async fn delegation(resolver: IpAddr, domain: &str) -> io::Result<Delegation
 async fn parent(resolver: SocketAddr, domain: &Name) -> io::Result<(Name, Vec<Name>)> {
     let mut zone = domain.base_name();
     while !zone.is_root() {
-        let hosts = nameservers(&ask(resolver, &zone, RecordType::NS, true).await?, &zone);
+        let hosts = nameservers(&query(resolver, &zone, RecordType::NS, true).await?, &zone);
         if !hosts.is_empty() {
             return Ok((zone, hosts));
         }
@@ -77,7 +77,8 @@ async fn parent(resolver: SocketAddr, domain: &Name) -> io::Result<(Name, Vec<Na
 
 /// Returns a host's addresses; empty if it does not resolve.
 async fn resolve(resolver: SocketAddr, host: &Name) -> BTreeSet<IpAddr> {
-    let (v4, v6) = tokio::join!(ask(resolver, host, RecordType::A, true), ask(resolver, host, RecordType::AAAA, true));
+    let (v4, v6) =
+        tokio::join!(query(resolver, host, RecordType::A, true), query(resolver, host, RecordType::AAAA, true));
     addresses(v4.iter().chain(&v6).flat_map(|message| &message.answers))
 }
 
@@ -90,7 +91,7 @@ fn nameservers(message: &Message, zone: &Name) -> Vec<Name> {
     message.all_sections().filter(|record| record.name == *zone).filter_map(host).collect()
 }
 
-async fn ask(server: SocketAddr, name: &Name, kind: RecordType, recursive: bool) -> io::Result<Message> {
+async fn query(server: SocketAddr, name: &Name, kind: RecordType, recursive: bool) -> io::Result<Message> {
     let (mut question, mut edns) = (Message::query(), Edns::new());
     edns.set_max_payload(PAYLOAD_BYTES);
     question.add_query(Query::query(name.clone(), kind)).set_edns(edns).metadata.recursion_desired = recursive;
@@ -108,10 +109,10 @@ async fn exchange(server: SocketAddr, question: &Message) -> io::Result<Message>
     let socket = UdpSocket::bind((any, 0)).await?;
     socket.connect(server).await?;
     let bytes = question.to_vec().map_err(io::Error::other)?;
-    for _ in 0..TRIES {
+    for _ in 0..ATTEMPTS {
         socket.send(&bytes).await?;
         let mut received = Vec::with_capacity(PAYLOAD_BYTES.into());
-        let Ok(read) = timeout(ANSWER_LIMIT, socket.recv_buf(&mut received)).await else { continue };
+        let Ok(read) = timeout(RESPONSE_TIMEOUT, socket.recv_buf(&mut received)).await else { continue };
         read?;
         let answer = Message::from_vec(&received).map_err(io::Error::other)?;
         if answer.metadata.id == question.metadata.id {
@@ -128,5 +129,3 @@ fn name(domain: &str) -> io::Result<Name> {
 fn text(name: &Name) -> String {
     name.to_lowercase().to_ascii().trim_end_matches('.').to_owned()
 }
-
-//~ ANSWER_LIMIT>RESPONSE_TIMEOUT TRIES>ATTEMPTS ask>query

@@ -11,9 +11,9 @@ pub(super) const AFTER_NAME_BYTES: usize = 4;
 const OPT_BYTES: usize = 11;
 const OPT: u8 = 41;
 /// The header's QR and opcode bits, which are all zero in a standard query.
-const NO_QUERY: u16 = 0xf800;
+const NON_QUERY_BITS: u16 = 0xf800;
 /// The RD and CD bits, which a response copies from the query.
-const REPEATED: u16 = 0x0110;
+const ECHOED_BITS: u16 = 0x0110;
 /// The QR and TC bits.
 const TRUNCATED: u16 = 0x8200;
 /// The DO bit, in the first byte of the OPT record's flags.
@@ -49,7 +49,7 @@ impl Template {
 
 impl<'a> Query<'a> {
     /// Returns `None` unless the message is an ordinary query.
-    pub(super) fn read(bytes: &'a [u8]) -> Option<Self> {
+    pub(super) fn parse(bytes: &'a [u8]) -> Option<Self> {
         let [id_high, id_low, flags_high, flags_low, 0, 1, 0, 0, 0, 0, 0, additionals, ref body @ ..] = *bytes else {
             return None;
         };
@@ -57,25 +57,25 @@ impl<'a> Query<'a> {
         let [kind_high, kind_low, 0, 1, ref rest @ ..] = *rest else { return None };
         let edns = match additionals {
             0 if rest.is_empty() => None,
-            1 => Some(read_opt(rest)?),
+            1 => Some(parse_opt(rest)?),
             _ => return None,
         };
         let [id, flags, kind] =
             [[id_high, id_low], [flags_high, flags_low], [kind_high, kind_low]].map(u16::from_be_bytes);
         let question = body.get(..name.len() + AFTER_NAME_BYTES)?;
-        (flags & NO_QUERY == 0).then_some(Self { id, flags, question, name, kind, edns })
+        (flags & NON_QUERY_BITS == 0).then_some(Self { id, flags, question, name, kind, edns })
     }
 
     /// Whether the response fits the client's UDP payload size.
     pub(super) fn fits_udp(&self, template: &Template) -> bool {
-        let (most, opt) = self.edns.map_or((MIN_UDP_PAYLOAD, 0), |(payload, _)| (payload, OPT_BYTES));
-        HEADER_BYTES + self.question.len() + template.records.len() + opt <= usize::from(most)
+        let (max_bytes, opt) = self.edns.map_or((MIN_UDP_PAYLOAD, 0), |(payload, _)| (payload, OPT_BYTES));
+        HEADER_BYTES + self.question.len() + template.records.len() + opt <= usize::from(max_bytes)
     }
 
     /// Appends the response to `out`.
-    pub(super) fn answer(&self, template: &Template, out: &mut Vec<u8>) {
+    pub(super) fn write_response(&self, template: &Template, out: &mut Vec<u8>) {
         let [answers, authorities, additionals] = template.counts;
-        let (flags, opt) = (template.flags | self.flags & REPEATED, u16::from(self.edns.is_some()));
+        let (flags, opt) = (template.flags | self.flags & ECHOED_BITS, u16::from(self.edns.is_some()));
         let header = [self.id, flags, 1, answers, authorities, additionals + opt].map(u16::to_be_bytes);
         out.extend_from_slice(header.as_flattened());
         out.extend_from_slice(self.question);
@@ -101,12 +101,10 @@ fn name_length(bytes: &[u8]) -> Option<usize> {
 }
 
 /// Parses an OPT record. Its options (cookies, client subnet) are ignored.
-fn read_opt(record: &[u8]) -> Option<(u16, u8)> {
+fn parse_opt(record: &[u8]) -> Option<(u16, u8)> {
     let [0, 0, OPT, high, low, 0, 0, flags, _, length_high, length_low, ref options @ ..] = *record else {
         return None;
     };
     let payload = u16::from_be_bytes([high, low]).clamp(MIN_UDP_PAYLOAD, MAX_UDP_PAYLOAD);
     (options.len() == usize::from(u16::from_be_bytes([length_high, length_low]))).then_some((payload, flags))
 }
-
-//~ NO_QUERY>NON_QUERY_BITS REPEATED>ECHOED_BITS read>parse read_opt>parse_opt answer>write_response most>max_bytes

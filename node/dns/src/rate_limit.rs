@@ -36,15 +36,19 @@ pub(super) struct RateLimit {
     /// slip.
     buckets: Vec<AtomicU64>,
     /// The time in which a bucket gains one token.
-    answer_ns: u64,
+    token_interval_ns: u64,
     key: RandomState,
 }
 
 impl RateLimit {
     /// Returns `None` for a rate of 0, which means no limit.
     pub(super) fn new(rate_per_s: u32) -> Option<Self> {
-        let answer_ns = 1_000_000_000_u64.checked_div(rate_per_s.into())?;
-        Some(Self { buckets: (0..BUCKETS).map(|_| AtomicU64::new(0)).collect(), answer_ns, key: RandomState::new() })
+        let token_interval_ns = 1_000_000_000_u64.checked_div(rate_per_s.into())?;
+        Some(Self {
+            buckets: (0..BUCKETS).map(|_| AtomicU64::new(0)).collect(),
+            token_interval_ns,
+            key: RandomState::new(),
+        })
     }
 
     /// Takes a token from the bucket of the client's network.
@@ -52,7 +56,7 @@ impl RateLimit {
         let bucket = &self.buckets[self.key.hash_one(network(client)) as usize % BUCKETS];
         let now_ns = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX);
         let take = |full_ns: u64| {
-            let then_ns = now_ns.max(full_ns).saturating_add(self.answer_ns) & !1;
+            let then_ns = now_ns.max(full_ns).saturating_add(self.token_interval_ns) & !1;
             (then_ns <= now_ns.saturating_add(BURST_NS)).then_some(then_ns)
         };
         match bucket.fetch_update(Relaxed, Relaxed, take) {
@@ -100,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rate_is_set_or_off() {
+    fn rate_is_configurable_and_zero_disables_the_limit() {
         let limit = RateLimit::new(5).unwrap();
         assert_eq!((0..99).filter(|_| limit.take(ip("192.0.2.1"), Duration::ZERO) == Verdict::Answer).count(), 10);
         assert!(RateLimit::new(0).is_none());
@@ -117,7 +121,7 @@ mod tests {
 
     /// A flood with spoofed addresses must not lock out new resolvers, even while other clients keep querying.
     #[test]
-    fn honest_resolvers_are_answered_during_a_flood_with_forged_addresses_and_after_it() {
+    fn resolvers_are_answered_during_and_after_a_spoofed_flood() {
         let limit = RateLimit::new(DEFAULT_RATE_PER_S).unwrap();
         let honest = |second: u32| IpAddr::V4((0x0a00_0000 + (second << 8)).into());
         // 100,000 queries per second for ten seconds, each from a different network. A new resolver appears each
@@ -145,5 +149,3 @@ mod tests {
         assert_ne!(limit.take(ip("192.0.2.1"), Duration::from_secs(9)), Verdict::Answer);
     }
 }
-
-//~ answer_ns>token_interval_ns the_rate_is_set_or_off>rate_is_configurable_and_zero_disables_the_limit honest_resolvers_are_answered_during_a_flood_with_forged_addresses_and_after_it>resolvers_are_answered_during_and_after_a_spoofed_flood

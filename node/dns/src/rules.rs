@@ -12,9 +12,9 @@ use autoradio_placement::host::nameservers;
 use autoradio_placement::{
     ClusterView,
     balance::weigh,
-    fitness::{is_prompt, usable},
+    fitness::{has_fresh_report, usable},
     host::node_host,
-    seeded_hash::Dice,
+    seeded_hash::Rng,
     settings::ClusterSettings,
 };
 
@@ -178,7 +178,11 @@ pub fn answer(view: &ClusterView, question: &Question, seed: u64) -> Answer {
             additional: Vec::new(),
         };
     }
-    let answers = if name == *domain { apex(view, question.qtype, seed) } else { node(view, &name, question.qtype) };
+    let answers = if name == *domain {
+        apex_records(view, question.qtype, seed)
+    } else {
+        subdomain_records(view, &name, question.qtype)
+    };
     let (rcode, answers) = match answers {
         Some(_) if question.qtype == qtype::ANY => (Rcode::NoError, vec![minimal_any(view, &name)]),
         Some(answers) => (Rcode::NoError, answers),
@@ -190,7 +194,7 @@ pub fn answer(view: &ClusterView, question: &Question, seed: u64) -> Answer {
     Answer { rcode, authoritative: true, answers, authority, additional }
 }
 
-fn apex(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
+fn apex_records(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
     Some(match kind {
         qtype::A | qtype::AAAA => {
             let of_kind = |ip: &IpAddr| is_kind(ip, kind);
@@ -199,15 +203,15 @@ fn apex(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
             let mut nodes = usable(view, |member| member.public.ips.iter().any(of_kind));
             // Drop nodes with a late report: HLS players resolve for each request, and VLC hangs for minutes on a dead
             // address.
-            if nodes.iter().any(|id| is_prompt(view, *id)) {
-                nodes.retain(|id| is_prompt(view, *id));
+            if nodes.iter().any(|id| has_fresh_report(view, *id)) {
+                nodes.retain(|id| has_fresh_report(view, *id));
             }
-            let mut dice = Dice::new(seed);
-            let sample = sample::sample(weigh(view, &view.settings.lb_policy, &nodes, 0), &mut dice);
+            let mut rng = Rng::new(seed);
+            let sample = sample::sample(weigh(view, &view.settings.lb_policy, &nodes, 0), &mut rng);
             let ips_of =
                 |node: &NodeId| view.catalog.members.get(node).into_iter().flat_map(|it| it.public.ips.iter().copied());
             let mut all: Vec<IpAddr> = sample.chosen.iter().flat_map(ips_of).filter(of_kind).collect();
-            dice.shuffle(&mut all);
+            rng.shuffle(&mut all);
             all.extend(sample.backup.iter().flat_map(ips_of).filter(of_kind));
             let mut seen = BTreeSet::new();
             let ips = all.into_iter().filter(|ip| seen.insert(*ip)).take(MAX_ADDRESSES);
@@ -220,7 +224,7 @@ fn apex(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
 }
 
 /// The records of a name below the apex; `None` if the name does not exist.
-fn node(view: &ClusterView, name: &str, kind: u16) -> Option<Vec<Record>> {
+fn subdomain_records(view: &ClusterView, name: &str, kind: u16) -> Option<Vec<Record>> {
     let (domain, below) = (&view.settings.domain, format!(".{name}"));
     // The challenge name also exists between ACME orders, without records.
     let mut exists = name.strip_suffix(domain.as_str()) == Some("_acme-challenge.");
@@ -291,5 +295,3 @@ fn minimal_any(view: &ClusterView, name: &str) -> Record {
 
 #[cfg(test)]
 mod tests;
-
-//~ dice>rng apex>apex_records node#3>subdomain_records

@@ -7,14 +7,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_runtime::connection_limits::Fair;
-use autoradio_watched::{News, Watched};
+use autoradio_runtime::connection_limits::FairLimiter;
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::{sync::watch, time::sleep};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     Metrics,
-    answer_cache::Prepared,
+    answer_cache::AnswerCache,
     handler::Zone,
     rate_limit::RateLimit,
     sockets::{Sockets, bind_tcp, bind_udp},
@@ -22,15 +22,15 @@ use crate::{
 };
 
 /// Initial and maximum delay before a failed socket is reopened.
-const BACK_OFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
 /// The state shared by all socket loops.
 pub(super) struct Server<Z> {
     pub(super) zones: watch::Receiver<Arc<Z>>,
-    prepared: Mutex<Arc<Prepared<Z>>>,
+    cache: Mutex<Arc<AnswerCache<Z>>>,
     pub(super) limit: Option<RateLimit>,
     pub(super) started: Instant,
-    pub(super) connections: Fair,
+    pub(super) connections: FairLimiter,
     pub(super) metrics: Metrics,
     pub(super) stop: CancellationToken,
     pub(super) tasks: TaskTracker,
@@ -46,21 +46,21 @@ impl<Z: Zone> Server<Z> {
         stop: CancellationToken,
         tasks: TaskTracker,
     ) -> Arc<Self> {
-        let prepared = Mutex::new(Arc::new(Prepared::of(zones.value())));
-        let connections = Fair::new(connections);
-        Arc::new(Self { zones, prepared, limit, started: Instant::now(), connections, metrics, stop, tasks })
+        let cache = Mutex::new(Arc::new(AnswerCache::new(zones.value())));
+        let connections = FairLimiter::new(connections);
+        Arc::new(Self { zones, cache, limit, started: Instant::now(), connections, metrics, stop, tasks })
     }
 
     /// Returns the cache of the newest zone, and marks that zone as seen in `zones`. Each loop calls this at most once
     /// per zone.
-    pub(super) fn prepared(&self, zones: &mut watch::Receiver<Arc<Z>>) -> Arc<Prepared<Z>> {
+    pub(super) fn cache(&self, zones: &mut watch::Receiver<Arc<Z>>) -> Arc<AnswerCache<Z>> {
         // Poisoning is harmless, because the value is replaced in a single assignment.
-        let mut prepared = self.prepared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let zone = zones.latest();
-        if !Arc::ptr_eq(&prepared.zone, &zone) {
-            *prepared = Arc::new(Prepared::of(zone));
+        if !Arc::ptr_eq(&cache.zone, &zone) {
+            *cache = Arc::new(AnswerCache::new(zone));
         }
-        prepared.clone()
+        cache.clone()
     }
 
     /// Starts the loops of one address.
@@ -96,7 +96,7 @@ async fn supervise<S, Z, F>(
     F: Future<Output = io::Result<()>> + Send + 'static,
 {
     let mut socket = Some(first);
-    let mut wait = BACK_OFF.0;
+    let mut wait = BACKOFF.0;
     loop {
         let began = Instant::now();
         let ended = match socket.take().map_or_else(&make, Ok) {
@@ -110,8 +110,8 @@ async fn supervise<S, Z, F>(
         if server.stop.is_cancelled() {
             return;
         }
-        if began.elapsed() > BACK_OFF.1 {
-            wait = BACK_OFF.0;
+        if began.elapsed() > BACKOFF.1 {
+            wait = BACKOFF.0;
         }
         if let Err(error) = ended {
             tracing::warn!(%name, %error, wait_ms = wait.as_millis(), "a DNS socket failed; reopening it");
@@ -120,8 +120,6 @@ async fn supervise<S, Z, F>(
             () = sleep(autoradio_runtime::backoff::jittered(wait)) => {}
             () = server.stop.cancelled() => return,
         }
-        wait = (wait * 2).min(BACK_OFF.1);
+        wait = (wait * 2).min(BACKOFF.1);
     }
 }
-
-//~ prepared>cache BACK_OFF>BACKOFF

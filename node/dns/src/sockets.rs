@@ -17,7 +17,7 @@ const UDP_SOCKETS_MAX: usize = 8;
 /// Maximum number of connections waiting to be accepted.
 const TCP_BACKLOG: i32 = 128;
 /// For port 0: how many ports to try, because the chosen TCP port may be in use for UDP.
-const PORT_TRIES: usize = 16;
+const PORT_ATTEMPTS: usize = 16;
 
 /// The sockets of one address.
 pub(super) struct Sockets {
@@ -29,7 +29,7 @@ pub(super) struct Sockets {
 
 /// Binds all sockets of an address. Port 0 gives one free port for UDP and TCP.
 pub(super) fn bind(address: SocketAddr) -> io::Result<Sockets> {
-    let mut tries = if address.port() == 0 { PORT_TRIES } else { 1 };
+    let mut tries = if address.port() == 0 { PORT_ATTEMPTS } else { 1 };
     loop {
         tries = tries.saturating_sub(1);
         match bind_once(address) {
@@ -83,5 +83,3 @@ fn udp_socket(address: SocketAddr, share_port: bool) -> io::Result<Socket> {
     socket.bind(&address.into())?;
     Ok(socket)
 }
-
-//~ PORT_TRIES>PORT_ATTEMPTS

@@ -25,10 +25,8 @@ impl DnsState {
     }
 
     /// Replaces the text, and returns whether it changed.
-    pub(super) fn set(&self, words: Cow<'static, str>) -> bool {
-        let before = std::mem::replace(&mut *self.0.lock().expect("no thread panics while holding this lock"), words);
+    pub(super) fn set(&self, text: Cow<'static, str>) -> bool {
+        let before = std::mem::replace(&mut *self.0.lock().expect("no thread panics while holding this lock"), text);
         before != self.get()
     }
 }
-
-//~ words>text

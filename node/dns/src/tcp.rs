@@ -3,7 +3,7 @@
 
 use std::{io, pin::pin, sync::Arc, time::Duration};
 
-use autoradio_runtime::accept_errors::Accepting;
+use autoradio_runtime::accept_errors::AcceptErrorHandler;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -13,25 +13,25 @@ use tokio::{
 use crate::{handler::Zone, responder::Responder, server::Server};
 
 /// Maximum size of a query, including its length prefix.
-const MAX_REQUEST: usize = 2 + 4_096;
+const REQUEST_BYTES_MAX: usize = 2 + 4_096;
 /// How long a client may take to send a query and read the response.
-const IDLE: Duration = Duration::from_secs(5);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum lifetime of a connection, even a busy one.
-const LIFE: Duration = Duration::from_secs(120);
+const LIFETIME_MAX: Duration = Duration::from_secs(120);
 
 /// Accepts connections until the server stops.
 pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, listener: TcpListener) -> io::Result<()> {
-    let mut accepting = Accepting::new("resolvers");
+    let mut accepting = AcceptErrorHandler::new("resolvers");
     while let Some(accepted) = server.stop.run_until_cancelled(listener.accept()).await {
-        match accepted.map(|(stream, from)| (stream, server.connections.take(from.ip().to_canonical()))) {
+        match accepted.map(|(stream, from)| (stream, server.connections.acquire(from.ip().to_canonical()))) {
             // Keep the listener: if file descriptors have run out, a new one would fail too.
-            Err(error) => accepting.failed(&error).await,
+            Err(error) => accepting.on_error(&error).await,
             Ok((_, Err(_))) => drop(server.metrics.dropped_total.inc()),
-            Ok((stream, Ok(place))) => {
+            Ok((stream, Ok(permit))) => {
                 let (stop, responder) = (server.stop.child_token(), Responder::new(server.clone()));
                 server.tasks.spawn(async move {
-                    stop.run_until_cancelled(converse(stream, responder)).await;
-                    drop(place);
+                    stop.run_until_cancelled(serve_connection(stream, responder)).await;
+                    drop(permit);
                 });
             }
         }
@@ -41,17 +41,17 @@ pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, listener: TcpListener
 
 /// Serves a connection. Returns without logging when the client disconnects, times out or sends something other than a
 /// query.
-async fn converse<Z: Zone>(mut stream: TcpStream, mut responder: Responder<Z>) -> Option<()> {
+async fn serve_connection<Z: Zone>(mut stream: TcpStream, mut responder: Responder<Z>) -> Option<()> {
     stream.set_nodelay(true).ok()?;
-    let (mut requests, mut responses) = (Vec::with_capacity(MAX_REQUEST), Vec::new());
-    let (end, mut limit) = (Instant::now() + LIFE, pin!(sleep(IDLE)));
+    let (mut requests, mut responses) = (Vec::with_capacity(REQUEST_BYTES_MAX), Vec::new());
+    let (end, mut deadline) = (Instant::now() + LIFETIME_MAX, pin!(sleep(IDLE_TIMEOUT)));
     loop {
         tokio::select! {
             biased;
-            () = &mut limit => return None,
+            () = &mut deadline => return None,
             done = exchange(&mut stream, &mut responder, &mut requests, &mut responses) => done?,
         }
-        limit.as_mut().reset(end.min(Instant::now() + IDLE));
+        deadline.as_mut().reset(end.min(Instant::now() + IDLE_TIMEOUT));
     }
 }
 
@@ -63,7 +63,7 @@ async fn exchange<Z: Zone>(
     responses: &mut Vec<u8>,
 ) -> Option<()> {
     while split_message(requests).is_none() {
-        if requests.len() >= MAX_REQUEST || stream.read_buf(requests).await.ok()? == 0 {
+        if requests.len() >= REQUEST_BYTES_MAX || stream.read_buf(requests).await.ok()? == 0 {
             return None;
         }
     }
@@ -88,5 +88,3 @@ fn split_message(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk()?;
     rest.split_at_checked(u16::from_be_bytes(*length).into())
 }
-
-//~ IDLE>IDLE_TIMEOUT LIFE>LIFETIME_MAX MAX_REQUEST>REQUEST_BYTES_MAX converse>serve_connection place>permit limit>deadline

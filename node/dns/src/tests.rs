@@ -27,7 +27,7 @@ use super::{
 };
 use crate::Metrics;
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One address below `radio.test.`, 200 below `many.radio.test.`, a panic below `panic.radio.test.`.
 struct TestZone;
@@ -37,27 +37,27 @@ impl Zone for TestZone {
         ["radio.test.", "many.radio.test.", "panic.radio.test."].map(|name| Name::from_ascii(name).unwrap()).into()
     }
 
-    fn reply(&self, asked: &Name, kind: RecordType, _: DNSClass) -> Reply {
-        let lower = asked.to_lowercase().to_string();
+    fn reply(&self, qname: &Name, kind: RecordType, _: DNSClass) -> Reply {
+        let lower = qname.to_lowercase().to_string();
         assert!(!lower.starts_with("panic."), "deliberate panic");
         if !lower.ends_with("radio.test.") {
             return Reply::error(ResponseCode::Refused);
         }
         let count = if lower.starts_with("many.") { 200 } else { 1 };
-        let address = |i: u8| Record::from_rdata(asked.clone(), 10, RData::A(A(Ipv4Addr::new(192, 0, 2, i))));
+        let address = |i: u8| Record::from_rdata(qname.clone(), 10, RData::A(A(Ipv4Addr::new(192, 0, 2, i))));
         let answers = if kind == RecordType::A { (0..count).map(address).collect() } else { Vec::new() };
         Reply { authoritative: true, answers, ..Reply::default() }
     }
 }
 
-struct Running {
+struct TestServer {
     address: SocketAddr,
     metrics: Metrics,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
 
-impl Running {
+impl TestServer {
     fn start() -> Self {
         Self::limited_to(0)
     }
@@ -79,7 +79,7 @@ impl Running {
     async fn stop(self) {
         self.stop.cancel();
         self.tasks.close();
-        timeout(PATIENCE, self.tasks.wait()).await.expect("all loops stop when cancelled");
+        timeout(TIMEOUT, self.tasks.wait()).await.expect("all loops stop when cancelled");
     }
 
     async fn udp(&self, request: &[u8]) -> Option<Vec<u8>> {
@@ -105,7 +105,7 @@ fn question(name: &str, kind: RecordType) -> Message {
 
 #[tokio::test]
 async fn an_answer_keeps_the_case_of_the_question() {
-    let server = Running::start();
+    let server = TestServer::start();
     let answer = server.ask(&question("rAdIo.TeSt.", RecordType::A)).await;
     assert_eq!(answer.metadata.id, 4_711);
     assert!(answer.metadata.authoritative && !answer.metadata.recursion_available);
@@ -117,7 +117,7 @@ async fn an_answer_keeps_the_case_of_the_question() {
 
 #[tokio::test]
 async fn errors_have_their_codes() {
-    let server = Running::start();
+    let server = TestServer::start();
     let mut notify = question("radio.test.", RecordType::A);
     notify.metadata.op_code = OpCode::Notify;
     assert_eq!(server.ask(&notify).await.metadata.response_code, ResponseCode::NotImp);
@@ -138,8 +138,8 @@ async fn errors_have_their_codes() {
 }
 
 #[tokio::test]
-async fn edns_is_answered_in_kind() {
-    let server = Running::start();
+async fn edns_is_echoed() {
+    let server = TestServer::start();
     assert!(server.ask(&question("radio.test.", RecordType::A)).await.edns.is_none());
 
     let mut edns = Edns::new();
@@ -164,7 +164,7 @@ async fn edns_is_answered_in_kind() {
 
 #[tokio::test]
 async fn a_long_answer_is_truncated_over_udp_and_whole_over_tcp() {
-    let server = Running::start();
+    let server = TestServer::start();
     let request = question("many.radio.test.", RecordType::A);
     for (payload, most) in [(None, 512), (Some(4_096), 1_232), (Some(700), 700)] {
         let mut request = request.clone();
@@ -183,7 +183,7 @@ async fn a_long_answer_is_truncated_over_udp_and_whole_over_tcp() {
         let bytes = request.to_vec().unwrap();
         stream.write_u16(bytes.len() as u16).await.unwrap();
         stream.write_all(&bytes).await.unwrap();
-        let length = timeout(PATIENCE, stream.read_u16()).await.unwrap().unwrap();
+        let length = timeout(TIMEOUT, stream.read_u16()).await.unwrap().unwrap();
         let mut bytes = vec![0; length.into()];
         stream.read_exact(&mut bytes).await.unwrap();
         let answer = Message::from_vec(&bytes).unwrap();
@@ -194,8 +194,8 @@ async fn a_long_answer_is_truncated_over_udp_and_whole_over_tcp() {
 }
 
 #[tokio::test]
-async fn questions_over_tcp_may_come_together_and_in_pieces() {
-    let server = Running::start();
+async fn tcp_queries_may_be_pipelined_and_fragmented() {
+    let server = TestServer::start();
     let framed = |id| {
         let mut request = question("radio.test.", if id % 2 == 0 { RecordType::A } else { RecordType::SRV });
         request.metadata.id = id;
@@ -215,7 +215,7 @@ async fn questions_over_tcp_may_come_together_and_in_pieces() {
 
 #[tokio::test]
 async fn a_response_is_never_answered() {
-    let server = Running::start();
+    let server = TestServer::start();
     let mut response = question("radio.test.", RecordType::A);
     response.metadata.message_type = MessageType::Response;
     assert_eq!(server.udp(&response.to_vec().unwrap()).await, None);
@@ -225,8 +225,8 @@ async fn a_response_is_never_answered() {
 }
 
 #[tokio::test]
-async fn a_flood_from_one_network_gets_truncated_answers_then_silence() {
-    let server = Running::limited_to(5);
+async fn flood_from_one_network_is_truncated_or_dropped() {
+    let server = TestServer::limited_to(5);
     let request = question("radio.test.", RecordType::A).to_vec().unwrap();
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let (mut whole, mut cut) = (0, 0);
@@ -244,7 +244,7 @@ async fn a_flood_from_one_network_gets_truncated_answers_then_silence() {
 }
 
 #[tokio::test]
-async fn a_taken_port_is_said_so() {
+async fn port_in_use_error_names_the_process() {
     let taken = StdUdp::bind("127.0.0.1:0").unwrap();
     let error = sockets::bind(taken.local_addr().unwrap()).err().expect("UDP is taken");
     assert_eq!(error.kind(), std::io::ErrorKind::AddrInUse);
@@ -261,7 +261,7 @@ proptest! {
         flips in proptest::collection::vec((0usize..40, any::<u8>()), 0..40),
     ) {
         tokio::runtime::Runtime::new().unwrap().block_on(async {
-            let server = Running::start();
+            let server = TestServer::start();
             let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
             for packet in &packets {
                 socket.send_to(packet, server.address).await.unwrap();
@@ -285,5 +285,3 @@ proptest! {
         });
     }
 }
-
-//~ PATIENCE>TIMEOUT Running>TestServer asked>qname edns_is_answered_in_kind>edns_is_echoed questions_over_tcp_may_come_together_and_in_pieces>tcp_queries_may_be_pipelined_and_fragmented a_flood_from_one_network_gets_truncated_answers_then_silence>flood_from_one_network_is_truncated_or_dropped a_taken_port_is_said_so>port_in_use_error_names_the_process

@@ -13,13 +13,13 @@ use std::{
 
 use tokio::sync::oneshot;
 
-use crate::{datagram::Datagrams, handler::Zone, responder::Responder, server::Server};
+use crate::{datagram::ReplySocket, handler::Zone, responder::Responder, server::Server};
 
 /// Maximum size of a query. Real queries are under 300 bytes.
-const MAX_REQUEST: usize = 1_500;
+const REQUEST_BYTES_MAX: usize = 1_500;
 /// How often an idle thread checks whether it should stop. Shutting down the socket instead would also shut down
 /// systemd's copy.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Answers on a socket until the server stops. The socket is closed when this returns.
 pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) -> io::Result<()> {
@@ -28,7 +28,7 @@ pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) ->
     let (stop_reader, stop_writer) = io::pipe()?;
     let ((done, mut ended), seen) = (oneshot::channel(), is_stopped.clone());
     std::thread::Builder::new().name("dns-udp".into()).spawn(move || {
-        let result = answer_all(&server, socket, &stop_reader, || seen.load(Ordering::Relaxed) || done.is_closed());
+        let result = serve_blocking(&server, socket, &stop_reader, || seen.load(Ordering::Relaxed) || done.is_closed());
         // Sending fails only if the waiting task was dropped.
         drop(done.send(result));
     })?;
@@ -43,17 +43,17 @@ pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) ->
     result.map_err(|_| io::Error::other("the UDP thread panicked"))?
 }
 
-fn answer_all<Z: Zone>(
+fn serve_blocking<Z: Zone>(
     server: &Arc<Server<Z>>,
     socket: UdpSocket,
     stop: &PipeReader,
-    is_over: impl Fn() -> bool,
+    should_stop: impl Fn() -> bool,
 ) -> io::Result<()> {
     socket.set_nonblocking(false)?;
-    socket.set_read_timeout(Some(LOOK_EVERY))?;
-    let (mut socket, mut responder) = (Datagrams::new(socket)?, Responder::new(server.clone()));
-    let (mut request, mut response) = ([0; MAX_REQUEST], Vec::new());
-    while !is_over() {
+    socket.set_read_timeout(Some(STOP_POLL_INTERVAL))?;
+    let (mut socket, mut responder) = (ReplySocket::new(socket)?, Responder::new(server.clone()));
+    let (mut request, mut response) = ([0; REQUEST_BYTES_MAX], Vec::new());
+    while !should_stop() {
         let (length, client) = match socket.receive(&mut request) {
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
@@ -65,12 +65,10 @@ fn answer_all<Z: Zone>(
         response.clear();
         // If the send buffer is full, the response is dropped and the client retries.
         if responder.over_udp(&request[..length], client.ip(), &mut response)
-            && socket.answer(&response, client).is_err()
+            && socket.reply(&response, client).is_err()
         {
             server.metrics.dropped_total.inc();
         }
     }
     Ok(())
 }
-
-//~ LOOK_EVERY>STOP_POLL_INTERVAL MAX_REQUEST>REQUEST_BYTES_MAX is_over>should_stop answer_all>serve_blocking

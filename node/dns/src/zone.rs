@@ -17,14 +17,14 @@ impl Zone for ClusterView {
         dns::names(self).iter().filter_map(|text| name(text)).collect()
     }
 
-    fn reply(&self, asked: &Name, kind: RecordType, class: DNSClass) -> Reply {
-        let lower = asked.to_lowercase();
+    fn reply(&self, qname: &Name, kind: RecordType, class: DNSClass) -> Reply {
+        let lower = qname.to_lowercase();
         let question = Question {
             name: lower.to_ascii().trim_end_matches('.').to_owned(),
             qtype: kind.into(),
             qclass: class.into(),
         };
-        reply_of(asked, &lower, dns::answer(self, &question, seed()))
+        reply_of(qname, &lower, dns::answer(self, &question, seed()))
     }
 }
 
@@ -33,11 +33,11 @@ pub(super) fn seed() -> u64 {
     getrandom::u64().unwrap_or_default()
 }
 
-fn reply_of(asked: &Name, lower: &Name, answer: Answer) -> Reply {
-    let records = |section: Vec<dns::Record>| section.iter().map(|r| record(asked, lower, r)).collect::<Option<_>>();
+fn reply_of(qname: &Name, lower: &Name, answer: Answer) -> Reply {
+    let records = |section: Vec<dns::Record>| section.iter().map(|r| record(qname, lower, r)).collect::<Option<_>>();
     let all = (records(answer.answers), records(answer.authority), records(answer.additional));
     let (Some(answers), Some(authorities), Some(additionals)) = all else {
-        tracing::warn!(name = %asked, "cannot encode a name in the DNS zone; check radioctl cluster show");
+        tracing::warn!(name = %qname, "cannot encode a name in the DNS zone; check radioctl cluster show");
         return Reply::error(ResponseCode::ServFail);
     };
     let code = match answer.rcode {
@@ -48,10 +48,10 @@ fn reply_of(asked: &Name, lower: &Name, answer: Answer) -> Reply {
     Reply { code, authoritative: answer.authoritative, answers, authorities, additionals }
 }
 
-fn record(asked: &Name, lower: &Name, record: &dns::Record) -> Option<Record> {
+fn record(qname: &Name, lower: &Name, record: &dns::Record) -> Option<Record> {
     let owner = name(&record.name)?;
     // The owner name keeps the letter case of the query, for resolvers that use 0x20 randomization.
-    let owner = if owner == *lower { asked.clone() } else { owner };
+    let owner = if owner == *lower { qname.clone() } else { owner };
     let data = match &record.data {
         RecordData::A(ip) => RData::A(A(*ip)),
         RecordData::Aaaa(ip) => RData::AAAA(AAAA(*ip)),
@@ -89,5 +89,3 @@ fn name(text: &str) -> Option<Name> {
 #[cfg(test)]
 #[path = "zone_tests.rs"]
 mod tests;
-
-//~ asked>qname

@@ -8,7 +8,7 @@ use std::{
 };
 
 use autoradio_machine::{Member, PublicFace};
-use autoradio_placement::{ClusterView, Heard, Load, settings::ClusterSettings};
+use autoradio_placement::{ClusterView, Load, LoadReport, settings::ClusterSettings};
 use hickory_proto::{
     op::{self, Edns, Message},
     rr::{RData, rdata::opt::EdnsOption},
@@ -19,8 +19,8 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use super::*;
 use crate::{
     Metrics,
-    answer_cache::Prepared,
-    handler::{self, Room},
+    answer_cache::AnswerCache,
+    handler::{self, SizeLimit},
     query::Query,
     responder::Responder,
     server::Server,
@@ -39,7 +39,7 @@ fn view() -> ClusterView {
         let member = Member { id: id.into(), name: format!("host{id}"), public, ..Member::default() };
         members.insert(id.into(), Arc::new(member));
         let load = Arc::new(Load { ready: true, ..Load::default() });
-        view.loads.insert(id.into(), Heard { age_ms: 0, load });
+        view.loads.insert(id.into(), LoadReport { age_ms: 0, load });
     }
     view
 }
@@ -53,7 +53,7 @@ fn ask(name: &str, kind: RecordType) -> Reply {
 }
 
 #[test]
-fn addresses_of_the_apex_in_the_case_of_the_question() {
+fn apex_addresses_keep_the_letter_case_of_the_query() {
     let reply = ask("rAdIo.TeSt.", RecordType::A);
     assert_eq!((reply.code, reply.authoritative, reply.answers.len()), (ResponseCode::NoError, true, 3));
     for record in &reply.answers {
@@ -73,7 +73,7 @@ fn name_servers_come_with_glue() {
 }
 
 #[test]
-fn what_is_not_there_is_said_with_the_soa() {
+fn negative_responses_carry_the_soa() {
     for (name, kind, code) in [
         ("nobody.radio.test.", RecordType::A, ResponseCode::NXDomain),
         ("radio.test.", RecordType::MX, ResponseCode::NoError),
@@ -90,7 +90,7 @@ fn what_is_not_there_is_said_with_the_soa() {
 }
 
 #[test]
-fn strange_names_are_only_names() {
+fn unusual_names_get_nxdomain_or_refused() {
     let raw = Name::from_labels([&b"\0\xff."[..], b"radio", b"test"]).unwrap();
     let texts =
         [".", "a\\.b.radio.test.", "xn--4ca.radio.test.", "*.radio.test."].map(|n| Name::from_ascii(n).unwrap());
@@ -103,21 +103,21 @@ fn strange_names_are_only_names() {
 }
 
 /// Encodes a query. `is_modern` adds EDNS, a cookie and the flags that current resolvers set.
-fn request(name: &str, kind: RecordType, is_new: bool) -> Vec<u8> {
+fn request(name: &str, kind: RecordType, is_modern: bool) -> Vec<u8> {
     let (mut request, mut edns) = (Message::query(), Edns::new());
     request.add_query(op::Query::query(Name::from_ascii(name).unwrap(), kind));
     edns.set_max_payload(4_096).set_dnssec_ok(true).options_mut().insert(EdnsOption::Unknown(10, vec![7; 8]));
-    request.edns = is_new.then_some(edns);
+    request.edns = is_modern.then_some(edns);
     let flags = &mut request.metadata;
-    [flags.recursion_desired, flags.checking_disabled, flags.authentic_data] = [is_new; 3];
+    [flags.recursion_desired, flags.checking_disabled, flags.authentic_data] = [is_modern; 3];
     request.to_vec().unwrap()
 }
 
 #[test]
-fn prepared_answers_are_those_that_would_be_made_one_by_one() {
+fn cached_responses_equal_uncached_responses() {
     let mut view = view();
     Arc::make_mut(view.catalog.members.get_mut(&3).unwrap()).name = "host3.east.radio.test".into();
-    let prepared = Prepared::of(Arc::new(view));
+    let prepared = AnswerCache::new(Arc::new(view));
     let read = |bytes: &[u8]| {
         let mut message = Message::from_vec(bytes).unwrap();
         message.answers.sort();
@@ -126,22 +126,25 @@ fn prepared_answers_are_those_that_would_be_made_one_by_one() {
     for below in ["nobody.", "", "HOST1.", "host3.east.", "east.", "host3.", "_acme-challenge.", "a.much.longer.host1."]
     {
         for kind in [RecordType::A, RecordType::AAAA, RecordType::NS, RecordType::SOA, RecordType::TXT] {
-            for (domain, is_new) in [("radio.test.", false), ("rAdIo.TeSt.", true)] {
-                let (request, mut copied) = (request(&format!("{below}{domain}"), kind, is_new), Vec::new());
-                let query = Query::read(&request).unwrap();
-                query.answer(prepared.find(&query, 0).expect(below), &mut copied);
-                assert_eq!(read(&copied), read(&handler::respond(&*prepared.zone, &request, Room::Stream).unwrap()));
-                assert!((0..request.len()).all(|cut| Query::read(&request[..cut]).is_none()));
+            for (domain, is_modern) in [("radio.test.", false), ("rAdIo.TeSt.", true)] {
+                let (request, mut copied) = (request(&format!("{below}{domain}"), kind, is_modern), Vec::new());
+                let query = Query::parse(&request).unwrap();
+                query.write_response(prepared.find(&query, 0).expect(below), &mut copied);
+                assert_eq!(
+                    read(&copied),
+                    read(&handler::respond(&*prepared.zone, &request, SizeLimit::Stream).unwrap())
+                );
+                assert!((0..request.len()).all(|cut| Query::parse(&request[..cut]).is_none()));
             }
         }
     }
     for outside in [".", "test.", "xradio.test."] {
-        assert!(prepared.find(&Query::read(&request(outside, RecordType::A, false)).unwrap(), 0).is_none());
+        assert!(prepared.find(&Query::parse(&request(outside, RecordType::A, false)).unwrap(), 0).is_none());
     }
 }
 
 #[test]
-fn every_fit_node_comes_first_and_a_new_view_counts_at_once() {
+fn healthy_nodes_rotate_and_a_new_view_applies_at_once() {
     let (views, seen) = watch::channel(Arc::new(view()));
     let mut responder = Responder::new(server(seen));
     let mut firsts = |view: ClusterView| {
@@ -167,7 +170,7 @@ fn dig(server: SocketAddr, question: &[&str]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn dig_likes_the_answers() {
+async fn dig_accepts_the_responses() {
     if !autoradio_skip::require_program("dig") {
         return;
     }
@@ -195,15 +198,13 @@ async fn dig_likes_the_answers() {
         (&["radio.test", "ANY", "+notcp"], &["RFC8482"]),
         (&["radio.test", "A", "+opcode=NOTIFY"], &["status: NOTIMP"]),
     ] {
-        let said = tokio::task::spawn_blocking(move || dig(address, question)).await.unwrap();
+        let output = tokio::task::spawn_blocking(move || dig(address, question)).await.unwrap();
         for part in wanted {
-            assert!(said.contains(part), "{question:?}: {part:?} is missing in\n{said}");
+            assert!(output.contains(part), "{question:?}: {part:?} is missing in\n{output}");
         }
-        assert!(!said.contains("Warning") && !said.contains("malformed"), "{question:?}:\n{said}");
+        assert!(!output.contains("Warning") && !output.contains("malformed"), "{question:?}:\n{output}");
     }
     server.stop.cancel();
     server.tasks.close();
     server.tasks.wait().await;
 }
-
-//~ is_new>is_modern what_is_not_there_is_said_with_the_soa>negative_responses_carry_the_soa strange_names_are_only_names>unusual_names_get_nxdomain_or_refused prepared_answers_are_those_that_would_be_made_one_by_one>cached_responses_equal_uncached_responses every_fit_node_comes_first_and_a_new_view_counts_at_once>healthy_nodes_rotate_and_a_new_view_applies_at_once dig_likes_the_answers>dig_accepts_the_responses said>output addresses_of_the_apex_in_the_case_of_the_question>apex_addresses_keep_the_letter_case_of_the_query

@@ -1,6 +1,6 @@
 //! Alarms in the formats of etcd's API and its `/health` endpoint.
 
-use autoradio_cluster::{caller::Asker, raft::RaftHandle};
+use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Alarm, AlarmKind, Command, Response as Answer};
 use autoradio_proto::etcd::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmResponse, AlarmType, alarm_request::AlarmAction,
@@ -10,7 +10,7 @@ use tonic::Status;
 use super::{
     error::{EtcdError, from_raft},
     header_now,
-    responses::misfit,
+    responses::unexpected_response,
 };
 
 /// The name that etcd gives an alarm.
@@ -36,7 +36,11 @@ fn to_wire(alarm: &Alarm) -> AlarmMember {
 }
 
 /// Lists, raises or disarms alarms.
-pub(super) async fn serve(raft: &RaftHandle, asker: &Asker, request: AlarmRequest) -> Result<AlarmResponse, Status> {
+pub(super) async fn serve(
+    raft: &RaftHandle,
+    requester: &Requester,
+    request: AlarmRequest,
+) -> Result<AlarmResponse, Status> {
     let action = AlarmAction::try_from(request.action).map_err(|_| EtcdError::UnknownOption)?;
     let kind = match AlarmType::try_from(request.alarm).map_err(|_| EtcdError::UnknownOption)? {
         AlarmType::None => None,
@@ -54,12 +58,10 @@ pub(super) async fn serve(raft: &RaftHandle, asker: &Asker, request: AlarmReques
         (_, Some(kind)) => {
             let alarm = Alarm { member: request.member_id, kind };
             let command = Command::Alarm { alarm, active: action == AlarmAction::Activate };
-            let done = raft.propose_as(asker, command).await.map_err(|error| from_raft(&error))?;
-            let Answer::Alarm(changed) = done.response else { return Err(misfit(&done.response)) };
+            let done = raft.propose_as(requester, command).await.map_err(|error| from_raft(&error))?;
+            let Answer::Alarm(changed) = done.response else { return Err(unexpected_response(&done.response)) };
             changed.into_iter().collect()
         }
     };
     Ok(AlarmResponse { header: Some(header_now(raft)), alarms: alarms.iter().map(to_wire).collect() })
 }
-
-//~ asker>requester

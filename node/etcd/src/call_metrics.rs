@@ -53,7 +53,7 @@ type Labels = Vec<(&'static str, String)>;
 
 /// Call counters for every known method. Unknown methods are not counted, which keeps the label set bounded.
 #[derive(Debug, Default)]
-pub struct Calls {
+pub struct CallMetrics {
     methods: HashMap<String, Arc<Counts>>,
 }
 
@@ -65,7 +65,7 @@ struct Counts {
     handled: [AtomicU64; CODES.len()],
 }
 
-impl Calls {
+impl CallMetrics {
     /// Creates zeroed counters for all methods that clients can call.
     #[must_use]
     pub fn new() -> Self {
@@ -118,19 +118,19 @@ impl Counts {
 }
 
 /// Middleware that counts a gRPC call and rewrites tonic's errors into etcd's wording.
-pub async fn count(State(calls): State<Arc<Calls>>, request: Request, next: Next) -> Response {
+pub async fn count(State(calls): State<Arc<CallMetrics>>, request: Request, next: Next) -> Response {
     let Some(counts) = calls.methods.get(request.uri().path()).cloned() else {
-        return finished(next.run(request).await);
+        return finish_response(next.run(request).await);
     };
     counts.started.fetch_add(1, Relaxed);
-    let ending = Ending { counts, code: None };
-    let answer = finished(next.run(request).await);
-    match code_in(answer.headers()) {
+    let guard = CallGuard { counts, code: None };
+    let response = finish_response(next.run(request).await);
+    match code_in(response.headers()) {
         Some(code) => {
-            ending.with(code);
-            answer
+            guard.finish(code);
+            response
         }
-        None => answer.map(|body| Body::new(Counted { body, ending })),
+        None => response.map(|body| Body::new(CountingBody { body, guard })),
     }
 }
 
@@ -139,35 +139,35 @@ fn code_in(headers: &HeaderMap) -> Option<Code> {
     headers.get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes()))
 }
 
-fn finished(answer: Response) -> Response {
-    encoded::in_place(error_texts::translate(answer))
+fn finish_response(response: Response) -> Response {
+    encoded::insert_encoded_body(error_texts::translate(response))
 }
 
 /// Counts a call as completed when dropped. A call that has no status code by then counts as cancelled.
-struct Ending {
+struct CallGuard {
     counts: Arc<Counts>,
     code: Option<Code>,
 }
 
-impl Ending {
-    fn with(mut self, code: Code) {
+impl CallGuard {
+    fn finish(mut self, code: Code) {
         self.code = Some(code);
     }
 }
 
-impl Drop for Ending {
+impl Drop for CallGuard {
     fn drop(&mut self) {
         self.counts.end(self.code.unwrap_or(Code::Cancelled));
     }
 }
 
 /// A response body that reads the call's status code from its trailers.
-struct Counted {
+struct CountingBody {
     body: Body,
-    ending: Ending,
+    guard: CallGuard,
 }
 
-impl HttpBody for Counted {
+impl HttpBody for CountingBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -176,7 +176,7 @@ impl HttpBody for Counted {
         if let Poll::Ready(Some(Ok(frame))) = &polled
             && let Some(code) = frame.trailers_ref().and_then(code_in)
         {
-            self.ending.code = Some(code);
+            self.guard.code = Some(code);
         }
         polled
     }
@@ -196,7 +196,7 @@ mod tests {
 
     use super::*;
 
-    fn shown(calls: &Calls) -> String {
+    fn rendered(calls: &CallMetrics) -> String {
         let (mut registry, mut text) = (Registry::default(), String::new());
         calls.register(&mut registry);
         encode(&mut text, &registry).expect("writing to a String cannot fail");
@@ -204,14 +204,14 @@ mod tests {
     }
 
     #[test]
-    fn calls_are_told_by_method_and_code() {
-        let calls = Calls::new();
+    fn calls_are_counted_by_method_and_code() {
+        let calls = CallMetrics::new();
         let counts = calls.methods["/etcdserverpb.KV/Range"].clone();
         counts.started.fetch_add(3, Relaxed);
-        Ending { counts: counts.clone(), code: None }.with(Code::Ok);
-        Ending { counts: counts.clone(), code: None }.with(Code::OutOfRange);
-        drop(Ending { counts, code: None });
-        let text = shown(&calls);
+        CallGuard { counts: counts.clone(), code: None }.finish(Code::Ok);
+        CallGuard { counts: counts.clone(), code: None }.finish(Code::OutOfRange);
+        drop(CallGuard { counts, code: None });
+        let text = rendered(&calls);
         let labels = r#"grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Range""#;
         for line in [
             format!("grpc_server_started_total{{{labels}}} 3"),
@@ -224,5 +224,3 @@ mod tests {
         assert!(!text.contains("LeaseGrant"), "methods that were never called are omitted");
     }
 }
-
-//~ Calls>CallMetrics Ending>CallGuard ending>guard Counted>CountingBody answer>response finished>finish_response with>finish shown>rendered calls_are_told_by_method_and_code>calls_are_counted_by_method_and_code

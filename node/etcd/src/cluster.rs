@@ -1,7 +1,7 @@
 //! etcd's Cluster service. It changes only the member list. The leader's reconciler then updates the Raft membership,
 //! so a member that has not started never counts towards the quorum.
 
-use autoradio_cluster::caller::Asker;
+use autoradio_cluster::caller::Requester;
 use autoradio_machine::{Access, Command, Member, MemberAdd, MemberUpdate, NodeId, Response as Answer};
 use autoradio_placement::membership::{self, UnsafeRemoval};
 use autoradio_proto::etcd::etcdserverpb::{
@@ -14,7 +14,7 @@ use tonic::{Request, Response, Status};
 use super::{
     error::{EtcdError, from_raft, from_refusal},
     header,
-    responses::{self, misfit},
+    responses::{self, unexpected_response},
 };
 use crate::context::Context;
 
@@ -26,16 +26,16 @@ pub(super) struct ClusterService {
 }
 
 impl ClusterService {
-    async fn propose(&self, asker: &Asker, command: Command) -> Result<Member, Status> {
-        let done = self.context.raft.propose_as(asker, command).await.map_err(|error| from_raft(&error))?;
+    async fn propose(&self, requester: &Requester, command: Command) -> Result<Member, Status> {
+        let done = self.context.raft.propose_as(requester, command).await.map_err(|error| from_raft(&error))?;
         match done.response {
             Answer::Member(member) => Ok(member),
-            other => Err(misfit(&other)),
+            other => Err(unexpected_response(&other)),
         }
     }
 
-    async fn permit(&self, asker: &Asker, access: Access<'_>) -> Result<(), Status> {
-        let checked = self.context.raft.read_as(asker, |machine, who| machine.permit(who, access));
+    async fn permit(&self, requester: &Requester, access: Access<'_>) -> Result<(), Status> {
+        let checked = self.context.raft.read_as(requester, |machine, who| machine.permit(who, access));
         checked.await.map_err(|refusal| from_refusal(&refusal))
     }
 
@@ -53,7 +53,7 @@ impl ClusterService {
     /// Whether a learner has nearly caught up, according to its last load report.
     fn in_sync(&self, id: NodeId) -> bool {
         let (view, status) = (self.context.view.now(), self.context.raft.status());
-        let applied = view.loads.get(&id).map_or(0, |heard| heard.load.applied_index);
+        let applied = view.loads.get(&id).map_or(0, |report| report.load.applied_index);
         applied.saturating_mul(100) >= status.last_log_index.saturating_mul(READY_PERCENT)
     }
 }
@@ -61,10 +61,10 @@ impl ClusterService {
 #[tonic::async_trait]
 impl Cluster for ClusterService {
     async fn member_add(&self, request: Request<MemberAddRequest>) -> Result<Response<MemberAddResponse>, Status> {
-        let asker = Asker::of(&request);
+        let requester = Requester::of(&request);
         let MemberAddRequest { peer_ur_ls: peer_urls, is_learner: learner } = request.into_inner();
         let add = MemberAdd { name: String::new(), peer_urls, learner };
-        let member = self.propose(&asker, Command::MemberAdd(add)).await?;
+        let member = self.propose(&requester, Command::MemberAdd(add)).await?;
         let (header, members) = (self.header(), self.members());
         Ok(Response::new(MemberAddResponse { header, member: Some(responses::member(&member)), members }))
     }
@@ -73,19 +73,19 @@ impl Cluster for ClusterService {
         &self,
         request: Request<MemberRemoveRequest>,
     ) -> Result<Response<MemberRemoveResponse>, Status> {
-        let asker = Asker::of(&request);
+        let requester = Requester::of(&request);
         let id = request.into_inner().id;
         // Check permission first, so that the errors below reveal nothing about the cluster.
-        self.permit(&asker, Access::Root).await?;
+        self.permit(&requester, Access::Root).await?;
         // Like etcd's strict reconfiguration check, refuse to remove a live member that the quorum depends on.
         match membership::check_removal(&self.context.view.with_current_voters(&self.context.raft), id) {
             Err(refused @ UnsafeRemoval::Quorum { .. }) => {
                 tracing::warn!(%refused, "refused to remove a member");
                 return Err(EtcdError::UnhealthyCluster.into());
             }
-            Err(UnsafeRemoval::Only { .. }) | Ok(()) => {}
+            Err(UnsafeRemoval::LastVoter { .. }) | Ok(()) => {}
         }
-        self.propose(&asker, Command::MemberRemove { id }).await?;
+        self.propose(&requester, Command::MemberRemove { id }).await?;
         Ok(Response::new(MemberRemoveResponse { header: self.header(), members: self.members() }))
     }
 
@@ -93,23 +93,23 @@ impl Cluster for ClusterService {
         &self,
         request: Request<MemberUpdateRequest>,
     ) -> Result<Response<MemberUpdateResponse>, Status> {
-        let asker = Asker::of(&request);
-        self.permit(&asker, Access::Root).await?;
+        let requester = Requester::of(&request);
+        self.permit(&requester, Access::Root).await?;
         let MemberUpdateRequest { id, peer_ur_ls: peer_urls } = request.into_inner();
         if peer_urls.is_empty() {
             return Err(EtcdError::BadPeerUrls.into());
         }
         let update = MemberUpdate { id, peer_urls: Some(peer_urls), ..MemberUpdate::default() };
-        self.propose(&asker, Command::MemberUpdate(update)).await?;
+        self.propose(&requester, Command::MemberUpdate(update)).await?;
         Ok(Response::new(MemberUpdateResponse { header: self.header(), members: self.members() }))
     }
 
     async fn member_list(&self, request: Request<MemberListRequest>) -> Result<Response<MemberListResponse>, Status> {
-        let (asker, request) = (Asker::of(&request), request.into_inner());
+        let (requester, request) = (Requester::of(&request), request.into_inner());
         if request.linearizable {
             self.context.raft.barrier().await.map_err(|error| from_raft(&error))?;
         }
-        self.permit(&asker, Access::Known).await?;
+        self.permit(&requester, Access::Authenticated).await?;
         Ok(Response::new(MemberListResponse { header: self.header(), members: self.members() }))
     }
 
@@ -117,9 +117,9 @@ impl Cluster for ClusterService {
         &self,
         request: Request<MemberPromoteRequest>,
     ) -> Result<Response<MemberPromoteResponse>, Status> {
-        let (asker, id) = (Asker::of(&request), request.into_inner().id);
+        let (requester, id) = (Requester::of(&request), request.into_inner().id);
         self.context.raft.barrier().await.map_err(|error| from_raft(&error))?;
-        self.permit(&asker, Access::Root).await?;
+        self.permit(&requester, Access::Root).await?;
         let catalog = self.context.raft.catalog();
         let member = catalog.members.get(&id).ok_or(EtcdError::MemberNotFound)?;
         // Check in etcd's order: a member that has not started is "not ready", even if it is a voter.
@@ -133,9 +133,7 @@ impl Cluster for ClusterService {
             return Err(EtcdError::LearnerNotReady.into());
         }
         let update = MemberUpdate { id, learner: Some(false), ..MemberUpdate::default() };
-        self.propose(&asker, Command::MemberUpdate(update)).await?;
+        self.propose(&requester, Command::MemberUpdate(update)).await?;
         Ok(Response::new(MemberPromoteResponse { header: self.header(), members: self.members() }))
     }
 }
-
-//~ asker>requester heard>report

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::Arc};
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
-use autoradio_runtime::uptime::Life;
+use autoradio_runtime::uptime::Lifecycle;
 use prometheus_client::metrics::counter::Counter;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -34,7 +34,7 @@ pub struct Context {
     /// Delivers applied events to watches.
     pub watch_hub: Arc<WatchHub>,
     /// The node's start time and readiness.
-    pub life: Life,
+    pub life: Lifecycle,
     /// The number of leader changes that this node has seen.
     pub leaders_seen_total: Counter,
     /// Cancelled when the node stops.

@@ -25,16 +25,16 @@ const MESSAGE_BYTES_MAX: usize = i32::MAX as usize;
 
 /// Response extension that holds the encoded body, which replaces the response's empty one. It can be taken once.
 #[derive(Clone, Debug)]
-pub(super) struct Encoded(Arc<Mutex<Option<MessageBytes>>>);
+pub(super) struct EncodedResponse(Arc<Mutex<Option<MessageBytes>>>);
 
-impl Encoded {
+impl EncodedResponse {
     /// Encodes a range response.
     pub(super) fn range(header: ResponseHeader, found: &Found) -> Result<Self, Refusal> {
         let mut parts = MessageBytes::default();
         parts.put(&RangeResponse { header: Some(header), ..RangeResponse::default() });
         for kv in &found.kvs {
             put_pair(&mut parts, KVS, kv);
-            parts.cut();
+            parts.close_if_full();
         }
         parts.put(&RangeResponse { more: found.more, count: found.count, ..RangeResponse::default() });
         if parts.len() > MESSAGE_BYTES_MAX {
@@ -45,21 +45,21 @@ impl Encoded {
 }
 
 /// Replaces the response's body with its [`EncodedResponse`] extension, if it has one.
-pub(super) fn in_place(mut answer: Response) -> Response {
-    let encoded = answer.extensions_mut().remove::<Encoded>();
+pub(super) fn insert_encoded_body(mut response: Response) -> Response {
+    let encoded = response.extensions_mut().remove::<EncodedResponse>();
     match encoded.and_then(|encoded| encoded.0.lock().expect("the lock is not poisoned").take()) {
-        Some(parts) => answer.map(|_nothing| Body::new(Whole { parts, ended: false })),
-        None => answer,
+        Some(parts) => response.map(|_nothing| Body::new(UnaryBody { parts, ended: false })),
+        None => response,
     }
 }
 
 /// A body with one message, followed by an OK status.
-struct Whole {
+struct UnaryBody {
     parts: MessageBytes,
     ended: bool,
 }
 
-impl HttpBody for Whole {
+impl HttpBody for UnaryBody {
     type Data = Bytes;
     type Error = Infallible;
 
@@ -82,7 +82,7 @@ mod tests {
     use super::{super::responses, *};
 
     #[tokio::test]
-    async fn the_bytes_are_those_that_would_have_been_made_on_the_way() {
+    async fn encoding_matches_prost() {
         let long = Bytes::from(vec![7; 100_000]);
         let pair = |number: i64| KeyValue {
             key: format!("key{number}").into(),
@@ -96,16 +96,16 @@ mod tests {
         for (count, more) in [(0, false), (1_000, true)] {
             let found = Found { kvs: (0..count).map(pair).collect(), more, count };
             let mut empty = Response::new(Body::empty());
-            empty.extensions_mut().insert(Encoded::range(header, &found).unwrap());
-            let body = in_place(empty).into_body().collect().await.unwrap();
+            empty.extensions_mut().insert(EncodedResponse::range(header, &found).unwrap());
+            let body = insert_encoded_body(empty).into_body().collect().await.unwrap();
             let status = Status::from_header_map(body.trailers().expect("the body has trailers"));
             assert_eq!(status.map(|status| status.code()), Some(tonic::Code::Ok));
             let (bytes, wanted) = (body.to_bytes(), responses::range(header, found).encode_to_vec());
             assert_eq!(bytes[..5], [&[0][..], &u32::try_from(wanted.len()).unwrap().to_be_bytes()[..]].concat());
             assert!(bytes[5..] == wanted);
         }
-        assert!(in_place(Response::new(Body::empty())).into_body().collect().await.unwrap().trailers().is_none());
+        assert!(
+            insert_encoded_body(Response::new(Body::empty())).into_body().collect().await.unwrap().trailers().is_none()
+        );
     }
 }
-
-//~ Encoded>EncodedResponse in_place>insert_encoded_body answer>response Whole>UnaryBody the_bytes_are_those_that_would_have_been_made_on_the_way>encoding_matches_prost

@@ -20,7 +20,7 @@ pub(super) enum EtcdError {
     HashGiven,
     NotLeader,
     BadTransferee,
-    TransferTooLong,
+    TransferTimedOut,
     UnhealthyCluster,
     EmptyKey,
     TooManyRequests,
@@ -48,7 +48,7 @@ impl EtcdError {
             }
             Self::NotLeader => (Code::FailedPrecondition, "etcdserver: not leader"),
             Self::UnhealthyCluster => (Code::Unavailable, "etcdserver: unhealthy cluster"),
-            Self::TransferTooLong => {
+            Self::TransferTimedOut => {
                 (Code::Unavailable, "etcdserver: request timed out, leader transfer took too long")
             }
             Self::BadTransferee => (Code::FailedPrecondition, "etcdserver: bad leader transferee"),
@@ -160,5 +160,3 @@ pub(super) fn cancel_reason(refusal: &Refusal) -> String {
     };
     format!("rpc error: code = {code} desc = {refusal}")
 }
-
-//~ TransferTooLong>TransferTimedOut

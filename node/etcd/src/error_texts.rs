@@ -7,7 +7,7 @@ use tonic::{Code, Status};
 const TOO_LARGE: &str = "Error, decoded message length too large: found ";
 
 /// Rewrites an oversized-message error into etcd's wording. Any other status is returned unchanged.
-pub(super) fn in_etcds(status: Status) -> Status {
+pub(super) fn to_etcd_wording(status: Status) -> Status {
     let sizes = |rest: &str| {
         let (found, limit) = rest.strip_suffix(" bytes")?.split_once(" bytes, the limit is: ")?;
         Some((found.parse::<u64>().ok()?, limit.parse::<u64>().ok()?))
@@ -22,14 +22,14 @@ pub(super) fn in_etcds(status: Status) -> Status {
 }
 
 /// Applies [`to_etcd_wording`] to a response whose headers carry an error.
-pub(super) fn translate(answer: Response) -> Response {
+pub(super) fn translate(response: Response) -> Response {
     // A successful response has its status in the trailers, not the headers.
-    if !answer.headers().contains_key(Status::GRPC_STATUS) {
-        return answer;
+    if !response.headers().contains_key(Status::GRPC_STATUS) {
+        return response;
     }
-    match Status::from_header_map(answer.headers()) {
-        Some(status) if status.message().starts_with(TOO_LARGE) => in_etcds(status).into_http::<Body>(),
-        _ => answer,
+    match Status::from_header_map(response.headers()) {
+        Some(status) if status.message().starts_with(TOO_LARGE) => to_etcd_wording(status).into_http::<Body>(),
+        _ => response,
     }
 }
 
@@ -38,14 +38,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_are_kept_and_other_words_too() {
+    fn sizes_are_kept_and_other_errors_are_unchanged() {
         let library = Status::out_of_range(format!("{TOO_LARGE}3000000 bytes, the limit is: 2097152 bytes"));
-        let ours = in_etcds(library);
-        assert_eq!(ours.code(), Code::ResourceExhausted);
-        assert_eq!(ours.message(), "grpc: received message larger than max (3000000 vs. 2097152)");
-        assert_eq!(in_etcds(Status::not_found("x")).message(), "x");
-        assert_eq!(in_etcds(Status::out_of_range(format!("{TOO_LARGE}?"))).code(), Code::OutOfRange);
+        let translated = to_etcd_wording(library);
+        assert_eq!(translated.code(), Code::ResourceExhausted);
+        assert_eq!(translated.message(), "grpc: received message larger than max (3000000 vs. 2097152)");
+        assert_eq!(to_etcd_wording(Status::not_found("x")).message(), "x");
+        assert_eq!(to_etcd_wording(Status::out_of_range(format!("{TOO_LARGE}?"))).code(), Code::OutOfRange);
     }
 }
-
-//~ in_etcds>to_etcd_wording answer>response ours>translated sizes_are_kept_and_other_words_too>sizes_are_kept_and_other_errors_are_unchanged

@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_are_those_of_the_message_and_are_made_once() {
+    fn encoding_matches_prost_and_is_cached() {
         let long = vec![9; 5_000];
         for (kind, value, lease, before) in [
             (EventKind::Put, &b"v"[..], 0, None),
@@ -112,5 +112,3 @@ mod tests {
         }
     }
 }
-
-//~ the_bytes_are_those_of_the_message_and_are_made_once>encoding_matches_prost_and_is_cached

@@ -49,7 +49,7 @@ impl Batch {
 /// The batches that some stream may still hold, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Batches {
-    kept: VecDeque<(usize, Weak<Batch>)>,
+    retained: VecDeque<(usize, Weak<Batch>)>,
     bytes: usize,
 }
 
@@ -65,16 +65,16 @@ impl Batches {
         }
         let events = events.iter().cloned().map(SharedEvent::from).collect();
         let batch = Arc::new(Batch { events: Mutex::new(Some(events)), keys, from, through });
-        self.kept.push_back((bytes, Arc::downgrade(&batch)));
+        self.retained.push_back((bytes, Arc::downgrade(&batch)));
         self.bytes += bytes;
-        while let Some((bytes, oldest)) = self.kept.front()
+        while let Some((bytes, oldest)) = self.retained.front()
             && (self.bytes > HUB_BYTES_MAX || oldest.strong_count() == 0)
         {
             if let Some(oldest) = oldest.upgrade() {
                 *oldest.events.lock().expect(UNPOISONED) = None;
             }
             self.bytes -= bytes;
-            self.kept.pop_front();
+            self.retained.pop_front();
         }
         batch
     }
@@ -101,22 +101,21 @@ mod tests {
 
     /// Otherwise an unread watch could retain the deleted values of 256 batches without any of them being counted.
     #[test]
-    fn what_was_before_counts_and_the_oldest_are_taken_back() {
+    fn previous_values_count_and_oldest_batches_are_evicted() {
         let mut batches = Batches::default();
         let large = batches.add(&deletes(HUB_BATCH_BYTES), 1);
         assert!(large.events().is_none() && large.keys.as_ref().is_some_and(|keys| keys[..] == ["k"]));
         let half = HUB_BATCH_BYTES / 2;
         let stalled: Vec<_> = (0..200).map(|revision| batches.add(&deletes(half), revision)).collect();
         assert!(batches.bytes <= HUB_BYTES_MAX);
-        let kept: Vec<_> = stalled.iter().filter(|batch| batch.events().is_some()).map(|batch| batch.through).collect();
+        let retained: Vec<_> =
+            stalled.iter().filter(|batch| batch.events().is_some()).map(|batch| batch.through).collect();
         assert!(
-            kept.len() >= HUB_BYTES_MAX / HUB_BATCH_BYTES && kept.is_sorted() && kept.last() == Some(&199),
-            "{kept:?}"
+            retained.len() >= HUB_BYTES_MAX / HUB_BATCH_BYTES && retained.is_sorted() && retained.last() == Some(&199),
+            "{retained:?}"
         );
         drop(stalled);
         batches.add(&deletes(1), 200);
-        assert_eq!(batches.kept.len(), 1, "batches that no stream holds are dropped");
+        assert_eq!(batches.retained.len(), 1, "batches that no stream holds are dropped");
     }
 }
-
-//~ kept>retained what_was_before_counts_and_the_oldest_are_taken_back>previous_values_count_and_oldest_batches_are_evicted

@@ -36,17 +36,15 @@ impl Health for HealthService {
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
             // The channel has room for both messages.
-            let _told = sender.try_send(Ok(first));
+            let _sent = sender.try_send(Ok(first));
             tokio::select! {
                 () = sender.closed() => {}
                 () = stop.cancelled() => {
                     let last = HealthCheckResponse { status: ServingStatus::NotServing.into() };
-                    let _told = sender.try_send(Ok(last));
+                    let _sent = sender.try_send(Ok(last));
                 }
             }
         });
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
 }
-
-//~ _told>_sent

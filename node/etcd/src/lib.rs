@@ -50,7 +50,7 @@ mod watched_keys;
 mod watcher;
 
 pub use alarms::name as alarm_name;
-pub use call_metrics::{Calls, count};
+pub use call_metrics::{CallMetrics, count};
 pub use context::{Config, Context};
 pub use limits::{CLUSTER_VERSION, SERVER_VERSION};
 pub use watch_hub::WatchHub;
@@ -76,37 +76,45 @@ use self::require_leader::RequireLeader;
 /// Adds etcd's services to `routes`.
 #[must_use]
 pub fn add_services(routes: Routes, context: &Context) -> Routes {
-    let (most, naming) = (limits::MESSAGE_MAX_BYTES, limits::NAMING_MAX_BYTES);
+    let (message_max, small_message_max) = (limits::MESSAGE_MAX_BYTES, limits::SMALL_MESSAGE_MAX_BYTES);
     let (raft, stop, tasks) = (context.raft.clone(), context.stop.clone(), context.tasks.clone());
-    let led = RequireLeader { raft: raft.clone() };
-    let (shelf, long) = (response_budget::Shelf::default(), long_reads::LongReads::new(raft.clone()));
-    let kv = kv::KvService { raft: raft.clone(), shelf: shelf.clone(), long: long.clone() };
-    let kv = KvServer::new(kv).max_decoding_message_size(most);
+    let leader_check = RequireLeader { raft: raft.clone() };
+    let (budget, long) = (response_budget::ResponseBudget::default(), long_reads::LongReads::new(raft.clone()));
+    let kv = kv::KvService { raft: raft.clone(), budget: budget.clone(), long_reads: long.clone() };
+    let kv = KvServer::new(kv).max_decoding_message_size(message_max);
     let watch = watch_server::WatchServer::new(watch::WatchService { context: context.clone() });
-    let lease = lease::LeaseService { raft: raft.clone(), shelf, stop: stop.clone(), tasks: tasks.clone() };
-    let lease = LeaseServer::new(lease).max_decoding_message_size(naming);
+    let lease = lease::LeaseService { raft: raft.clone(), budget, stop: stop.clone(), tasks: tasks.clone() };
+    let lease = LeaseServer::new(lease).max_decoding_message_size(small_message_max);
     let cluster = cluster::ClusterService { context: context.clone() };
-    let cluster = ClusterServer::new(cluster).max_decoding_message_size(most);
-    let maintenance =
-        maintenance::MaintenanceService { context: context.clone(), snapshots: snapshot::Snapshots::default(), long };
+    let cluster = ClusterServer::new(cluster).max_decoding_message_size(message_max);
+    let maintenance = maintenance::MaintenanceService {
+        context: context.clone(),
+        snapshots: snapshot::Snapshots::default(),
+        long_reads: long,
+    };
     let queues = wait_queue::Queues::new(context.clone());
-    let lock = LockServer::new(lock::LockService { queues: queues.clone() }).max_decoding_message_size(naming);
-    let election = ElectionServer::new(election::ElectionService { queues }).max_decoding_message_size(most);
+    let lock =
+        LockServer::new(lock::LockService { queues: queues.clone() }).max_decoding_message_size(small_message_max);
+    let election = ElectionServer::new(election::ElectionService { queues }).max_decoding_message_size(message_max);
     routes
-        .add_service(InterceptedService::new(kv, led.clone()))
-        .add_service(InterceptedService::new(watch, led.clone()))
-        .add_service(InterceptedService::new(lease, led.clone()))
-        .add_service(InterceptedService::new(cluster, led.clone()))
-        .add_service(InterceptedService::new(lock, led.clone()))
-        .add_service(InterceptedService::new(election, led))
-        .add_service(MaintenanceServer::new(maintenance).max_decoding_message_size(most))
-        .add_service(AuthServer::new(auth::AuthService { raft }).max_decoding_message_size(most))
-        .add_service(HealthServer::new(health::HealthService { stop, tasks }).max_decoding_message_size(naming))
-        .add_service(reflection().build_v1().expect(SOUND).max_decoding_message_size(naming))
-        .add_service(reflection().build_v1alpha().expect(SOUND).max_decoding_message_size(naming))
+        .add_service(InterceptedService::new(kv, leader_check.clone()))
+        .add_service(InterceptedService::new(watch, leader_check.clone()))
+        .add_service(InterceptedService::new(lease, leader_check.clone()))
+        .add_service(InterceptedService::new(cluster, leader_check.clone()))
+        .add_service(InterceptedService::new(lock, leader_check.clone()))
+        .add_service(InterceptedService::new(election, leader_check))
+        .add_service(MaintenanceServer::new(maintenance).max_decoding_message_size(message_max))
+        .add_service(AuthServer::new(auth::AuthService { raft }).max_decoding_message_size(message_max))
+        .add_service(
+            HealthServer::new(health::HealthService { stop, tasks }).max_decoding_message_size(small_message_max),
+        )
+        .add_service(reflection().build_v1().expect(VALID_DESCRIPTORS).max_decoding_message_size(small_message_max))
+        .add_service(
+            reflection().build_v1alpha().expect(VALID_DESCRIPTORS).max_decoding_message_size(small_message_max),
+        )
 }
 
-const SOUND: &str = "the built-in descriptors are valid";
+const VALID_DESCRIPTORS: &str = "the built-in descriptors are valid";
 
 /// The gRPC reflection service, from which tools such as grpcurl learn the services, methods and messages.
 fn reflection() -> tonic_reflection::server::Builder<'static> {
@@ -122,5 +130,3 @@ fn header(raft: &RaftHandle, revision: Revision) -> ResponseHeader {
 fn header_now(raft: &RaftHandle) -> ResponseHeader {
     header(raft, raft.read(autoradio_machine::Machine::revision))
 }
-
-//~ SOUND>VALID_DESCRIPTORS most>message_max naming>small_message_max led>leader_check shelf>budget

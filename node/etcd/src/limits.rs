@@ -20,20 +20,20 @@ pub(super) const MESSAGE_MAX_BYTES: usize = REQUEST_MAX_BYTES + (512 << 10);
 pub(super) const TXN_DEPTH_MAX: usize = 16;
 
 /// Keys per batch when a delete is split. It is half of a command's limit, because more keys may be added meanwhile.
-pub(super) const DELETE_PIECE: usize = autoradio_machine::KEYS_MAX / 2;
+pub(super) const DELETE_BATCH_KEYS: usize = autoradio_machine::KEYS_MAX / 2;
 
 /// Responses up to this size need no reservation from the response budget. Most are far smaller.
-pub(super) const SMALL_ANSWER_BYTES: usize = 4 << 10;
+pub(super) const SMALL_RESPONSE_BYTES: usize = 4 << 10;
 
 /// Memory for responses that clients have not read yet. etcd has no such limit, so a client that requests everything a
 /// thousand times and reads nothing can exhaust its memory.
-pub(super) const SHELF_KIB: u32 = 256 << 10;
+pub(super) const RESPONSE_BUDGET_KIB: u32 = 256 << 10;
 
 /// How long a large response waits for memory from the budget.
-pub(super) const SHELF_WAIT: Duration = Duration::from_secs(5);
+pub(super) const RESPONSE_BUDGET_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a slow read waits for earlier slow reads to finish.
-pub(super) const LONG_READ_WAIT: Duration = Duration::from_secs(5);
+pub(super) const LONG_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of watches per stream. Each costs a few hundred bytes. etcd has no limit.
 pub(super) const WATCHES_MAX: usize = 10_000;
@@ -47,7 +47,7 @@ pub(super) const WATCHED_BYTES_MAX: usize = 32 << 20;
 /// Maximum size of a message that belongs to a long-lived call or only carries names.
 /// No timeout applies to receiving such a message, and its names stay in memory while the call is open. The longest
 /// keys known in practice have a few kilobytes.
-pub(super) const NAMING_MAX_BYTES: usize = 64 << 10;
+pub(super) const SMALL_MESSAGE_MAX_BYTES: usize = 64 << 10;
 
 /// Maximum number of changed keys per batch to look up in the watch index, which takes a few milliseconds. After a
 /// larger batch, every subscriber reads the history.
@@ -58,14 +58,14 @@ pub(super) const HUB_KEYS_MAX: usize = 10_000;
 pub(super) const HUB_BATCHES: usize = 256;
 
 /// Notices that the hub prepares before it yields, which takes a few milliseconds. Each matching watch counts as one.
-pub(super) const NOTICES_AT_ONCE: usize = 10_000;
+pub(super) const NOTICES_PER_YIELD: usize = 10_000;
 
 /// Maximum number of queued notices per node, which cost a few tens of megabytes. Beyond it, subscribers read the
 /// history.
 pub(super) const NOTICES_MAX: usize = 262_144;
 
 /// Maximum number of responses per stream that are queued for a slow client.
-pub(super) const ANSWERS_QUEUED: usize = 16;
+pub(super) const RESPONSES_QUEUED: usize = 16;
 
 /// Responses queued for an election observer. Only one, because a proclamation can be as large as a request.
 pub(super) const LEADERS_QUEUED: usize = 1;
@@ -75,10 +75,10 @@ pub(super) const HISTORY_WINDOW: i64 = 1_000;
 
 /// Approximate maximum size of a watch response, unless one revision is larger. It is below 4 MiB, the lowest limit
 /// among clients.
-pub(super) const ANSWER_BYTES: usize = 1 << 20;
+pub(super) const WATCH_RESPONSE_BYTES: usize = 1 << 20;
 
 /// Idle time after which a watch with `progress_notify` gets a progress response (etcd's `progressReportInterval`).
-pub(super) const PROGRESS_EVERY: Duration = Duration::from_secs(600);
+pub(super) const PROGRESS_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Maximum number of concurrent snapshot downloads. Each retains the version of the store at which it began.
 pub(super) const SNAPSHOTS_MAX: usize = 4;
@@ -94,15 +94,13 @@ pub(super) const HUB_BATCH_BYTES: usize = 1 << 20;
 pub(super) const HUB_BYTES_MAX: usize = 16 << 20;
 
 /// Approximate amount of history buffered for a watch stream at a time. It stays in memory if the client stops reading.
-pub(super) const PORTION_BYTES: usize = 256 << 10;
+pub(super) const HISTORY_CHUNK_BYTES: usize = 256 << 10;
 
 /// Total size of the unread watch responses on a node.
-pub(super) const WAITING_BYTES_MAX: usize = 64 << 20;
+pub(super) const WATCH_BUFFER_BYTES_MAX: usize = 64 << 20;
 
 /// Maximum number of calls per node that wait for a lock or an election. Each costs a few kilobytes. etcd has no limit.
 pub(super) const QUEUE_WAITS_MAX: usize = 10_000;
 
 /// TTL of the lease granted to a lock or campaign request that names none (etcd's `defaultSessionTTL`).
 pub(super) const QUEUE_LEASE_TTL_S: i64 = 60;
-
-//~ DELETE_PIECE>DELETE_BATCH_KEYS SMALL_ANSWER_BYTES>SMALL_RESPONSE_BYTES SHELF_KIB>RESPONSE_BUDGET_KIB SHELF_WAIT>RESPONSE_BUDGET_TIMEOUT LONG_READ_WAIT>LONG_READ_TIMEOUT NAMING_MAX_BYTES>SMALL_MESSAGE_MAX_BYTES NOTICES_AT_ONCE>NOTICES_PER_YIELD ANSWERS_QUEUED>RESPONSES_QUEUED ANSWER_BYTES>WATCH_RESPONSE_BYTES PROGRESS_EVERY>PROGRESS_INTERVAL PORTION_BYTES>HISTORY_CHUNK_BYTES WAITING_BYTES_MAX>WATCH_BUFFER_BYTES_MAX

@@ -1,7 +1,7 @@
 //! etcd's Lock service (<https://etcd.io/docs/v3.5/dev-guide/api_concurrency_reference_v3/>).
 //! A lock is a queue of keys. The oldest key holds the lock for as long as its lease lives.
 
-use autoradio_cluster::caller::Asker;
+use autoradio_cluster::caller::Requester;
 use autoradio_machine::{Command, DeleteRequest};
 use autoradio_proto::etcd::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse, lock_server::Lock};
 use tonic::{Request, Response, Status};
@@ -22,23 +22,21 @@ impl Lock for LockService {
     /// Responds once the lock is acquired. A request without a lease is granted one, whose id is part of the returned
     /// key.
     async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
-        let (asker, request) = (Asker::of(&request), request.into_inner());
+        let (requester, request) = (Requester::of(&request), request.into_inner());
         check_size(&request)?;
         let LockRequest { name, lease } = request;
-        let contender = Contender { asker, name, lease, value: None, lost: EtcdError::LockLost };
-        let turn = self.queues.own(contender).await?;
-        let header = Some(header(&self.queues.context.raft, turn.revision));
-        Ok(Response::new(LockResponse { header, key: turn.place.key }))
+        let contender = Contender { requester, name, lease, value: None, lost_error: EtcdError::LockLost };
+        let ownership = self.queues.acquire(contender).await?;
+        let header = Some(header(&self.queues.context.raft, ownership.revision));
+        Ok(Response::new(LockResponse { header, key: ownership.entry.key }))
     }
 
     /// Deletes the key, even if the caller is not the lock's holder. A missing key is not an error.
     async fn unlock(&self, request: Request<UnlockRequest>) -> Result<Response<UnlockResponse>, Status> {
-        let (asker, request) = (Asker::of(&request), request.into_inner());
+        let (requester, request) = (Requester::of(&request), request.into_inner());
         check_size(&request)?;
         let delete = DeleteRequest { key: request.key, ..DeleteRequest::default() };
-        let done = self.queues.propose(&asker, Command::Delete(delete)).await?;
+        let done = self.queues.propose(&requester, Command::Delete(delete)).await?;
         Ok(Response::new(UnlockResponse { header: Some(header(&self.queues.context.raft, done.revision)) }))
     }
 }
-
-//~ asker>requester turn>ownership

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::{caller::Asker, raft::RaftError};
+use autoradio_cluster::{caller::Requester, raft::RaftError};
 use autoradio_machine::{Access, Machine};
 use autoradio_proto::etcd::etcdserverpb::{
     AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeRequest, DowngradeResponse,
@@ -19,25 +19,25 @@ use super::{
     header, header_now,
     limits::SERVER_VERSION,
     long_reads::LongReads,
-    reauthorise::{OpenCall, While},
+    reauthorise::{OpenCall, RevocableStream},
     snapshot::Snapshots,
 };
 use crate::context::Context;
 
 /// Timeout for a leadership transfer. etcd allows the time of an election plus a request.
-const TRANSFER_LIMIT: Duration = Duration::from_secs(5);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct MaintenanceService {
     pub(super) context: Context,
     pub(super) snapshots: Snapshots,
-    pub(super) long: LongReads,
+    pub(super) long_reads: LongReads,
 }
 
 impl MaintenanceService {
     /// As in etcd 3.5.30, every method needs the root role, except for listing alarms.
     async fn permit<T>(&self, request: &Request<T>, access: Access<'_>) -> Result<(), Status> {
-        let asker = Asker::of(request);
-        let checked = self.context.raft.read_as(&asker, |machine, who| machine.permit(who, access));
+        let requester = Requester::of(request);
+        let checked = self.context.raft.read_as(&requester, |machine, who| machine.permit(who, access));
         checked.await.map_err(|refusal| from_refusal(&refusal))
     }
 
@@ -47,7 +47,7 @@ impl MaintenanceService {
             let of = if revision > 0 { revision } else { machine.revision() };
             machine.hash(of).map(|hash| (hash, of, machine.revision(), machine.compacted_revision()))
         };
-        let hashed = self.long.read(read).await?;
+        let hashed = self.long_reads.read(read).await?;
         let (hash, hash_revision, now, compact_revision) = hashed.map_err(|refusal| from_refusal(&refusal))?;
         let header = Some(header(&self.context.raft, now));
         Ok((hash, HashKvResponse { header, hash, compact_revision, hash_revision }))
@@ -56,14 +56,14 @@ impl MaintenanceService {
 
 #[tonic::async_trait]
 impl Maintenance for MaintenanceService {
-    type SnapshotStream = While<ReceiverStream<Result<SnapshotResponse, Status>>>;
+    type SnapshotStream = RevocableStream<ReceiverStream<Result<SnapshotResponse, Status>>>;
 
     async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
-        let asker = Asker::of(&request);
+        let requester = Requester::of(&request);
         let action = AlarmAction::try_from(request.get_ref().action);
-        let access = if action == Ok(AlarmAction::Get) { Access::Known } else { Access::Root };
+        let access = if action == Ok(AlarmAction::Get) { Access::Authenticated } else { Access::Root };
         self.permit(&request, access).await?;
-        Ok(Response::new(alarms::serve(&self.context.raft, &asker, request.into_inner()).await?))
+        Ok(Response::new(alarms::serve(&self.context.raft, &requester, request.into_inner()).await?))
     }
 
     /// `dbSize` is the size that counts towards the quota. `dbSizeInUse` is the size that would remain after a
@@ -103,8 +103,8 @@ impl Maintenance for MaintenanceService {
 
     async fn hash(&self, request: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
         self.permit(&request, Access::Root).await?;
-        let (hash, answer) = self.hash(0).await?;
-        Ok(Response::new(HashResponse { header: answer.header, hash }))
+        let (hash, response) = self.hash(0).await?;
+        Ok(Response::new(HashResponse { header: response.header, hash }))
     }
 
     async fn hash_kv(&self, request: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
@@ -114,9 +114,9 @@ impl Maintenance for MaintenanceService {
 
     async fn snapshot(&self, request: Request<SnapshotRequest>) -> Result<Response<Self::SnapshotStream>, Status> {
         self.permit(&request, Access::Root).await?;
-        let call = OpenCall::new(&self.context.raft, Asker::of(&request), self.context.watch_hub.watch_auth());
-        let lost = async { from_refusal(&call.lost(|machine, who| machine.permit(who, Access::Root)).await) };
-        Ok(Response::new(While::new(self.snapshots.stream(&self.context).await?, lost)))
+        let call = OpenCall::new(&self.context.raft, Requester::of(&request), self.context.watch_hub.watch_auth());
+        let revoked = async { from_refusal(&call.revoked(|machine, who| machine.permit(who, Access::Root)).await) };
+        Ok(Response::new(RevocableStream::new(self.snapshots.stream(&self.context).await?, revoked)))
     }
 
     /// etcd sends no header here, but release `ff069e2` did.
@@ -131,10 +131,10 @@ impl Maintenance for MaintenanceService {
         if !status.voters.contains(&target) {
             return Err(EtcdError::BadTransferee.into());
         }
-        match raft.hand_over(Some(target), TRANSFER_LIMIT).await {
+        match raft.transfer_leadership(Some(target), TRANSFER_TIMEOUT).await {
             Ok(_) => Ok(Response::new(MoveLeaderResponse { header: Some(header_now(raft)) })),
             Err(RaftError::Consensus(ConsensusError::Timeout(_) | ConsensusError::Membership(_))) => {
-                Err(EtcdError::TransferTooLong.into())
+                Err(EtcdError::TransferTimedOut.into())
             }
             Err(error) => Err(from_raft(&error)),
         }
@@ -145,5 +145,3 @@ impl Maintenance for MaintenanceService {
         Err(Status::unimplemented("autoradio does not support etcd's downgrade API; see docs/operating/upgrades.md"))
     }
 }
-
-//~ asker>requester TRANSFER_LIMIT>TRANSFER_TIMEOUT long>long_reads answer>response lost>revoked

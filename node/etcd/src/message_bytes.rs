@@ -74,7 +74,7 @@ impl MessageBytes {
     }
 
     /// Starts a new buffer if the current one has reached [`PART_BYTES`].
-    pub(super) fn cut(&mut self) {
+    pub(super) fn close_if_full(&mut self) {
         if self.open.len() >= PART_BYTES {
             self.close();
         }
@@ -111,11 +111,11 @@ mod tests {
     }
 
     #[test]
-    fn short_ones_are_put_together_and_long_ones_are_shared() {
+    fn short_values_are_copied_and_long_values_are_shared() {
         let long = Bytes::from(vec![7; SHARED_BYTES]);
         let mut parts = MessageBytes::default();
-        for piece in [&Bytes::from_static(b"a"), &Bytes::from_static(b"b"), &long, &Bytes::from_static(b"c")] {
-            parts.put_bytes(piece);
+        for chunk in [&Bytes::from_static(b"a"), &Bytes::from_static(b"b"), &long, &Bytes::from_static(b"c")] {
+            parts.put_bytes(chunk);
         }
         let mut both = MessageBytes::default();
         both.put_bytes(&Bytes::from_static(b">"));
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn heads_are_as_long_as_they_say() {
+    fn header_lengths_are_correct() {
         for bytes in [0, 127, 128, 70_000] {
             let mut parts = MessageBytes::default();
             parts.put_field_head(11, bytes);
@@ -139,5 +139,3 @@ mod tests {
         assert!(MessageBytes::default().is_empty());
     }
 }
-
-//~ cut>close_if_full piece>chunk short_ones_are_put_together_and_long_ones_are_shared>short_values_are_copied_and_long_values_are_shared heads_are_as_long_as_they_say>header_lengths_are_correct

@@ -3,7 +3,7 @@
 
 use autoradio_machine::{Machine, Revision, hex_id};
 use autoradio_store::{RaftStatus, Role};
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
@@ -14,7 +14,7 @@ use crate::context::Context;
 
 /// The values for one scrape.
 #[derive(Debug, Default)]
-struct Picture {
+struct Sample {
     status: RaftStatus,
     leaders_seen: u64,
     pending: u64,
@@ -34,7 +34,7 @@ struct Picture {
 #[must_use]
 pub fn registry(context: &Context) -> Registry {
     let mut registry = Registry::default();
-    Picture::take(context).register(&mut registry);
+    Sample::take(context).register(&mut registry);
     registry
 }
 
@@ -55,7 +55,7 @@ pub async fn count_leaders(context: Context) {
     }
 }
 
-impl Picture {
+impl Sample {
     fn take(context: &Context) -> Self {
         let raft = &context.raft;
         let read = |machine: &Machine| {
@@ -63,7 +63,7 @@ impl Picture {
             (keys, machine.revision(), machine.compacted_revision(), leases, machine.size())
         };
         let (keys, revision, compacted, leases, size) = raft.read(read);
-        let (watch_streams, watches) = context.watch_hub.room().taken();
+        let (watch_streams, watches) = context.watch_hub.limits().counts();
         Self {
             status: raft.status(),
             leaders_seen: context.leaders_seen_total.get(),
@@ -143,13 +143,13 @@ fn label(registry: &mut Registry, name: &str, help: &str, label: &'static str, v
 /// The highest index known to be committed. The leader uses the index that a majority holds; other nodes use their
 /// applied index.
 fn committed(status: &RaftStatus) -> u64 {
-    let held = |id: &u64| {
+    let last_index = |id: &u64| {
         if *id == status.node_id { status.last_log_index } else { status.matched.get(id).copied().unwrap_or(0) }
     };
     if status.role != Role::Leader || status.voters.is_empty() {
         return status.applied_index;
     }
-    let mut indices: Vec<u64> = status.voters.iter().map(held).collect();
+    let mut indices: Vec<u64> = status.voters.iter().map(last_index).collect();
     indices.sort_unstable();
     // The lower median is the highest index that a majority holds.
     indices[(indices.len() - 1) / 2].max(status.applied_index)
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_majority_holds_is_committed() {
+    fn majority_index_is_committed() {
         let mut status = RaftStatus {
             node_id: 1,
             role: Role::Leader,
@@ -189,10 +189,10 @@ mod tests {
     }
 
     #[test]
-    fn names_are_etcds() {
-        let picture = Picture { leaders_seen: 2, keys: 7, ..Picture::default() };
+    fn metric_names_match_etcd() {
+        let sample = Sample { leaders_seen: 2, keys: 7, ..Sample::default() };
         let mut registry = Registry::default();
-        picture.register(&mut registry);
+        sample.register(&mut registry);
         let mut text = String::new();
         encode(&mut text, &registry).unwrap();
         for line in [
@@ -207,5 +207,3 @@ mod tests {
         }
     }
 }
-
-//~ Picture>Sample picture>sample held>last_index what_a_majority_holds_is_committed>majority_index_is_committed names_are_etcds>metric_names_match_etcd

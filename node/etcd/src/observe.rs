@@ -40,20 +40,20 @@ impl Observer {
     /// Observes until an error occurs, and returns it.
     pub(super) async fn run(mut self) -> Status {
         // Subscribe before reading the state, so that no later event is missed.
-        let mut ear = self.queues.context.watch_hub.listen(None);
-        ear.listen(0, &self.prefix, &prefix_end(&self.name));
-        match self.observe(&ear).await {
+        let mut subscriber = self.queues.context.watch_hub.subscribe(None);
+        subscriber.add_range(0, &self.prefix, &prefix_end(&self.name));
+        match self.observe(&subscriber).await {
             Ok(never) => match never {},
             Err(status) => status,
         }
     }
 
-    async fn observe(&mut self, ear: &Subscriber) -> Result<Infallible, Status> {
+    async fn observe(&mut self, subscriber: &Subscriber) -> Result<Infallible, Status> {
         self.queues.context.raft.barrier().await.map_err(|error| from_raft(&error))?;
-        self.look_now().await?;
+        self.resync().await?;
         loop {
-            ear.rung().await;
-            let Some(from) = ear.take().from() else { continue };
+            subscriber.notified().await;
+            let Some(from) = subscriber.take().first_revision() else { continue };
             // Earlier revisions did not affect this election.
             self.next = self.next.max(from);
             let through = self.queues.context.raft.read(Machine::revision);
@@ -68,7 +68,7 @@ impl Observer {
             match self.step(window).await? {
                 Ok(()) => tokio::task::yield_now().await,
                 // The history has been compacted, so continue from the current state.
-                Err(Refusal::Compacted { .. }) => self.look_now().await?,
+                Err(Refusal::Compacted { .. }) => self.resync().await?,
                 Err(other) => return Err(from_refusal(&other)),
             }
         }
@@ -89,9 +89,9 @@ impl Observer {
         for event in events {
             let revision = event.kv.mod_revision;
             match (event.kind, self.leader.is_some()) {
-                (EventKind::Put, true) => self.tell(event.kv, revision).await?,
+                (EventKind::Put, true) => self.send_leader(event.kv, revision).await?,
                 // The first candidate becomes the leader. Follow its key from here on.
-                (EventKind::Put, false) => return self.tell(event.kv, revision).await.map(Ok),
+                (EventKind::Put, false) => return self.send_leader(event.kv, revision).await.map(Ok),
                 (EventKind::Delete, true) => {
                     self.leader = None;
                     let first = match self.queues.first(&self.name, revision) {
@@ -100,7 +100,7 @@ impl Observer {
                     };
                     self.next = revision + 1;
                     return match first {
-                        Some(first) => self.tell(first, revision).await.map(Ok),
+                        Some(first) => self.send_leader(first, revision).await.map(Ok),
                         None => Ok(Ok(())),
                     };
                 }
@@ -112,26 +112,24 @@ impl Observer {
     }
 
     /// Restarts from the current leader.
-    async fn look_now(&mut self) -> Result<(), Status> {
+    async fn resync(&mut self) -> Result<(), Status> {
         let (first, revision) = self.queues.first(&self.name, 0).map_err(|refusal| from_refusal(&refusal))?;
         self.leader = None;
         self.next = revision + 1;
         match first {
-            Some(first) => self.tell(first, revision).await,
+            Some(first) => self.send_leader(first, revision).await,
             None => Ok(()),
         }
     }
 
     /// Sends the leader as of `revision`, and follows its key from the next revision on.
-    async fn tell(&mut self, kv: KeyValue, revision: Revision) -> Result<(), Status> {
+    async fn send_leader(&mut self, kv: KeyValue, revision: Revision) -> Result<(), Status> {
         self.leader = Some(kv.key.clone());
         self.next = revision + 1;
         let header = Some(header(&self.queues.context.raft, revision));
-        let answer = LeaderResponse { header, kv: Some(responses::pair(kv)) };
+        let response = LeaderResponse { header, kv: Some(responses::pair(kv)) };
         // This blocks while the client does not read. The subscriber's queue then overflows, and the history is read
         // later.
-        self.out.send(Ok(answer)).await.map_err(|_| Status::cancelled("the client disconnected"))
+        self.out.send(Ok(response)).await.map_err(|_| Status::cancelled("the client disconnected"))
     }
 }
-
-//~ ear>subscriber look_now>resync tell>send_leader answer>response

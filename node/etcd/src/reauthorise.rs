@@ -7,10 +7,10 @@ use std::{
 };
 
 use autoradio_cluster::{
-    caller::Asker,
-    raft::{HeldToken, RaftHandle},
+    caller::Requester,
+    raft::{RaftHandle, TokenGuard},
 };
-use autoradio_machine::{Machine, Refusal, Who};
+use autoradio_machine::{CallerIdentity, Machine, Refusal};
 use tokio::sync::watch;
 use tokio_stream::Stream;
 use tonic::Status;
@@ -20,19 +20,19 @@ use super::watch_hub::AuthState;
 /// The caller of a long-lived call, and a subscription to changes of users and roles.
 pub(super) struct OpenCall {
     raft: RaftHandle,
-    asker: Asker,
+    requester: Requester,
     auth: watch::Receiver<AuthState>,
     /// Keeps the caller's token from expiring while the call is open.
-    _held: Option<HeldToken>,
+    _token_guard: Option<TokenGuard>,
 }
 
 impl OpenCall {
-    pub(super) fn new(raft: &RaftHandle, asker: Asker, auth: watch::Receiver<AuthState>) -> Self {
-        Self { _held: raft.hold_token(&asker), raft: raft.clone(), asker, auth }
+    pub(super) fn new(raft: &RaftHandle, requester: Requester, auth: watch::Receiver<AuthState>) -> Self {
+        Self { _token_guard: raft.hold_token(&requester), raft: raft.clone(), requester, auth }
     }
 
-    pub(super) fn asker(&self) -> &Asker {
-        &self.asker
+    pub(super) fn requester(&self) -> &Requester {
+        &self.requester
     }
 
     /// Whether users or roles changed since the last call to this method or to [`OpenCall::changed`].
@@ -51,15 +51,18 @@ impl OpenCall {
     }
 
     /// Runs `read` on the local state with the caller's identity, which is resolved from the same state.
-    pub(super) fn read<R>(&self, read: impl FnOnce(&Machine, &Who) -> Result<R, Refusal>) -> Result<R, Refusal> {
-        self.raft.read(|machine| read(machine, &machine.identify(&self.asker.credentials)?))
+    pub(super) fn read<R>(
+        &self,
+        read: impl FnOnce(&Machine, &CallerIdentity) -> Result<R, Refusal>,
+    ) -> Result<R, Refusal> {
+        self.raft.read(|machine| read(machine, &machine.identify(&self.requester.credentials)?))
     }
 
     /// Waits until `check` rejects the caller, and returns the rejection.
-    pub(super) async fn lost(mut self, may: impl Fn(&Machine, &Who) -> Result<(), Refusal>) -> Refusal {
+    pub(super) async fn revoked(mut self, check: impl Fn(&Machine, &CallerIdentity) -> Result<(), Refusal>) -> Refusal {
         loop {
             // Check before the first wait too, because permissions may have changed since the call was admitted.
-            if let Err(refusal) = self.read(&may) {
+            if let Err(refusal) = self.read(&check) {
                 return refusal;
             }
             self.changed().await;
@@ -68,28 +71,26 @@ impl OpenCall {
 }
 
 /// A response stream that ends with an error when the caller's permission is revoked.
-pub(super) struct While<S> {
-    answers: S,
-    lost: Option<Pin<Box<dyn Future<Output = Status> + Send>>>,
+pub(super) struct RevocableStream<S> {
+    responses: S,
+    revoked: Option<Pin<Box<dyn Future<Output = Status> + Send>>>,
 }
 
-impl<S> While<S> {
-    pub(super) fn new(answers: S, lost: impl Future<Output = Status> + Send + 'static) -> Self {
-        Self { answers, lost: Some(Box::pin(lost)) }
+impl<S> RevocableStream<S> {
+    pub(super) fn new(responses: S, revoked: impl Future<Output = Status> + Send + 'static) -> Self {
+        Self { responses, revoked: Some(Box::pin(revoked)) }
     }
 }
 
-impl<T, S: Stream<Item = Result<T, Status>> + Unpin> Stream for While<S> {
+impl<T, S: Stream<Item = Result<T, Status>> + Unpin> Stream for RevocableStream<S> {
     type Item = Result<T, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let Some(lost) = &mut self.lost else { return Poll::Ready(None) };
-        if let Poll::Ready(why) = lost.as_mut().poll(cx) {
-            self.lost = None;
-            return Poll::Ready(Some(Err(why)));
+        let Some(revoked) = &mut self.revoked else { return Poll::Ready(None) };
+        if let Poll::Ready(status) = revoked.as_mut().poll(cx) {
+            self.revoked = None;
+            return Poll::Ready(Some(Err(status)));
         }
-        Pin::new(&mut self.answers).poll_next(cx)
+        Pin::new(&mut self.responses).poll_next(cx)
     }
 }
-
-//~ asker>requester _held>_token_guard While>RevocableStream answers>responses lost>revoked may>check why>status

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::time::timeout;
 use tonic::{Request, Status, metadata::MetadataMap, service::Interceptor};
 
@@ -14,7 +14,7 @@ const KEY: &str = "hasleader";
 const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 
 /// Whether the request requires a leader.
-pub(super) fn wanted(metadata: &MetadataMap) -> bool {
+pub(super) fn is_required(metadata: &MetadataMap) -> bool {
     metadata.get(KEY).is_some_and(|value| value.as_bytes() == b"true")
 }
 
@@ -30,8 +30,8 @@ pub(super) struct RequireLeader {
 
 impl Interceptor for RequireLeader {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        let led = || self.raft.watch_leader().value().is_some();
-        if wanted(request.metadata()) && !led() { Err(no_leader()) } else { Ok(request) }
+        let has_leader = || self.raft.watch_leader().value().is_some();
+        if is_required(request.metadata()) && !has_leader() { Err(no_leader()) } else { Ok(request) }
     }
 }
 
@@ -48,5 +48,3 @@ pub(super) async fn lost(raft: &RaftHandle) {
         }
     }
 }
-
-//~ wanted>is_required led>has_leader

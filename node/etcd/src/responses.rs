@@ -26,7 +26,7 @@ pub(super) fn range(header: ResponseHeader, found: RangeResponse) -> pb::RangeRe
 pub(super) fn put(header: ResponseHeader, response: Response) -> Result<pb::PutResponse, Status> {
     match response {
         Response::Put { prev_kv } => Ok(pb::PutResponse { header: Some(header), prev_kv: prev_kv.map(pair) }),
-        other => Err(misfit(&other)),
+        other => Err(unexpected_response(&other)),
     }
 }
 
@@ -36,7 +36,7 @@ pub(super) fn delete(header: ResponseHeader, response: Response) -> Result<pb::D
             let prev_kvs = prev_kvs.into_iter().map(pair).collect();
             Ok(pb::DeleteRangeResponse { header: Some(header), deleted, prev_kvs })
         }
-        other => Err(misfit(&other)),
+        other => Err(unexpected_response(&other)),
     }
 }
 
@@ -48,7 +48,7 @@ pub(super) fn txn(header: ResponseHeader, response: Response) -> Result<pb::TxnR
             let responses = responses.into_iter().map(|r| one_op(revision, r)).collect::<Result<_, _>>()?;
             Ok(pb::TxnResponse { header: Some(header), succeeded, responses })
         }
-        other => Err(misfit(&other)),
+        other => Err(unexpected_response(&other)),
     }
 }
 
@@ -60,7 +60,7 @@ fn one_op(revision: Revision, response: Response) -> Result<pb::ResponseOp, Stat
         put_response @ Response::Put { .. } => Op::ResponsePut(put(header, put_response)?),
         deleted @ Response::Delete { .. } => Op::ResponseDeleteRange(delete(header, deleted)?),
         inner @ Response::Txn { .. } => Op::ResponseTxn(txn(header, inner)?),
-        other => return Err(misfit(&other)),
+        other => return Err(unexpected_response(&other)),
     };
     Ok(pb::ResponseOp { response: Some(response) })
 }
@@ -79,8 +79,6 @@ pub(super) fn member(member: &Member) -> pb::Member {
 }
 
 /// The error for a response that does not match its command, which is a bug.
-pub(super) fn misfit(response: &Response) -> Status {
+pub(super) fn unexpected_response(response: &Response) -> Status {
     Status::internal(format!("unexpected response to the command: {response:?}"))
 }
-
-//~ misfit>unexpected_response

@@ -13,19 +13,19 @@ use super::{
     limits::{SERVER_VERSION, SNAPSHOTS_MAX},
 };
 use crate::{
-    backup::{self, Piece},
+    backup::{self, BackupChunk},
     context::Context,
 };
 
 /// Limits the number of concurrent snapshot downloads. Clones share the permits.
 #[derive(Clone)]
 pub(super) struct Snapshots {
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl Default for Snapshots {
     fn default() -> Self {
-        Self { places: Arc::new(Semaphore::new(SNAPSHOTS_MAX)) }
+        Self { permits: Arc::new(Semaphore::new(SNAPSHOTS_MAX)) }
     }
 }
 
@@ -35,16 +35,14 @@ impl Snapshots {
         &self,
         context: &Context,
     ) -> Result<ReceiverStream<Result<SnapshotResponse, Status>>, Status> {
-        let place = self.places.clone().try_acquire_owned().map_err(|_| Status::from(EtcdError::TooManyRequests))?;
+        let permit = self.permits.clone().try_acquire_owned().map_err(|_| Status::from(EtcdError::TooManyRequests))?;
         let header = Some(header_now(&context.raft));
-        let to = move |Piece { data: blob, remaining_bytes }| SnapshotResponse {
+        let to_message = move |BackupChunk { data: blob, remaining_bytes }| SnapshotResponse {
             header,
             remaining_bytes,
             blob,
             version: SERVER_VERSION.into(),
         };
-        backup::stream(context, place, to).await
+        backup::stream(context, permit, to_message).await
     }
 }
-
-//~ places>permits place>permit to>to_message

@@ -20,53 +20,53 @@ use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
 use super::{
     event_batches::Batch,
-    limits::{HUB_BATCHES, NOTICES_AT_ONCE, NOTICES_MAX},
-    watched_keys::Index,
+    limits::{HUB_BATCHES, NOTICES_MAX, NOTICES_PER_YIELD},
+    watched_keys::WatchIndex,
 };
 
 /// Subscribers woken between two yields. That takes a few hundred microseconds, so Raft is never delayed for long in
 /// replicating the same changes.
-const AT_A_TIME: usize = 16;
+const WAKEUPS_PER_YIELD: usize = 16;
 
 /// A subscriber's connection and serial number. Subscribers are woken in this order.
-type Place = (Option<SocketAddr>, u64);
+type SubscriberKey = (Option<SocketAddr>, u64);
 
 /// All subscribers of a node.
 #[derive(Debug, Default)]
 pub(super) struct Subscribers {
-    hung: Mutex<Hung>,
+    registry: Mutex<Registry>,
     /// The number of subscribers, for callers that must not wait for the lock.
     count: AtomicUsize,
     /// All notices up to this revision have been queued.
     through: AtomicI64,
     /// The number of queued notices across all subscribers, counted once per matching range.
-    untaken: AtomicUsize,
+    queued: AtomicUsize,
 }
 
 #[derive(Debug, Default)]
-struct Hung {
-    index: Index<(Place, i64)>,
-    all: BTreeMap<Place, Arc<Drum>>,
+struct Registry {
+    index: WatchIndex<(SubscriberKey, i64)>,
+    all: BTreeMap<SubscriberKey, Arc<Mailbox>>,
     next: u64,
 }
 
 /// A subscriber's queue of notices, and the signal that wakes it.
 #[derive(Debug, Default)]
-struct Drum {
-    rung: Notify,
-    heard: Mutex<Heard>,
+struct Mailbox {
+    wakeup: Notify,
+    state: Mutex<MailboxState>,
 }
 
 #[derive(Debug, Default)]
-struct Heard {
+struct MailboxState {
     notices: VecDeque<Notice>,
     missed: Option<Revision>,
     /// Whether the subscriber has been dropped.
-    is_gone: bool,
+    is_closed: bool,
 }
 
 /// The mailboxes to notify, each with its notices.
-type Due = Vec<(Arc<Drum>, Vec<Notice>)>;
+type Deliveries = Vec<(Arc<Mailbox>, Vec<Notice>)>;
 
 /// A batch that affects some of a subscriber's ranges.
 #[derive(Clone, Debug)]
@@ -78,7 +78,7 @@ pub(super) struct Notice {
 
 /// The notices that a subscriber has received since it last took them.
 #[derive(Debug, Default)]
-pub(super) struct News {
+pub(super) struct Updates {
     pub(super) notices: VecDeque<Notice>,
     /// If set, notices were dropped, and the history must be read from this revision after `notices` are handled.
     pub(super) missed: Option<Revision>,
@@ -86,9 +86,9 @@ pub(super) struct News {
     pub(super) through: Revision,
 }
 
-impl News {
+impl Updates {
     /// The first revision that may affect the subscriber.
-    pub(super) fn from(&self) -> Option<Revision> {
+    pub(super) fn first_revision(&self) -> Option<Revision> {
         self.notices.front().map(|notice| notice.batch.from).or(self.missed)
     }
 }
@@ -96,9 +96,9 @@ impl News {
 /// A subscription to key ranges. Dropping it unsubscribes.
 #[derive(Debug)]
 pub(super) struct Subscriber {
-    ears: Arc<Subscribers>,
-    place: Place,
-    drum: Arc<Drum>,
+    subscribers: Arc<Subscribers>,
+    subscriber_key: SubscriberKey,
+    mailbox: Arc<Mailbox>,
     ranges: BTreeMap<i64, (Bytes, Bytes)>,
 }
 
@@ -106,14 +106,14 @@ const UNPOISONED: &str = "the subscriber lock is not poisoned";
 
 impl Subscribers {
     /// Registers a subscriber on `connection`, with no ranges yet.
-    pub(super) fn hang(self: &Arc<Self>, connection: Option<SocketAddr>) -> Subscriber {
-        let drum = Arc::<Drum>::default();
-        let mut hung = self.hung();
-        let place = (connection, hung.next);
-        hung.next += 1;
-        hung.all.insert(place, drum.clone());
+    pub(super) fn register(self: &Arc<Self>, connection: Option<SocketAddr>) -> Subscriber {
+        let mailbox = Arc::<Mailbox>::default();
+        let mut registry = self.registry();
+        let subscriber_key = (connection, registry.next);
+        registry.next += 1;
+        registry.all.insert(subscriber_key, mailbox.clone());
         self.count.fetch_add(1, Ordering::Relaxed);
-        Subscriber { ears: self.clone(), place, drum, ranges: BTreeMap::new() }
+        Subscriber { subscribers: self.clone(), subscriber_key, mailbox, ranges: BTreeMap::new() }
     }
 
     /// Whether there are any subscribers.
@@ -122,49 +122,52 @@ impl Subscribers {
     }
 
     /// A batch that makes every subscriber read the history after the last notified revision.
-    pub(super) fn look(&self) -> Arc<Batch> {
+    pub(super) fn resync_batch(&self) -> Arc<Batch> {
         let through = self.through.load(Ordering::Acquire);
         Batch::without_events(None, through + 1, through)
     }
 
     /// Notifies the affected subscribers of `batches`, which must be ordered oldest first.
-    pub(super) async fn tell(&self, batches: Vec<Arc<Batch>>) {
-        let mut untold = &batches[..];
-        while !untold.is_empty() {
-            let (due, rest) = self.due(untold);
-            for some in due.chunks(AT_A_TIME) {
-                for (drum, notices) in some {
-                    drum.tell(notices, &self.untaken);
+    pub(super) async fn notify(&self, batches: Vec<Arc<Batch>>) {
+        let mut remaining = &batches[..];
+        while !remaining.is_empty() {
+            let (deliveries, rest) = self.deliveries(remaining);
+            for group in deliveries.chunks(WAKEUPS_PER_YIELD) {
+                for (mailbox, notices) in group {
+                    mailbox.notify(notices, &self.queued);
                 }
                 tokio::task::yield_now().await;
             }
-            if let [.., last] = &untold[..untold.len() - rest.len()] {
+            if let [.., last] = &remaining[..remaining.len() - rest.len()] {
                 // A subscriber that reads this revision also sees all the notices queued before it.
                 self.through.fetch_max(last.through, Ordering::Release);
             }
-            untold = rest;
+            remaining = rest;
         }
     }
 
     /// Builds the notices for the first batches, in wake-up order, and returns the remaining batches.
     /// Stopping early lets other tasks run when many subscribers watch keys that change often.
-    fn due<'a>(&self, mut batches: &'a [Arc<Batch>]) -> (Due, &'a [Arc<Batch>]) {
-        let hung = self.hung();
-        let mut due: BTreeMap<Place, Vec<Notice>> = BTreeMap::new();
+    fn deliveries<'a>(&self, mut batches: &'a [Arc<Batch>]) -> (Deliveries, &'a [Arc<Batch>]) {
+        let registry = self.registry();
+        let mut deliveries: BTreeMap<SubscriberKey, Vec<Notice>> = BTreeMap::new();
         let (mut found, mut count) = (Vec::new(), 0);
         while let [batch, rest @ ..] = batches
-            && count < NOTICES_AT_ONCE
+            && count < NOTICES_PER_YIELD
         {
             batches = rest;
             match &batch.keys {
-                Some(keys) => hung.index.find(&sorted(keys), &mut found),
-                None => hung.all.keys().for_each(|place| {
-                    due.entry(*place).or_default().push(Notice { batch: batch.clone(), ids: BTreeSet::new() });
+                Some(keys) => registry.index.find(&sorted(keys), &mut found),
+                None => registry.all.keys().for_each(|subscriber_key| {
+                    deliveries
+                        .entry(*subscriber_key)
+                        .or_default()
+                        .push(Notice { batch: batch.clone(), ids: BTreeSet::new() });
                 }),
             }
             count += found.len();
-            for (place, id) in found.drain(..) {
-                let notices = due.entry(place).or_default();
+            for (subscriber_key, id) in found.drain(..) {
+                let notices = deliveries.entry(subscriber_key).or_default();
                 match notices.last_mut().filter(|notice| Arc::ptr_eq(&notice.batch, batch)) {
                     Some(notice) => {
                         notice.ids.insert(id);
@@ -173,12 +176,14 @@ impl Subscribers {
                 }
             }
         }
-        let due = due.into_iter().filter_map(|(place, notices)| Some((hung.all.get(&place)?.clone(), notices)));
-        (due.collect(), batches)
+        let deliveries = deliveries
+            .into_iter()
+            .filter_map(|(subscriber_key, notices)| Some((registry.all.get(&subscriber_key)?.clone(), notices)));
+        (deliveries.collect(), batches)
     }
 
-    fn hung(&self) -> MutexGuard<'_, Hung> {
-        self.hung.lock().expect(UNPOISONED)
+    fn registry(&self) -> MutexGuard<'_, Registry> {
+        self.registry.lock().expect(UNPOISONED)
     }
 }
 
@@ -190,78 +195,76 @@ fn sorted(keys: &[Bytes]) -> Vec<&[u8]> {
     keys
 }
 
-impl Drum {
+impl Mailbox {
     /// Queues `notices` and wakes the subscriber. `queued` counts the notices of all subscribers.
-    fn tell(&self, notices: &[Notice], untaken: &AtomicUsize) {
-        let mut heard = self.heard.lock().expect(UNPOISONED);
-        if heard.is_gone {
+    fn notify(&self, notices: &[Notice], queued: &AtomicUsize) {
+        let mut state = self.state.lock().expect(UNPOISONED);
+        if state.is_closed {
             return;
         }
         for notice in notices {
             let all = notice.batch.keys.is_none();
-            let has_room = heard.notices.len() < HUB_BATCHES && untaken.load(Ordering::Relaxed) < NOTICES_MAX;
-            if heard.missed.is_none() && !all && has_room {
-                untaken.fetch_add(notice.ids.len(), Ordering::Relaxed);
-                heard.notices.push_back(notice.clone());
+            let has_room = state.notices.len() < HUB_BATCHES && queued.load(Ordering::Relaxed) < NOTICES_MAX;
+            if state.missed.is_none() && !all && has_room {
+                queued.fetch_add(notice.ids.len(), Ordering::Relaxed);
+                state.notices.push_back(notice.clone());
             } else {
-                heard.missed.get_or_insert(notice.batch.from);
+                state.missed.get_or_insert(notice.batch.from);
             }
         }
-        drop(heard);
-        self.rung.notify_one();
+        drop(state);
+        self.wakeup.notify_one();
     }
 
     /// Empties the mailbox and returns its contents.
-    fn take(&self, untaken: &AtomicUsize, is_gone: bool) -> Heard {
-        let left = Heard { is_gone, ..Heard::default() };
-        let heard = std::mem::replace(&mut *self.heard.lock().expect(UNPOISONED), left);
-        untaken.fetch_sub(heard.notices.iter().map(|notice| notice.ids.len()).sum(), Ordering::Relaxed);
-        heard
+    fn take(&self, queued: &AtomicUsize, is_closed: bool) -> MailboxState {
+        let emptied = MailboxState { is_closed, ..MailboxState::default() };
+        let state = std::mem::replace(&mut *self.state.lock().expect(UNPOISONED), emptied);
+        queued.fetch_sub(state.notices.iter().map(|notice| notice.ids.len()).sum(), Ordering::Relaxed);
+        state
     }
 }
 
 impl Subscriber {
     /// Adds a range under `id`. The caller must read earlier changes from the store.
-    pub(super) fn listen(&mut self, id: i64, key: &Bytes, end: &Bytes) {
-        self.ignore(id);
+    pub(super) fn add_range(&mut self, id: i64, key: &Bytes, end: &Bytes) {
+        self.remove_range(id);
         self.ranges.insert(id, (key.clone(), end.clone()));
-        self.ears.hung().index.add(key, end, (self.place, id));
+        self.subscribers.registry().index.add(key, end, (self.subscriber_key, id));
     }
 
     /// Removes the range with this `id`.
-    pub(super) fn ignore(&mut self, id: i64) {
+    pub(super) fn remove_range(&mut self, id: i64) {
         if let Some((key, end)) = self.ranges.remove(&id) {
-            self.ears.hung().index.remove(&key, &end, (self.place, id));
+            self.subscribers.registry().index.remove(&key, &end, (self.subscriber_key, id));
         }
     }
 
     /// Waits for new notices. Returns at once if any arrived since the last call returned.
-    pub(super) async fn rung(&self) {
-        self.drum.rung.notified().await;
+    pub(super) async fn notified(&self) {
+        self.mailbox.wakeup.notified().await;
     }
 
     /// Takes all queued notices.
-    pub(super) fn take(&self) -> News {
+    pub(super) fn take(&self) -> Updates {
         // Read the revision before the notices, so that it never covers a notice that is not taken.
-        let through = self.ears.through.load(Ordering::Acquire);
-        let Heard { notices, missed, .. } = self.drum.take(&self.ears.untaken, false);
-        News { notices, missed, through }
+        let through = self.subscribers.through.load(Ordering::Acquire);
+        let MailboxState { notices, missed, .. } = self.mailbox.take(&self.subscribers.queued, false);
+        Updates { notices, missed, through }
     }
 }
 
 impl Drop for Subscriber {
     fn drop(&mut self) {
-        drop(self.drum.take(&self.ears.untaken, true));
-        let mut hung = self.ears.hung();
-        hung.all.remove(&self.place);
-        self.ears.count.fetch_sub(1, Ordering::Relaxed);
+        drop(self.mailbox.take(&self.subscribers.queued, true));
+        let mut registry = self.subscribers.registry();
+        registry.all.remove(&self.subscriber_key);
+        self.subscribers.count.fetch_sub(1, Ordering::Relaxed);
         for (id, (key, end)) in std::mem::take(&mut self.ranges) {
-            hung.index.remove(&key, &end, (self.place, id));
+            registry.index.remove(&key, &end, (self.subscriber_key, id));
         }
     }
 }
 
 #[cfg(test)]
 mod tests;
-
-//~ AT_A_TIME>WAKEUPS_PER_YIELD Place>SubscriberKey place>subscriber_key Hung>Registry hung>registry untaken>queued Drum>Mailbox drum>mailbox rung#0>wakeup rung#2>notified Heard>MailboxState heard>state is_gone>is_closed Due>Deliveries due>deliveries News>Updates ears>subscribers hang>register look>resync_batch tell>notify untold>remaining some>group listen>add_range ignore>remove_range from#0>first_revision left>emptied

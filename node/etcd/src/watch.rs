@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use autoradio_cluster::{caller::Asker, raft::RaftHandle, tls::PeerAddress};
+use autoradio_cluster::{caller::Requester, raft::RaftHandle, tls::PeerAddress};
 use autoradio_machine::{Access, Event, Machine, Refusal, Revision};
 use autoradio_proto::etcd::etcdserverpb::{
     WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
@@ -21,23 +21,23 @@ use super::{
     error_texts,
     event::SharedEvent,
     header,
-    limits::{HISTORY_WINDOW, PORTION_BYTES, PROGRESS_EVERY, WATCHES_MAX, WATCHES_NODE_MAX},
+    limits::{HISTORY_CHUNK_BYTES, HISTORY_WINDOW, PROGRESS_INTERVAL, WATCHES_MAX, WATCHES_NODE_MAX},
     message_bytes::MessageBytes,
     reauthorise::OpenCall,
     require_leader,
-    subscribers::{News, Notice, Subscriber},
+    subscribers::{Notice, Subscriber, Updates},
     watch_buffers::WatchBuffer,
-    watch_limits::{Taken, WatchLimits},
+    watch_limits::{WatchLimits, WatchPermit},
     watch_responses::WatchResponses,
     watcher::Watcher,
 };
 use crate::context::Context;
 
 /// Watches rechecked per read of the state machine after users or roles change. That takes a few hundred microseconds.
-const LOOKED_AT: usize = 1_000;
+const RECHECKS_PER_READ: usize = 1_000;
 
 /// Events matched against a stream's watches between two yields. That takes a few milliseconds.
-const EVENTS_AT_ONCE: usize = 50_000;
+const EVENTS_PER_YIELD: usize = 50_000;
 
 /// The watch id that etcd uses in responses that belong to no watch.
 const NO_WATCH: i64 = -1;
@@ -51,25 +51,25 @@ impl WatchService {
     /// Opens a watch stream and returns its response body.
     pub(super) fn watch(&self, request: Request<Streaming<WatchRequest>>) -> WatchResponses {
         let hub = &self.context.watch_hub;
-        let (raft, stop, outbox) = (self.context.raft.clone(), self.context.stop.clone(), hub.outboxes().open());
+        let (raft, stop, buffer) = (self.context.raft.clone(), self.context.stop.clone(), hub.buffers().open());
         let connection = request.extensions().get().map(|PeerAddress(address)| *address);
         let watches = Watches {
             raft: raft.clone(),
-            call: OpenCall::new(&raft, Asker::of(&request), hub.watch_auth()),
-            ear: hub.listen(connection),
+            call: OpenCall::new(&raft, Requester::of(&request), hub.watch_auth()),
+            subscriber: hub.subscribe(connection),
             seen: 0,
-            out: outbox.clone(),
+            out: buffer.clone(),
             watchers: BTreeMap::new(),
             next_id: 0,
-            room: hub.room().clone(),
-            _place: hub.room().stream(),
+            limits: hub.limits().clone(),
+            _permit: hub.limits().stream(),
         };
-        let led = require_leader::wanted(request.metadata());
-        WatchResponses::new(outbox, async move {
+        let requires_leader = require_leader::is_required(request.metadata());
+        WatchResponses::new(buffer, async move {
             tokio::select! {
                 ended = watches.run(request.into_inner()) => ended,
                 () = stop.cancelled() => Status::unavailable("etcdserver: server stopped"),
-                () = require_leader::lost(&raft), if led => require_leader::no_leader(),
+                () = require_leader::lost(&raft), if requires_leader => require_leader::no_leader(),
             }
         })
     }
@@ -79,69 +79,69 @@ impl WatchService {
 struct Watches {
     raft: RaftHandle,
     call: OpenCall,
-    ear: Subscriber,
+    subscriber: Subscriber,
     /// Every watch has received its events up to this revision, except watches that start at a later one.
     seen: Revision,
     out: WatchBuffer,
     watchers: BTreeMap<i64, Watcher>,
     next_id: i64,
-    room: Arc<WatchLimits>,
-    _place: Taken,
+    limits: Arc<WatchLimits>,
+    _permit: WatchPermit,
 }
 
 impl Watches {
     /// Serves the stream until an error ends it, and returns that error.
     async fn run(mut self, mut requests: Streaming<WatchRequest>) -> Status {
-        let mut tick = interval(PROGRESS_EVERY);
+        let mut tick = interval(PROGRESS_INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut more = true;
         loop {
             // This blocks while the client does not read. The subscriber's queue then overflows, and the history is
             // read later.
             // The connection's keep-alive detects a dead client.
-            self.out.taken().await;
+            self.out.drained().await;
             tokio::select! {
                 request = requests.message(), if more => match request {
-                    Ok(Some(request)) => self.answer(request).await,
+                    Ok(Some(request)) => self.handle_request(request).await,
                     // A client that has closed its request stream still receives events.
                     Ok(None) => more = false,
-                    Err(status) => return error_texts::in_etcds(status),
+                    Err(status) => return error_texts::to_etcd_wording(status),
                 },
-                () = self.ear.rung() => self.hear().await,
-                () = self.call.changed() => self.ask_again().await,
-                _ = tick.tick() => self.tell_progress().await,
+                () = self.subscriber.notified() => self.deliver_notices().await,
+                () = self.call.changed() => self.recheck_permissions().await,
+                _ = tick.tick() => self.send_progress().await,
             }
         }
     }
 
     /// Delivers the queued notices. Notices that arrive meanwhile wake the subscriber again.
-    async fn hear(&mut self) {
-        let News { notices, missed, through } = self.ear.take();
+    async fn deliver_notices(&mut self) {
+        let Updates { notices, missed, through } = self.subscriber.take();
         for Notice { batch, ids } in notices {
             // Recheck permissions before sending any event that follows a change of users or roles.
             if self.call.has_changed() {
-                self.ask_again().await;
+                self.recheck_permissions().await;
             }
-            let mut looked = 0;
+            let mut matched = 0;
             for id in ids {
                 if let Some(events) = batch.events() {
                     self.deliver(id, &events, batch.through);
-                    looked += events.len();
+                    matched += events.len();
                 } else {
                     // The batch was too large to keep, or has been evicted.
                     self.catch_up_from(id, batch.from, self.revision()).await;
                 }
                 // When many watches match many events, pause so that the client can read and other tasks can run.
-                if looked > EVENTS_AT_ONCE || self.out.bytes() > PORTION_BYTES {
-                    looked = 0;
-                    self.out.taken().await;
+                if matched > EVENTS_PER_YIELD || self.out.bytes() > HISTORY_CHUNK_BYTES {
+                    matched = 0;
+                    self.out.drained().await;
                     tokio::task::yield_now().await;
                     if self.call.has_changed() {
-                        self.ask_again().await;
+                        self.recheck_permissions().await;
                     }
                 }
             }
-            self.out.taken().await;
+            self.out.drained().await;
         }
         if let Some(from) = missed {
             self.seen = self.seen.max(from - 1);
@@ -151,29 +151,29 @@ impl Watches {
     }
 
     /// Cancels the watches that the client is no longer permitted to have.
-    async fn ask_again(&mut self) {
-        for ids in self.watchers.keys().copied().collect::<Vec<_>>().chunks(LOOKED_AT) {
+    async fn recheck_permissions(&mut self) {
+        for ids in self.watchers.keys().copied().collect::<Vec<_>>().chunks(RECHECKS_PER_READ) {
             let watchers = &self.watchers;
             let refusals = self.call.read(|machine, who| {
-                let ask = |id: &i64| {
+                let check = |id: &i64| {
                     let Watcher { key, end, .. } = watchers.get(id)?;
                     machine.permit(who, Access::Read(key, end)).err().map(|refusal| (*id, cancel_reason(&refusal)))
                 };
-                Ok(ids.iter().filter_map(ask).collect::<Vec<_>>())
+                Ok(ids.iter().filter_map(check).collect::<Vec<_>>())
             });
             // If the caller can no longer be identified, cancel all its watches.
             let refusals = refusals
                 .unwrap_or_else(|refusal| ids.iter().map(|id| (*id, cancel_reason(&refusal))).collect::<Vec<_>>());
             for (watch_id, cancel_reason) in refusals {
                 self.end(watch_id);
-                let answer = WatchResponse { watch_id, canceled: true, cancel_reason, ..WatchResponse::default() };
-                self.send(answer, self.revision());
+                let response = WatchResponse { watch_id, canceled: true, cancel_reason, ..WatchResponse::default() };
+                self.send(response, self.revision());
             }
             tokio::task::yield_now().await;
         }
     }
 
-    async fn answer(&mut self, request: WatchRequest) {
+    async fn handle_request(&mut self, request: WatchRequest) {
         match request.request_union {
             Some(RequestUnion::CreateRequest(request)) => self.create(&request).await,
             Some(RequestUnion::CancelRequest(request)) => self.cancel(request.watch_id),
@@ -193,8 +193,8 @@ impl Watches {
     /// Cancels a watch, and confirms it to the client if the watch existed.
     fn cancel(&mut self, watch_id: i64) {
         if self.end(watch_id) {
-            let answer = WatchResponse { watch_id, canceled: true, ..WatchResponse::default() };
-            self.send(answer, self.revision());
+            let response = WatchResponse { watch_id, canceled: true, ..WatchResponse::default() };
+            self.send(response, self.revision());
         }
     }
 
@@ -204,18 +204,18 @@ impl Watches {
             Ok(watcher) => watcher,
             Err(cancel_reason) => {
                 let watch_id = NO_WATCH;
-                let answer = WatchResponse {
+                let response = WatchResponse {
                     watch_id,
                     created: true,
                     canceled: true,
                     cancel_reason,
                     ..WatchResponse::default()
                 };
-                return self.send(answer, current);
+                return self.send(response, current);
             }
         };
         let id = watcher.id;
-        self.ear.listen(id, &watcher.key, &watcher.end);
+        self.subscriber.add_range(id, &watcher.key, &watcher.end);
         self.watchers.insert(id, watcher);
         let created = WatchResponse { watch_id: id, created: true, ..WatchResponse::default() };
         self.send(created, current);
@@ -228,19 +228,19 @@ impl Watches {
     async fn permitted(&mut self, request: &WatchCreateRequest, current: Revision) -> Result<Watcher, String> {
         let key: &[u8] = if request.key.is_empty() { b"\0" } else { &request.key };
         let access = Access::Read(key, &request.range_end);
-        let checked = self.raft.read_as(self.call.asker(), |machine, who| machine.permit(who, access)).await;
+        let checked = self.raft.read_as(self.call.requester(), |machine, who| machine.permit(who, access)).await;
         checked.map_err(|refusal| cancel_reason(&refusal))?;
-        let (id, place) = self.place(request.watch_id, request.key.len() + request.range_end.len())?;
-        Watcher::new(id, place, request, current)
+        let (id, permit) = self.allocate(request.watch_id, request.key.len() + request.range_end.len())?;
+        Watcher::new(id, permit, request, current)
     }
 
     /// Allocates a watch id, and a permit for a watch whose keys have `bytes` bytes.
-    fn place(&mut self, wanted: i64, bytes: usize) -> Result<(i64, Taken), String> {
-        let place = self
-            .room
+    fn allocate(&mut self, wanted: i64, bytes: usize) -> Result<(i64, WatchPermit), String> {
+        let permit = self
+            .limits
             .watch(bytes)
             .ok_or_else(|| format!("etcdserver: too many watches on this node ({WATCHES_NODE_MAX}); use another"))?;
-        Ok((self.free_id(wanted)?, place))
+        Ok((self.free_id(wanted)?, permit))
     }
 
     /// The requested id, or the next free one if it is 0.
@@ -262,14 +262,14 @@ impl Watches {
     fn deliver(&mut self, id: i64, events: &[SharedEvent], through: Revision) {
         if let Some(watcher) = self.watchers.get_mut(&id) {
             watcher.next = watcher.next.max(self.seen + 1);
-            hand_out(watcher, events, through, header(&self.raft, through), &self.out);
+            send_events(watcher, events, through, header(&self.raft, through), &self.out);
         }
     }
 
     /// Brings all watches up to the current revision, and returns it.
     async fn catch_up(&mut self) -> Revision {
         // Deliver the queued notices first, so that less history has to be read.
-        self.hear().await;
+        self.deliver_notices().await;
         let target = self.revision();
         self.catch_up_to(target).await;
         target
@@ -294,7 +294,7 @@ impl Watches {
 
     /// Removes a watch. Returns whether it existed.
     fn end(&mut self, id: i64) -> bool {
-        self.ear.ignore(id);
+        self.subscriber.remove_range(id);
         self.watchers.remove(&id).is_some()
     }
 
@@ -311,12 +311,12 @@ impl Watches {
             });
             let cancelled = match read {
                 Ok((events, upto)) => {
-                    let (events, upto) = portion(events, upto);
-                    hand_out(watcher, &events, upto, header(&self.raft, upto), &self.out);
+                    let (events, upto) = first_chunk(events, upto);
+                    send_events(watcher, &events, upto, header(&self.raft, upto), &self.out);
                     // Release the events before waiting, because they hold previous values that may not be sent.
                     drop(events);
                     window = if upto < through { upto + 1 - from } else { HISTORY_WINDOW.min(window * 2) };
-                    self.out.taken().await;
+                    self.out.drained().await;
                     // Let other tasks run between windows.
                     tokio::task::yield_now().await;
                     continue;
@@ -335,13 +335,13 @@ impl Watches {
     }
 
     /// Sends a progress response to each idle watch that requested them.
-    async fn tell_progress(&mut self) {
+    async fn send_progress(&mut self) {
         let current = self.catch_up().await;
         let now = Instant::now();
         let mut due = Vec::new();
         for watcher in self.watchers.values_mut().filter(|watcher| watcher.progress_notify) {
-            if watcher.next <= current + 1 && now.duration_since(watcher.told) >= PROGRESS_EVERY {
-                watcher.told = now;
+            if watcher.next <= current + 1 && now.duration_since(watcher.last_sent) >= PROGRESS_INTERVAL {
+                watcher.last_sent = now;
                 due.push(watcher.id);
             }
         }
@@ -355,43 +355,49 @@ impl Watches {
     }
 
     /// Sends a response without events.
-    fn send(&self, mut answer: WatchResponse, revision: Revision) {
-        answer.header = Some(header(&self.raft, revision));
-        self.out.push(&answer, &[]);
+    fn send(&self, mut response: WatchResponse, revision: Revision) {
+        response.header = Some(header(&self.raft, revision));
+        self.out.push(&response, &[]);
     }
 }
 
 /// Takes whole revisions from `events` until they exceed [`HISTORY_CHUNK_BYTES`], and at least one. Also returns the
 /// last revision covered.
-fn portion(events: Vec<Event>, through: Revision) -> (Vec<SharedEvent>, Revision) {
+fn first_chunk(events: Vec<Event>, through: Revision) -> (Vec<SharedEvent>, Revision) {
     let (mut bytes, mut revision) = (0, 0);
-    let mut portion = Vec::with_capacity(events.len());
+    let mut chunk = Vec::with_capacity(events.len());
     for event in events {
         let before = std::mem::replace(&mut revision, event.kv.mod_revision);
-        if bytes > PORTION_BYTES && revision != before {
-            return (portion, revision - 1);
+        if bytes > HISTORY_CHUNK_BYTES && revision != before {
+            return (chunk, revision - 1);
         }
         let value = event.prev_kv.as_ref().map_or(0, |kv| kv.value.len());
         bytes += event.kv.key.len() + event.kv.value.len() + value;
-        portion.push(SharedEvent::from(event));
+        chunk.push(SharedEvent::from(event));
     }
-    (portion, through)
+    (chunk, through)
 }
 
 /// Sends a watch its events up to `through`. `base_header` is the header for that revision, and supplies the term for
 /// all responses.
-fn hand_out(watcher: &mut Watcher, events: &[SharedEvent], through: Revision, told: ResponseHeader, out: &WatchBuffer) {
+fn send_events(
+    watcher: &mut Watcher,
+    events: &[SharedEvent],
+    through: Revision,
+    base_header: ResponseHeader,
+    out: &WatchBuffer,
+) {
     let prev_kv = watcher.prev_kv;
-    for cut in watcher.take(events, through) {
-        watcher.told = Instant::now();
-        let answer = WatchResponse {
-            header: Some(ResponseHeader { revision: cut.revision, ..told }),
+    for group in watcher.take(events, through) {
+        watcher.last_sent = Instant::now();
+        let response = WatchResponse {
+            header: Some(ResponseHeader { revision: group.revision, ..base_header }),
             watch_id: watcher.id,
-            fragment: cut.fragment,
+            fragment: group.fragment,
             ..WatchResponse::default()
         };
-        let events: Vec<&MessageBytes> = cut.events.into_iter().map(|event| event.encoded(prev_kv)).collect();
-        out.push(&answer, &events);
+        let events: Vec<&MessageBytes> = group.events.into_iter().map(|event| event.encoded(prev_kv)).collect();
+        out.push(&response, &events);
     }
 }
 
@@ -402,14 +408,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_portion_is_of_whole_revisions_and_goes_on_where_it_ended() {
+    fn chunk_has_whole_revisions_and_reports_its_end() {
         let change = |revision, bytes| {
             let kv = KeyValue { value: vec![7; bytes].into(), mod_revision: revision, ..KeyValue::default() };
             Event { kind: EventKind::Put, kv, prev_kv: None }
         };
-        let large = PORTION_BYTES + 1;
+        let large = HISTORY_CHUNK_BYTES + 1;
         let of = |events: Vec<Event>| {
-            let (events, upto) = portion(events, 9);
+            let (events, upto) = first_chunk(events, 9);
             (events.len(), upto)
         };
         assert_eq!(of(vec![]), (0, 9));
@@ -418,5 +424,3 @@ mod tests {
         assert_eq!(of(vec![change(3, 1), change(4, large)]), (2, 9));
     }
 }
-
-//~ LOOKED_AT>RECHECKS_PER_READ EVENTS_AT_ONCE>EVENTS_PER_YIELD ear>subscriber room>limits _place>_permit place#0>permit place#3>allocate place#4>permit led>requires_leader hear>deliver_notices ask_again>recheck_permissions ask>check looked>matched answer#3>handle_request answer#1>response answer#4>response answer#6>response answer#8>response answer#11>response tell_progress>send_progress portion#1>first_chunk portion#2>chunk hand_out>send_events told#2>base_header cut>group outbox>buffer a_portion_is_of_whole_revisions_and_goes_on_where_it_ended>chunk_has_whole_revisions_and_reports_its_end

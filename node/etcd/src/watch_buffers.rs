@@ -17,7 +17,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::{
-    limits::WAITING_BYTES_MAX,
+    limits::WATCH_BUFFER_BYTES_MAX,
     message_bytes::{MessageBytes, field_len},
 };
 
@@ -32,30 +32,30 @@ pub(super) struct WatchBuffers {
 
 #[derive(Debug)]
 struct Inner {
-    most: usize,
+    bytes_max: usize,
     /// The total bytes in all buffers.
     bytes: AtomicUsize,
-    all: Mutex<Listed>,
+    all: Mutex<Registry>,
 }
 
 #[derive(Debug, Default)]
-struct Listed {
+struct Registry {
     next: u64,
-    held: BTreeMap<u64, Weak<Mutex<Held>>>,
+    buffers: BTreeMap<u64, Weak<Mutex<BufferState>>>,
 }
 
 #[derive(Debug, Default)]
-struct Held {
+struct BufferState {
     parts: MessageBytes,
     bytes: usize,
     /// Whether the buffer was emptied to make room. Any further response would leave a gap in the stream.
-    is_cut: bool,
+    is_evicted: bool,
 }
 
-impl Held {
+impl BufferState {
     /// Sets this buffer's size, adjusts `all` to match and returns the new total. Both change under this buffer's lock,
     /// so they stay consistent.
-    fn count(&mut self, bytes: usize, all: &AtomicUsize) -> usize {
+    fn set_bytes(&mut self, bytes: usize, all: &AtomicUsize) -> usize {
         let before = std::mem::replace(&mut self.bytes, bytes);
         if bytes >= before {
             all.fetch_add(bytes - before, Relaxed) + (bytes - before)
@@ -69,53 +69,53 @@ const UNPOISONED: &str = "the watch buffer lock is not poisoned";
 
 impl Default for WatchBuffers {
     fn default() -> Self {
-        Self::new(WAITING_BYTES_MAX)
+        Self::new(WATCH_BUFFER_BYTES_MAX)
     }
 }
 
 impl WatchBuffers {
     /// An empty set of buffers that may hold `bytes_max` bytes in total.
-    fn new(most: usize) -> Self {
-        Self { inner: Arc::new(Inner { most, bytes: AtomicUsize::new(0), all: Mutex::default() }) }
+    fn new(bytes_max: usize) -> Self {
+        Self { inner: Arc::new(Inner { bytes_max, bytes: AtomicUsize::new(0), all: Mutex::default() }) }
     }
 
     /// Creates the buffer for a new stream.
     pub(super) fn open(&self) -> WatchBuffer {
-        let held = Arc::new(Mutex::new(Held::default()));
+        let state = Arc::new(Mutex::new(BufferState::default()));
         let mut all = self.inner.all.lock().expect(UNPOISONED);
         let number = all.next;
         all.next += 1;
-        all.held.insert(number, Arc::downgrade(&held));
-        WatchBuffer { place: Arc::new(Place { number, outboxes: self.clone() }), held }
+        all.buffers.insert(number, Arc::downgrade(&state));
+        WatchBuffer { registration: Arc::new(Registration { number, buffers: self.clone() }), state }
     }
 
     /// Evicts the largest buffer.
     fn make_room(&self) {
-        let all: Vec<_> = self.inner.all.lock().expect(UNPOISONED).held.values().filter_map(Weak::upgrade).collect();
-        let Some(most) = all.iter().max_by_key(|held| held.lock().expect(UNPOISONED).bytes) else { return };
-        let mut held = most.lock().expect(UNPOISONED);
-        let bytes = held.bytes;
-        held.count(0, &self.inner.bytes);
-        *held = Held { is_cut: true, ..Held::default() };
-        drop(held);
+        let all: Vec<_> = self.inner.all.lock().expect(UNPOISONED).buffers.values().filter_map(Weak::upgrade).collect();
+        let Some(largest) = all.iter().max_by_key(|state| state.lock().expect(UNPOISONED).bytes) else { return };
+        let mut state = largest.lock().expect(UNPOISONED);
+        let bytes = state.bytes;
+        state.set_bytes(0, &self.inner.bytes);
+        *state = BufferState { is_evicted: true, ..BufferState::default() };
+        drop(state);
         tracing::warn!(bytes, "closed a watch stream to free memory; its client reads too slowly");
     }
 }
 
 /// Keeps a buffer registered until its last clone is dropped.
 #[derive(Debug)]
-struct Place {
+struct Registration {
     number: u64,
-    outboxes: WatchBuffers,
+    buffers: WatchBuffers,
 }
 
-impl Drop for Place {
+impl Drop for Registration {
     fn drop(&mut self) {
-        let inner = &self.outboxes.inner;
-        let held = inner.all.lock().expect(UNPOISONED).held.remove(&self.number);
+        let inner = &self.buffers.inner;
+        let state = inner.all.lock().expect(UNPOISONED).buffers.remove(&self.number);
         // The upgrade succeeds, because the clone that is being dropped still holds the state.
-        if let Some(held) = held.and_then(|held| held.upgrade()) {
-            held.lock().expect(UNPOISONED).count(0, &inner.bytes);
+        if let Some(state) = state.and_then(|held| held.upgrade()) {
+            state.lock().expect(UNPOISONED).set_bytes(0, &inner.bytes);
         }
     }
 }
@@ -124,42 +124,42 @@ impl Drop for Place {
 #[derive(Clone, Debug)]
 pub(super) struct WatchBuffer {
     // Declared first so that it is dropped first: its destructor reads `state`.
-    place: Arc<Place>,
-    held: Arc<Mutex<Held>>,
+    registration: Arc<Registration>,
+    state: Arc<Mutex<BufferState>>,
 }
 
 impl WatchBuffer {
     /// Appends a response. Its events are passed separately, already encoded.
-    pub(super) fn push(&self, answer: &WatchResponse, events: &[&MessageBytes]) {
-        debug_assert!(answer.events.is_empty(), "events are passed separately");
+    pub(super) fn push(&self, response: &WatchResponse, events: &[&MessageBytes]) {
+        debug_assert!(response.events.is_empty(), "events are passed separately");
         let fields: usize = events.iter().map(|event| field_len(EVENTS, event.len())).sum();
-        let (bytes, inner) = (answer.encoded_len() + fields, &self.place.outboxes.inner);
+        let (bytes, inner) = (response.encoded_len() + fields, &self.registration.buffers.inner);
         let all = {
-            let mut held = self.lock();
-            if held.is_cut {
+            let mut state = self.lock();
+            if state.is_evicted {
                 return;
             }
-            held.parts.put_grpc_head(bytes);
-            held.parts.put(answer);
+            state.parts.put_grpc_head(bytes);
+            state.parts.put(response);
             for event in events {
-                held.parts.put_field_head(EVENTS, event.len());
-                held.parts.put_all(event);
+                state.parts.put_field_head(EVENTS, event.len());
+                state.parts.put_all(event);
             }
-            let bytes = held.bytes + bytes;
-            held.count(bytes, &inner.bytes)
+            let bytes = state.bytes + bytes;
+            state.set_bytes(bytes, &inner.bytes)
         };
-        if all > inner.most {
-            self.place.outboxes.make_room();
+        if all > inner.bytes_max {
+            self.registration.buffers.make_room();
         }
     }
 
     /// The next part to send.
     pub(super) fn pop(&self) -> Option<Bytes> {
-        let mut held = self.lock();
-        let part = held.parts.pop()?;
+        let mut state = self.lock();
+        let part = state.parts.pop()?;
         // gRPC headers are not counted in `bytes`, so reset the count exactly once the buffer is empty.
-        let left = if held.parts.is_empty() { 0 } else { held.bytes.saturating_sub(part.len()) };
-        held.count(left, &self.place.outboxes.inner.bytes);
+        let left = if state.parts.is_empty() { 0 } else { state.bytes.saturating_sub(part.len()) };
+        state.set_bytes(left, &self.registration.buffers.inner.bytes);
         Some(part)
     }
 
@@ -173,18 +173,18 @@ impl WatchBuffer {
     }
 
     /// Whether the buffer was evicted, in which case the stream must end.
-    pub(super) fn is_cut(&self) -> bool {
-        self.lock().is_cut
+    pub(super) fn is_evicted(&self) -> bool {
+        self.lock().is_evicted
     }
 
     /// Waits until the connection has taken all buffered data. It registers no waker, because the response body polls
     /// the stream's task whenever the buffer is empty.
-    pub(super) async fn taken(&self) {
+    pub(super) async fn drained(&self) {
         std::future::poll_fn(|_| if self.is_empty() { Poll::Ready(()) } else { Poll::Pending }).await;
     }
 
-    fn lock(&self) -> MutexGuard<'_, Held> {
-        self.held.lock().expect(UNPOISONED)
+    fn lock(&self) -> MutexGuard<'_, BufferState> {
+        self.state.lock().expect(UNPOISONED)
     }
 }
 
@@ -200,35 +200,33 @@ mod tests {
 
     /// Otherwise a client that never reads could hold an unlimited amount of memory.
     #[test]
-    fn the_stream_that_keeps_most_ends_when_all_keep_too_much() {
-        let outboxes = WatchBuffers::new(30_000);
-        let (large, small) = (outboxes.open(), outboxes.open());
+    fn largest_buffer_is_evicted_when_the_total_is_exceeded() {
+        let buffers = WatchBuffers::new(30_000);
+        let (large, small) = (buffers.open(), buffers.open());
         large.push(&WatchResponse::default(), &[&event(15_000)]);
         small.push(&WatchResponse::default(), &[&event(10_000)]);
-        assert!(!large.is_cut() && !small.is_cut());
+        assert!(!large.is_evicted() && !small.is_evicted());
         small.push(&WatchResponse::default(), &[&event(3_000)]);
-        assert!(!large.is_cut() && !small.is_cut());
+        assert!(!large.is_evicted() && !small.is_evicted());
         small.push(&WatchResponse::default(), &[&event(3_000)]);
-        assert!(!large.is_cut() && small.is_cut() && small.is_empty(), "the largest buffer is evicted");
+        assert!(!large.is_evicted() && small.is_evicted() && small.is_empty(), "the largest buffer is evicted");
         small.push(&WatchResponse::default(), &[&event(5)]);
         assert!(small.is_empty(), "an evicted buffer accepts no more responses");
     }
 
     #[test]
-    fn what_was_taken_and_what_is_gone_counts_no_more() {
-        let outboxes = WatchBuffers::default();
-        let (taken, gone) = (outboxes.open(), outboxes.open());
-        for outbox in [&taken, &gone] {
-            outbox.push(&WatchResponse { watch_id: 9, ..WatchResponse::default() }, &[&event(5_000), &event(70)]);
+    fn sent_and_dropped_buffers_are_no_longer_counted() {
+        let buffers = WatchBuffers::default();
+        let (taken, gone) = (buffers.open(), buffers.open());
+        for buffer in [&taken, &gone] {
+            buffer.push(&WatchResponse { watch_id: 9, ..WatchResponse::default() }, &[&event(5_000), &event(70)]);
         }
-        assert!(outboxes.inner.bytes.load(Relaxed) > 10_000);
+        assert!(buffers.inner.bytes.load(Relaxed) > 10_000);
         while taken.pop().is_some() {}
         drop(gone.clone());
-        assert!(outboxes.inner.bytes.load(Relaxed) > 5_000, "dropping a clone does not release the buffer");
+        assert!(buffers.inner.bytes.load(Relaxed) > 5_000, "dropping a clone does not release the buffer");
         drop(gone);
-        assert_eq!(outboxes.inner.bytes.load(Relaxed), 0);
-        assert_eq!(outboxes.inner.all.lock().unwrap().held.len(), 1);
+        assert_eq!(buffers.inner.bytes.load(Relaxed), 0);
+        assert_eq!(buffers.inner.all.lock().unwrap().buffers.len(), 1);
     }
 }
-
-//~ most#0>bytes_max most#1>bytes_max most#3>largest Listed>Registry Held>BufferState held#0>buffers held#1>state held#6>state held#8>state held#13>state held#15>state held#20>state held#21>state held#29>state is_cut>is_evicted count>set_bytes Place>Registration place>registration outboxes>buffers outbox>buffer answer>response taken#0>drained the_stream_that_keeps_most_ends_when_all_keep_too_much>largest_buffer_is_evicted_when_the_total_is_exceeded what_was_taken_and_what_is_gone_counts_no_more>sent_and_dropped_buffers_are_no_longer_counted

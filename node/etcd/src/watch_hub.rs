@@ -27,11 +27,11 @@ pub(super) type AuthState = (bool, u64);
 pub struct WatchHub {
     batches: Mutex<Batches>,
     /// Batches that are applied but not dispatched yet.
-    untold: Mutex<Vec<Arc<Batch>>>,
-    news: Notify,
-    ears: Arc<Subscribers>,
-    room: Arc<WatchLimits>,
-    outboxes: WatchBuffers,
+    pending: Mutex<Vec<Arc<Batch>>>,
+    wakeup: Notify,
+    subscribers: Arc<Subscribers>,
+    limits: Arc<WatchLimits>,
+    buffers: WatchBuffers,
     auth: watch::Sender<AuthState>,
 }
 
@@ -39,11 +39,11 @@ impl Default for WatchHub {
     fn default() -> Self {
         Self {
             batches: Mutex::default(),
-            untold: Mutex::default(),
-            news: Notify::new(),
-            ears: Arc::default(),
-            room: Arc::new(WatchLimits::new(WATCHES_NODE_MAX, WATCHED_BYTES_MAX)),
-            outboxes: WatchBuffers::default(),
+            pending: Mutex::default(),
+            wakeup: Notify::new(),
+            subscribers: Arc::default(),
+            limits: Arc::new(WatchLimits::new(WATCHES_NODE_MAX, WATCHED_BYTES_MAX)),
+            buffers: WatchBuffers::default(),
             auth: watch::Sender::new((false, 0)),
         }
     }
@@ -53,8 +53,8 @@ const UNPOISONED: &str = "the watch hub lock is not poisoned";
 
 impl WatchHub {
     /// Creates a subscriber for a client on `connection`.
-    pub(super) fn listen(&self, connection: Option<SocketAddr>) -> Subscriber {
-        self.ears.hang(connection)
+    pub(super) fn subscribe(&self, connection: Option<SocketAddr>) -> Subscriber {
+        self.subscribers.register(connection)
     }
 
     /// Subscribes to changes of users, roles and passwords. A change is signalled before any event that follows it.
@@ -62,59 +62,59 @@ impl WatchHub {
         self.auth.subscribe()
     }
 
-    fn tell_auth(&self, machine: &Machine) {
+    fn publish_auth(&self, machine: &Machine) {
         let now = (machine.auth_enabled(), machine.auth_revision());
         self.auth.send_if_modified(|before| std::mem::replace(before, now) != now);
     }
 
     /// Dispatches applied events to subscribers until `stop`.
-    pub async fn keep_telling(self: Arc<Self>, stop: CancellationToken) {
-        let tell = async {
+    pub async fn run(self: Arc<Self>, stop: CancellationToken) {
+        let dispatch = async {
             // If an earlier run of this task failed, its batches are lost, so make every subscriber read the history.
-            self.ears.tell(vec![self.ears.look()]).await;
+            self.subscribers.notify(vec![self.subscribers.resync_batch()]).await;
             loop {
-                self.news.notified().await;
+                self.wakeup.notified().await;
                 // Yield, so that replication of the same entries to other nodes goes first.
                 tokio::task::yield_now().await;
-                let untold = std::mem::take(&mut *self.untold.lock().expect(UNPOISONED));
-                self.ears.tell(untold).await;
+                let pending = std::mem::take(&mut *self.pending.lock().expect(UNPOISONED));
+                self.subscribers.notify(pending).await;
             }
         };
-        let _stopped: Option<()> = stop.run_until_cancelled(tell).await;
+        let _stopped: Option<()> = stop.run_until_cancelled(dispatch).await;
     }
 
     /// The node's watch counts and limits.
     #[must_use]
-    pub fn room(&self) -> &Arc<WatchLimits> {
-        &self.room
+    pub fn limits(&self) -> &Arc<WatchLimits> {
+        &self.limits
     }
 
     /// The buffers of unread watch responses.
-    pub(super) fn outboxes(&self) -> &WatchBuffers {
-        &self.outboxes
+    pub(super) fn buffers(&self) -> &WatchBuffers {
+        &self.buffers
     }
 
-    fn tell(&self, batch: Arc<Batch>) {
-        let mut untold = self.untold.lock().expect(UNPOISONED);
+    fn enqueue(&self, batch: Arc<Batch>) {
+        let mut pending = self.pending.lock().expect(UNPOISONED);
         // If dispatching has fallen far behind, replace the queue with one batch that makes every subscriber read the
         // history.
-        if untold.len() >= HUB_BATCHES {
-            let from = untold.first().map_or(batch.from, |first| first.from);
-            *untold = vec![Batch::without_events(None, from, batch.through)];
+        if pending.len() >= HUB_BATCHES {
+            let from = pending.first().map_or(batch.from, |first| first.from);
+            *pending = vec![Batch::without_events(None, from, batch.through)];
         } else {
-            untold.push(batch);
+            pending.push(batch);
         }
-        drop(untold);
-        self.news.notify_one();
+        drop(pending);
+        self.wakeup.notify_one();
     }
 }
 
 impl AppliedSink for WatchHub {
     fn applied(&self, machine: &Machine, _index: LogIndex, events: &[Event]) {
-        self.tell_auth(machine);
+        self.publish_auth(machine);
         let through = machine.revision();
         let Some(first) = events.first() else { return };
-        self.tell(if self.ears.any() {
+        self.enqueue(if self.subscribers.any() {
             self.batches.lock().expect(UNPOISONED).add(events, through)
         } else {
             // No events need to be kept, because a new subscriber reads earlier changes from the store.
@@ -123,9 +123,7 @@ impl AppliedSink for WatchHub {
     }
 
     fn restored(&self, machine: &Machine, _index: LogIndex) {
-        self.tell_auth(machine);
-        self.tell(Batch::without_events(None, 0, machine.revision()));
+        self.publish_auth(machine);
+        self.enqueue(Batch::without_events(None, 0, machine.revision()));
     }
 }
-
-//~ untold>pending news>wakeup ears>subscribers room>limits outboxes>buffers listen>subscribe tell_auth>publish_auth keep_telling>run tell#0>dispatch tell#4>enqueue

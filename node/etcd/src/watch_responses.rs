@@ -20,15 +20,15 @@ type Work = Pin<Box<dyn Future<Output = Status> + Send>>;
 
 /// Yields the responses that `work` puts into the buffer, then the status that `work` returns.
 pub(super) struct WatchResponses {
-    outbox: WatchBuffer,
+    buffer: WatchBuffer,
     work: Option<Work>,
-    ending: Option<Status>,
+    final_status: Option<Status>,
 }
 
 impl WatchResponses {
     /// Dropping the body cancels `work`.
-    pub(super) fn new(outbox: WatchBuffer, work: impl Future<Output = Status> + Send + 'static) -> Self {
-        Self { outbox, work: Some(Box::pin(work)), ending: None }
+    pub(super) fn new(buffer: WatchBuffer, work: impl Future<Output = Status> + Send + 'static) -> Self {
+        Self { buffer, work: Some(Box::pin(work)), final_status: None }
     }
 }
 
@@ -38,24 +38,24 @@ impl HttpBody for WatchResponses {
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
         loop {
-            if let Some(part) = self.outbox.pop() {
+            if let Some(part) = self.buffer.pop() {
                 return Poll::Ready(Some(Ok(Frame::data(part))));
             }
-            if self.work.is_some() && self.outbox.is_cut() {
+            if self.work.is_some() && self.buffer.is_evicted() {
                 self.work = None;
                 // On `Unavailable`, clients resume their watches from the last revision they received.
-                self.ending = Some(Status::unavailable("etcdserver: the watch was read too slowly"));
+                self.final_status = Some(Status::unavailable("etcdserver: the watch was read too slowly"));
             }
-            if let Some(status) = self.ending.take() {
+            if let Some(status) = self.final_status.take() {
                 return Poll::Ready(Some(Ok(Frame::trailers(trailers(&status)))));
             }
             let Some(work) = self.work.as_mut() else { return Poll::Ready(None) };
             match work.as_mut().poll(cx) {
                 Poll::Ready(status) => {
                     self.work = None;
-                    self.ending = Some(status);
+                    self.final_status = Some(status);
                 }
-                Poll::Pending if self.outbox.is_empty() => return Poll::Pending,
+                Poll::Pending if self.buffer.is_empty() => return Poll::Pending,
                 Poll::Pending => {}
             }
         }
@@ -103,13 +103,13 @@ mod tests {
     }
 
     #[test]
-    fn more_is_worked_out_when_all_was_taken_and_the_end_is_told() {
-        let outbox = WatchBuffers::default().open();
-        let out = outbox.clone();
-        let mut body = WatchResponses::new(outbox, async move {
+    fn work_resumes_after_draining_and_ends_with_trailers() {
+        let buffer = WatchBuffers::default().open();
+        let out = buffer.clone();
+        let mut body = WatchResponses::new(buffer, async move {
             for watch_id in 1..=2 {
                 out.push(&WatchResponse { watch_id, ..WatchResponse::default() }, &[]);
-                out.taken().await;
+                out.drained().await;
             }
             let mut turns = 0;
             std::future::poll_fn(|_| {
@@ -126,14 +126,14 @@ mod tests {
         assert!(matches!(next(&mut body), Some(Poll::Pending)));
         assert_eq!(data(&mut body)[..], [0, 0, 0, 0, 0], "buffered data precedes the trailers");
         let Some(Poll::Ready(frame)) = next(&mut body) else { panic!("expected a final frame") };
-        let told = Status::from_header_map(frame.trailers_ref().expect("the frame is trailers"))
+        let status = Status::from_header_map(frame.trailers_ref().expect("the frame is trailers"))
             .expect("the trailers have a status");
-        assert_eq!((told.code(), told.message()), (tonic::Code::Unavailable, "gone"));
+        assert_eq!((status.code(), status.message()), (tonic::Code::Unavailable, "gone"));
         assert!(next(&mut body).is_none());
     }
 
     #[test]
-    fn an_answer_is_that_of_the_message_and_long_values_are_shared() {
+    fn encoding_matches_prost_and_long_values_are_shared() {
         let value = Bytes::from(vec![7; 10_000]);
         let change = |value: &Bytes, revision| {
             let kv = KeyValue { key: "k".into(), value: value.clone(), mod_revision: revision, ..KeyValue::default() };
@@ -141,9 +141,9 @@ mod tests {
         };
         let events = [change(&Bytes::from_static(b"short"), 2), change(&value, 3)];
         let head = WatchResponse { watch_id: 300, fragment: true, ..WatchResponse::default() };
-        let outbox = WatchBuffers::default().open();
-        outbox.push(&head, &[events[0].encoded(false), events[1].encoded(false)]);
-        let mut body = WatchResponses::new(outbox, std::future::pending());
+        let buffer = WatchBuffers::default().open();
+        buffer.push(&head, &[events[0].encoded(false), events[1].encoded(false)]);
+        let mut body = WatchResponses::new(buffer, std::future::pending());
         let mut frames = Vec::new();
         while let Some(Poll::Ready(frame)) = next(&mut body) {
             frames.push(frame.into_data().expect("the stream has not ended"));
@@ -161,5 +161,3 @@ mod tests {
         assert_eq!(read, WatchResponse { events: wanted.collect(), ..head });
     }
 }
-
-//~ outbox>buffer ending>final_status told>status more_is_worked_out_when_all_was_taken_and_the_end_is_told>work_resumes_after_draining_and_ends_with_trailers an_answer_is_that_of_the_message_and_long_values_are_shared>encoding_matches_prost_and_long_values_are_shared

@@ -17,7 +17,7 @@ use hyper::body::Body as HttpBody;
 use tonic::{Request, Status, Streaming, body::Body, codec::Codec, metadata::MetadataMap, server::NamedService};
 use tower::{BoxError, Service};
 
-use super::{limits::NAMING_MAX_BYTES, watch::WatchService};
+use super::{limits::SMALL_MESSAGE_MAX_BYTES, watch::WatchService};
 
 const PATH: &str = "/etcdserverpb.Watch/Watch";
 const ENCODING: &str = "grpc-encoding";
@@ -36,7 +36,7 @@ impl WatchServer {
         Self { service }
     }
 
-    fn answer<B>(&self, request: http::Request<B>) -> Result<http::Response<Body>, Status>
+    fn handle<B>(&self, request: http::Request<B>) -> Result<http::Response<Body>, Status>
     where
         B: HttpBody<Data = Bytes> + Send + 'static,
         B::Error: Into<BoxError> + Send,
@@ -47,10 +47,10 @@ impl WatchServer {
         check_encoding(request.headers())?;
         let (parts, body) = request.into_parts();
         let decoder = FittingCodec::<WatchResponse, WatchRequest>::default().decoder();
-        let requests = Streaming::new_request(decoder, body, None, Some(NAMING_MAX_BYTES));
+        let requests = Streaming::new_request(decoder, body, None, Some(SMALL_MESSAGE_MAX_BYTES));
         let metadata = MetadataMap::from_headers(parts.headers);
-        let answers = self.service.watch(Request::from_parts(metadata, parts.extensions, requests));
-        let mut response = http::Response::new(Body::new(answers));
+        let responses = self.service.watch(Request::from_parts(metadata, parts.extensions, requests));
+        let mut response = http::Response::new(Body::new(responses));
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
         Ok(response)
     }
@@ -87,7 +87,7 @@ where
     }
 
     fn call(&mut self, request: http::Request<B>) -> Self::Future {
-        ready(Ok(self.answer(request).unwrap_or_else(Status::into_http)))
+        ready(Ok(self.handle(request).unwrap_or_else(Status::into_http)))
     }
 }
 
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_not_compressed_is_read() {
+    fn compressed_requests_are_rejected() {
         let with = |encoding: Option<&'static str>| {
             let named = encoding.map(|encoding| (ENCODING.parse().unwrap(), HeaderValue::from_static(encoding)));
             check_encoding(&named.into_iter().collect())
@@ -106,5 +106,3 @@ mod tests {
         assert_eq!(refused.metadata().get(ENCODINGS).unwrap(), "identity");
     }
 }
-
-//~ answer>handle answers>responses only_what_is_not_compressed_is_read>compressed_requests_are_rejected

@@ -13,20 +13,20 @@ use bytes::Bytes;
 /// Single keys and prefixes, which are nearly all watches, are found by lookup. Other ranges are scanned, and identical
 /// ranges share one entry.
 #[derive(Debug)]
-pub(super) struct Index<T> {
+pub(super) struct WatchIndex<T> {
     keys: BTreeMap<Bytes, BTreeSet<T>>,
     prefixes: BTreeMap<Bytes, BTreeSet<T>>,
     ranges: BTreeMap<(Bytes, Bytes), BTreeSet<T>>,
 }
 
-impl<T> Default for Index<T> {
+impl<T> Default for WatchIndex<T> {
     fn default() -> Self {
         Self { keys: BTreeMap::new(), prefixes: BTreeMap::new(), ranges: BTreeMap::new() }
     }
 }
 
 /// The end of the range of keys that start with `prefix`. Its last byte must not be 0xff.
-fn behind(prefix: &[u8]) -> Vec<u8> {
+fn prefix_end(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     if let Some(last) = end.last_mut() {
         *last = last.saturating_add(1);
@@ -37,7 +37,7 @@ fn behind(prefix: &[u8]) -> Vec<u8> {
 /// Whether the range contains exactly the keys that start with `key`.
 fn is_prefix(key: &[u8], end: &[u8]) -> bool {
     match (key.split_last(), end.split_last()) {
-        (Some((last, before)), Some((behind, same))) => before == same && last.checked_add(1) == Some(*behind),
+        (Some((last, before)), Some((end_last, same))) => before == same && last.checked_add(1) == Some(*end_last),
         _ => false,
     }
 }
@@ -50,32 +50,32 @@ fn has_any(span: Span<'_>, keys: &[&[u8]]) -> bool {
     })
 }
 
-fn take<K: Ord, T: Ord>(map: &mut BTreeMap<K, BTreeSet<T>>, key: &K, who: &T) {
+fn remove_from<K: Ord, T: Ord>(map: &mut BTreeMap<K, BTreeSet<T>>, key: &K, watcher: &T) {
     if let Some(all) = map.get_mut(key) {
-        all.remove(who);
+        all.remove(watcher);
         if all.is_empty() {
             map.remove(key);
         }
     }
 }
 
-impl<T: Copy + Ord> Index<T> {
+impl<T: Copy + Ord> WatchIndex<T> {
     /// Adds a watcher of a range.
-    pub(super) fn add(&mut self, key: &Bytes, end: &Bytes, who: T) {
+    pub(super) fn add(&mut self, key: &Bytes, end: &Bytes, watcher: T) {
         let all = match &end[..] {
             [] => self.keys.entry(key.clone()).or_default(),
             end if is_prefix(key, end) => self.prefixes.entry(key.clone()).or_default(),
             _ => self.ranges.entry((key.clone(), end.clone())).or_default(),
         };
-        all.insert(who);
+        all.insert(watcher);
     }
 
     /// Removes a watcher of a range.
-    pub(super) fn remove(&mut self, key: &Bytes, end: &Bytes, who: T) {
+    pub(super) fn remove(&mut self, key: &Bytes, end: &Bytes, watcher: T) {
         match &end[..] {
-            [] => take(&mut self.keys, key, &who),
-            end if is_prefix(key, end) => take(&mut self.prefixes, key, &who),
-            _ => take(&mut self.ranges, &(key.clone(), end.clone()), &who),
+            [] => remove_from(&mut self.keys, key, &watcher),
+            end if is_prefix(key, end) => remove_from(&mut self.prefixes, key, &watcher),
+            _ => remove_from(&mut self.ranges, &(key.clone(), end.clone()), &watcher),
         }
     }
 
@@ -88,7 +88,7 @@ impl<T: Copy + Ord> Index<T> {
             found.extend(prefixes.into_values().flatten());
         } else {
             // There are at least as many keys as prefixes, so search the keys for each prefix instead.
-            let all_of = |prefix: &Bytes| has_any(Span { start: prefix, end: &behind(prefix) }, keys);
+            let all_of = |prefix: &Bytes| has_any(Span { start: prefix, end: &prefix_end(prefix) }, keys);
             found.extend(self.prefixes.iter().filter(|(prefix, _)| all_of(prefix)).flat_map(|(_, all)| all));
         }
         let ranges = self.ranges.iter().filter(|((start, end), _)| has_any(Span { start, end }, keys));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     fn range() -> impl Strategy<Value = (Bytes, Bytes)> {
-        let behind = |key: &[u8]| {
+        let prefix_end = |key: &[u8]| {
             let mut end = key.to_vec();
             end.iter_mut().next_back().into_iter().for_each(|last| *last = last.wrapping_add(1));
             end
@@ -140,7 +140,7 @@ mod tests {
         (word(), 0..4, word()).prop_map(move |(key, kind, other)| {
             let end = match kind {
                 0 => vec![],
-                1 => behind(&key),
+                1 => prefix_end(&key),
                 2 => vec![0],
                 _ => other,
             };
@@ -150,32 +150,30 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_finds_whose_range_has_the_key(
+        fn finds_exactly_the_ranges_that_contain_a_key(
             ranges in prop::collection::vec(range(), 0..12), gone in prop::collection::vec(any::<bool>(), 12),
             keys in prop::collection::btree_set(word(), 1..12),
         ) {
-            let mut index = Index::default();
-            for (who, (start, end)) in ranges.iter().enumerate() {
-                index.add(start, end, who);
+            let mut index = WatchIndex::default();
+            for (watcher, (start, end)) in ranges.iter().enumerate() {
+                index.add(start, end, watcher);
             }
             let mut wanted = BTreeSet::new();
-            for (who, (start, end)) in ranges.iter().enumerate() {
-                if gone[who] {
-                    index.remove(start, end, who);
+            for (watcher, (start, end)) in ranges.iter().enumerate() {
+                if gone[watcher] {
+                    index.remove(start, end, watcher);
                 } else if keys.iter().any(|key| Span { start, end }.contains(key)) {
-                    wanted.insert(who);
+                    wanted.insert(watcher);
                 }
             }
             let mut found = Vec::new();
             index.find(&keys.iter().map(Vec::as_slice).collect::<Vec<_>>(), &mut found);
             found.sort_unstable();
             prop_assert_eq!(found, wanted.into_iter().collect::<Vec<_>>(), "each watcher is found once");
-            for (who, (start, end)) in ranges.iter().enumerate() {
-                index.remove(start, end, who);
+            for (watcher, (start, end)) in ranges.iter().enumerate() {
+                index.remove(start, end, watcher);
             }
             prop_assert!(index.keys.is_empty() && index.prefixes.is_empty() && index.ranges.is_empty());
         }
     }
 }
-
-//~ Index>WatchIndex behind#0>prefix_end behind#1>end_last behind#4>prefix_end who>watcher take>remove_from it_finds_whose_range_has_the_key>finds_exactly_the_ranges_that_contain_a_key

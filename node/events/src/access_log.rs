@@ -8,7 +8,7 @@ use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
 };
 
-use autoradio_runtime::connection_limits::Seldom;
+use autoradio_runtime::connection_limits::LogThrottle;
 use prometheus_client::metrics::counter::Counter;
 
 /// The queue's capacity in lines. All listeners of a full node disconnect at once when their mount ends.
@@ -28,7 +28,7 @@ impl AccessLog {
     pub(super) fn open(path: PathBuf, lost: Counter) -> io::Result<Self> {
         let (queue, lines) = sync_channel(LINES_MAX);
         let log = Self { queue, lost: lost.clone() };
-        std::thread::Builder::new().name("access-log".into()).spawn(move || keep_writing(&path, &lines, &lost))?;
+        std::thread::Builder::new().name("access-log".into()).spawn(move || write_lines(&path, &lines, &lost))?;
         Ok(log)
     }
 
@@ -39,8 +39,8 @@ impl AccessLog {
     }
 }
 
-fn keep_writing(path: &Path, lines: &Receiver<String>, lost: &Counter) {
-    let told = Seldom::default();
+fn write_lines(path: &Path, lines: &Receiver<String>, lost: &Counter) {
+    let throttle = LogThrottle::default();
     // An unwritable log does not stop the node, but is reported at startup.
     if let Err(error) = append_to(path) {
         tracing::warn!(path = %path.display(), %error, "cannot write the access log; fix the path's permissions or change --access-log");
@@ -50,7 +50,7 @@ fn keep_writing(path: &Path, lines: &Receiver<String>, lost: &Counter) {
         // The file is reopened for each batch, so logrotate does not have to send a signal.
         if let Err(error) = append_to(path).and_then(|mut file| file.write_all(batch.concat().as_bytes())) {
             lost.inc_by(batch.len() as u64);
-            if told.is_due() {
+            if throttle.is_due() {
                 tracing::warn!(path = %path.display(), %error, "cannot write the access log; dropping lines");
             }
         }
@@ -60,5 +60,3 @@ fn keep_writing(path: &Path, lines: &Receiver<String>, lost: &Counter) {
 fn append_to(path: &Path) -> io::Result<File> {
     OpenOptions::new().append(true).create(true).mode(0o640).open(path)
 }
-
-//~ keep_writing>write_lines told>throttle

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
-use autoradio_runtime::supervisor::Lasting;
+use autoradio_runtime::supervisor::Supervisor;
 use tokio_util::task::TaskTracker;
 
 use crate::{Metrics, Reporter};
@@ -22,5 +22,5 @@ pub struct Context {
     /// Tracks short-lived tasks.
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
-    pub lasting: Lasting,
+    pub lasting: Supervisor,
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use jiff::Timestamp;
 use tokio::sync::broadcast;
 use tokio_util::sync::CancellationToken;
@@ -13,17 +13,17 @@ use crate::{
 };
 
 /// How many events a subscriber may lag. Thousands of listeners arrive at once when another node dies.
-const BEHIND_MAX: usize = 4_096;
+const LAG_MAX: usize = 4_096;
 
 /// An event and the time at which it was announced.
 #[derive(Debug)]
-pub struct Announced {
+pub struct TimedEvent {
     /// The event.
     pub event: Event,
     at: Timestamp,
 }
 
-impl Announced {
+impl TimedEvent {
     /// The JSON body that webhooks receive.
     #[must_use]
     pub fn json(&self) -> String {
@@ -35,24 +35,24 @@ impl Announced {
 
 /// The broadcast channel for this node's events.
 #[derive(Debug)]
-pub struct Events(broadcast::Sender<Arc<Announced>>);
+pub struct Events(broadcast::Sender<Arc<TimedEvent>>);
 
 impl Default for Events {
     fn default() -> Self {
-        Self(broadcast::Sender::new(BEHIND_MAX))
+        Self(broadcast::Sender::new(LAG_MAX))
     }
 }
 
 impl Events {
     /// Subscribes to all future events.
     #[must_use]
-    pub fn follow(&self) -> broadcast::Receiver<Arc<Announced>> {
+    pub fn subscribe(&self) -> broadcast::Receiver<Arc<TimedEvent>> {
         self.0.subscribe()
     }
 
     pub(super) fn announce(&self, event: Event) {
         // Sending fails only if there is no subscriber.
-        drop(self.0.send(Arc::new(Announced { event, at: Timestamp::now() })));
+        drop(self.0.send(Arc::new(TimedEvent { event, at: Timestamp::now() })));
     }
 }
 
@@ -60,7 +60,7 @@ impl Events {
 pub(crate) async fn announce(ctx: &Context, stop: CancellationToken) {
     let (mut views, mut announcer) = (ctx.view.watch(), Announcer::default());
     loop {
-        for event in announcer.look(&views.latest(), ctx.raft.now_ms()) {
+        for event in announcer.poll(&views.latest(), ctx.raft.now_ms()) {
             ctx.reporter.events.announce(event);
         }
         if !matches!(stop.run_until_cancelled(views.changed()).await, Some(Ok(()))) {
@@ -68,5 +68,3 @@ pub(crate) async fn announce(ctx: &Context, stop: CancellationToken) {
         }
     }
 }
-
-//~ Announced>TimedEvent follow>subscribe BEHIND_MAX>LAG_MAX

@@ -23,14 +23,14 @@ use std::{
 };
 
 use self::access_log::AccessLog;
-pub use self::events::{Announced, Events};
-pub use self::request_accounting::Visit;
+pub use self::events::{Events, TimedEvent};
+pub use self::request_accounting::RequestRecord;
 pub use self::{context::Context, metrics::Metrics};
 
 /// Starts announcing events and delivering webhooks. Both run until the node stops.
 pub fn start(ctx: &Context) {
-    ctx.lasting.keep("webhook sender", ctx.clone(), |ctx, stop| Box::pin(webhooks::keep(ctx, stop)));
-    ctx.lasting.keep("event announcer", ctx.clone(), |ctx, stop| Box::pin(events::announce(ctx, stop)));
+    ctx.lasting.supervise("webhook sender", ctx.clone(), |ctx, stop| Box::pin(webhooks::dispatch(ctx, stop)));
+    ctx.lasting.supervise("event announcer", ctx.clone(), |ctx, stop| Box::pin(events::announce(ctx, stop)));
 }
 
 /// Receives a node's events and access log entries.
@@ -71,7 +71,7 @@ impl Reporter {
 
     /// The address to report for a client. A hash is formatted as a private IPv6 address, because log analysers expect
     /// addresses.
-    fn shown(&self, address: IpAddr) -> IpAddr {
+    fn reported_address(&self, address: IpAddr) -> IpAddr {
         match address.to_canonical() {
             plain if self.plain_addresses => plain,
             plain => Ipv6Addr::from_bits(0xfd << 120 | u128::from(self.key.hash_one(plain))).into(),
@@ -89,14 +89,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_hashed_unless_told_otherwise() {
+    fn addresses_are_hashed_by_default() {
         let reporter = |plain| Reporter::new(String::new(), Arc::default(), plain);
         let (one, two, hashing) = ([192, 0, 2, 1].into(), [192, 0, 2, 2].into(), reporter(false));
-        assert_eq!(reporter(true).shown(one), one);
-        assert_eq!(hashing.shown(one), hashing.shown("::ffff:192.0.2.1".parse().unwrap()));
-        assert_ne!(hashing.shown(one), hashing.shown(two));
-        assert_ne!(hashing.shown(one), reporter(false).shown(one));
+        assert_eq!(reporter(true).reported_address(one), one);
+        assert_eq!(hashing.reported_address(one), hashing.reported_address("::ffff:192.0.2.1".parse().unwrap()));
+        assert_ne!(hashing.reported_address(one), hashing.reported_address(two));
+        assert_ne!(hashing.reported_address(one), reporter(false).reported_address(one));
     }
 }
-
-//~ shown>reported_address addresses_are_hashed_unless_told_otherwise>addresses_are_hashed_by_default

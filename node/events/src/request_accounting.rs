@@ -21,7 +21,7 @@ const FIELD_CHARS_MAX: usize = 256;
 
 /// The record of a request in flight. Dropping it reports the end of the request.
 #[derive(Serialize, Deserialize)]
-pub struct Visit {
+pub struct RequestRecord {
     /// `None` while the request is handed over to the next process.
     #[serde(skip)]
     reporter: Option<Arc<Reporter>>,
@@ -36,18 +36,18 @@ pub struct Visit {
     listener: Option<(u64, MountName)>,
 }
 
-impl Visit {
+impl RequestRecord {
     /// Starts the record of a request from the client at `from`.
     pub fn begin(reporter: &Arc<Reporter>, from: IpAddr, head: &RequestHead) -> Self {
         let asked =
             |_| Box::new([request_line(head), field(&redact::bare_url(head.header("referer").unwrap_or_default()))]);
-        let mut visit = Self::of_many_requests(reporter, from, head.user_agent());
+        let mut visit = Self::begin_session(reporter, from, head.user_agent());
         visit.asked = reporter.access_log.get().map(asked);
         visit
     }
 
     /// Starts the record of an HLS session. It gets no access log line, because each of its requests has its own.
-    pub fn of_many_requests(reporter: &Arc<Reporter>, from: IpAddr, user_agent: &str) -> Self {
+    pub fn begin_session(reporter: &Arc<Reporter>, from: IpAddr, user_agent: &str) -> Self {
         Self {
             reporter: Some(reporter.clone()),
             from,
@@ -66,23 +66,23 @@ impl Visit {
     }
 
     /// Records the response's status and size.
-    pub fn answered(&mut self, status: u16, sent_bytes: u64) {
+    pub fn record_response(&mut self, status: u16, sent_bytes: u64) {
         (self.status, self.sent_bytes) = (Some(status), sent_bytes);
         let Some(reporter) = &self.reporter else { return };
         reporter.metrics.responses_total.get_or_create(&[("code", status)]).inc();
     }
 
     /// Records a response from its bytes, which start with the status line. `more_bytes` are sent after them.
-    pub fn answered_with(&mut self, answer: &[u8], more_bytes: usize) {
-        let code = answer.split(|byte| *byte == b' ').nth(1);
+    pub fn record_raw_response(&mut self, response: &[u8], more_bytes: usize) {
+        let code = response.split(|byte| *byte == b' ').nth(1);
         if let Some(status) = code.and_then(|code| str::from_utf8(code).ok()?.parse().ok()) {
-            self.answered(status, (answer.len() + more_bytes) as u64);
+            self.record_response(status, (response.len() + more_bytes) as u64);
         }
     }
 
     /// Records that the client starts to receive a mount's audio. A probe does not count as a listener.
-    pub fn listens(mut self, mount: &MountName, is_probe: bool) -> Self {
-        self.answered(200, 0);
+    pub fn start_listening(mut self, mount: &MountName, is_probe: bool) -> Self {
+        self.record_response(200, 0);
         if !is_probe && let Some(reporter) = &self.reporter {
             reporter.metrics.listener_wait.observe(self.age());
             self.listener = Some((reporter.listener_id(), mount.clone()));
@@ -92,21 +92,21 @@ impl Visit {
     }
 
     /// Records that the listener was moved to another mount.
-    pub fn moves_to(&mut self, mount: &MountName) {
+    pub fn move_to(&mut self, mount: &MountName) {
         self.announce(Topic::ListenerOut, Details::default());
         self.listener = self.reporter.as_ref().map(|reporter| (reporter.listener_id(), mount.clone()));
         self.announce(Topic::ListenerIn, Details::default());
     }
 
     /// Counts audio bytes sent to the listener.
-    pub fn sent(&mut self, bytes: u64) {
+    pub fn record_sent(&mut self, bytes: u64) {
         self.sent_bytes += bytes;
         let Some(reporter) = &self.reporter else { return };
         reporter.metrics.sent_bytes_total.inc_by(bytes);
     }
 
     /// Records that the next process has taken over the request, and will report its end.
-    pub fn handed_over(&mut self) {
+    pub fn hand_over(&mut self) {
         self.reporter = None;
     }
 
@@ -124,7 +124,7 @@ impl Visit {
         let Some((id, mount)) = &self.listener else { return };
         let details = Details {
             mount: Some(mount.to_string()),
-            address: Some(reporter.shown(self.from).to_string()),
+            address: Some(reporter.reported_address(self.from).to_string()),
             user_agent: Some(self.user_agent.to_string()),
             ..details
         };
@@ -133,21 +133,23 @@ impl Visit {
     }
 }
 
-impl Drop for Visit {
+impl Drop for RequestRecord {
     fn drop(&mut self) {
         let Some(reporter) = &self.reporter else { return };
-        let (stayed, bytes) = (self.age(), self.sent_bytes);
+        let (duration, bytes) = (self.age(), self.sent_bytes);
         if self.listener.is_some() {
-            reporter.metrics.listener_session.observe(stayed);
-            let details = Details { duration_s: Some(stayed.as_secs()), sent_bytes: Some(bytes), ..Details::default() };
+            reporter.metrics.listener_session.observe(duration);
+            let details =
+                Details { duration_s: Some(duration.as_secs()), sent_bytes: Some(bytes), ..Details::default() };
             self.announce(Topic::ListenerOut, details);
         }
         if let (Some(log), Some([request, referer]), Some(status)) =
             (reporter.access_log.get(), self.asked.as_deref(), self.status)
         {
             // Icecast's format: Apache's "combined" format, followed by the duration in seconds.
-            let (from, time) = (reporter.shown(self.from), Timestamp::now().strftime("%d/%b/%Y:%H:%M:%S %z"));
-            let (agent, seconds) = (field(&self.user_agent), stayed.as_secs());
+            let (from, time) =
+                (reporter.reported_address(self.from), Timestamp::now().strftime("%d/%b/%Y:%H:%M:%S %z"));
+            let (agent, seconds) = (field(&self.user_agent), duration.as_secs());
             log.write(format!(
                 "{from} - - [{time}] \"{request}\" {status} {bytes} \"{referer}\" \"{agent}\" {seconds}\n"
             ));
@@ -169,5 +171,3 @@ fn field(text: &str) -> String {
     let harmless = |c: char| if sanitize::is_unsafe(c) || matches!(c, '"' | '\\') { '.' } else { c };
     if text.is_empty() { "-".into() } else { text.chars().take(FIELD_CHARS_MAX).map(harmless).collect() }
 }
-
-//~ Visit>RequestRecord of_many_requests>begin_session answered>record_response answered_with>record_raw_response answer>response listens>start_listening moves_to>move_to sent>record_sent handed_over>hand_over stayed>duration

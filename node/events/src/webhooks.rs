@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_machine::Topic;
-use autoradio_runtime::{backoff::Backoff, connection_limits::Seldom};
+use autoradio_runtime::{backoff::Backoff, connection_limits::LogThrottle};
 use autoradio_text::redact;
 use tokio::{
     sync::{broadcast::error::RecvError, mpsc},
@@ -19,26 +19,26 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use url::Url;
 
 use self::client::{PostError, WebhookClient};
-use crate::{Announced, context::Context, rules::Event};
+use crate::{TimedEvent, context::Context, rules::Event};
 
 /// The capacity of one lane. Further events are dropped and counted.
-const WAITING_MAX: usize = 4_096;
+const LANE_CAPACITY: usize = 4_096;
 /// Listener events arrive by the hundred, so they get several lanes of their own and delay no other events.
 const LISTENER_LANES: u8 = 4;
 /// Attempts per event. With the backoff below, they outlast a restart of the receiver.
-const TRIES: u32 = 4;
+const ATTEMPTS_MAX: u32 = 4;
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(4));
 
 /// An ordered queue of events for one URL, and the task that posts them.
 struct Lane {
-    queue: mpsc::Sender<Arc<Announced>>,
+    queue: mpsc::Sender<Arc<TimedEvent>>,
     _poster: AbortOnDropHandle<()>,
 }
 
 /// Distributes events to their lanes until `stop` is cancelled.
-pub(crate) async fn keep(ctx: &Context, stop: CancellationToken) {
+pub(crate) async fn dispatch(ctx: &Context, stop: CancellationToken) {
     let client = WebhookClient::default();
-    let mut events = ctx.reporter.events.follow();
+    let mut events = ctx.reporter.events.subscribe();
     let mut lanes: BTreeMap<(String, u8), Lane> = BTreeMap::new();
     loop {
         let announced = match stop.run_until_cancelled(events.recv()).await {
@@ -53,7 +53,7 @@ pub(crate) async fn keep(ctx: &Context, stop: CancellationToken) {
         lanes.retain(|(url, _), lane| !lane.queue.is_closed() && hooks.iter().any(|hook| hook.url == *url));
         for hook in hooks.iter().filter(|hook| hook.event == announced.event.event) {
             let lane = lanes.entry((hook.url.clone(), lane_of(&announced.event))).or_insert_with(|| {
-                let (queue, waiting) = mpsc::channel(WAITING_MAX);
+                let (queue, waiting) = mpsc::channel(LANE_CAPACITY);
                 let poster = ctx.tasks.spawn(post_all(ctx.clone(), client.clone(), hook.url.clone(), waiting));
                 Lane { queue, _poster: AbortOnDropHandle::new(poster) }
             });
@@ -72,8 +72,8 @@ fn lane_of(event: &Event) -> u8 {
     }
 }
 
-async fn post_all(ctx: Context, client: WebhookClient, url: String, mut waiting: mpsc::Receiver<Arc<Announced>>) {
-    let told = Seldom::default();
+async fn post_all(ctx: Context, client: WebhookClient, url: String, mut waiting: mpsc::Receiver<Arc<TimedEvent>>) {
+    let throttle = LogThrottle::default();
     while let Some(announced) = waiting.recv().await {
         if !ctx.raft.catalog().hooks.iter().any(|hook| hook.url == url && hook.event == announced.event.event) {
             continue;
@@ -83,7 +83,7 @@ async fn post_all(ctx: Context, client: WebhookClient, url: String, mut waiting:
             Ok(()) => ctx.metrics.hook_delivery.observe(began.elapsed()),
             Err(error) => {
                 ctx.metrics.hooks_failed_total.inc();
-                if told.is_due() {
+                if throttle.is_due() {
                     // The URL's path may be a secret.
                     let origin = redact::origin(&url);
                     tracing::warn!(
@@ -100,11 +100,9 @@ async fn post(client: &WebhookClient, url: &str, body: &str) -> Result<(), PostE
     let (mut backoff, mut attempts) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 1);
     loop {
         match client.post(&url, body).await {
-            Err(error) if error.is_retryable() && attempts < TRIES => attempts += 1,
+            Err(error) if error.is_retryable() && attempts < ATTEMPTS_MAX => attempts += 1,
             result => return result,
         }
-        sleep(backoff.step()).await;
+        sleep(backoff.next_delay()).await;
     }
 }
-
-//~ WAITING_MAX>LANE_CAPACITY TRIES>ATTEMPTS_MAX keep>dispatch told>throttle

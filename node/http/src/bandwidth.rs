@@ -12,7 +12,7 @@ use autoradio_placement::{
     ClusterView, MountLoad,
     bandwidth::{Ledger, Limit, Room, listener_bytes_per_s, reported_bits_per_s, with_overhead},
 };
-use autoradio_stream::logs::{Burst, OnAir};
+use autoradio_stream::logs::{Burst, MountLogs};
 use tokio::time::Instant;
 
 /// The burst that listeners get when many join at once. It only lasts until the next write, so it needs no extra
@@ -46,10 +46,10 @@ impl Bandwidth {
     }
 
     /// Reserves bandwidth for a listener, even beyond the limit. The returned [`Room`] says whether the listener fits.
-    pub(crate) fn reserve(&self, on_air: &OnAir, view: &ClusterView, mount: &MountName) -> (Reservation, Room) {
+    pub(crate) fn reserve(&self, logs: &MountLogs, view: &ClusterView, mount: &MountName) -> (Reservation, Room) {
         let bits_per_s = match reported_bits_per_s(view, mount) {
             // A source that has just connected is in no report yet.
-            0 => on_air.get(mount).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s)),
+            0 => logs.get(mount).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s)),
             reported => reported,
         };
         let needed_bytes_per_s = self.ledger().add_listener(mount, bits_per_s);
@@ -69,11 +69,10 @@ impl Bandwidth {
     }
 
     /// Recomputes the needed bandwidth from the bit rates of this node's `mounts`, the local Icecast's listeners, and
-    /// the replication
-    /// traffic to other nodes. Returns it in bytes per second. Called for each load report.
-    pub fn refresh(&self, on_air: &OnAir, mounts: &BTreeMap<MountName, MountLoad>, to_nodes_bytes_per_s: u64) -> u64 {
+    /// the replication traffic to other nodes. Returns it in bytes per second. Called for each load report.
+    pub fn refresh(&self, logs: &MountLogs, mounts: &BTreeMap<MountName, MountLoad>, to_nodes_bytes_per_s: u64) -> u64 {
         let at_icecast = mounts.iter().filter(|(_, log)| log.listeners > 0).map(|(mount, log)| {
-            u64::from(on_air.heard_beside(mount)).saturating_mul(listener_bytes_per_s(log.bitrate_bits_per_s))
+            u64::from(logs.indirect_listeners(mount)).saturating_mul(listener_bytes_per_s(log.bitrate_bits_per_s))
         });
         let other_bytes_per_s = at_icecast.fold(with_overhead(to_nodes_bytes_per_s), u64::saturating_add);
         let bits_per_s = |mount: &MountName| mounts.get(mount).map_or(0, |log| log.bitrate_bits_per_s);
@@ -92,10 +91,10 @@ impl Bandwidth {
 impl Reservation {
     /// Whether there is bandwidth for this burst. If not, the listener gets [`SHORT_BURST`].
     pub(crate) fn try_burst(&self, burst: Burst) -> bool {
-        let (bandwidth, (least_us, least_bytes)) = (&self.bandwidth, burst.least(None));
+        let (bandwidth, (least_us, least_bytes)) = (&self.bandwidth, burst.minimum(None));
         let bytes = (self.bytes_per_s.saturating_mul(least_us) / 1_000_000).max(least_bytes as u64);
         let limit = bandwidth.0.limit.bytes_per_s().filter(|_| !bandwidth.0.limit.is_guess);
-        matches!(burst, Burst::Of(time) if time <= SHORT_BURST)
+        matches!(burst, Burst::Fixed(time) if time <= SHORT_BURST)
             || limit.is_none_or(|limit| bandwidth.ledger().try_add_burst(bytes, limit, bandwidth.now_ms()))
     }
 }
@@ -105,5 +104,3 @@ impl Drop for Reservation {
         self.bandwidth.ledger().remove_listener(&self.mount);
     }
 }
-
-//~ on_air>logs

@@ -6,9 +6,9 @@ use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, v
 use autoradio_events::Reporter;
 use autoradio_icecast::SharedState;
 use autoradio_icy::forwarded::TrustedProxy;
-use autoradio_runtime::{connection_limits::Fair, open_files::Places, supervisor::Lasting};
+use autoradio_runtime::{connection_limits::FairLimiter, open_files::ConnectionLimits, supervisor::Supervisor};
 use autoradio_sources::Transcoders;
-use autoradio_stream::{ingest::Ingest, logs::OnAir, origin::Claims};
+use autoradio_stream::{ingest::Ingest, logs::MountLogs, origin::Claims};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{Bandwidth, HlsListeners, HttpsPorts, Metrics, handover::Handover};
@@ -31,7 +31,7 @@ pub struct Config {
     /// Proxies whose `X-Forwarded-For` and PROXY headers are trusted.
     pub trusted_proxies: Vec<TrustedProxy>,
     /// The connection limits, by kind of connection.
-    pub places: Places,
+    pub connection_limits: ConnectionLimits,
 }
 
 /// The handles shared by the HTTP server's handlers. Cheap to clone.
@@ -50,13 +50,13 @@ pub struct Context {
     /// Connections to the other nodes.
     pub peers: Peers,
     /// This node's mount logs.
-    pub on_air: OnAir,
+    pub logs: MountLogs,
     /// The certificate for HTTPS.
     pub certificate: PublicCertificate,
     /// Whether the HTTPS ports are open.
     pub https_ports: HttpsPorts,
     /// Limits the number of listeners, of every kind.
-    pub listener_places: Fair,
+    pub listener_slots: FairLimiter,
     /// The bandwidth reserved for listeners.
     pub bandwidth: Bandwidth,
     /// The HLS listeners that this node knows.
@@ -76,7 +76,5 @@ pub struct Context {
     /// Owns tasks that end by themselves.
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
-    pub lasting: Lasting,
+    pub supervisor: Supervisor,
 }
-
-//~ places>connection_limits listener_places>listener_slots lasting>supervisor on_air>logs

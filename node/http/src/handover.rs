@@ -1,9 +1,8 @@
 //! Hands listeners and sources over to the next process during an upgrade (`docs/architecture.md`).
 //!
 //! A different version reads the saved state. The format is MessagePack with field names, so a new field needs
-//! `#[serde(default)]`
-//! and a renamed one `#[serde(alias)]`. Each mount and connection is encoded separately, so an unreadable one does not
-//! affect the others.
+//! `#[serde(default)]` and a renamed one `#[serde(alias)]`. Each mount and connection is encoded separately, so an
+//! unreadable one does not affect the others.
 
 use std::{
     collections::BTreeMap,
@@ -15,7 +14,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName, Revision};
-use autoradio_stream::logs::{Listening, OnAir};
+use autoradio_stream::logs::{ListenerHandle, MountLogs};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::time::{Instant, sleep, timeout};
@@ -25,11 +24,11 @@ use tokio_util::{
 };
 
 /// How long requests in flight get to finish, or to become listeners or sources. Existing streams are served meanwhile.
-const OPENING_LIMIT: Duration = Duration::from_secs(2);
+const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often the number of requests in flight is checked during that wait.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long listeners and sources get to park. Their tasks only need to be scheduled once.
-const PARK_LIMIT: Duration = Duration::from_secs(3);
+const PARK_TIMEOUT: Duration = Duration::from_secs(3);
 const UNPOISONED: &str = "the handover locks are not poisoned";
 
 /// Whether a connection sends or receives audio.
@@ -51,7 +50,7 @@ pub(crate) struct Connection {
 
 /// The state that is handed over: listeners, sources, and the logs of their mounts.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Saved {
+pub struct HandoverState {
     /// The store's revision at the handover. An older catalog may lack the saved mounts.
     pub revision: Revision,
     pub(crate) mounts: BTreeMap<MountName, Bytes>,
@@ -64,7 +63,7 @@ pub struct Saved {
     pub listening: Vec<(SocketAddr, OwnedFd)>,
 }
 
-impl Saved {
+impl HandoverState {
     /// The number of saved connections with this role.
     #[must_use]
     pub fn count(&self, role: Role) -> usize {
@@ -73,11 +72,11 @@ impl Saved {
 }
 
 /// A connection whose task has stopped for the handover.
-pub(crate) struct Parked {
+pub(crate) struct ParkedConnection {
     pub(crate) connection: Connection,
     pub(crate) socket: OwnedFd,
     /// Keeps the mount's chunks, which are dropped when it has no listeners.
-    pub(crate) _listening: Option<Listening>,
+    pub(crate) _listening: Option<ListenerHandle>,
 }
 
 /// Pauses this node's connections and collects them for the next process.
@@ -89,7 +88,7 @@ pub struct Handover {
     pub frozen: CancellationToken,
     requests: TaskTracker,
     streams: TaskTracker,
-    parked: Mutex<Vec<Parked>>,
+    parked: Mutex<Vec<ParkedConnection>>,
     listening: Mutex<Vec<(SocketAddr, OwnedFd)>>,
 }
 
@@ -119,7 +118,7 @@ impl Handover {
         }
     }
 
-    pub(crate) fn park(&self, parked: Parked) {
+    pub(crate) fn park(&self, parked: ParkedConnection) {
         self.parked.lock().expect(UNPOISONED).push(parked);
     }
 
@@ -127,36 +126,36 @@ impl Handover {
     ///
     /// # Errors
     /// A mount's state could not be serialized.
-    pub async fn collect(&self, on_air: OnAir, catalog: impl FnOnce() -> Catalog) -> io::Result<Saved> {
+    pub async fn collect(&self, logs: MountLogs, catalog: impl FnOnce() -> Catalog) -> io::Result<HandoverState> {
         self.closed.cancel();
-        let deadline = Instant::now() + OPENING_LIMIT;
+        let deadline = Instant::now() + REQUEST_DRAIN_TIMEOUT;
         while self.requests.len() > self.streams.len() && Instant::now() < deadline {
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
         self.frozen.cancel();
         self.streams.close();
-        if timeout(PARK_LIMIT, self.streams.wait()).await.is_err() {
+        if timeout(PARK_TIMEOUT, self.streams.wait()).await.is_err() {
             tracing::warn!(
                 connections = self.streams.len(),
-                "some connections did not pause for the handover within {PARK_LIMIT:?} and will be closed"
+                "some connections did not pause for the handover within {PARK_TIMEOUT:?} and will be closed"
             );
         }
         let (parked, revision) = (std::mem::take(&mut *self.parked.lock().expect(UNPOISONED)), catalog().revision);
-        let saved = tokio::task::spawn_blocking(move || save(parked, &on_air, revision)).await??;
-        Ok(Saved { listening: std::mem::take(&mut *self.listening.lock().expect(UNPOISONED)), ..saved })
+        let saved = tokio::task::spawn_blocking(move || save(parked, &logs, revision)).await??;
+        Ok(HandoverState { listening: std::mem::take(&mut *self.listening.lock().expect(UNPOISONED)), ..saved })
     }
 }
 
-fn save(mut parked: Vec<Parked>, on_air: &OnAir, revision: Revision) -> io::Result<Saved> {
+fn save(mut parked: Vec<ParkedConnection>, logs: &MountLogs, revision: Revision) -> io::Result<HandoverState> {
     let mut mounts = BTreeMap::new();
-    for live in parked.iter().filter_map(|parked| on_air.get(&parked.connection.mount)) {
+    for live in parked.iter().filter_map(|parked| logs.get(&parked.connection.mount)) {
         if !mounts.contains_key(live.name()) {
             mounts.insert(live.name().clone(), encode(&live.save())?);
         }
     }
     parked.sort_by_key(|parked| parked.connection.role);
     let (connections, sockets) = parked.into_iter().map(|parked| (parked.connection, parked.socket)).unzip();
-    Ok(Saved { revision, mounts, connections, sockets, listening: Vec::new() })
+    Ok(HandoverState { revision, mounts, connections, sockets, listening: Vec::new() })
 }
 
 /// Serializes a value for the next process.
@@ -174,5 +173,3 @@ pub fn encode(value: &impl Serialize) -> io::Result<Bytes> {
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     rmp_serde::from_slice(bytes).map_err(io::Error::other)
 }
-
-//~ OPENING_LIMIT>REQUEST_DRAIN_TIMEOUT LOOK_EVERY>POLL_INTERVAL PARK_LIMIT>PARK_TIMEOUT Saved>HandoverState Parked>ParkedConnection on_air>logs

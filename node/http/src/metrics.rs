@@ -37,9 +37,9 @@ impl Metrics {
 }
 
 /// Guard that counts a listener in the `listeners` gauge until it is dropped.
-pub(crate) struct Counted(Gauge);
+pub(crate) struct ListenerGaugeGuard(Gauge);
 
-impl Counted {
+impl ListenerGaugeGuard {
     pub(crate) fn new(metrics: &Metrics) -> Self {
         metrics.listeners_total.inc();
         metrics.listeners.inc();
@@ -47,10 +47,8 @@ impl Counted {
     }
 }
 
-impl Drop for Counted {
+impl Drop for ListenerGaugeGuard {
     fn drop(&mut self) {
         self.0.dec();
     }
 }
-
-//~ Counted>ListenerGaugeGuard

@@ -1,12 +1,12 @@
 //! Serves other nodes' calls about mounts, adding this node's HLS listeners to what replication knows.
 
-use autoradio_cluster::server::{BatchStream, FabricService};
+use autoradio_cluster::server::{BatchStream, ReplicationService};
 use autoradio_machine::MountName;
 use autoradio_proto::peer::{
     HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest, SubscribeRequest,
     listeners_request::Action,
 };
-use autoradio_stream::Fabric;
+use autoradio_stream::Replication;
 use tonic::Status;
 
 use crate::{context::Context, hls};
@@ -14,19 +14,19 @@ use crate::{context::Context, hls};
 /// The service that other nodes call for this node's logs and listeners.
 pub struct PeerService {
     ctx: Context,
-    replication: Fabric,
+    replication: Replication,
 }
 
 impl PeerService {
     /// Creates the service for a node.
     #[must_use]
     pub fn new(ctx: Context) -> Self {
-        Self { replication: Fabric::new(ctx.claims.context().clone()), ctx }
+        Self { replication: Replication::new(ctx.claims.context().clone()), ctx }
     }
 }
 
 #[tonic::async_trait]
-impl FabricService for PeerService {
+impl ReplicationService for PeerService {
     async fn subscribe(&self, request: SubscribeRequest) -> Result<BatchStream, Status> {
         self.replication.subscribe(request).await
     }

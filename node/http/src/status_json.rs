@@ -6,12 +6,12 @@ use autoradio_icy::paths::url_path;
 use autoradio_machine::{Mount, MountName, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView,
-    fitness::{fitness, is_alive},
-    health::{HealthWord, health, without_majority},
+    fitness::{eligibility, is_alive},
+    health::{HealthStatus, health, without_majority},
     label::{compare_names, node_label, sorted_labels},
-    log_holders::Logs,
+    log_holders::LogHolders,
     playing::{Playing, playing},
-    reach::{Closed, closed},
+    reach::{BlockedPort, find_blocked},
 };
 use autoradio_text::Title;
 use serde::Serialize;
@@ -35,7 +35,7 @@ pub struct Status {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ClusterStatus {
     /// `healthy`, `degraded` or `unavailable`.
-    pub health: HealthWord,
+    pub health: HealthStatus,
     /// Current problems, each with advice on how to fix it.
     pub problems: Vec<String>,
     /// The store's revision.
@@ -126,22 +126,22 @@ pub struct MountStatus {
 /// Builds the status from a cluster view.
 #[must_use]
 pub fn status(view: &ClusterView) -> Status {
-    let (health, logs, closed) = (health(view), Logs::of(view), closed(view));
+    let (health, logs, closed) = (health(view), LogHolders::of(view), find_blocked(view));
     let mut nodes: Vec<NodeStatus> = view.catalog.members.keys().map(|id| node_status(view, &closed, *id)).collect();
     nodes.sort_by(|a, b| compare_names(&a.name, &b.name).then_with(|| a.id.cmp(&b.id)));
-    let living = || nodes.iter().filter(|n| n.is_alive);
+    let alive_nodes = || nodes.iter().filter(|n| n.is_alive);
     let cluster = ClusterStatus {
-        health: health.word,
+        health: health.status,
         problems: health.problems,
         revision: view.catalog.revision,
         leader: view.leader.map(|id| node_label(view, id)),
         has_quorum: view.quorum,
         voters: view.voters.len(),
-        quorum: health.survival.quorum,
-        can_lose: health.survival.can_lose,
+        quorum: health.fault_tolerance.quorum,
+        can_lose: health.fault_tolerance.can_lose,
         without_majority: without_majority(view),
-        listeners: living().map(|n| u64::from(n.listeners)).sum(),
-        sent_bits_per_s: living().fold(0, |sum, n| sum.saturating_add(n.sent_bits_per_s)),
+        listeners: alive_nodes().map(|n| u64::from(n.listeners)).sum(),
+        sent_bits_per_s: alive_nodes().fold(0, |sum, n| sum.saturating_add(n.sent_bits_per_s)),
     };
     let mounts = view.catalog.mounts.iter().map(|(name, mount)| mount_status(view, &logs, name, mount)).collect();
     Status { api_version: "v1", cluster, nodes, mounts }
@@ -155,9 +155,9 @@ pub fn status_json(view: &ClusterView) -> String {
     text
 }
 
-fn node_status(view: &ClusterView, closed: &[Closed], id: NodeId) -> NodeStatus {
+fn node_status(view: &ClusterView, closed: &[BlockedPort], id: NodeId) -> NodeStatus {
     let public = view.catalog.members.get(&id).map(|m| m.public.clone()).unwrap_or_default();
-    let heard = view.loads.get(&id).cloned().unwrap_or_default();
+    let report = view.loads.get(&id).cloned().unwrap_or_default();
     let role = match (view.leader == Some(id), view.voters.contains(&id)) {
         (true, _) => "leader",
         (false, true) => "voter",
@@ -167,28 +167,33 @@ fn node_status(view: &ClusterView, closed: &[Closed], id: NodeId) -> NodeStatus 
         id: hex_id(id),
         name: node_label(view, id),
         role,
-        state: fitness(view, id).map_or_else(|reason| reason.to_string(), |()| "ok".to_owned()),
+        state: eligibility(view, id).map_or_else(|reason| reason.to_string(), |()| "ok".to_owned()),
         is_alive: is_alive(view, id),
         heard_age_ms: view.loads.get(&id).map(|h| h.age_ms),
-        version: if heard.load.version.is_empty() { public.version } else { heard.load.version.clone() },
-        uptime_s: heard.load.uptime_s,
-        listeners: heard.load.listeners,
+        version: if report.load.version.is_empty() { public.version } else { report.load.version.clone() },
+        uptime_s: report.load.uptime_s,
+        listeners: report.load.listeners,
         max_clients: public.max_clients,
-        sent_bits_per_s: heard.load.sent_bytes_per_s.saturating_mul(8),
+        sent_bits_per_s: report.load.sent_bytes_per_s.saturating_mul(8),
         bandwidth_bits_per_s: u64::from(public.bwlimit_mbit_per_s) * 1_000_000,
-        icecast: heard.load.icecast.clone(),
+        icecast: report.load.icecast.clone(),
         unreached_by: unreached_by(view, closed, id),
     }
 }
 
 /// The names of the nodes that cannot reach the peer port of node `id`.
 #[must_use]
-pub fn unreached_by(view: &ClusterView, closed: &[Closed], id: NodeId) -> Vec<String> {
+pub fn unreached_by(view: &ClusterView, closed: &[BlockedPort], id: NodeId) -> Vec<String> {
     let to = closed.iter().find(|closed| closed.node == id).map_or(&[][..], |closed| &closed.to);
     sorted_labels(view, to.iter().copied())
 }
 
-pub(crate) fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountName, settings: &Mount) -> MountStatus {
+pub(crate) fn mount_status(
+    view: &ClusterView,
+    logs: &LogHolders<'_>,
+    mount: &MountName,
+    settings: &Mount,
+) -> MountStatus {
     let claim = view.catalog.origins.get(mount);
     let held = || logs.of_mount(mount).iter().copied();
     // Prefer the origin's log, or else the longest one.
@@ -232,8 +237,7 @@ pub struct IcecastServer<'a> {
 }
 
 /// Placeholder for the requested host. It cannot occur elsewhere in the page, because control characters are removed
-/// from
-/// all untrusted text.
+/// from all untrusted text.
 const HOST: &str = "\u{1}\u{1}";
 
 /// [`HOST`] after JSON escaping.
@@ -258,7 +262,7 @@ impl IcecastStatus {
 /// Listener peaks and stream start times are omitted, because the view does not have them.
 #[must_use]
 pub fn icecast_status_json(view: &ClusterView, server: &IcecastServer<'_>) -> IcecastStatus {
-    let logs = Logs::of(view);
+    let logs = LogHolders::of(view);
     let mut sources: Vec<Value> = view
         .catalog
         .mounts
@@ -282,7 +286,7 @@ pub fn icecast_status_json(view: &ClusterView, server: &IcecastServer<'_>) -> Ic
 
 fn icecast_source(view: &ClusterView, name: &MountName, mount: &Arc<Mount>, status: &MountStatus) -> Value {
     let claim = view.catalog.origins.get(name);
-    let said = |key: &str| claim.and_then(|c| c.origin.ice.get(key)).filter(|v| !v.is_empty()).cloned();
+    let announced = |key: &str| claim.and_then(|c| c.origin.ice.get(key)).filter(|v| !v.is_empty()).cloned();
     let mut out = Map::new();
     let mut put = |key: &str, value: Option<String>| {
         if let Some(value) = value {
@@ -290,15 +294,15 @@ fn icecast_source(view: &ClusterView, name: &MountName, mount: &Arc<Mount>, stat
             out.insert(key.to_owned(), Value::String(clean));
         }
     };
-    put("audio_info", said("audio-info"));
-    put("genre", said("genre").or_else(|| mount.genre.clone()));
+    put("audio_info", announced("audio-info"));
+    put("genre", announced("genre").or_else(|| mount.genre.clone()));
     put("playing", Some(status.playing.kind.to_string()));
     put("playing_name", status.playing.name.clone());
     put("playing_reason", Some(status.playing.reason.clone()));
-    put("server_description", said("description").or_else(|| mount.description.clone()));
-    put("server_name", said("name").or_else(|| mount.title.clone()));
+    put("server_description", announced("description").or_else(|| mount.description.clone()));
+    put("server_name", announced("name").or_else(|| mount.title.clone()));
     put("server_type", status.content_type.clone());
-    put("server_url", said("url").or_else(|| mount.url.clone()));
+    put("server_url", announced("url").or_else(|| mount.url.clone()));
     put("title", Some(status.title.text().to_owned()).filter(|t| !t.is_empty()));
     out.extend(status.playing.since_ms.map(|since_ms| ("playing_since_ms".into(), json!(since_ms))));
     out.insert("listenurl".into(), json!(format!("http://{HOST}{}", url_path(name))));
@@ -311,5 +315,3 @@ fn icecast_source(view: &ClusterView, name: &MountName, mount: &Arc<Mount>, stat
 
 #[cfg(test)]
 mod tests;
-
-//~ said>announced heard>report living>alive_nodes

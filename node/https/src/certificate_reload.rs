@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::tls::Certified;
+use autoradio_cluster::tls::CertificateBundle;
 use autoradio_runtime::{aligned, backoff::jittered};
 use bytes::Bytes;
 use tokio::time::sleep;
@@ -10,20 +10,20 @@ use tokio::time::sleep;
 use crate::{
     Context,
     error::Error,
-    store::{self, CERTIFICATE_KEY, Issued, Secrets},
+    store::{self, CERTIFICATE_KEY, Secrets, StoredCertificate},
 };
 
 /// How often to check the store, which is in memory.
-const STORE_EVERY: Duration = Duration::from_millis(500);
+const STORE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often to read the certificate files, and to retry after an error. Modification times are unreliable, because
 /// tools preserve them or swap symlinks.
-const FILES_EVERY: Duration = Duration::from_secs(2);
+const FILE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Keeps `ctx.certificate` up to date. Never returns.
-pub(crate) async fn follow(ctx: &Context) {
+pub(crate) async fn keep_loaded(ctx: &Context) {
     let mut seen = None;
     loop {
-        let failed = look(ctx, &mut seen).await.err();
+        let failed = reload(ctx, &mut seen).await.err();
         let problem = failed.map(|error| format!("cannot load the newest certificate for HTTPS: {error}"));
         if ctx.problems.loading.send_replace(problem.clone()) != problem
             && let Some(problem) = &problem
@@ -31,25 +31,24 @@ pub(crate) async fn follow(ctx: &Context) {
             tracing::warn!("this node: {problem}");
         }
         let is_slow = ctx.files.is_some() || problem.is_some();
-        let wait = if is_slow { sleep(jittered(FILES_EVERY)) } else { aligned::sleep(STORE_EVERY) };
+        let wait = if is_slow { sleep(jittered(FILE_POLL_INTERVAL)) } else { aligned::sleep(STORE_POLL_INTERVAL) };
         wait.await;
     }
 }
 
-async fn look(ctx: &Context, seen: &mut Option<Bytes>) -> Result<(), Error> {
+async fn reload(ctx: &Context, seen: &mut Option<Bytes>) -> Result<(), Error> {
     let certified = match (ctx.files.clone(), store::get(&ctx.raft, CERTIFICATE_KEY)) {
-        (Some(files), _) => tokio::task::spawn_blocking(move || Certified::read(&files)).await??,
+        (Some(files), _) => tokio::task::spawn_blocking(move || CertificateBundle::read(&files)).await??,
         (None, sealed) if sealed.is_none() || sealed == *seen => return Ok(()),
         (None, sealed) => {
-            let issued: Issued = Secrets::open(&ctx.raft).await?.get(CERTIFICATE_KEY).ok_or(Error::Unreadable)?;
+            let issued: StoredCertificate =
+                Secrets::open(&ctx.raft).await?.get(CERTIFICATE_KEY).ok_or(Error::Unreadable)?;
             issued.certified().inspect(|_| *seen = sealed)?
         }
     };
-    let days_left = certified.facts.not_after_s.saturating_sub(ctx.now_s()) / 86_400;
+    let days_left = certified.info.not_after_s.saturating_sub(ctx.now_s()) / 86_400;
     if ctx.certificate.set(certified) {
         tracing::info!(days_left, "a new certificate for HTTPS is in use");
     }
     Ok(())
 }
-
-//~ STORE_EVERY>STORE_POLL_INTERVAL FILES_EVERY>FILE_POLL_INTERVAL look>reload follow>keep_loaded

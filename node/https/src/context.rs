@@ -2,14 +2,14 @@
 
 use autoradio_cluster::{
     raft::RaftHandle,
-    tls::{Certified, PublicCertificate, TlsFiles},
+    tls::{CertificateBundle, PublicCertificate, TlsFiles},
     view::ViewHandle,
 };
 use autoradio_placement::{
     host::node_host,
     https::{HttpsLoad, Lifetime},
 };
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 
 /// The node state that the certificate tasks use. Cheap to clone.
@@ -46,7 +46,7 @@ impl Context {
         let (view, now_s, certified) = (self.view.now(), self.now_s(), self.certificate.get());
         let url = || {
             let host = node_host(view.catalog.members.get(&view.me)?, &view.settings.domain)?;
-            certified.as_ref().filter(|certified| certified.covers(&host) && now_s <= certified.facts.not_after_s)?;
+            certified.as_ref().filter(|certified| certified.covers(&host) && now_s <= certified.info.not_after_s)?;
             Some(match port? {
                 443 => format!("https://{host}"),
                 port => format!("https://{host}:{port}"),
@@ -55,7 +55,7 @@ impl Context {
         let ending = certified.as_ref().and_then(|certified| lifetime(certified).warning(now_s));
         HttpsLoad {
             url: url().unwrap_or_default(),
-            not_after_s: certified.as_ref().map_or(0, |certified| certified.facts.not_after_s),
+            not_after_s: certified.as_ref().map_or(0, |certified| certified.info.not_after_s),
             problems: [ending, self.problems.ordering.value(), self.problems.loading.value()]
                 .into_iter()
                 .flatten()
@@ -64,6 +64,6 @@ impl Context {
     }
 }
 
-pub(crate) fn lifetime(certified: &Certified) -> Lifetime {
-    Lifetime { not_before_s: certified.facts.not_before_s, not_after_s: certified.facts.not_after_s }
+pub(crate) fn lifetime(certified: &CertificateBundle) -> Lifetime {
+    Lifetime { not_before_s: certified.info.not_before_s, not_after_s: certified.info.not_after_s }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::{membership::NobodyDid, raft::RaftError, tls::TlsError, trust::TrustError};
+use autoradio_cluster::{membership::MemberRequestError, raft::RaftError, tls::TlsError, trust::TrustError};
 
 /// A failure to order or load a certificate.
 #[derive(Debug, thiserror::Error)]
@@ -10,9 +10,9 @@ pub(crate) enum Error {
     #[error("acme-email is set, but the cluster has no domain: run radioctl cluster set domain NAME")]
     NoDomain,
     #[error("private keys cannot be shared without TLS between the nodes: run radioctl cluster secure")]
-    Plain,
+    NoPeerTls,
     #[error("cannot get the cluster's encryption key: {0}")]
-    NoKey(#[from] NobodyDid),
+    NoKey(#[from] MemberRequestError),
     #[error(
         "the stored certificate was encrypted by another cluster; the leader orders a new one if acme-email is set"
     )]
@@ -22,13 +22,13 @@ pub(crate) enum Error {
     #[error(
         "the CA could not validate the domain ({0}); is it delegated to the nodes, and is port 53 open? See radioctl doctor"
     )]
-    Invalid(String),
+    ValidationFailed(String),
     #[error("the name server {0} does not serve the ACME challenge; check that it can reach the cluster")]
-    Behind(String),
+    NotPropagated(String),
     #[error("the certificate order timed out after {0:?}")]
-    Slow(Duration),
+    TimedOut(Duration),
     #[error("the new certificate is already due for renewal; check the voters' clocks")]
-    DueAlready,
+    AlreadyDue,
     #[error(transparent)]
     Tls(#[from] TlsError),
     #[error(transparent)]
@@ -46,5 +46,3 @@ impl From<instant_acme::Error> for Error {
         Self::Acme(Box::new(error))
     }
 }
-
-//~ Plain>NoPeerTls Behind>NotPropagated Slow>TimedOut DueAlready>AlreadyDue Invalid>ValidationFailed

@@ -1,4 +1,4 @@
-//! Obtains and loads certificates for HTTPS (`docs/https.md`).
+//! Obtains and loads certificates for HTTPS (`docs/operating/https.md`).
 //!
 //! The leader orders a certificate by ACME and writes it, encrypted, to the replicated store. Each node serves that
 //! certificate, unless it has its own certificate files. Read [`start`] and [`Context`] first.
@@ -9,21 +9,19 @@ mod context;
 mod error;
 mod store;
 
-use autoradio_runtime::supervisor::Lasting;
+use autoradio_runtime::supervisor::Supervisor;
 pub use context::{Context, Problems};
 
 /// Keeps `ctx.certificate` up to date until the node stops.
-pub fn start(ctx: &Context, lasting: &Lasting) {
-    lasting.keep("HTTPS certificate reload", ctx.clone(), |ctx, stop| {
+pub fn start(ctx: &Context, supervisor: &Supervisor) {
+    supervisor.supervise("HTTPS certificate reload", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
-            stop.run_until_cancelled(certificate_reload::follow(ctx)).await;
+            stop.run_until_cancelled(certificate_reload::keep_loaded(ctx)).await;
         })
     });
-    lasting.keep("HTTPS certificate renewal", ctx.clone(), |ctx, stop| {
+    supervisor.supervise("HTTPS certificate renewal", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(acme::keep_renewed(ctx)).await;
         })
     });
 }
-
-//~ lasting>supervisor

@@ -5,8 +5,8 @@ use std::path::Path;
 use autoradio_cluster::{
     membership,
     raft::RaftHandle,
-    tls::Certified,
-    trust::{SealingKey, Wire},
+    tls::CertificateBundle,
+    trust::{SealingKey, TlsMode},
 };
 use autoradio_machine::{Command, DeleteRequest, PutRequest, RangeRequest};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -20,17 +20,17 @@ pub(crate) const CERTIFICATE_KEY: &str = "autoradio/jobs/acme/certificate";
 
 /// The value stored under [`CERTIFICATE_KEY`].
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Issued {
+pub(crate) struct StoredCertificate {
     pub(crate) domain: String,
     pub(crate) directory: String,
     pub(crate) chain_pem: String,
     pub(crate) key_pem: String,
 }
 
-impl Issued {
-    pub(crate) fn certified(&self) -> Result<Certified, Error> {
+impl StoredCertificate {
+    pub(crate) fn certified(&self) -> Result<CertificateBundle, Error> {
         let from = Path::new(CERTIFICATE_KEY);
-        Ok(Certified::from_pem((self.chain_pem.as_bytes(), from), (self.key_pem.as_bytes(), from))?)
+        Ok(CertificateBundle::from_pem((self.chain_pem.as_bytes(), from), (self.key_pem.as_bytes(), from))?)
     }
 }
 
@@ -42,8 +42,8 @@ pub(crate) struct Secrets<'a> {
 
 impl<'a> Secrets<'a> {
     pub(crate) async fn open(raft: &'a RaftHandle) -> Result<Self, Error> {
-        if raft.peers().keyring().wire() == Wire::Plain {
-            return Err(Error::Plain);
+        if raft.peers().keyring().tls_mode() == TlsMode::Plain {
+            return Err(Error::NoPeerTls);
         }
         Ok(Self { raft, key: membership::sealing_key(raft).await? })
     }
@@ -74,5 +74,3 @@ pub(crate) async fn delete(raft: &RaftHandle, key: &'static str) -> Result<(), E
     }
     Ok(())
 }
-
-//~ Issued>StoredCertificate

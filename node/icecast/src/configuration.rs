@@ -9,7 +9,7 @@ use std::{
 use autoradio_machine::{Mount, MountName, SharedMap};
 use autoradio_placement::{ClusterView, fallback, settings::ClusterSettings};
 use autoradio_runtime::address::reachable;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio::{task::spawn_blocking, time::sleep};
 
 use super::{HOLD_MARGIN_S, SPARE_CLIENTS, feed::Target, icecast_version, reload::Reloads};
@@ -26,7 +26,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// The parts of the cluster view that the configuration depends on. They change far less often than the view.
 #[derive(Clone, Default)]
-pub(super) struct Wanted {
+pub(super) struct ConfigInputs {
     mounts: SharedMap<MountName, Arc<Mount>>,
     settings: Arc<ClusterSettings>,
     /// The bit rates of mounts that set their own burst, to convert the burst from milliseconds to Icecast's bytes.
@@ -37,7 +37,7 @@ pub(super) struct Wanted {
     dialect: Dialect,
 }
 
-impl Wanted {
+impl ConfigInputs {
     /// Updates the inputs from a view. Returns whether they changed.
     pub(super) fn update(&mut self, view: &ClusterView) -> bool {
         let catalog = &view.catalog;
@@ -53,8 +53,8 @@ impl Wanted {
         }
         // A bit rate is sampled once per version of a mount, because it fluctuates and every reload is a risk.
         let measured = self.bitrates_bits_per_s.len();
-        let here = view.loads.get(&view.me).into_iter().flat_map(|heard| &heard.load.mounts);
-        for (name, log) in here.filter(|(_, log)| log.bitrate_bits_per_s > 0) {
+        let local_mounts = view.loads.get(&view.me).into_iter().flat_map(|report| &report.load.mounts);
+        for (name, log) in local_mounts.filter(|(_, log)| log.bitrate_bits_per_s > 0) {
             if self.mounts.get(name).is_some_and(|mount| mount.burst_ms.is_some()) {
                 self.bitrates_bits_per_s.entry(name.clone()).or_insert(log.bitrate_bits_per_s);
             }
@@ -72,23 +72,29 @@ impl Wanted {
 }
 
 /// Generates the configuration, and regenerates it whenever its inputs change.
-pub(super) async fn configure(ctx: &Context, share: &str, target: &Target, wanted: &mut Wanted, reloads: &Reloads) {
-    let (mut views, mut asked_at) = (ctx.view.watch(), None);
+pub(super) async fn configure(
+    ctx: &Context,
+    share: &str,
+    target: &Target,
+    inputs: &mut ConfigInputs,
+    reloads: &Reloads,
+) {
+    let (mut views, mut version_checked_at) = (ctx.view.watch(), None);
     views.mark_changed();
     while views.changed().await.is_ok() {
         // Icecast may have been upgraded, so its version is checked after each start.
         let starts = ctx.metrics.icecast_starts_total.get().max(1);
-        let is_new = asked_at.replace(starts) != Some(starts);
+        let is_new = version_checked_at.replace(starts) != Some(starts);
         if is_new {
-            wanted.dialect =
+            inputs.dialect =
                 Dialect::of(&icecast_version(&ctx.config.icecast).await.and_then(Result::ok).unwrap_or_default());
         }
         let view = views.latest();
-        if wanted.update(&view) || is_new {
+        if inputs.update(&view) || is_new {
             // With thousands of mounts this takes longer than the next view, so the loop would never yield its thread.
-            let (began, own) = (Instant::now(), (ctx.config.clone(), share.to_owned(), target.clone(), wanted.clone()));
+            let (began, own) = (Instant::now(), (ctx.config.clone(), share.to_owned(), target.clone(), inputs.clone()));
             match spawn_blocking(move || configuration(&own.0, &own.1, &own.2, &own.3)).await {
-                Ok(text) => reloads.want(text, view.catalog.revision.unsigned_abs()),
+                Ok(text) => reloads.set_wanted(text, view.catalog.revision.unsigned_abs()),
                 Err(error) => tracing::error!(%error, "cannot generate the Icecast configuration"),
             }
             sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
@@ -96,14 +102,14 @@ pub(super) async fn configure(ctx: &Context, share: &str, target: &Target, wante
     }
 }
 
-pub(super) fn configuration(config: &Config, share: &str, target: &Target, wanted: &Wanted) -> String {
-    let (secrets, host) = (&target.secrets, wanted.settings.domain().unwrap_or(&config.name));
+pub(super) fn configuration(config: &Config, share: &str, target: &Target, inputs: &ConfigInputs) -> String {
+    let (secrets, host) = (&target.secrets, inputs.settings.domain().unwrap_or(&config.name));
     let listen = config.icecast_listen;
     let settings = IcecastConfig {
         hostname: host.to_owned(),
         admin: format!("hostmaster@{host}"),
-        dialect: wanted.dialect,
-        inlets: wanted.inlets.clone(),
+        dialect: inputs.dialect,
+        inlets: inputs.inlets.clone(),
         layout: target.layout,
         login_password: secrets.login.reveal().to_owned(),
         bind: (!listen.ip().is_unspecified()).then(|| listen.ip()),
@@ -112,15 +118,15 @@ pub(super) fn configuration(config: &Config, share: &str, target: &Target, wante
         admin_password: secrets.admin.reveal().to_owned(),
         relay_password: secrets.relay.reveal().to_owned(),
         max_clients: config.max_clients.saturating_add(SPARE_CLIENTS),
-        source_timeout_s: wanted.source_timeout_s(),
-        front: config.http_listen.first().map(|front| reachable(*front)),
+        source_timeout_s: inputs.source_timeout_s(),
+        http_address: config.http_listen.first().map(|front| reachable(*front)),
         base_dir: share.to_owned(),
         // Icecast's working directory.
         log_dir: ".".to_owned(),
         web_root: format!("{share}/web"),
         admin_root: format!("{share}/admin"),
     };
-    icecast_xml(&settings, &wanted.mounts, &wanted.bitrates_bits_per_s, &wanted.relays)
+    icecast_xml(&settings, &inputs.mounts, &inputs.bitrates_bits_per_s, &inputs.relays)
 }
 
 #[cfg(test)]
@@ -130,11 +136,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn icecast_bears_a_silent_feed_until_the_latest_fallback_has_begun() {
+    fn source_timeout_covers_the_longest_hold() {
         let timeout_s = |mount: Mount| {
-            let mut wanted = Wanted::default();
-            wanted.mounts.insert(MountName::parse("/a").unwrap(), Arc::new(mount));
-            wanted.source_timeout_s()
+            let mut inputs = ConfigInputs::default();
+            inputs.mounts.insert(MountName::parse("/a").unwrap(), Arc::new(mount));
+            inputs.source_timeout_s()
         };
         let late = Mount { fallback_after_ms: Some(60_000), ..Mount::default() };
         assert_eq!(timeout_s(late.clone()), 45, "there is no fallback to wait for");
@@ -142,5 +148,3 @@ mod tests {
         assert_eq!(timeout_s(Mount { hold_ms: Some(600_000), ..Mount::default() }), 615);
     }
 }
-
-//~ Wanted>ConfigInputs wanted>inputs asked_at>version_checked_at heard>report here>local_mounts icecast_bears_a_silent_feed_until_the_latest_fallback_has_begun>source_timeout_covers_the_longest_hold

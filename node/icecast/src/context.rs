@@ -3,8 +3,8 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use autoradio_cluster::view::ViewHandle;
-use autoradio_runtime::{child::ProgramMode, open_files::Places, supervisor::Lasting};
-use autoradio_stream::{logs::OnAir, problems::Problems};
+use autoradio_runtime::{child::ProgramMode, open_files::ConnectionLimits, supervisor::Supervisor};
+use autoradio_stream::{logs::MountLogs, problems::Problems};
 use tokio_util::sync::CancellationToken;
 
 use crate::Metrics;
@@ -27,7 +27,7 @@ pub struct Config {
     /// The node's name.
     pub name: String,
     /// The connection limit of each kind.
-    pub places: Places,
+    pub places: ConnectionLimits,
 }
 
 /// The handles shared by the local Icecast's tasks. Cheap to clone.
@@ -38,7 +38,7 @@ pub struct Context {
     /// The current view of the cluster.
     pub view: ViewHandle,
     /// This node's mount logs.
-    pub on_air: OnAir,
+    pub on_air: MountLogs,
     /// The problems shown in `radioctl status`.
     pub problems: Problems,
     /// The metrics of this crate.
@@ -46,5 +46,5 @@ pub struct Context {
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
     /// Restarts tasks that must run for as long as the node does.
-    pub lasting: Lasting,
+    pub lasting: Supervisor,
 }

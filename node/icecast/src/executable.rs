@@ -7,7 +7,7 @@ use std::{
     path::PathBuf,
 };
 
-use autoradio_runtime::child::{User, command, folder, user};
+use autoradio_runtime::child::{User, command, create_private_dir, user};
 use tokio::process::Command;
 
 /// The program's name on Debian, which is also the name of its user there, and its name on other systems.
@@ -39,7 +39,7 @@ impl Program {
 
     /// Writes the configuration atomically. Only the child's user can read it.
     pub(super) fn write_config(&self, text: &str) -> io::Result<()> {
-        folder(&self.dir, self.user.as_ref())?;
+        create_private_dir(&self.dir, self.user.as_ref())?;
         let temporary = self.dir.join("icecast.xml.new");
         match fs::remove_file(&temporary) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_configuration_is_for_the_child_alone() {
+    fn only_the_child_can_read_the_configuration() {
         let dir = tempfile::tempdir().unwrap();
         let program = Program::new("/bin/true".into(), dir.path().join("icecast"));
         program.write_config("<one/>").unwrap();
@@ -93,5 +93,3 @@ mod tests {
         assert_eq!(fs::metadata(dir.path().join("icecast")).unwrap().permissions().mode() & 0o777, 0o700);
     }
 }
-
-//~ the_configuration_is_for_the_child_alone>only_the_child_can_read_the_configuration

@@ -22,17 +22,17 @@ use super::{request, secrets::Secrets};
 use crate::rules::Layout;
 
 /// The timeout for connecting, for one write and for one response.
-const IO_LIMIT: Duration = Duration::from_secs(10);
+const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// The first and the longest delay before reconnecting. Icecast takes about a second to restart.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(5));
 /// The maximum number of concurrent title updates. Each has its own connection, and takes Icecast about a millisecond.
 const TITLES_MAX: usize = 16;
 /// The maximum size of a response head, in bytes.
-const MAX_ANSWER: usize = 8_192;
+const RESPONSE_BYTES_MAX: usize = 8_192;
 
 /// An item read from a mount's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Next {
+pub(crate) enum FeedItem {
     /// Audio to send in order, at most about one second.
     Audio(Vec<Bytes>),
     /// A new title, at its position in an MP3 or AAC stream. Ogg and WebM carry titles in the stream.
@@ -45,7 +45,7 @@ pub(crate) enum Next {
 
 /// The metadata that a source connection starts with.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Beginning {
+pub(crate) struct StreamStart {
     /// The MIME type.
     pub content_type: String,
     /// The source's `ice-*` headers: `name`, `genre`, `bitrate`, …
@@ -58,9 +58,9 @@ pub(crate) struct Beginning {
 #[async_trait::async_trait]
 pub(crate) trait Tap: Send {
     /// Waits for a join point and restarts there, with the stream's headers first. Returns `None` if the mount is gone.
-    async fn begin(&mut self) -> Option<Beginning>;
+    async fn begin(&mut self) -> Option<StreamStart>;
     /// Waits for the next item.
-    async fn next(&mut self) -> Next;
+    async fn next(&mut self) -> FeedItem;
 }
 
 /// The address and credentials of the local Icecast.
@@ -83,12 +83,12 @@ impl Target {
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
 enum FeedError {
-    #[error("{0} timed out after {IO_LIMIT:?}")]
-    Slow(&'static str),
+    #[error("{0} timed out after {IO_TIMEOUT:?}")]
+    TimedOut(&'static str),
     #[error("{0}")]
     Io(#[from] std::io::Error),
     #[error("Icecast rejected the source: {0:?}")]
-    Refused(String),
+    Rejected(String),
     #[error("Icecast closed the connection")]
     Closed,
 }
@@ -96,17 +96,17 @@ enum FeedError {
 /// Feeds one mount until it ends or `stop` is cancelled. Reconnects if the connection breaks.
 pub(super) async fn feed(mount: String, mut tap: impl Tap, target: Target, stop: CancellationToken) {
     tokio::select! {
-        () = feed_for_ever(&mount, &mut tap, &target) => {}
+        () = feed_with_retries(&mount, &mut tap, &target) => {}
         () = stop.cancelled() => {}
     }
 }
 
-async fn feed_for_ever(mount: &str, tap: &mut impl Tap, target: &Target) {
+async fn feed_with_retries(mount: &str, tap: &mut impl Tap, target: &Target) {
     let mut wait = BACK_OFF.0;
-    while let Some(beginning) = tap.begin().await {
+    while let Some(start) = tap.begin().await {
         let began = Instant::now();
-        match feed_once(mount, tap, target, &beginning).await {
-            Ok(Next::End) => {}
+        match feed_once(mount, tap, target, &start).await {
+            Ok(FeedItem::End) => {}
             Ok(_) => continue,
             Err(error) => {
                 // Usually Icecast is restarting, which its supervisor logs.
@@ -122,19 +122,25 @@ async fn feed_for_ever(mount: &str, tap: &mut impl Tap, target: &Target) {
 }
 
 /// Feeds the mount over one connection. Returns `End` or `NewType`, unless the connection breaks.
-async fn feed_once(mount: &str, tap: &mut impl Tap, target: &Target, beginning: &Beginning) -> Result<Next, FeedError> {
-    let mut stream = limit("connecting", TcpStream::connect(target.address)).await?;
-    let head = request::source(mount, target.address, &target.secrets.source, beginning);
-    limit("sending the head", stream.write_all(head.as_bytes())).await?;
-    let answer =
-        timeout(IO_LIMIT, read_head(&mut stream)).await.map_err(|_| FeedError::Slow("reading the response"))??;
-    if request::status(&answer) != Some(200) {
-        return Err(FeedError::Refused(answer.lines().next().unwrap_or_default().to_owned()));
+async fn feed_once(
+    mount: &str,
+    tap: &mut impl Tap,
+    target: &Target,
+    start: &StreamStart,
+) -> Result<FeedItem, FeedError> {
+    let mut stream = with_timeout("connecting", TcpStream::connect(target.address)).await?;
+    let head = request::source(mount, target.address, &target.secrets.source, start);
+    with_timeout("sending the head", stream.write_all(head.as_bytes())).await?;
+    let response = timeout(IO_TIMEOUT, read_head(&mut stream))
+        .await
+        .map_err(|_| FeedError::TimedOut("reading the response"))??;
+    if request::status(&response) != Some(200) {
+        return Err(FeedError::Rejected(response.lines().next().unwrap_or_default().to_owned()));
     }
     target.connections.inc();
-    let titled = request::takes_titles(&beginning.content_type);
-    if titled && !beginning.title.text().is_empty() {
-        set_title(mount, target, &beginning.title).await;
+    let sends_titles = request::takes_titles(&start.content_type);
+    if sends_titles && !start.title.text().is_empty() {
+        set_title(mount, target, &start.title).await;
     }
     let (mut reader, mut writer) = stream.split();
     let mut byte = [0; 1];
@@ -145,25 +151,25 @@ async fn feed_once(mount: &str, tap: &mut impl Tap, target: &Target, beginning: 
             _ = reader.read(&mut byte) => return Err(FeedError::Closed),
         };
         match next {
-            Next::Audio(pieces) => {
-                for piece in pieces {
-                    limit("a write", writer.write_all(&piece)).await?;
+            FeedItem::Audio(chunks) => {
+                for chunk in chunks {
+                    with_timeout("a write", writer.write_all(&chunk)).await?;
                 }
             }
-            Next::Title(title) if titled => set_title(mount, target, &title).await,
-            Next::Title(_) => {}
-            over @ (Next::NewType | Next::End) => return Ok(over),
+            FeedItem::Title(title) if sends_titles => set_title(mount, target, &title).await,
+            FeedItem::Title(_) => {}
+            over @ (FeedItem::NewType | FeedItem::End) => return Ok(over),
         }
     }
 }
 
-async fn limit<T>(what: &'static str, io: impl Future<Output = std::io::Result<T>>) -> Result<T, FeedError> {
-    Ok(timeout(IO_LIMIT, io).await.map_err(|_| FeedError::Slow(what))??)
+async fn with_timeout<T>(what: &'static str, io: impl Future<Output = std::io::Result<T>>) -> Result<T, FeedError> {
+    Ok(timeout(IO_TIMEOUT, io).await.map_err(|_| FeedError::TimedOut(what))??)
 }
 
 async fn read_head(stream: &mut TcpStream) -> Result<String, FeedError> {
     let mut head = Vec::new();
-    while !head.ends_with(b"\r\n\r\n") && head.len() < MAX_ANSWER {
+    while !head.ends_with(b"\r\n\r\n") && head.len() < RESPONSE_BYTES_MAX {
         let mut byte = [0; 1];
         if stream.read(&mut byte).await? == 0 {
             break;
@@ -175,17 +181,17 @@ async fn read_head(stream: &mut TcpStream) -> Result<String, FeedError> {
 
 /// Sends a title update. A failure is only logged, so that the audio continues.
 async fn set_title(mount: &str, target: &Target, title: &Title) {
-    let ask = async {
-        let _place = target.titles.acquire().await.map_err(std::io::Error::other)?;
+    let update = async {
+        let _permit = target.titles.acquire().await.map_err(std::io::Error::other)?;
         let mut stream = TcpStream::connect(target.address).await?;
         let head = request::metadata(mount, target.address, &target.secrets.admin, title);
         stream.write_all(head.as_bytes()).await?;
         read_head(&mut stream).await
     };
     // The audio waits for this request, so the timeout is shorter than any player's buffer.
-    match timeout(Duration::from_secs(2), ask).await {
-        Ok(Ok(answer)) if request::status(&answer) == Some(200) => {}
-        Ok(Ok(answer)) => tracing::debug!(mount, answer = answer.lines().next(), "Icecast rejected a title update"),
+    match timeout(Duration::from_secs(2), update).await {
+        Ok(Ok(response)) if request::status(&response) == Some(200) => {}
+        Ok(Ok(response)) => tracing::debug!(mount, answer = response.lines().next(), "Icecast rejected a title update"),
         Ok(Err(error)) => tracing::debug!(mount, %error, "cannot send a title update to Icecast"),
         Err(_) => tracing::debug!(mount, "a title update to Icecast timed out"),
     }
@@ -194,5 +200,3 @@ async fn set_title(mount: &str, target: &Target, title: &Title) {
 #[cfg(test)]
 #[path = "feed_tests.rs"]
 mod tests;
-
-//~ IO_LIMIT>IO_TIMEOUT MAX_ANSWER>RESPONSE_BYTES_MAX Next>FeedItem Beginning>StreamStart beginning>start Slow>TimedOut Refused>Rejected feed_for_ever>feed_with_retries limit>with_timeout pieces>chunks piece>chunk _place>_permit ask>update answer>response titled>sends_titles

@@ -6,28 +6,28 @@ use tokio::{net::TcpListener, sync::mpsc};
 
 use super::*;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A log that the test fills.
 pub(crate) struct TestTap {
     pub(crate) content_types: Vec<&'static str>,
-    pub(crate) next: mpsc::Receiver<Next>,
+    pub(crate) next: mpsc::Receiver<FeedItem>,
 }
 
 #[async_trait::async_trait]
 impl Tap for TestTap {
-    async fn begin(&mut self) -> Option<Beginning> {
+    async fn begin(&mut self) -> Option<StreamStart> {
         if self.next.is_closed() && self.next.is_empty() {
             return None;
         }
         let content_type = (*self.content_types.first()?).to_owned();
         let ice = vec![("name".into(), "Test".into())];
-        Some(Beginning { content_type, ice, title: "first".into() })
+        Some(StreamStart { content_type, ice, title: "first".into() })
     }
 
-    async fn next(&mut self) -> Next {
-        let next = self.next.recv().await.unwrap_or(Next::End);
-        if next == Next::NewType {
+    async fn next(&mut self) -> FeedItem {
+        let next = self.next.recv().await.unwrap_or(FeedItem::End);
+        if next == FeedItem::NewType {
             self.content_types.remove(0);
         }
         next
@@ -36,33 +36,33 @@ impl Tap for TestTap {
 
 /// The bytes that the mock received, one entry per connection.
 #[derive(Clone, Default)]
-struct Heard(Arc<Mutex<Vec<String>>>);
+struct RequestLog(Arc<Mutex<Vec<String>>>);
 
-impl Heard {
+impl RequestLog {
     async fn until(&self, what: &str, mut test: impl FnMut(&[String]) -> bool) {
         let began = Instant::now();
         while !test(&self.0.lock().unwrap()) {
-            assert!(began.elapsed() < PATIENCE, "timed out waiting for {what}: {:#?}", self.0.lock().unwrap());
+            assert!(began.elapsed() < TIMEOUT, "timed out waiting for {what}: {:#?}", self.0.lock().unwrap());
             sleep(Duration::from_millis(10)).await;
         }
     }
 }
 
 /// Accepts sources and title updates. Closes a source connection when it receives "hang up".
-async fn small_icecast(listener: TcpListener, heard: Heard) {
+async fn mock_icecast(listener: TcpListener, requests: RequestLog) {
     loop {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let heard = heard.clone();
+        let requests = requests.clone();
         tokio::spawn(async move {
             let index = {
-                let mut all = heard.0.lock().unwrap();
+                let mut all = requests.0.lock().unwrap();
                 all.push(String::new());
                 all.len() - 1
             };
             let (mut chunk, mut answered) = ([0; 4_096], false);
             while let Ok(length @ 1..) = stream.read(&mut chunk).await {
                 let text = {
-                    let mut all = heard.0.lock().unwrap();
+                    let mut all = requests.0.lock().unwrap();
                     all[index].push_str(&String::from_utf8_lossy(&chunk[..length]));
                     all[index].clone()
                 };
@@ -74,21 +74,21 @@ async fn small_icecast(listener: TcpListener, heard: Heard) {
                     return;
                 }
             }
-            heard.0.lock().unwrap()[index].push_str("<closed>");
+            requests.0.lock().unwrap()[index].push_str("<closed>");
         });
     }
 }
 
-fn audio(text: &'static str) -> Next {
-    Next::Audio(vec![Bytes::from_static(text.as_bytes())])
+fn audio(text: &'static str) -> FeedItem {
+    FeedItem::Audio(vec![Bytes::from_static(text.as_bytes())])
 }
 
 #[tokio::test]
-async fn a_feed_goes_on_through_breaks_and_new_types() {
+async fn feed_reconnects_after_a_disconnect_or_a_new_type() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let heard = Heard::default();
-    let server = tokio::spawn(small_icecast(listener, heard.clone()));
+    let requests = RequestLog::default();
+    let server = tokio::spawn(mock_icecast(listener, requests.clone()));
     let (log, next) = mpsc::channel(16);
     let tap = TestTap { content_types: vec!["audio/mpeg", "application/ogg"], next };
     let connections = Counter::default();
@@ -97,30 +97,30 @@ async fn a_feed_goes_on_through_breaks_and_new_types() {
     let task = tokio::spawn(feed("/live".into(), tap, target, stop.clone()));
 
     log.send(audio("one ")).await.unwrap();
-    heard.until("the source", |all| all.iter().any(|c| c.starts_with("SOURCE /live ") && c.ends_with("one "))).await;
-    heard
+    requests.until("the source", |all| all.iter().any(|c| c.starts_with("SOURCE /live ") && c.ends_with("one "))).await;
+    requests
         .until("its title", |all| all.iter().any(|c| c.starts_with("GET /admin/metadata?") && c.contains("song=first")))
         .await;
-    log.send(Next::Title("second".into())).await.unwrap();
-    heard.until("the next title", |all| all.iter().any(|c| c.contains("song=second"))).await;
+    log.send(FeedItem::Title("second".into())).await.unwrap();
+    requests.until("the next title", |all| all.iter().any(|c| c.contains("song=second"))).await;
     log.send(audio("hang up")).await.unwrap();
-    heard.until("a new connection", |all| all.iter().filter(|c| c.starts_with("SOURCE")).count() == 2).await;
+    requests.until("a new connection", |all| all.iter().filter(|c| c.starts_with("SOURCE")).count() == 2).await;
     log.send(audio("two ")).await.unwrap();
-    heard.until("more", |all| all.iter().any(|c| c.ends_with("two "))).await;
-    log.send(Next::NewType).await.unwrap();
+    requests.until("more", |all| all.iter().any(|c| c.ends_with("two "))).await;
+    log.send(FeedItem::NewType).await.unwrap();
     log.send(audio("three")).await.unwrap();
-    heard
+    requests
         .until("the other type", |all| {
             all.iter().any(|c| c.contains("Content-Type: application/ogg\r\n") && c.ends_with("\r\n\r\nthree"))
         })
         .await;
-    heard.until("the old connection to close", |all| all.iter().any(|c| c.ends_with("two <closed>"))).await;
-    let titles = heard.0.lock().unwrap().iter().filter(|c| c.starts_with("GET")).count();
-    log.send(Next::Title("in the stream".into())).await.unwrap();
+    requests.until("the old connection to close", |all| all.iter().any(|c| c.ends_with("two <closed>"))).await;
+    let titles = requests.0.lock().unwrap().iter().filter(|c| c.starts_with("GET")).count();
+    log.send(FeedItem::Title("in the stream".into())).await.unwrap();
     drop(log);
-    timeout(PATIENCE, task).await.expect("the feed ends when the log ends").unwrap();
+    timeout(TIMEOUT, task).await.expect("the feed ends when the log ends").unwrap();
     assert_eq!(
-        heard.0.lock().unwrap().iter().filter(|c| c.starts_with("GET")).count(),
+        requests.0.lock().unwrap().iter().filter(|c| c.starts_with("GET")).count(),
         titles,
         "Ogg has its own titles"
     );
@@ -129,7 +129,7 @@ async fn a_feed_goes_on_through_breaks_and_new_types() {
 }
 
 #[tokio::test]
-async fn a_feed_stops_when_told_to_even_without_an_icecast() {
+async fn feed_stops_while_icecast_is_down() {
     let (_log, next) = mpsc::channel(1);
     let tap = TestTap { content_types: vec!["audio/mpeg"], next };
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
@@ -138,7 +138,5 @@ async fn a_feed_stops_when_told_to_even_without_an_icecast() {
     let task = tokio::spawn(feed("/live".into(), tap, target, stop.clone()));
     sleep(Duration::from_millis(50)).await;
     stop.cancel();
-    timeout(PATIENCE, task).await.expect("the feed stops").unwrap();
+    timeout(TIMEOUT, task).await.expect("the feed stops").unwrap();
 }
-
-//~ PATIENCE>TIMEOUT Heard>RequestLog heard>requests small_icecast>mock_icecast a_feed_goes_on_through_breaks_and_new_types>feed_reconnects_after_a_disconnect_or_a_new_type a_feed_stops_when_told_to_even_without_an_icecast>feed_stops_while_icecast_is_down

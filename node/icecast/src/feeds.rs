@@ -6,14 +6,14 @@ use std::{
 };
 
 use autoradio_machine::MountName;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::feed::{Tap, Target, feed};
 
 /// How often to check for a feed that has ended although its mount is live again.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps one feed running for each mount in `live`, up to `places` feeds, until `stop` is cancelled. `tap` opens a
 /// mount's log. If it returns `None`, the mount is retried later.
@@ -52,11 +52,11 @@ pub(super) async fn run<T: Tap + 'static>(
             }
             let Some(tap) = tap(&name) else { continue };
             let stop = all.child_token();
-            let task = tokio::spawn(feed(target.layout.fed(&name), tap, target.clone(), stop.clone()));
+            let task = tokio::spawn(feed(target.layout.feed_path(&name), tap, target.clone(), stop.clone()));
             feeds.insert(name, (stop, task));
         }
         tokio::select! {
-            changed = timeout(LOOK_EVERY, live.changed()) => if matches!(changed, Ok(Err(_))) { break },
+            changed = timeout(POLL_INTERVAL, live.changed()) => if matches!(changed, Ok(Err(_))) { break },
             () = stop.cancelled() => break,
         }
     }
@@ -67,5 +67,3 @@ pub(super) async fn run<T: Tap + 'static>(
         }
     }
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL

@@ -10,22 +10,22 @@ use std::{
 
 use autoradio_machine::MountName;
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use socket2::{SockRef, Socket};
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
 };
 
-use super::{admin::Answered, feed::Target, request};
+use super::{admin::IcecastResponse, feed::Target, request};
 use crate::rules::{LOGIN_USER, Layout};
 
 /// How long to wait for an accepted encoder's first audio, or for a kicked encoder to disconnect.
-const LIMIT: Duration = Duration::from_secs(10);
+const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The first and the longest delay between polls of Icecast.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 /// How long a redirect to a new mount waits for Icecast to reload.
-const RELOAD_LIMIT: Duration = Duration::from_secs(4);
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(4);
 const UNPOISONED: &str = "the inlet lock is never poisoned";
 
 /// The inlets of an Icecast that accepts sources. Cheap to clone.
@@ -34,7 +34,7 @@ pub struct Inlets {
     target: Target,
     configured: watch::Receiver<u64>,
     /// The encoder that holds each mount's inlet.
-    taken: Arc<Mutex<BTreeMap<MountName, Holder>>>,
+    holders: Arc<Mutex<BTreeMap<MountName, Holder>>>,
 }
 
 /// The encoder that holds an inlet.
@@ -56,28 +56,28 @@ pub struct Inlet {
 
 impl Inlets {
     pub(super) fn new(target: Target, configured: watch::Receiver<u64>) -> Self {
-        Self { target, configured, taken: Arc::default() }
+        Self { target, configured, holders: Arc::default() }
     }
 
     /// Waits briefly until Icecast has loaded the mount that was created at revision `created`. Returns whether it has.
     pub async fn knows_mount(&self, created: u64) -> bool {
         let knows = |revision: &u64| *revision >= created;
-        self.configured.look(knows) || timeout(RELOAD_LIMIT, self.configured.clone().until(knows)).await.is_ok()
+        self.configured.with_value(knows) || timeout(RELOAD_TIMEOUT, self.configured.clone().until(knows)).await.is_ok()
     }
 
     /// Whether these are the credentials that Icecast uses for its authentication requests.
     pub fn is_icecast(&self, user: &str, password: &str) -> bool {
-        self.target.secrets.login.is(password) && user == LOGIN_USER
+        self.target.secrets.login.matches(password) && user == LOGIN_USER
     }
 
     /// Whether this is the password of the daemon's own feeds.
     pub fn is_feed(&self, password: &str) -> bool {
-        self.target.secrets.source.is(password)
+        self.target.secrets.source.matches(password)
     }
 
     /// Reserves a mount's inlet. Returns `None` while another encoder holds it.
     pub fn take(&self, mount: &MountName, user: &str) -> Option<Inlet> {
-        match self.taken.lock().expect(UNPOISONED).entry(mount.clone()) {
+        match self.holders.lock().expect(UNPOISONED).entry(mount.clone()) {
             Entry::Occupied(_) => return None,
             Entry::Vacant(free) => free.insert(Holder { user: user.to_owned(), socket: None }),
         };
@@ -86,54 +86,53 @@ impl Inlets {
 
     /// The encoder that holds the mount's inlet, if any.
     pub fn holder(&self, mount: &MountName) -> Option<Holder> {
-        self.taken.lock().expect(UNPOISONED).get(mount).cloned()
+        self.holders.lock().expect(UNPOISONED).get(mount).cloned()
     }
 }
 
 impl Inlet {
     /// Connects to the inlet as a listener. Icecast's burst supplies the encoder's audio from its start.
-    pub async fn listen(&self) -> io::Result<Answered> {
+    pub async fn listen(&self) -> io::Result<IcecastResponse> {
         let target = &self.all.target;
-        let request = request::listen(&Layout::inlet(&self.mount, target.secrets.login.reveal()), target.address);
-        let answered =
-            until(|| async { Ok(Some(target.ask(&request).await?).filter(|answered| answered.head.status == 200)) })
-                .await?;
-        let socket = Arc::new(SockRef::from(&answered.stream).try_clone()?);
+        let request = request::listen(&Layout::inlet_path(&self.mount, target.secrets.login.reveal()), target.address);
+        let response = poll_until(|| async {
+            Ok(Some(target.send(&request).await?).filter(|response| response.head.status == 200))
+        })
+        .await?;
+        let socket = Arc::new(SockRef::from(&response.stream).try_clone()?);
         self.all
-            .taken
+            .holders
             .lock()
             .expect(UNPOISONED)
             .entry(self.mount.clone())
             .and_modify(|holder| holder.socket = Some(socket));
-        Ok(answered)
+        Ok(response)
     }
 
     /// Kicks the inlet's encoder, and waits until the path is free.
     pub async fn clear(&self) -> io::Result<()> {
         let kill = || self.all.target.admin("killsource", Some(self.mount.as_str()));
         // A source that Icecast reports as "not available" still occupies the path.
-        until(|| async { Ok(kill().await?.contains("Source does not exist").then_some(())) }).await
+        poll_until(|| async { Ok(kill().await?.contains("Source does not exist").then_some(())) }).await
     }
 }
 
 impl Drop for Inlet {
     fn drop(&mut self) {
-        self.all.taken.lock().expect(UNPOISONED).remove(&self.mount);
+        self.all.holders.lock().expect(UNPOISONED).remove(&self.mount);
     }
 }
 
-async fn until<T, F: Future<Output = io::Result<Option<T>>>>(ask: impl Fn() -> F) -> io::Result<T> {
+async fn poll_until<T, F: Future<Output = io::Result<Option<T>>>>(attempt: impl Fn() -> F) -> io::Result<T> {
     let mut backoff = Backoff::new(BACK_OFF.0, BACK_OFF.1);
-    let asked = async {
+    let attempts = async {
         loop {
-            match ask().await {
+            match attempt().await {
                 Ok(Some(found)) => return Ok(found),
                 Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => return Err(error),
-                Ok(None) | Err(_) => sleep(backoff.step()).await,
+                Ok(None) | Err(_) => sleep(backoff.next_delay()).await,
             }
         }
     };
-    timeout(LIMIT, asked).await?
+    timeout(POLL_TIMEOUT, attempts).await?
 }
-
-//~ LIMIT>POLL_TIMEOUT RELOAD_LIMIT>RELOAD_TIMEOUT taken>holders until#3>poll_until ask#1>attempt asked>attempts answered>response

@@ -31,20 +31,20 @@ pub use version::icecast_version;
 #[cfg(test)]
 mod live_tests;
 
-pub use admin::Answered;
-pub(crate) use feed::{Beginning, Next, Tap};
+pub use admin::IcecastResponse;
+pub(crate) use feed::{FeedItem, StreamStart, Tap};
 pub use inlet::{Inlet, Inlets};
 
 use std::path::Path;
 
 use autoradio_machine::MountName;
 use autoradio_runtime::{address::reachable, child::find};
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio::sync::watch;
 
 use self::{
-    child::Supervisor,
-    configuration::{Wanted, configure},
+    child::ChildSupervisor,
+    configuration::{ConfigInputs, configure},
     executable::{PROGRAMS, Program},
     feed::Target,
     reload::Reloads,
@@ -53,7 +53,7 @@ use self::{
 use crate::rules::Layout;
 
 /// The directories that may hold Icecast's web and admin pages, Debian's first.
-const SHARES: [&str; 3] = ["/usr/share/icecast2", "/usr/share/icecast", "/usr/local/share/icecast"];
+const SHARE_DIRS: [&str; 3] = ["/usr/share/icecast2", "/usr/share/icecast", "/usr/local/share/icecast"];
 
 /// Connections allowed beyond the listener limit, for title updates, status pages and clients about to be rejected.
 /// Icecast's accept thread sleeps 0.4 s for each connection over its limit, which delays all clients.
@@ -74,7 +74,7 @@ pub enum IcecastError {
 pub struct Icecast {
     target: Target,
     /// The store revision of the configuration that Icecast has loaded.
-    taken: watch::Receiver<u64>,
+    loaded_revision: watch::Receiver<u64>,
 }
 
 /// Runs the local Icecast until the node stops, and publishes its state in `ctx.metrics.icecast`. Returns `None` if
@@ -88,19 +88,19 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
         return Ok(None);
     };
     let secrets = Secrets::random()?;
-    let share = SHARES.into_iter().find(|share| Path::new(share).is_dir()).unwrap_or(SHARES[0]);
+    let share = SHARE_DIRS.into_iter().find(|share| Path::new(share).is_dir()).unwrap_or(SHARE_DIRS[0]);
     let reloads = Reloads::default();
-    let (config, taken) = (reloads.text.subscribe(), reloads.taken.subscribe());
-    let supervisor = Supervisor {
+    let (config, loaded_revision) = (reloads.text.subscribe(), reloads.loaded.subscribe());
+    let supervisor = ChildSupervisor {
         program: Program::new(path, ctx.config.data_dir.join("icecast")),
         listen: ctx.config.icecast_listen,
         config,
         state: ctx.metrics.icecast.clone(),
         starts: ctx.metrics.icecast_starts_total.clone(),
         stop: ctx.stop.clone(),
-        ask_every: child::ASK_EVERY,
+        health_check_interval: child::HEALTH_CHECK_INTERVAL,
     };
-    ctx.lasting.keep("Icecast supervisor", supervisor, |supervisor, stop| {
+    ctx.lasting.supervise("Icecast supervisor", supervisor, |supervisor, stop| {
         Box::pin(async move {
             if let Some(Ok(_)) = stop.run_until_cancelled(supervisor.config.until(|text| !text.is_empty())).await {
                 supervisor.run().await;
@@ -110,38 +110,37 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
     let layout = if ctx.config.icecast_proxy { Layout::ListenersOnly } else { Layout::WithSources };
     let target =
         Target::new(reachable(ctx.config.icecast_listen), secrets, layout, ctx.metrics.icecast_feeds_total.clone());
-    let own = (ctx.clone(), target.clone(), Wanted::default(), reloads);
-    ctx.lasting.keep("Icecast configuration", own, move |(ctx, target, wanted, reloads), stop| {
+    let own = (ctx.clone(), target.clone(), ConfigInputs::default(), reloads);
+    ctx.lasting.supervise("Icecast configuration", own, move |(ctx, target, wanted, reloads), stop| {
         Box::pin(async move {
             let both =
                 async { tokio::join!(configure(ctx, share, target, wanted, reloads), reloads.confirm(ctx, target)) };
             stop.run_until_cancelled(both).await;
         })
     });
-    Ok(Some(Icecast { target, taken }))
+    Ok(Some(Icecast { target, loaded_revision }))
 }
 
 impl Icecast {
     /// The inlets for encoders, or `None` if this Icecast does not accept sources.
     pub fn inlets(&self) -> Option<Inlets> {
-        (self.target.layout == Layout::WithSources).then(|| Inlets::new(self.target.clone(), self.taken.clone()))
+        (self.target.layout == Layout::WithSources)
+            .then(|| Inlets::new(self.target.clone(), self.loaded_revision.clone()))
     }
 
     /// Feeds Icecast each mount whose log is kept current on this node, until the node stops.
     pub fn feed(&self, ctx: &Context) {
-        let (live, own) = (ctx.on_air.watch_kept_up(), ctx.clone());
+        let (live, own) = (ctx.on_air.watch_maintained(), ctx.clone());
         let tap = move |name: &MountName| {
             Some(tap::LogTap::new(&own.on_air.get(name)?, own.view.clone(), own.on_air.clone()))
         };
         let own = (ctx.clone(), self.target.clone());
-        ctx.lasting.keep("Icecast listener counter", own, |(ctx, target), stop| {
+        ctx.lasting.supervise("Icecast listener counter", own, |(ctx, target), stop| {
             Box::pin(listener_counts::watch(ctx, target, stop))
         });
-        let places = ctx.config.places.feeds;
-        ctx.lasting.keep("Icecast feeds", (self.target.clone(), live, tap), move |(target, live, tap), stop| {
-            Box::pin(feeds::run(target, places, live, &*tap, stop))
+        let feeds_max = ctx.config.places.feeds;
+        ctx.lasting.supervise("Icecast feeds", (self.target.clone(), live, tap), move |(target, live, tap), stop| {
+            Box::pin(feeds::run(target, feeds_max, live, &*tap, stop))
         });
     }
 }
-
-//~ taken>loaded_revision places#0>feeds_max SHARES>SHARE_DIRS

@@ -11,17 +11,17 @@ use super::feed::Target;
 use crate::{context::Context, rules::listeners, state::State};
 
 /// The same as the interval of load reports, which decide where listeners are redirected.
-const EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Polls the local Icecast until the node stops.
 pub(super) async fn watch(ctx: &Context, target: &Target, stop: CancellationToken) {
-    while stop.run_until_cancelled(sleep(EVERY)).await.is_some() {
-        let may_have_some =
-            matches!(ctx.metrics.icecast.get(), State::Running | State::Mute) && !ctx.on_air.all().is_empty();
-        match if may_have_some { ask(target).await } else { Ok(BTreeMap::new()) } {
-            Ok(heard) => {
-                ctx.metrics.icecast_listeners.set(heard.values().copied().map(i64::from).sum());
-                ctx.on_air.set_heard_beside(heard);
+    while stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.is_some() {
+        let may_have_listeners =
+            matches!(ctx.metrics.icecast.get(), State::Running | State::Unresponsive) && !ctx.on_air.all().is_empty();
+        match if may_have_listeners { fetch_counts(target).await } else { Ok(BTreeMap::new()) } {
+            Ok(counts) => {
+                ctx.metrics.icecast_listeners.set(counts.values().copied().map(i64::from).sum());
+                ctx.on_air.set_indirect_listeners(counts);
             }
             // The previous counts are a better estimate than zero.
             Err(error) => tracing::debug!(error, "cannot read the local Icecast's listener counts"),
@@ -29,7 +29,7 @@ pub(super) async fn watch(ctx: &Context, target: &Target, stop: CancellationToke
     }
 }
 
-async fn ask(target: &Target) -> Result<BTreeMap<MountName, u32>, String> {
+async fn fetch_counts(target: &Target) -> Result<BTreeMap<MountName, u32>, String> {
     let listing = target.admin("listmounts", None).await.map_err(|error| error.to_string())?;
     if listing.contains("<icestats") {
         listeners(&listing, target.layout)
@@ -37,5 +37,3 @@ async fn ask(target: &Target) -> Result<BTreeMap<MountName, u32>, String> {
         Err("Icecast rejected the request".into())
     }
 }
-
-//~ EVERY>POLL_INTERVAL ask>fetch_counts heard>counts may_have_some>may_have_listeners

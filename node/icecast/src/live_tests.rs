@@ -25,7 +25,7 @@ use crate::{
     state::{SharedState, State},
 };
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// The demo's loop: 500 frames of 192 bytes, 24 ms each.
 const LOOP: &[u8] = include_bytes!("../../src/demo/assets/loop.mp3");
 
@@ -36,42 +36,42 @@ struct LoopTap {
 
 #[async_trait::async_trait]
 impl Tap for LoopTap {
-    async fn begin(&mut self) -> Option<Beginning> {
+    async fn begin(&mut self) -> Option<StreamStart> {
         let ice = vec![("name".into(), "Loop".into())];
-        Some(Beginning { content_type: "audio/mpeg".into(), ice, title: "Ünder & out".into() })
+        Some(StreamStart { content_type: "audio/mpeg".into(), ice, title: "Ünder & out".into() })
     }
 
-    async fn next(&mut self) -> Next {
+    async fn next(&mut self) -> FeedItem {
         sleep(Duration::from_millis(24 * 4)).await;
         let frames = &LOOP[self.at..self.at + 4 * 192];
         self.at = (self.at + frames.len()) % LOOP.len();
-        Next::Audio(vec![Bytes::from_static(frames)])
+        FeedItem::Audio(vec![Bytes::from_static(frames)])
     }
 }
 
 async fn get(address: SocketAddr, path: &str, until: usize) -> Vec<u8> {
-    let ask = async {
+    let request = async {
         let mut stream = TcpStream::connect(address).await.ok()?;
         stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).await.ok()?;
-        let mut answer = Vec::new();
-        while answer.len() < until && stream.read_buf(&mut answer).await.ok()? > 0 {}
-        Some(answer)
+        let mut response = Vec::new();
+        while response.len() < until && stream.read_buf(&mut response).await.ok()? > 0 {}
+        Some(response)
     };
-    timeout(Duration::from_secs(5), ask).await.ok().flatten().unwrap_or_default()
+    timeout(Duration::from_secs(5), request).await.ok().flatten().unwrap_or_default()
 }
 
 /// Retries until a response has 12,000 bytes, and returns its body.
 async fn listen(address: SocketAddr) -> Vec<u8> {
     let began = Instant::now();
     loop {
-        let answer = get(address, "/loop.mp3", 12_000).await;
-        if let Some(at) = answer.windows(4).position(|w| w == b"\r\n\r\n")
-            && answer.starts_with(b"HTTP/1.0 200")
-            && answer.len() >= 12_000
+        let response = get(address, "/loop.mp3", 12_000).await;
+        if let Some(at) = response.windows(4).position(|w| w == b"\r\n\r\n")
+            && response.starts_with(b"HTTP/1.0 200")
+            && response.len() >= 12_000
         {
-            return answer[at + 4..].to_vec();
+            return response[at + 4..].to_vec();
         }
-        assert!(began.elapsed() < PATIENCE, "no audio: {}", String::from_utf8_lossy(&answer));
+        assert!(began.elapsed() < TIMEOUT, "no audio: {}", String::from_utf8_lossy(&response));
         sleep(Duration::from_millis(100)).await;
     }
 }
@@ -79,7 +79,7 @@ async fn listen(address: SocketAddr) -> Vec<u8> {
 async fn until(state: &SharedState, what: &str, test: impl Fn(&State) -> bool) {
     let began = Instant::now();
     while !test(&state.get()) {
-        assert!(began.elapsed() < PATIENCE, "timed out waiting for {what}; the state is {}", state.get());
+        assert!(began.elapsed() < TIMEOUT, "timed out waiting for {what}; the state is {}", state.get());
         sleep(Duration::from_millis(20)).await;
     }
 }
@@ -92,7 +92,7 @@ fn pid_of(dir: &Path) -> i32 {
 }
 
 /// The settings of a node whose Icecast listens on `icecast_listen`.
-fn told(dir: &Path, icecast_listen: SocketAddr) -> Config {
+fn node_config(dir: &Path, icecast_listen: SocketAddr) -> Config {
     Config {
         name: "host2".into(),
         data_dir: dir.into(),
@@ -106,7 +106,7 @@ fn told(dir: &Path, icecast_listen: SocketAddr) -> Config {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
+async fn fed_mount_plays_and_recovers_from_a_crash() {
     if !autoradio_skip::require_program("icecast2") {
         return;
     }
@@ -114,24 +114,24 @@ async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
     // The directory has mode 0700. The child's user cannot traverse it, and does not need to.
     let dir = tempfile::tempdir().unwrap();
     let secrets = Secrets::random().unwrap();
-    let settings = told(dir.path(), address);
+    let settings = node_config(dir.path(), address);
     let render = |view: &ClusterView| {
-        let mut wanted = Wanted::default();
+        let mut wanted = ConfigInputs::default();
         wanted.update(view);
         let target = Target::new(address, secrets.clone(), Layout::ListenersOnly, Counter::default());
-        configuration(&settings, SHARES[0], &target, &wanted)
+        configuration(&settings, SHARE_DIRS[0], &target, &wanted)
     };
     let mut view = fixture::view();
     let (config, receiver) = watch::channel(render(&view));
     let (state, stop, connections) = (SharedState::default(), CancellationToken::new(), Counter::default());
-    let mut supervisor = Supervisor {
+    let mut supervisor = ChildSupervisor {
         program: Program::new(find(&ProgramMode::Auto, &PROGRAMS).expect("icecast2"), dir.path().join("icecast")),
         listen: address,
         config: receiver,
         state: state.clone(),
         starts: Counter::default(),
         stop: stop.clone(),
-        ask_every: child::ASK_EVERY,
+        health_check_interval: child::HEALTH_CHECK_INTERVAL,
     };
     let supervising = tokio::spawn(async move { supervisor.run().await });
     let target = Target::new(address, secrets.clone(), Layout::ListenersOnly, connections.clone());
@@ -161,7 +161,7 @@ async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
     let (mut bytes, began) = (0, Instant::now());
     while began.elapsed() < Duration::from_secs(4) {
         let mut chunk = [0; 4_096];
-        let length = timeout(PATIENCE, listener.read(&mut chunk)).await.unwrap().unwrap();
+        let length = timeout(TIMEOUT, listener.read(&mut chunk)).await.unwrap().unwrap();
         assert!(length > 0, "the listener was dropped");
         bytes += length;
     }
@@ -177,10 +177,8 @@ async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
 
     let began = Instant::now();
     stop.cancel();
-    timeout(PATIENCE, supervising).await.unwrap().unwrap();
-    timeout(PATIENCE, feeding).await.unwrap().unwrap();
+    timeout(TIMEOUT, supervising).await.unwrap().unwrap();
+    timeout(TIMEOUT, feeding).await.unwrap().unwrap();
     assert!(began.elapsed() < Duration::from_secs(3), "Icecast exits without being killed");
     assert!(TcpStream::connect(address).await.is_err());
 }
-
-//~ PATIENCE>TIMEOUT told>node_config ask>request answer>response a_fed_mount_plays_and_comes_back_after_a_crash>fed_mount_plays_and_recovers_from_a_crash

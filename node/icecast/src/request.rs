@@ -6,24 +6,24 @@ use autoradio_icy::{head::basic_authorization, media_type};
 use autoradio_runtime::child::Password;
 use autoradio_text::Title;
 
-use super::feed::Beginning;
+use super::feed::StreamStart;
 
 /// The maximum length of a header value, in bytes. Icecast's own listings truncate much earlier.
 const MAX_VALUE: usize = 255;
 
 /// The head of a source connection. It uses `SOURCE` rather than `PUT`, because the body is then raw and the response
 /// is one line.
-pub(super) fn source(mount: &str, address: SocketAddr, password: &Password, beginning: &Beginning) -> String {
+pub(super) fn source(mount: &str, address: SocketAddr, password: &Password, start: &StreamStart) -> String {
     let mut head = format!(
         "SOURCE {} HTTP/1.0\r\nHost: {address}\r\nAuthorization: {}\r\nUser-Agent: autoradio/{}\r\nContent-Type: {}\r\n",
         encode_path(mount),
         basic("source", password),
         env!("CARGO_PKG_VERSION"),
-        media_type::for_listeners(&beginning.content_type),
+        media_type::for_listeners(&start.content_type),
     );
-    for (name, value) in &beginning.ice {
+    for (name, value) in &start.ice {
         if name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') && !name.is_empty() {
-            let _ = write!(head, "ice-{name}: {}\r\n", tidy(value));
+            let _ = write!(head, "ice-{name}: {}\r\n", header_value(value));
         }
     }
     head.push_str("\r\n");
@@ -57,8 +57,8 @@ pub(super) fn listen(path: &str, address: SocketAddr) -> String {
 }
 
 /// Parses the status code from a response head.
-pub(super) fn status(answer: &str) -> Option<u16> {
-    let mut words = answer.lines().next()?.split(' ');
+pub(super) fn status(response: &str) -> Option<u16> {
+    let mut words = response.lines().next()?.split(' ');
     words.next().filter(|version| version.starts_with("HTTP/"))?;
     words.next()?.parse().ok()
 }
@@ -74,15 +74,15 @@ fn basic(user: &str, password: &Password) -> String {
 }
 
 /// Removes control characters, which could end a header line, and truncates to [`MAX_VALUE`].
-fn tidy(value: &str) -> String {
-    let mut tidy = String::new();
+fn header_value(value: &str) -> String {
+    let mut clean = String::new();
     for c in value.chars().filter(|c| !c.is_control()) {
-        if tidy.len() + c.len_utf8() > MAX_VALUE {
+        if clean.len() + c.len_utf8() > MAX_VALUE {
             break;
         }
-        tidy.push(c);
+        clean.push(c);
     }
-    tidy
+    clean
 }
 
 fn encode_path(path: &str) -> String {
@@ -100,9 +100,9 @@ mod tests {
     use crate::secrets::Secrets;
 
     #[test]
-    fn nothing_from_outside_ends_a_line() {
+    fn untrusted_values_cannot_inject_headers() {
         let secrets = Secrets::random().unwrap();
-        let beginning = Beginning {
+        let start = StreamStart {
             content_type: "audio/mpeg\r\nX: y".into(),
             ice: vec![
                 ("name".into(), "Rádio\r\nEvil: 1".into()),
@@ -111,7 +111,7 @@ mod tests {
             ],
             title: Title::default(),
         };
-        let head = source("/a b\r\n.mp3", ([127, 0, 0, 1], 8000).into(), &secrets.source, &beginning);
+        let head = source("/a b\r\n.mp3", ([127, 0, 0, 1], 8000).into(), &secrets.source, &start);
         assert!(head.starts_with("SOURCE /a%20b%0D%0A.mp3 HTTP/1.0\r\n"), "{head}");
         assert!(head.ends_with("\r\n\r\n"));
         let names: Vec<&str> =
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_title_is_a_query() {
+    fn title_is_percent_encoded() {
         let secrets = Secrets::random().unwrap();
         let head = metadata("/live.mp3", ([127, 0, 0, 1], 8000).into(), &secrets.admin, &"A & B = ü\r\n".into());
         assert!(head.contains("mount=%2Flive.mp3&song=A%20%26%20B%20%3D%20%C3%BC HTTP/1.0\r\n"), "{head}");
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn answers() {
+    fn status_and_title_support_are_detected() {
         assert_eq!(status("HTTP/1.0 200 OK\r\n\r\n"), Some(200));
         assert_eq!(status("HTTP/1.0 403 Forbidden\r\n"), Some(403));
         for bad in ["", "200", "HTTP/1.0", "ICY 200 OK", "HTTP/1.0 x"] {
@@ -146,5 +146,3 @@ mod tests {
         assert!(takes_titles("audio/mpeg") && takes_titles("audio/aac") && !takes_titles("application/ogg"));
     }
 }
-
-//~ tidy#1>header_value tidy#2>clean answer>response beginning>start nothing_from_outside_ends_a_line>untrusted_values_cannot_inject_headers a_title_is_a_query>title_is_percent_encoded answers>status_and_title_support_are_detected

@@ -47,7 +47,7 @@ const SOURCE_TIMEOUT_MAX_S: u32 = 600;
 const SPARE_SOURCES: usize = 8;
 /// Seconds before Icecast retries a relay whose mount had no source. Listeners get 404 meanwhile. The first value is
 /// for 2.4; the second is the minimum that 2.5 accepts.
-const RELAY_AGAIN_S: (u32, u32) = (2, 15);
+const RELAY_RETRY_S: (u32, u32) = (2, 15);
 /// The prefix of `<location>`. The configuration's checksum follows it.
 const LOCATION: &str = "autoradio, configuration";
 /// The longest text that is written into an element, in bytes.
@@ -107,7 +107,7 @@ pub struct IcecastConfig {
     /// How long a source may send nothing, in seconds. It must exceed the longest hold.
     pub source_timeout_s: u32,
     /// The local address of this node's HTTP server. If `None`, Icecast serves only the mounts that it is fed.
-    pub front: Option<SocketAddr>,
+    pub http_address: Option<SocketAddr>,
     /// The directory of Icecast's installed files.
     pub base_dir: String,
     /// Where the log files go; must be writable by Icecast's user.
@@ -153,12 +153,12 @@ pub fn icecast_xml(
                 doc.empty("header", &[("name", name), ("value", value)]);
             }
         });
-        doc.leaf("master-update-interval", &config.dialect.pick(RELAY_AGAIN_S).to_string());
+        doc.leaf("master-update-interval", &config.dialect.pick(RELAY_RETRY_S).to_string());
         for (name, settings) in mounts {
-            let relay = config.front.filter(|_| relays.contains(name));
+            let relay = config.http_address.filter(|_| relays.contains(name));
             mount(doc, config, (name, settings), bitrates_bits_per_s.get(name).copied(), relay.is_some());
-            if let Some(front) = relay {
-                self::relay(doc, config, front, name, settings);
+            if let Some(http_address) = relay {
+                self::relay(doc, config, http_address, name, settings);
             }
             logins::inlet(doc, config, name);
         }
@@ -186,7 +186,7 @@ pub fn icecast_xml(
 /// Extracts `<location>` from a configuration or from Icecast's statistics. It contains the configuration's checksum,
 /// so it shows whether a reload has happened.
 #[must_use]
-pub fn mark(xml: &str) -> Option<&str> {
+pub fn config_marker(xml: &str) -> Option<&str> {
     Some(xml.split_once("<location>")?.1.split_once("</location>")?.0)
 }
 
@@ -212,8 +212,8 @@ fn paths<'a>(doc: &mut Doc, config: &IcecastConfig, mounts: impl Iterator<Item =
         let mut alias = |from: &str, to: &str| doc.empty("alias", &[("source", from), ("destination", to)]);
         alias("/", "/status.xsl");
         for name in mounts.filter(|_| config.layout == Layout::WithSources) {
-            alias(name.as_str(), &config.layout.fed(name));
-            alias(&Layout::inlet(name, &config.login_password), name.as_str());
+            alias(name.as_str(), &config.layout.feed_path(name));
+            alias(&Layout::inlet_path(name, &config.login_password), name.as_str());
         }
     });
 }
@@ -229,15 +229,15 @@ fn mount(
 ) {
     let burst = burst_bytes(mount.burst_ms, bitrate_bits_per_s);
     doc.element("mount", &[("type", "normal")], |doc| {
-        doc.leaf("mount-name", &config.layout.fed(name));
+        doc.leaf("mount-name", &config.layout.feed_path(name));
         // Otherwise Icecast sends titles in Latin-1, with entities such as `&#8211;` for other characters.
         doc.leaf("charset", "UTF-8");
-        logins::of_feed(doc, config, name);
+        logins::feed_authentication(doc, config, name);
         doc.leaf("max-listeners", &max_listeners(config, mount));
         doc.leaf("burst-size", &burst.to_string());
         doc.leaf("queue-size", &QUEUE_BYTES.max(burst.saturating_mul(2)).to_string());
         if has_relay {
-            doc.leaf("fallback-mount", &config.layout.relayed(name));
+            doc.leaf("fallback-mount", &config.layout.relay_path(name));
             // Listeners stay on the relay when the feed starts, because moving them would be audible.
             doc.leaf("fallback-override", config.dialect.pick(("0", "none")));
         }
@@ -262,8 +262,8 @@ fn max_listeners(config: &IcecastConfig, mount: &Mount) -> String {
 }
 
 /// Writes the on-demand relay that a mount falls back to. Its path cannot collide with a mount's.
-fn relay(doc: &mut Doc, config: &IcecastConfig, front: SocketAddr, name: &MountName, mount: &Mount) {
-    let at = &config.layout.relayed(name);
+fn relay(doc: &mut Doc, config: &IcecastConfig, http_address: SocketAddr, name: &MountName, mount: &Mount) {
+    let at = &config.layout.relay_path(name);
     doc.element("mount", &[("type", "normal")], |doc| {
         doc.leaf("mount-name", at);
         doc.leaf("max-listeners", &max_listeners(config, mount));
@@ -272,8 +272,8 @@ fn relay(doc: &mut Doc, config: &IcecastConfig, front: SocketAddr, name: &MountN
         doc.leaf("charset", "UTF-8");
     });
     let upstream = |doc: &mut Doc| {
-        doc.leaf("server", &front.ip().to_string());
-        doc.leaf("port", &front.port().to_string());
+        doc.leaf("server", &http_address.ip().to_string());
+        doc.leaf("port", &http_address.port().to_string());
         doc.leaf("mount", &format!("{STREAM_PREFIX}{}", url_path(name)));
         doc.leaf("relay-shoutcast-metadata", "1");
     };
@@ -340,5 +340,3 @@ impl Doc {
 
 #[cfg(test)]
 mod tests;
-
-//~ RELAY_AGAIN_S>RELAY_RETRY_S mark>config_marker front>http_address

@@ -18,7 +18,7 @@ pub enum State {
     /// Accepting connections.
     Running,
     /// The process is running but does not respond.
-    Mute,
+    Unresponsive,
     /// The process exited and will be restarted.
     Restarting {
         /// The time of the restart.
@@ -41,7 +41,7 @@ impl fmt::Display for State {
             Self::Off => f.write_str("off"),
             Self::Starting => f.write_str("starting"),
             Self::Running => f.write_str("running"),
-            Self::Mute => f.write_str("not responding; it will be restarted if this continues"),
+            Self::Unresponsive => f.write_str("not responding; it will be restarted if this continues"),
             Self::Restarting { at, reason } => {
                 let wait = at.saturating_duration_since(Instant::now()) + Duration::from_millis(999);
                 write!(f, "restarting in {} s: {reason}", wait.as_secs())
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_words() {
+    fn states_are_displayed() {
         assert_eq!(State::Off.to_string(), "off");
         assert_eq!(State::Running.to_string(), "running");
         let at = Instant::now() + Duration::from_millis(3_500);
@@ -89,5 +89,3 @@ mod tests {
         );
     }
 }
-
-//~ Mute>Unresponsive the_words>states_are_displayed

@@ -9,27 +9,27 @@ use autoradio_cluster::view::ViewHandle;
 use autoradio_machine::MountName;
 use autoradio_media::{Change, Container, FrameKind, Position};
 use autoradio_placement::fallback;
-use autoradio_stream::logs::{LiveMount, OnAir};
+use autoradio_stream::logs::{LiveMount, MountLogs};
 use autoradio_text::Title;
 use bytes::Bytes;
 use tokio::{sync::watch, time::timeout};
 
-use crate::{Beginning, Next, Tap};
+use crate::{FeedItem, StreamStart, Tap};
 
 /// The maximum size of one read.
 const READ_BYTES: usize = 64 * 1024;
 /// The audio that a new feed starts with. It is short because Icecast keeps its own burst for listeners.
 const BURST_US: u64 = 2_000_000;
 /// Frames are batched for this long, because Icecast's CPU use grows with the number of writes.
-const GATHER: Duration = Duration::from_millis(250);
+const BATCH_DELAY: Duration = Duration::from_millis(250);
 
 /// How often to check whether a mount without a source still exists.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How often to check whether to end a feed that receives no frames.
-const SILENT_LOOK_EVERY: Duration = Duration::from_secs(1);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The hold of a mount without listeners. After this time, every listener that connected before the source left has
 /// been counted.
-const UNHEARD_HOLD: Duration = Duration::from_secs(3);
+const NO_LISTENER_HOLD: Duration = Duration::from_secs(3);
 /// A connected source may pause this long between frames, even if the hold is shorter. It is Icecast's default source
 /// timeout.
 const SOURCE_PAUSE_MAX: Duration = Duration::from_secs(10);
@@ -41,17 +41,17 @@ pub(crate) struct LogTap {
     name: MountName,
     appends: watch::Receiver<u64>,
     view: ViewHandle,
-    on_air: OnAir,
+    on_air: MountLogs,
     /// The first frame of this connection. `at` is the last frame that was read.
     first: Option<Position>,
     at: Option<Position>,
     content_type: String,
-    begin: Option<Bytes>,
+    pending_header: Option<Bytes>,
 }
 
 impl LogTap {
     #[must_use]
-    pub(crate) fn new(live: &Arc<LiveMount>, view: ViewHandle, on_air: OnAir) -> Self {
+    pub(crate) fn new(live: &Arc<LiveMount>, view: ViewHandle, on_air: MountLogs) -> Self {
         Self {
             live: Arc::downgrade(live),
             name: live.name().clone(),
@@ -61,7 +61,7 @@ impl LogTap {
             first: None,
             at: None,
             content_type: String::new(),
-            begin: None,
+            pending_header: None,
         }
     }
 
@@ -74,14 +74,14 @@ impl LogTap {
     fn is_held(&self, silent: Duration) -> bool {
         let catalog = &self.view.now().catalog;
         let has_source = catalog.origins.contains_key(&self.name);
-        let will_go_on = has_source || catalog.mounts.get(&self.name).is_some_and(|mount| !mount.fallback.is_empty());
+        let will_resume = has_source || catalog.mounts.get(&self.name).is_some_and(|mount| !mount.fallback.is_empty());
         self.hold().is_some_and(|hold| silent < hold || (has_source && silent < SOURCE_PAUSE_MAX))
             && !self.on_air.isolation().is_starved(&self.name)
-            && (silent < UNHEARD_HOLD || will_go_on || self.on_air.heard_beside(&self.name) > 0)
+            && (silent < NO_LISTENER_HOLD || will_resume || self.on_air.indirect_listeners(&self.name) > 0)
     }
 
     /// Starts at a join point. Returns `None` if the mount is not live or has no join point.
-    fn join(&mut self, live: &LiveMount) -> Option<Beginning> {
+    fn join(&mut self, live: &LiveMount) -> Option<StreamStart> {
         if !live.live() || live.catching_up() {
             return None;
         }
@@ -95,11 +95,11 @@ impl LogTap {
             Position { epoch, seq: 0 } => Position { epoch: epoch.saturating_sub(1), seq: u64::MAX },
             Position { epoch, seq } => Position { epoch, seq: seq - 1 },
         });
-        self.begin = point.header.map(|header| header.data);
+        self.pending_header = point.header.map(|header| header.data);
         self.content_type.clone_from(&content_type);
         let view = self.view.now();
         let ice = view.catalog.origins.get(&self.name).map(|claim| claim.origin.ice.clone());
-        Some(Beginning {
+        Some(StreamStart {
             content_type,
             ice: ice.unwrap_or_default().into_iter().collect(),
             title: title.unwrap_or_default(),
@@ -107,37 +107,37 @@ impl LogTap {
     }
 
     /// Reads the next item from the log, or `None` if there is nothing new.
-    fn read(&mut self, live: &LiveMount) -> Option<Next> {
+    fn read(&mut self, live: &LiveMount) -> Option<FeedItem> {
         // The next frame has been evicted from the log. Restart at a join point, with the headers.
-        let Ok(frames) = live.with_log(|log| log.after(self.at, READ_BYTES)) else { return Some(Next::NewType) };
+        let Ok(frames) = live.with_log(|log| log.after(self.at, READ_BYTES)) else { return Some(FeedItem::NewType) };
         let mut audio = Vec::new();
         for frame in frames {
             let content_type =
                 live.with_log(|log| log.epoch_start(frame.position.epoch).map(|e| e.content_type.clone()));
             // Without a new connection, Icecast would keep the old WebM header and its listeners their old decoders.
-            let is_other = Some(frame.position) != self.first
+            let format_changed = Some(frame.position) != self.first
                 && live.with_log(|log| log.change(&frame)).is_some_and(|change| change != Change::Setup);
-            if is_other || content_type.is_some_and(|new| !Container::same_stream(&new, &self.content_type)) {
-                return Some(Next::NewType);
+            if format_changed || content_type.is_some_and(|new| !Container::same_stream(&new, &self.content_type)) {
+                return Some(FeedItem::NewType);
             }
             if frame.kind != FrameKind::Title {
                 audio.push(frame.data);
             } else if audio.is_empty() {
                 self.at = Some(frame.position);
-                return Some(Next::Title(Title::decode(&frame.data)));
+                return Some(FeedItem::Title(Title::decode(&frame.data)));
             } else {
                 // The next call returns the title, after the audio that precedes it.
                 break;
             }
             self.at = Some(frame.position);
         }
-        (!audio.is_empty()).then_some(Next::Audio(audio))
+        (!audio.is_empty()).then_some(FeedItem::Audio(audio))
     }
 }
 
 #[async_trait::async_trait]
 impl Tap for LogTap {
-    async fn begin(&mut self) -> Option<Beginning> {
+    async fn begin(&mut self) -> Option<StreamStart> {
         loop {
             self.appends.mark_unchanged();
             // The strong reference is dropped before any await.
@@ -146,31 +146,32 @@ impl Tap for LogTap {
             }
             self.hold()?;
             // The timeout repeats the check above while no frames arrive.
-            if matches!(timeout(LOOK_EVERY, self.appends.changed()).await, Ok(Err(_))) {
+            if matches!(timeout(POLL_INTERVAL, self.appends.changed()).await, Ok(Err(_))) {
                 return None;
             }
         }
     }
 
-    async fn next(&mut self) -> Next {
-        if let Some(header) = self.begin.take() {
-            return Next::Audio(vec![header]);
+    async fn next(&mut self) -> FeedItem {
+        if let Some(header) = self.pending_header.take() {
+            return FeedItem::Audio(vec![header]);
         }
         loop {
             self.appends.mark_unchanged();
             let Some((next, silent)) =
-                self.live.upgrade().map(|live| (self.read(&live), live.silent_for().unwrap_or_default()))
+                self.live.upgrade().map(|live| (self.read(&live), live.idle_for().unwrap_or_default()))
             else {
-                return Next::End;
+                return FeedItem::End;
             };
             if let Some(next) = next {
-                if matches!(next, Next::Audio(_)) {
-                    tokio::time::sleep(GATHER).await;
+                if matches!(next, FeedItem::Audio(_)) {
+                    tokio::time::sleep(BATCH_DELAY).await;
                 }
                 return next;
             }
-            if !self.is_held(silent) || matches!(timeout(SILENT_LOOK_EVERY, self.appends.changed()).await, Ok(Err(_))) {
-                return Next::End;
+            if !self.is_held(silent) || matches!(timeout(IDLE_POLL_INTERVAL, self.appends.changed()).await, Ok(Err(_)))
+            {
+                return FeedItem::End;
             }
         }
     }
@@ -193,42 +194,42 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_that_decoders_cannot_follow_gets_a_new_connection_once() {
-        let (on_air, name) = (OnAir::default(), MountName::parse("/live.mp3").unwrap());
-        let (_pictures, view) = ViewHandle::channel(fixture::view());
+    fn incompatible_format_causes_one_reconnect() {
+        let (on_air, name) = (MountLogs::default(), MountName::parse("/live.mp3").unwrap());
+        let (_views, view) = ViewHandle::channel(fixture::view());
         let live = on_air.open(&name, &Catalog::default());
         let mut tap = LogTap::new(&live, view, on_air.clone());
-        let is_audio = |next| matches!(next, Some(Next::Audio(frames)) if frames.len() == 2);
+        let is_audio = |next| matches!(next, Some(FeedItem::Audio(frames)) if frames.len() == 2);
         append(&live, 1, 0x90);
         assert!(tap.join(&live).is_some() && is_audio(tap.read(&live)));
         append(&live, 2, 0x90);
         assert!(is_audio(tap.read(&live)));
         append(&live, 3, 0x94);
-        assert_eq!(tap.read(&live), Some(Next::NewType));
+        assert_eq!(tap.read(&live), Some(FeedItem::NewType));
         assert!(tap.join(&live).is_some() && is_audio(tap.read(&live)));
     }
 
     #[test]
-    fn a_title_that_an_older_origin_did_not_clean_reaches_icecast_clean() {
-        let (on_air, name) = (OnAir::default(), MountName::parse("/live.mp3").unwrap());
-        let (_pictures, view) = ViewHandle::channel(fixture::view());
+    fn title_from_an_older_origin_is_sanitized() {
+        let (on_air, name) = (MountLogs::default(), MountName::parse("/live.mp3").unwrap());
+        let (_views, view) = ViewHandle::channel(fixture::view());
         let live = on_air.open(&name, &Catalog::default());
         let mut tap = LogTap::new(&live, view, on_air.clone());
         append(&live, 1, 0x90);
         assert!(tap.join(&live).is_some() && tap.read(&live).is_some());
         let (position, data) = (Position { epoch: 1, seq: 2 }, Bytes::from_static(b"a';StreamUrl='b\r\n"));
         live.append(vec![Frame { position, kind: FrameKind::Title, duration_us: 0, data }], None).unwrap();
-        let Some(Next::Title(title)) = tap.read(&live) else { panic!("expected a title") };
+        let Some(FeedItem::Title(title)) = tap.read(&live) else { panic!("expected a title") };
         assert_eq!(title.text(), "a’;StreamUrl=’b");
         assert_eq!(tap.join(&live).unwrap().title, title);
     }
 
     #[test]
     fn without_a_hold_a_source_may_still_pause_between_its_frames() {
-        let (on_air, name) = (OnAir::default(), MountName::parse("/live.ogg").unwrap());
+        let (on_air, name) = (MountLogs::default(), MountName::parse("/live.ogg").unwrap());
         let live = on_air.open(&name, &Catalog::default());
         let is_held = |view: &ClusterView, silent_s| {
-            let (_pictures, view) = ViewHandle::channel(view.clone());
+            let (_views, view) = ViewHandle::channel(view.clone());
             LogTap::new(&live, view, on_air.clone()).is_held(Duration::from_secs(silent_s))
         };
         let mut view = fixture::view();
@@ -243,17 +244,15 @@ mod tests {
 
     /// If the feed kept the log alive, mounts that have ended would stay in the status forever.
     #[tokio::test]
-    async fn a_log_that_only_icecast_reads_is_forgotten_and_the_reader_ends() {
-        let (on_air, name) = (OnAir::default(), MountName::parse("/live.ogg").unwrap());
-        let (_pictures, view) = ViewHandle::channel(fixture::view());
+    async fn tap_does_not_keep_an_unused_log_alive() {
+        let (on_air, name) = (MountLogs::default(), MountName::parse("/live.ogg").unwrap());
+        let (_views, view) = ViewHandle::channel(fixture::view());
         let live = on_air.open(&name, &Catalog::default());
         let mut tap = LogTap::new(&live, view, on_air.clone());
         assert!(on_air.remove_unused(&live));
         drop(live);
         assert!(on_air.get(&name).is_none());
         assert_eq!(timeout(Duration::from_secs(10), tap.begin()).await, Ok(None));
-        assert_eq!(timeout(Duration::from_secs(10), tap.next()).await, Ok(Next::End));
+        assert_eq!(timeout(Duration::from_secs(10), tap.next()).await, Ok(FeedItem::End));
     }
 }
-
-//~ GATHER>BATCH_DELAY LOOK_EVERY>POLL_INTERVAL SILENT_LOOK_EVERY>IDLE_POLL_INTERVAL UNHEARD_HOLD>NO_LISTENER_HOLD will_go_on>will_resume is_other>format_changed _pictures>_views begin#0>pending_header a_stream_that_decoders_cannot_follow_gets_a_new_connection_once>incompatible_format_causes_one_reconnect a_title_that_an_older_origin_did_not_clean_reaches_icecast_clean>title_from_an_older_origin_is_sanitized a_log_that_only_icecast_reads_is_forgotten_and_the_reader_ends>tap_does_not_keep_an_unused_log_alive

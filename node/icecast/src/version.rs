@@ -8,22 +8,20 @@ use tokio::{process::Command, time::timeout};
 use super::executable::PROGRAMS;
 
 /// Icecast prints its version immediately, but its libraries may have to be loaded from a busy disk.
-const LIMIT: Duration = Duration::from_secs(5);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The output of `icecast2 -v`, such as `Icecast 2.4.4`, or why it failed. `None` if Icecast is disabled or not
 /// installed.
 pub async fn icecast_version(mode: &ProgramMode) -> Option<Result<String, String>> {
     let path = find(mode, &PROGRAMS)?;
-    let asked = Command::new(&path).arg("-v").stdin(Stdio::null()).kill_on_drop(true).output();
-    let said = match timeout(LIMIT, asked).await {
+    let run = Command::new(&path).arg("-v").stdin(Stdio::null()).kill_on_drop(true).output();
+    let version = match timeout(VERSION_TIMEOUT, run).await {
         Ok(Ok(output)) => {
             let line = String::from_utf8_lossy(&output.stdout).lines().next().map(str::to_owned);
             line.ok_or_else(|| output.status.to_string())
         }
         Ok(Err(error)) => Err(error.to_string()),
-        Err(late) => Err(late.to_string()),
+        Err(elapsed) => Err(elapsed.to_string()),
     };
-    Some(said.map_err(|why| format!("cannot get the version of {}: {why}", path.display())))
+    Some(version.map_err(|why| format!("cannot get the version of {}: {why}", path.display())))
 }
-
-//~ LIMIT>VERSION_TIMEOUT asked>run said>version late>elapsed

@@ -18,14 +18,14 @@ use crate::{
 pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
     let route = |head: &RequestHead| route_among(head, &|mount| catalog.mounts.contains_key(mount));
     let direct = route(head);
-    let is_there = match &direct {
+    let mount_exists = match &direct {
         Route::Listen { mount, .. }
         | Route::Playlist { mount, .. }
         | Route::Source { mount, .. }
         | Route::Numbered(mount) => catalog.mounts.contains_key(mount),
         _ => false,
     };
-    if is_there {
+    if mount_exists {
         return direct;
     }
     let is_read = matches!(head.method.as_str(), "GET" | "HEAD");
@@ -37,7 +37,7 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
     let stem = head.path.split(';').next().unwrap_or_default();
     let segments: Vec<&str> = stem.split('/').filter(|segment| !segment.is_empty()).collect();
     let path = format!("/{}", segments.join("/"));
-    let chosen = || meant(catalog, head).map(|mount| mount.to_string());
+    let chosen = || selected_mount(catalog, head).map(|mount| mount.to_string());
     let path = match segments[..] {
         _ if MountName::parse(&path).is_ok_and(|mount| catalog.mounts.contains_key(&mount)) => Some(path),
         _ if !is_read => None,
@@ -45,7 +45,7 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
         [] if head.path.contains(';') || head.wants_icy_metadata() => chosen(),
         ["listen.pls"] => chosen().map(|mount| mount + ".pls"),
         ["listen.m3u"] => chosen().map(|mount| mount + ".m3u"),
-        ["stream", sid] => sid.parse().ok().and_then(|sid| of_sid(catalog, sid)).map(|mount| mount.to_string()),
+        ["stream", sid] => sid.parse().ok().and_then(|sid| mount_with_sid(catalog, sid)).map(|mount| mount.to_string()),
         ["admin.cgi"] => {
             let mount = chosen();
             head.query.extend(mount.map(|mount| ("mount".to_owned(), mount)));
@@ -61,15 +61,15 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
 
 /// The mount that a SHOUTcast-style request selects with `mount=` or `sid=`. The default is stream id 1.
 #[must_use]
-pub fn meant(catalog: &Catalog, head: &RequestHead) -> Option<MountName> {
+pub fn selected_mount(catalog: &Catalog, head: &RequestHead) -> Option<MountName> {
     match head.parameter("mount") {
         Some(name) => MountName::parse(name).ok().filter(|mount| catalog.mounts.contains_key(mount)),
-        None => of_sid(catalog, head.parameter("sid").map_or(Ok(1), str::parse).ok()?),
+        None => mount_with_sid(catalog, head.parameter("sid").map_or(Ok(1), str::parse).ok()?),
     }
 }
 
 /// The mount with this stream id. If no mount has id 1, that id selects the only mount, or the only mount on air.
-fn of_sid(catalog: &Catalog, sid: u32) -> Option<MountName> {
+fn mount_with_sid(catalog: &Catalog, sid: u32) -> Option<MountName> {
     let set = catalog.mounts.iter().find(|(_, mount)| mount.sid == Some(sid)).map(|(name, _)| name);
     let only = match (sid, catalog.mounts.len(), catalog.origins.len()) {
         (1, 1, _) => catalog.mounts.keys().next(),
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
     use crate::head::{HeadResult, parse_head};
 
-    fn found(mounts: &[(&str, Option<u32>)], target: &str) -> Option<String> {
+    fn resolved_mount(mounts: &[(&str, Option<u32>)], target: &str) -> Option<String> {
         let mut catalog = Catalog::default();
         for (mount, sid) in mounts {
             catalog.mounts.insert(MountName::parse(mount).unwrap(), Mount { sid: *sid, ..Mount::default() }.into());
@@ -120,27 +120,25 @@ mod tests {
         for link in
             ["/player.js", "/_stream/player.js", "/player.js.m3u", "/admin/metadata?mode=updinfo&mount=/player.js"]
         {
-            assert_eq!(found(&[("/player.js", None)], link).as_deref(), Some("/player.js"), "{link}");
+            assert_eq!(resolved_mount(&[("/player.js", None)], link).as_deref(), Some("/player.js"), "{link}");
         }
         let HeadResult::Head { mut head, .. } = parse_head(b"GET /player.js HTTP/1.1\r\n\r\n") else { panic!() };
         assert_eq!(resolve(&Catalog::default(), &mut head), Route::Http);
     }
 
     #[test]
-    fn old_links_lead_to_the_mount() {
+    fn shoutcast_links_resolve_to_the_mount() {
         let links = "/a; /a/ //a /a/; /a/;stream.mp3 /a;stream.nsv /; /;stream.nsv /;stream/1 /stream/1/ /listen.pls?sid=1 /admin.cgi?mode=updinfo";
         for link in links.split(' ') {
-            assert_eq!(found(&[("/a", None)], link).as_deref(), Some("/a"), "{link}");
-            assert_eq!(found(&[("/0", None), ("/a", Some(1))], link).as_deref(), Some("/a"), "{link}");
+            assert_eq!(resolved_mount(&[("/a", None)], link).as_deref(), Some("/a"), "{link}");
+            assert_eq!(resolved_mount(&[("/0", None), ("/a", Some(1))], link).as_deref(), Some("/a"), "{link}");
         }
         for link in ["/", "/b;", "/stats", "/stream/2"] {
-            assert_eq!(found(&[("/a", None)], link), None, "{link}");
+            assert_eq!(resolved_mount(&[("/a", None)], link), None, "{link}");
         }
-        assert_eq!(found(&[("/a", None), ("/b", None)], "/;"), None);
+        assert_eq!(resolved_mount(&[("/a", None), ("/b", None)], "/;"), None);
         for own in ["/a;b", "/stats"] {
-            assert_eq!(found(&[("/a", None), (own, None)], own).as_deref(), Some(own));
+            assert_eq!(resolved_mount(&[("/a", None), (own, None)], own).as_deref(), Some(own));
         }
     }
 }
-
-//~ meant>selected_mount of_sid>mount_with_sid is_there>mount_exists found>resolved_mount old_links_lead_to_the_mount>shoutcast_links_resolve_to_the_mount

@@ -4,7 +4,7 @@ use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 
 /// Looks up a charset by its WHATWG label, ignoring case.
-pub(crate) fn named(name: &[u8]) -> Option<&'static Encoding> {
+pub(crate) fn by_label(name: &[u8]) -> Option<&'static Encoding> {
     Encoding::for_label_no_replacement(name)
 }
 
@@ -13,7 +13,7 @@ pub(crate) fn named(name: &[u8]) -> Option<&'static Encoding> {
 /// # Errors
 /// The name is not a known charset.
 pub fn canonical(name: &str) -> Result<String, String> {
-    let found = named(name.as_bytes()).map(|charset| charset.name().to_owned());
+    let found = by_label(name.as_bytes()).map(|charset| charset.name().to_owned());
     found.ok_or_else(|| {
         format!(
             "unknown charset {name:?}; use a name that browsers support, such as windows-1251, iso-8859-2 or shift_jis"
@@ -23,31 +23,34 @@ pub fn canonical(name: &str) -> Result<String, String> {
 
 /// Chooses the charset for `bytes`. Valid UTF-8 is read as UTF-8, because many programs label all text as Latin-1.
 /// Other text is read in the `declared` charset, else in the mount's `fallback` charset, else in a guessed one.
-pub(crate) fn of(bytes: &[u8], said: Option<&'static Encoding>, usual: Option<&'static Encoding>) -> &'static Encoding {
-    let said = said.filter(|said| *said != UTF_8);
+pub(crate) fn detect(
+    bytes: &[u8],
+    declared: Option<&'static Encoding>,
+    fallback: Option<&'static Encoding>,
+) -> &'static Encoding {
+    let declared = declared.filter(|declared| *declared != UTF_8);
     match std::str::from_utf8(bytes) {
-        Ok(text) => said.filter(|said| is_utf_8_by_chance(text, said)).unwrap_or(UTF_8),
+        Ok(text) => declared.filter(|declared| is_utf_8_by_chance(text, declared)).unwrap_or(UTF_8),
         // UTF-8 that was truncated inside its last character.
-        Err(error) if error.error_len().is_none() && !bytes[..error.valid_up_to()].is_ascii() && said.is_none() => {
+        Err(error) if error.error_len().is_none() && !bytes[..error.valid_up_to()].is_ascii() && declared.is_none() => {
             UTF_8
         }
-        Err(_) => said.or(usual).unwrap_or_else(|| guess(bytes)),
+        Err(_) => declared.or(fallback).unwrap_or_else(|| guess(bytes)),
     }
 }
 
 /// Whether text in the `declared` charset is valid UTF-8 only by chance. UTF-16 and ISO-2022-JP can look like ASCII.
 /// One in five GBK or EUC characters is also a valid two-byte UTF-8 sequence. Up to two such characters count as
-/// chance,
-/// unless they are part of a Latin word.
-fn is_utf_8_by_chance(text: &str, said: &'static Encoding) -> bool {
-    let foreign = || text.chars().filter(|letter| !letter.is_ascii());
+/// chance, unless they are part of a Latin word.
+fn is_utf_8_by_chance(text: &str, declared: &'static Encoding) -> bool {
+    let non_ascii = || text.chars().filter(|letter| !letter.is_ascii());
     let is_in_word = |(one, next): (char, char)| {
         one.is_ascii() != next.is_ascii() && (one.is_ascii_alphabetic() || next.is_ascii_alphabetic())
     };
-    !said.is_ascii_compatible()
-        || (!said.is_single_byte()
-            && foreign().count() <= 2
-            && foreign().all(|letter| letter.len_utf8() == 2)
+    !declared.is_ascii_compatible()
+        || (!declared.is_single_byte()
+            && non_ascii().count() <= 2
+            && non_ascii().all(|letter| letter.len_utf8() == 2)
             && !text.chars().zip(text.chars().skip(1)).any(is_in_word))
 }
 
@@ -62,10 +65,10 @@ fn guess(bytes: &[u8]) -> &'static Encoding {
 }
 
 /// Decodes bytes as UTF-8 if they are valid, else in the `fallback` charset or a guessed one.
-pub(crate) fn to_text(bytes: &[u8], usual: Option<&'static Encoding>) -> String {
+pub(crate) fn to_text(bytes: &[u8], fallback: Option<&'static Encoding>) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) => text.to_owned(),
-        Err(_) => of(bytes, None, usual).decode_without_bom_handling(bytes).0.into_owned(),
+        Err(_) => detect(bytes, None, fallback).decode_without_bom_handling(bytes).0.into_owned(),
     }
 }
 
@@ -74,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_nobody_names_is_guessed() {
+    fn undeclared_charset_is_guessed() {
         for (name, title) in [
             ("cp1251", "Ноктюрн"),
             ("cp1251", "DJ Smash feat. Somebody - Волна (radio edit)"),
@@ -87,22 +90,21 @@ mod tests {
             ("latin1", "Beyoncé"),
             ("latin1", "Die Ärzte – Männer"),
         ] {
-            assert_eq!(to_text(&named(name.as_bytes()).unwrap().encode(title).0, None), title);
+            assert_eq!(to_text(&by_label(name.as_bytes()).unwrap().encode(title).0, None), title);
         }
     }
 
     #[test]
-    fn utf_8_then_what_is_said_then_the_mounts() {
-        let (greek, russian) = (named(b"cp1253"), named(b"cp1251"));
-        assert_eq!(of("é".as_bytes(), greek, russian), UTF_8);
-        assert_eq!(Some(of(b"\xe1", greek, russian)), greek);
-        assert_eq!(Some(of(b"\xe1", Some(UTF_8), russian)), russian);
-        for (title, said) in [("Björk", "Shift_JIS"), ("Кино", "GBK"), ("花", "EUC-JP"), ("Édith", "EUC-KR")] {
-            assert_eq!(of(title.as_bytes(), named(said.as_bytes()), None), UTF_8, "{title}");
+    fn utf_8_takes_precedence_over_declared_and_mount_charsets() {
+        let (greek, russian) = (by_label(b"cp1253"), by_label(b"cp1251"));
+        assert_eq!(detect("é".as_bytes(), greek, russian), UTF_8);
+        assert_eq!(Some(detect(b"\xe1", greek, russian)), greek);
+        assert_eq!(Some(detect(b"\xe1", Some(UTF_8), russian)), russian);
+        for (title, declared) in [("Björk", "Shift_JIS"), ("Кино", "GBK"), ("花", "EUC-JP"), ("Édith", "EUC-KR")]
+        {
+            assert_eq!(detect(title.as_bytes(), by_label(declared.as_bytes()), None), UTF_8, "{title}");
         }
-        assert_eq!(of(b"\xd0\xbe", named(b"GBK"), None).name(), "GBK");
+        assert_eq!(detect(b"\xd0\xbe", by_label(b"GBK"), None).name(), "GBK");
         assert!(canonical("CP1251").as_deref() == Ok("windows-1251") && canonical("runes").is_err());
     }
 }
-
-//~ named>by_label of>detect said>declared usual>fallback foreign>non_ascii what_nobody_names_is_guessed>undeclared_charset_is_guessed utf_8_then_what_is_said_then_the_mounts>utf_8_takes_precedence_over_declared_and_mount_charsets

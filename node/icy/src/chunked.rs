@@ -36,7 +36,7 @@ pub enum ChunkedError {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Decoded {
     /// The ranges of the input that hold body bytes, in order. No range is empty.
-    pub pieces: Vec<Range<usize>>,
+    pub ranges: Vec<Range<usize>>,
     /// Number of input bytes consumed. This is the whole input unless the body ended.
     pub consumed: usize,
     /// Whether the body ended.
@@ -88,9 +88,9 @@ impl ChunkedDecoder {
         let mut out = Decoded::default();
         while let (Some(byte), false) = (input.get(out.consumed), self.state == State::Ended) {
             if self.state == State::Data {
-                let there = input.len() - out.consumed;
-                let taken = usize::try_from(self.left).map_or(there, |left| left.min(there));
-                out.pieces.push(out.consumed..out.consumed + taken);
+                let available = input.len() - out.consumed;
+                let taken = usize::try_from(self.left).map_or(available, |left| left.min(available));
+                out.ranges.push(out.consumed..out.consumed + taken);
                 out.consumed += taken;
                 self.left -= taken as u64;
                 if self.left == 0 {
@@ -149,20 +149,20 @@ mod tests {
     /// Decodes input `step` bytes at a time. Returns the body, whether it ended, and the number of unread bytes.
     fn decode(input: &[u8], step: usize) -> Result<(Vec<u8>, bool, usize), ChunkedError> {
         let (mut decoder, mut body, mut read) = (ChunkedDecoder::default(), Vec::new(), 0);
-        for piece in input.chunks(step) {
-            let found = decoder.push(piece)?;
-            found.pieces.iter().for_each(|r| body.extend_from_slice(&piece[r.clone()]));
+        for slice in input.chunks(step) {
+            let found = decoder.push(slice)?;
+            found.ranges.iter().for_each(|r| body.extend_from_slice(&slice[r.clone()]));
             read += found.consumed;
             if found.ended {
                 return Ok((body, true, input.len() - read));
             }
-            assert_eq!(found.consumed, piece.len());
+            assert_eq!(found.consumed, slice.len());
         }
         Ok((body, false, 0))
     }
 
     #[test]
-    fn bodies_are_decoded_at_every_cut() {
+    fn bodies_are_decoded_at_every_read_size() {
         let text = b"4\r\nWiki\r\n6;name=\"v\"\r\npedia \r\nE \r\nin \r\n\r\nchunks.\r\n000\r\nX: 1\r\nY: 2\r\n\r\nGET";
         for step in 1..text.len() {
             let (body, ended, _) = decode(text, step).unwrap();
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_are_refused() {
+    fn invalid_encoding_is_rejected() {
         let long_line = format!("5;{}\r\n", "x".repeat(300));
         let long_trailers = format!("0\r\n{}\r\n", "x: 1\r\n".repeat(2000));
         for (input, expected) in [
@@ -197,7 +197,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_was_coded_comes_back(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 1..40), 0..10), step in 1usize..50) {
+        fn encoded_body_round_trips(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 1..40), 0..10), step in 1usize..50) {
             let mut coded = Vec::new();
             for chunk in &chunks {
                 coded.extend(format!("{:x}\r\n", chunk.len()).bytes());
@@ -214,5 +214,3 @@ mod tests {
         }
     }
 }
-
-//~ pieces>ranges there>available piece>slice bodies_are_decoded_at_every_cut>bodies_are_decoded_at_every_read_size faults_are_refused>invalid_encoding_is_rejected what_was_coded_comes_back>encoded_body_round_trips

@@ -51,21 +51,20 @@ impl Client {
     /// Applies the request's `Host` header and, if the peer is a trusted proxy, its forwarding headers.
     ///
     /// `X-Forwarded-For` takes precedence over `Forwarded`. Nearly every proxy sets the former, and passes the latter
-    /// on
-    /// unchanged even if the client forged it.
+    /// on unchanged even if the client forged it.
     #[must_use]
     pub fn with_head(mut self, head: &RequestHead, proxies: &[TrustedProxy]) -> Self {
         self.host = head.header("host").and_then(host);
         if !is_trusted(proxies, self.address.ip()) {
             return self;
         }
-        let (mut proto, mut named, mut hops) = (None, None, 0_usize);
+        let (mut proto, mut forwarded_host, mut hops) = (None, None, 0_usize);
         let is_standard = head.header("x-forwarded-for").is_none();
         // Walk outwards from the nearest hop. Stop at the first untrusted address, which could have forged all earlier
         // entries.
-        for hop in list(head, if is_standard { "forwarded" } else { "x-forwarded-for" }).into_iter().rev() {
+        for hop in header_items(head, if is_standard { "forwarded" } else { "x-forwarded-for" }).into_iter().rev() {
             hops += 1;
-            (proto, named) = (parameter(hop, "proto").or(proto), parameter(hop, "host").or(named));
+            (proto, forwarded_host) = (parameter(hop, "proto").or(proto), parameter(hop, "host").or(forwarded_host));
             let Some(address) = address(parameter(hop, "for").unwrap_or(hop)) else { break };
             self.address = address;
             if !is_trusted(proxies, address.ip()) {
@@ -73,14 +72,16 @@ impl Client {
             }
         }
         // If every proxy appended a value, use the value from the outermost trusted proxy.
-        let outermost = |name| list(head, name).into_iter().rev().take(hops.max(1)).next_back();
-        let (proto, named) = (proto.or(outermost("x-forwarded-proto")), named.or(outermost("x-forwarded-host")));
-        self.is_proxied |= hops > 0 || proto.or(named).is_some();
+        let outermost = |name| header_items(head, name).into_iter().rev().take(hops.max(1)).next_back();
+        let (proto, forwarded_host) =
+            (proto.or(outermost("x-forwarded-proto")), forwarded_host.or(outermost("x-forwarded-host")));
+        self.is_proxied |= hops > 0 || proto.or(forwarded_host).is_some();
         self.is_secure = proto.map_or(self.is_secure, |proto| proto.eq_ignore_ascii_case("https"));
-        self.host = named.and_then(host).or(self.host);
-        let usual = if self.is_secure { 443 } else { 80 };
-        let port =
-            outermost("x-forwarded-port").and_then(|port| port.parse::<u16>().ok()).filter(|port| *port != usual);
+        self.host = forwarded_host.and_then(host).or(self.host);
+        let default_port = if self.is_secure { 443 } else { 80 };
+        let port = outermost("x-forwarded-port")
+            .and_then(|port| port.parse::<u16>().ok())
+            .filter(|port| *port != default_port);
         if let Some((host, port)) =
             self.host.as_mut().filter(|host| host.ends_with(']') || !host.contains(':')).zip(port)
         {
@@ -103,7 +104,7 @@ impl Client {
 }
 
 /// The comma-separated items of all headers with this name.
-fn list<'a>(head: &'a RequestHead, name: &str) -> Vec<&'a str> {
+fn header_items<'a>(head: &'a RequestHead, name: &str) -> Vec<&'a str> {
     head.headers.iter().filter(|(n, _)| n == name).flat_map(|(_, value)| value.split(',')).map(str::trim).collect()
 }
 
@@ -119,9 +120,9 @@ fn address(text: &str) -> Option<SocketAddr> {
 
 /// Validates a host and optional port, because responses echo them.
 fn host(text: &str) -> Option<String> {
-    let is_fit =
+    let is_valid =
         (1..=255).contains(&text.len()) && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-.:[]_".contains(&b));
-    is_fit.then(|| text.to_owned())
+    is_valid.then(|| text.to_owned())
 }
 
 #[cfg(test)]
@@ -130,7 +131,7 @@ mod tests {
     use crate::head::{HeadResult, parse_head};
 
     #[test]
-    fn only_a_trusted_proxys_word_counts() {
+    fn forwarding_headers_are_used_only_from_trusted_proxies() {
         let all = "X-Forwarded-For: 192.0.2.7|X-Forwarded-Proto: https|X-Forwarded-Host: radio.test";
         for (peer, headers, seen) in [
             ("10.0.0.1", all, "192.0.2.7 https://radio.test"),
@@ -163,5 +164,3 @@ mod tests {
         }
     }
 }
-
-//~ list>header_items named>forwarded_host usual>default_port is_fit>is_valid only_a_trusted_proxys_word_counts>forwarding_headers_are_used_only_from_trusted_proxies

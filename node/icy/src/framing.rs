@@ -22,7 +22,7 @@ pub enum Framing {
 impl Framing {
     /// Chooses the framing from a head's `Transfer-Encoding` and `Content-Length`.
     #[must_use]
-    pub fn of(is_chunked: bool, length_bytes: Option<u64>) -> Self {
+    pub fn new(is_chunked: bool, length_bytes: Option<u64>) -> Self {
         match length_bytes {
             _ if is_chunked => Self::Chunked(ChunkedDecoder::default()),
             // libshout sends a length of 0 to mean unknown. No source intends to send an empty stream.
@@ -41,9 +41,9 @@ impl Framing {
     ///
     /// # Errors
     /// The chunked encoding is invalid.
-    pub fn undo(&mut self, raw: &[u8]) -> Result<Vec<Range<usize>>, ChunkedError> {
+    pub fn decode(&mut self, raw: &[u8]) -> Result<Vec<Range<usize>>, ChunkedError> {
         let first = |bytes| std::iter::once(0..bytes).collect();
-        let (pieces, has_ended) = match self {
+        let (ranges, has_ended) = match self {
             Self::Unframed => (first(raw.len()), false),
             Self::Ended => (Vec::new(), true),
             Self::Length(left) => {
@@ -51,13 +51,11 @@ impl Framing {
                 *left -= take as u64;
                 (first(take), *left == 0)
             }
-            Self::Chunked(decoder) => decoder.push(raw).map(|decoded| (decoded.pieces, decoded.ended))?,
+            Self::Chunked(decoder) => decoder.push(raw).map(|decoded| (decoded.ranges, decoded.ended))?,
         };
         if has_ended {
             *self = Self::Ended;
         }
-        Ok(pieces)
+        Ok(ranges)
     }
 }
-
-//~ undo>decode pieces>ranges of>new

@@ -11,7 +11,7 @@ use base64::{
 use crate::charset::to_text;
 
 mod parse;
-pub use parse::{head_from_parts, parse_head, parse_head_in};
+pub use parse::{head_from_parts, parse_head, parse_head_with_charset};
 
 /// Maximum size of a head. hyper and nginx have similar limits, and encoders send less than 1 KiB.
 pub const MAX_HEAD_BYTES: usize = 16 * 1024;
@@ -77,7 +77,7 @@ impl RequestHead {
     /// The first header of this (lower-case) name.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
-        first(&self.headers, name)
+        first_header(&self.headers, name)
     }
 
     /// The first query parameter of this name.
@@ -155,7 +155,7 @@ impl RequestHead {
     /// and `public`.
     #[must_use]
     pub fn ice(&self) -> BTreeMap<String, String> {
-        ice_of(&self.headers)
+        ice_headers(&self.headers)
     }
 
     /// Whether the request has a `Range` header. Live streams ignore the range.
@@ -193,18 +193,18 @@ pub fn basic_authorization(user: impl AsRef<[u8]>, password: impl AsRef<[u8]>) -
 }
 
 /// The value of the first header with this lower-case name.
-pub(crate) fn first<'a>(headers: &'a [(String, String)], name: &str) -> Option<&'a str> {
+pub(crate) fn first_header<'a>(headers: &'a [(String, String)], name: &str) -> Option<&'a str> {
     headers.iter().find(|(n, _)| n == name).map(|(_, v)| v.as_str())
 }
 
 /// The `Content-Type` in lower case, without parameters.
 pub(crate) fn mime_type(headers: &[(String, String)]) -> Option<String> {
-    let said = first(headers, "content-type")?.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
-    (!said.is_empty()).then_some(said)
+    let mime = first_header(headers, "content-type")?.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+    (!mime.is_empty()).then_some(mime)
 }
 
 /// Extracts stream information from request or response headers. See [`RequestHead::ice`].
-pub(crate) fn ice_of(headers: &[(String, String)]) -> BTreeMap<String, String> {
+pub(crate) fn ice_headers(headers: &[(String, String)]) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     for prefix in ["ice-", "icy-"] {
         for (name, value) in headers {
@@ -228,8 +228,12 @@ pub(crate) fn ice_of(headers: &[(String, String)]) -> BTreeMap<String, String> {
 
 /// Truncates `text` to at most `max_chars` characters.
 #[must_use]
-pub fn first_chars(text: &str, most: usize) -> &str {
-    if text.len() <= most { text } else { text.char_indices().nth(most).map_or(text, |(end, _)| &text[..end]) }
+pub fn first_chars(text: &str, max_chars: usize) -> &str {
+    if text.len() <= max_chars {
+        text
+    } else {
+        text.char_indices().nth(max_chars).map_or(text, |(end, _)| &text[..end])
+    }
 }
 
 /// Removes control and bidirectional characters from untrusted text, and truncates it to `limit` bytes at a character
@@ -247,5 +251,3 @@ pub fn bounded_text(text: &str, limit: usize) -> String {
 
 #[cfg(test)]
 mod tests;
-
-//~ first>first_header said>mime ice_of>ice_headers most>max_chars

@@ -32,8 +32,8 @@ pub enum Preamble {
 pub fn preamble(bytes: &[u8]) -> Preamble {
     let begins = |with: &[u8]| bytes.iter().zip(with).all(|(one, other)| one == other);
     let found = match (begins(V1_PREFIX), begins(v2::PROTOCOL_PREFIX)) {
-        (true, _) => text(bytes),
-        (_, true) => binary(bytes),
+        (true, _) => parse_v1(bytes),
+        (_, true) => parse_v2(bytes),
         _ => Preamble::None,
     };
     if found == Preamble::Incomplete && bytes.len() >= HEADER_BYTES_MAX { Preamble::Bad } else { found }
@@ -43,7 +43,7 @@ fn client(address: impl Into<SocketAddr>, to_port: u16, has_tls: bool) -> Option
     Some(Client { is_secure: has_tls || to_port == HTTPS_PORT, is_proxied: true, ..Client::at(address.into()) })
 }
 
-fn text(bytes: &[u8]) -> Preamble {
+fn parse_v1(bytes: &[u8]) -> Preamble {
     let Some(end) = bytes.iter().position(|byte| *byte == b'\n') else { return Preamble::Incomplete };
     let line = Some(&bytes[..=end]).filter(|line| line.is_ascii());
     let client = match line.and_then(|line| v1::Header::try_from(line).ok()).map(|header| header.addresses) {
@@ -55,14 +55,14 @@ fn text(bytes: &[u8]) -> Preamble {
     Preamble::Header(end + 1, client)
 }
 
-fn binary(bytes: &[u8]) -> Preamble {
+fn parse_v2(bytes: &[u8]) -> Preamble {
     let header = match v2::Header::try_from(bytes) {
         Ok(header) => header,
         Err(error) => return if error.is_incomplete() { Preamble::Incomplete } else { Preamble::Bad },
     };
-    let mut more = header.tlvs().map_while(Result::ok);
+    let mut tlvs = header.tlvs().map_while(Result::ok);
     let has_tls =
-        more.any(|tlv| tlv.kind == v2::Type::SSL as u8 && tlv.value.first().is_some_and(|flags| flags & 1 != 0));
+        tlvs.any(|tlv| tlv.kind == v2::Type::SSL as u8 && tlv.value.first().is_some_and(|flags| flags & 1 != 0));
     let client = match header.addresses {
         _ if header.command == v2::Command::Local => None,
         v2::Addresses::IPv4(it) => client((it.source_address, it.source_port), it.destination_port, has_tls),
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_versions_however_they_come() {
+    fn both_versions_are_parsed_incrementally() {
         let second = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x14\xc0\0\x02\x07\x0a\0\0\x01\0\x09\0\x50\x20\0\x05\x01\0\0\0\0";
         for header in [&b"PROXY TCP4 192.0.2.7 10.0.0.1 9 443\r\n"[..], second] {
             assert!((0..header.len()).all(|len| preamble(&header[..len]) == Preamble::Incomplete));
@@ -88,5 +88,3 @@ mod tests {
         assert_eq!((preamble(b"PUT /a"), preamble(b"PROXY TCP4 a b\r\n")), (Preamble::None, Preamble::Bad));
     }
 }
-
-//~ text>parse_v1 binary>parse_v2 more>tlvs both_versions_however_they_come>both_versions_are_parsed_incrementally

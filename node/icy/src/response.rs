@@ -7,29 +7,29 @@ use url::{Position, Url};
 
 use crate::{
     charset::{self, to_text},
-    head::{MAX_HEAD_BYTES, MAX_HEADERS, basic_authorization, first, ice_of, mime_type},
+    head::{MAX_HEAD_BYTES, MAX_HEADERS, basic_authorization, first_header, ice_headers, mime_type},
     target::percent_decode,
 };
 
 /// SHOUTcast's status line starts with this instead of an HTTP version.
 const ICY: &[u8] = b"ICY ";
 /// Replaces [`ICY`] before the response is parsed as HTTP.
-const ICY_AS: &[u8] = b"HTTP/1.0 ";
+const ICY_REPLACEMENT: &[u8] = b"HTTP/1.0 ";
 /// `icy-*` headers that do not describe the programme: framing details, and notices for people who open the stream in a
 /// browser.
-const NOT_ICE: [&str; 4] = ["metaint", "notice1", "notice2", "reset"];
-const BEFORE_URL: &[u8] = b"';StreamUrl='";
-const BEFORE_TITLE: &[u8] = b"StreamTitle='";
+const IGNORED_ICY_HEADERS: [&str; 4] = ["metaint", "notice1", "notice2", "reset"];
+const URL_PREFIX: &[u8] = b"';StreamUrl='";
+const TITLE_PREFIX: &[u8] = b"StreamTitle='";
 
 /// The result of parsing the response bytes received so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AnswerHead {
+pub enum ResponseHeadResult {
     /// More bytes are needed.
     Incomplete,
     /// The head is complete.
-    Whole {
+    Complete {
         /// The parsed head.
-        answer: ForeignAnswer,
+        response: ResponseHead,
         /// Offset of the body in the input.
         body_offset: usize,
     },
@@ -39,18 +39,18 @@ pub enum AnswerHead {
 
 /// The status and headers of a response from another server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ForeignAnswer {
+pub struct ResponseHead {
     /// The HTTP status code.
     pub status: u16,
     /// The headers in order, names in lower case, values trimmed.
     pub headers: Vec<(String, String)>,
 }
 
-impl ForeignAnswer {
+impl ResponseHead {
     /// The first header of this (lower-case) name.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
-        first(&self.headers, name)
+        first_header(&self.headers, name)
     }
 
     /// The MIME type in lower case, without parameters. Empty if the header is missing.
@@ -80,8 +80,8 @@ impl ForeignAnswer {
     /// The stream information from the `ice-*` and `icy-*` headers, in the form of [`crate::head::RequestHead::ice`].
     #[must_use]
     pub fn ice(&self) -> BTreeMap<String, String> {
-        let mut ice = ice_of(&self.headers);
-        ice.retain(|name, _| !NOT_ICE.contains(&name.as_str()));
+        let mut ice = ice_headers(&self.headers);
+        ice.retain(|name, _| !IGNORED_ICY_HEADERS.contains(&name.as_str()));
         ice
     }
 }
@@ -89,36 +89,36 @@ impl ForeignAnswer {
 /// Parses a response head from the start of a connection's bytes. Lenient, because many radio servers do not follow the
 /// standard.
 #[must_use]
-pub fn parse_answer(bytes: &[u8]) -> AnswerHead {
+pub fn parse_response(bytes: &[u8]) -> ResponseHeadResult {
     let window = bytes.get(..MAX_HEAD_BYTES).unwrap_or(bytes);
     let known = window.len().min(ICY.len());
     let is_icy = window.get(..known) == ICY.get(..known) && known > 0;
     if is_icy && known < ICY.len() {
-        return AnswerHead::Incomplete;
+        return ResponseHeadResult::Incomplete;
     }
     let (text, added) = match window.strip_prefix(ICY) {
-        Some(rest) => ([ICY_AS, rest].concat(), ICY_AS.len() - ICY.len()),
+        Some(rest) => ([ICY_REPLACEMENT, rest].concat(), ICY_REPLACEMENT.len() - ICY.len()),
         None => (window.to_vec(), 0),
     };
-    let mut room = [httparse::EMPTY_HEADER; MAX_HEADERS];
-    let mut answer = httparse::Response::new(&mut room);
+    let mut header_slots = [httparse::EMPTY_HEADER; MAX_HEADERS];
+    let mut response = httparse::Response::new(&mut header_slots);
     let read = httparse::ParserConfig::default()
         .allow_spaces_after_header_name_in_responses(true)
         .allow_multiple_spaces_in_response_status_delimiters(true)
         .allow_obsolete_multiline_headers_in_responses(true)
         .ignore_invalid_headers_in_responses(true)
-        .parse_response(&mut answer, &text);
+        .parse_response(&mut response, &text);
     match read {
         Ok(httparse::Status::Complete(len)) => {
             let header = |h: &httparse::Header<'_>| {
                 (h.name.trim().to_ascii_lowercase(), to_text(h.value, None).trim().to_owned())
             };
-            let headers = answer.headers.iter().map(header).collect();
-            let answer = ForeignAnswer { status: answer.code.unwrap_or_default(), headers };
-            AnswerHead::Whole { answer, body_offset: len.saturating_sub(added) }
+            let headers = response.headers.iter().map(header).collect();
+            let response = ResponseHead { status: response.code.unwrap_or_default(), headers };
+            ResponseHeadResult::Complete { response, body_offset: len.saturating_sub(added) }
         }
-        Ok(httparse::Status::Partial) if bytes.len() < MAX_HEAD_BYTES => AnswerHead::Incomplete,
-        _ => AnswerHead::Bad,
+        Ok(httparse::Status::Partial) if bytes.len() < MAX_HEAD_BYTES => ResponseHeadResult::Incomplete,
+        _ => ResponseHeadResult::Bad,
     }
 }
 
@@ -148,46 +148,49 @@ pub fn authorization(url: &Url) -> Option<String> {
 /// Extracts the title from an ICY metadata block (`StreamTitle='…';StreamUrl='…';`) in any charset.
 /// Returns `None` if the block has no `StreamTitle`.
 #[must_use]
-pub fn title_of(block: &[u8], charset: Option<&str>) -> Option<Title> {
-    let find = |text: &[u8], what: &[u8]| text.windows(what.len()).position(|there| there == what);
-    let from = find(block, BEFORE_TITLE)? + BEFORE_TITLE.len();
+pub fn parse_title(block: &[u8], charset: Option<&str>) -> Option<Title> {
+    let find = |text: &[u8], needle: &[u8]| text.windows(needle.len()).position(|window| window == needle);
+    let from = find(block, TITLE_PREFIX)? + TITLE_PREFIX.len();
     let rest = block.get(from..)?;
     let rest = rest.split(|byte| *byte == 0).next().unwrap_or_default();
     // A title may contain `';`. It ends at the next field if there is one, and otherwise at the last `';`.
-    let end = find(rest, b"';Stream").or_else(|| rest.windows(2).rposition(|there| there == b"';"));
+    let end = find(rest, b"';Stream").or_else(|| rest.windows(2).rposition(|window| window == b"';"));
     let (title, after) = rest.split_at_checked(end.unwrap_or(rest.len()))?;
-    let url = after.strip_prefix(BEFORE_URL).and_then(|url| url.get(..find(url, b"';")?)).unwrap_or_default();
-    let usual = charset.and_then(|name| charset::named(name.as_bytes()));
-    Some(Title::new(&to_text(title, usual), &to_text(url, usual)))
+    let url = after.strip_prefix(URL_PREFIX).and_then(|url| url.get(..find(url, b"';")?)).unwrap_or_default();
+    let fallback = charset.and_then(|name| charset::by_label(name.as_bytes()));
+    Some(Title::new(&to_text(title, fallback), &to_text(url, fallback)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn whole(bytes: &[u8]) -> (ForeignAnswer, &[u8]) {
-        match parse_answer(bytes) {
-            AnswerHead::Whole { answer, body_offset } => (answer, &bytes[body_offset..]),
+    fn parse_complete(bytes: &[u8]) -> (ResponseHead, &[u8]) {
+        match parse_response(bytes) {
+            ResponseHeadResult::Complete { response, body_offset } => (response, &bytes[body_offset..]),
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn answers_of_each_kind() {
-        let (answer, body) = whole(
+    fn http_and_icy_responses_are_parsed() {
+        let (response, body) = parse_complete(
             b"ICY 200 OK\r\nicy-notice1:<BR>This stream requires <a href=\"http://x/\">Winamp</a><BR>\r\nicy-name:R\xe4dio\r\n\
               content-type:audio/mpeg\r\nicy-metaint:8192\r\nicy-br:128\r\n\r\n\xff\xfb",
         );
-        assert_eq!((answer.status, answer.metaint_bytes(), body), (200, Some(8192), &b"\xff\xfb"[..]));
-        assert_eq!(answer.content_type(), "audio/mpeg");
-        assert_eq!(answer.ice(), [("bitrate".into(), "128".into()), ("name".into(), "Rädio".into())].into());
-        let (answer, body) = whole(b"HTTP/1.1  302 Found\nLocation : /other\nbroken line\n\nx");
-        assert_eq!((answer.status, answer.header("location"), body), (302, Some("/other"), &b"x"[..]));
+        assert_eq!((response.status, response.metaint_bytes(), body), (200, Some(8192), &b"\xff\xfb"[..]));
+        assert_eq!(response.content_type(), "audio/mpeg");
+        assert_eq!(response.ice(), [("bitrate".into(), "128".into()), ("name".into(), "Rädio".into())].into());
+        let (response, body) = parse_complete(b"HTTP/1.1  302 Found\nLocation : /other\nbroken line\n\nx");
+        assert_eq!((response.status, response.header("location"), body), (302, Some("/other"), &b"x"[..]));
         for part in [&b""[..], b"I", b"ICY", b"ICY 200 OK\r\n", b"HTTP/1.0 200 OK\r\nA: b\r\n"] {
-            assert_eq!(parse_answer(part), AnswerHead::Incomplete, "{part:?}");
+            assert_eq!(parse_response(part), ResponseHeadResult::Incomplete, "{part:?}");
         }
-        assert_eq!(parse_answer(b"\xff\xfb\x90\x44 no head at all"), AnswerHead::Bad);
-        assert_eq!(parse_answer(&[b"HTTP/1.0 200 OK\r\nA: ", &[b'b'; MAX_HEAD_BYTES][..]].concat()), AnswerHead::Bad);
+        assert_eq!(parse_response(b"\xff\xfb\x90\x44 no head at all"), ResponseHeadResult::Bad);
+        assert_eq!(
+            parse_response(&[b"HTTP/1.0 200 OK\r\nA: ", &[b'b'; MAX_HEAD_BYTES][..]].concat()),
+            ResponseHeadResult::Bad
+        );
     }
 
     #[test]
@@ -204,8 +207,8 @@ mod tests {
 
     #[test]
     fn titles() {
-        let title = |block: &[u8]| title_of(block, None).map(|title| title.text().to_owned());
-        let both = title_of(b"StreamTitle='\xdf';StreamUrl='http://x/';", Some("cp1251")).unwrap();
+        let title = |block: &[u8]| parse_title(block, None).map(|title| title.text().to_owned());
+        let both = parse_title(b"StreamTitle='\xdf';StreamUrl='http://x/';", Some("cp1251")).unwrap();
         assert_eq!((both.text(), both.url()), ("Я", "http://x/"));
         assert_eq!(title(b"StreamTitle='A - B';StreamUrl='http://x/?a';\0\0").as_deref(), Some("A - B"));
         assert_eq!(title(b"StreamTitle='Rock 'n'; Roll';\0").as_deref(), Some("Rock 'n’; Roll"));
@@ -215,5 +218,3 @@ mod tests {
         assert_eq!(title(b"StreamUrl='x';"), None);
     }
 }
-
-//~ ICY_AS>ICY_REPLACEMENT NOT_ICE>IGNORED_ICY_HEADERS BEFORE_URL>URL_PREFIX BEFORE_TITLE>TITLE_PREFIX AnswerHead>ResponseHeadResult Whole>Complete ForeignAnswer>ResponseHead parse_answer>parse_response answer>response room>header_slots title_of>parse_title what>needle there>window usual>fallback whole>parse_complete answers_of_each_kind>http_and_icy_responses_are_parsed

@@ -28,7 +28,7 @@ pub const SOURCE_OK: &[u8] = b"HTTP/1.0 200 OK\r\n\r\n";
 
 /// The inputs of [`listener_head`].
 #[derive(Clone, Copy, Debug)]
-pub struct ListenerAnswer<'a> {
+pub struct ListenerResponse<'a> {
     /// The value of the `Date` header.
     pub date: &'a str,
     /// The media type that the source announced. It is served only if it is on the allow-list.
@@ -46,14 +46,14 @@ pub struct ListenerAnswer<'a> {
 /// Builds the response head for a listener's GET or HEAD request. The status is always 200 and there is no length, even
 /// for `Range: bytes=0-`. Icecast does the same, and players expect it of a live stream.
 #[must_use]
-pub fn listener_head(answer: &ListenerAnswer<'_>) -> Response {
-    let ListenerAnswer { date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s } = *answer;
+pub fn listener_head(response: &ListenerResponse<'_>) -> Response {
+    let ListenerResponse { date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s } = *response;
     let mut out = start(200, "OK", "Close", date);
     out.add_headers(&[("Content-Type", media_type::for_listeners(content_type)), ("Accept-Ranges", "none")]);
     out.add_headers(&SANDBOX_HEADERS);
-    out.add_headers(&NOT_CACHED);
-    out.add_header("Access-Control-Expose-Headers", SHOWN_TO_SCRIPTS);
-    let said = |name: &str| ice.get(name).map(String::as_str).filter(|v| !v.is_empty());
+    out.add_headers(&NO_CACHE_HEADERS);
+    out.add_header("Access-Control-Expose-Headers", EXPOSE_HEADERS);
+    let announced = |name: &str| ice.get(name).map(String::as_str).filter(|v| !v.is_empty());
     let set = |value: &'_ Option<String>| value.clone().filter(|v| !v.is_empty());
     let mut icy = |name: &'static str, value: Option<String>| {
         if let Some(value) = value.as_deref().map(clean).filter(|v| !v.is_empty()) {
@@ -61,11 +61,11 @@ pub fn listener_head(answer: &ListenerAnswer<'_>) -> Response {
         }
     };
     icy("icy-br", bitrate_kbit_per_s(ice, bitrate_bits_per_s).map(|rate| rate.to_string()));
-    icy("icy-description", said("description").map(str::to_owned).or_else(|| set(&mount.description)));
-    icy("icy-genre", said("genre").map(str::to_owned).or_else(|| set(&mount.genre)));
-    icy("icy-name", said("name").map(str::to_owned).or_else(|| set(&mount.title)));
-    icy("icy-pub", Some(if mount.public && said("public") != Some("0") { "1" } else { "0" }.to_owned()));
-    icy("icy-url", said("url").map(str::to_owned).or_else(|| set(&mount.url)));
+    icy("icy-description", announced("description").map(str::to_owned).or_else(|| set(&mount.description)));
+    icy("icy-genre", announced("genre").map(str::to_owned).or_else(|| set(&mount.genre)));
+    icy("icy-name", announced("name").map(str::to_owned).or_else(|| set(&mount.title)));
+    icy("icy-pub", Some(if mount.public && announced("public") != Some("0") { "1" } else { "0" }.to_owned()));
+    icy("icy-url", announced("url").map(str::to_owned).or_else(|| set(&mount.url)));
     if icy_metadata {
         icy("icy-metadata", Some("1".to_owned()));
         icy("icy-metaint", Some(METAINT_BYTES.to_string()));
@@ -74,7 +74,7 @@ pub fn listener_head(answer: &ListenerAnswer<'_>) -> Response {
 }
 
 /// Headers that disable caching in proxies and browsers, and allow cross-origin playback.
-const NOT_CACHED: [(&str, &str); 4] = [
+const NO_CACHE_HEADERS: [(&str, &str); 4] = [
     ("Cache-Control", "no-cache, no-store"),
     ("Expires", "Mon, 26 Jul 1997 05:00:00 GMT"),
     ("Pragma", "no-cache"),
@@ -85,12 +85,13 @@ const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
 /// Lets cross-origin scripts read the `icy-*` headers. A script that cannot read `icy-metaint` decodes the metadata as
 /// audio, which causes clicks.
-const SHOWN_TO_SCRIPTS: &str = "icy-br, icy-description, icy-genre, icy-metaint, icy-name, icy-pub, icy-url";
+const EXPOSE_HEADERS: &str = "icy-br, icy-description, icy-genre, icy-metaint, icy-name, icy-pub, icy-url";
 
 /// A stream's bit rate as announced by its source, or else as measured.
 pub fn bitrate_kbit_per_s(ice: &BTreeMap<String, String>, measured_bits_per_s: u64) -> Option<u64> {
-    let said = [ice.get("bitrate").cloned(), audio_info(ice, "bitrate")].into_iter().flatten();
-    said.filter_map(|said| said.parse().ok())
+    let announced = [ice.get("bitrate").cloned(), audio_info(ice, "bitrate")].into_iter().flatten();
+    announced
+        .filter_map(|announced| announced.parse().ok())
         .chain([measured_bits_per_s.saturating_add(500) / 1_000])
         .find(|rate| *rate > 0)
 }
@@ -115,7 +116,7 @@ fn clean(value: &str) -> Cow<'_, str> {
 
 /// Why a source or listener is refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refuse {
+pub enum RefusalReason {
     /// 401: no credentials, or wrong ones.
     Unauthorized,
     /// 403: another source is sending.
@@ -123,21 +124,21 @@ pub enum Refuse {
     /// 404: no such mount.
     UnknownMount,
     /// 404: the mount exists but has no source.
-    SilentMount,
+    NoSource,
     /// 503, with a reason: the node is full, is stopping, or has no quorum to claim the mount.
     Busy(String),
     /// Anything else, with its status (400 to 599) and reason.
     Other(u16, String),
 }
 
-impl Refuse {
+impl RefusalReason {
     /// The HTTP status.
     #[must_use]
     pub fn status(&self) -> u16 {
         match self {
             Self::Unauthorized => 401,
             Self::MountInUse => 403,
-            Self::UnknownMount | Self::SilentMount => 404,
+            Self::UnknownMount | Self::NoSource => 404,
             Self::Busy(_) => 503,
             Self::Other(status, _) => *status,
         }
@@ -150,7 +151,7 @@ impl Refuse {
             Self::Unauthorized => "You need to authenticate with the mount's username and password".into(),
             Self::MountInUse => "Mountpoint in use: another source is sending to it".into(),
             Self::UnknownMount => "The file you requested could not be found: there is no such mount".into(),
-            Self::SilentMount => "The mount exists, but no source is sending to it now; try again later".into(),
+            Self::NoSource => "The mount exists, but no source is sending to it now; try again later".into(),
             Self::Busy(reason) | Self::Other(_, reason) => bounded_text(reason, MAX_VALUE_BYTES),
         }
     }
@@ -158,14 +159,15 @@ impl Refuse {
 
 /// Builds a complete error response. The caller closes the connection after it. `with_body` is false for HEAD.
 #[must_use]
-pub fn refusal(refuse: &Refuse, date: &str, with_body: bool) -> Response {
+pub fn refusal(refuse: &RefusalReason, date: &str, with_body: bool) -> Response {
     // Encoders show the reason phrase to their users, so it matches Icecast's.
-    let phrase = if *refuse == Refuse::MountInUse { "Mountpoint in use" } else { reason_phrase(refuse.status()) };
+    let phrase =
+        if *refuse == RefusalReason::MountInUse { "Mountpoint in use" } else { reason_phrase(refuse.status()) };
     let mut out = start(refuse.status(), phrase, "Close", date);
     match refuse {
-        Refuse::Unauthorized => out.add_header("WWW-Authenticate", format!("Basic realm=\"{SERVER}\"")),
-        Refuse::Busy(_) => out.add_header("Retry-After", RETRY_AFTER_S.to_string()),
-        Refuse::Other(405, _) => out.add_header("Allow", ALLOW),
+        RefusalReason::Unauthorized => out.add_header("WWW-Authenticate", format!("Basic realm=\"{SERVER}\"")),
+        RefusalReason::Busy(_) => out.add_header("Retry-After", RETRY_AFTER_S.to_string()),
+        RefusalReason::Other(405, _) => out.add_header("Allow", ALLOW),
         _ => {}
     }
     finish(out, PLAIN_TEXT, &format!("{}\n", refuse.text()), with_body)
@@ -174,7 +176,7 @@ pub fn refusal(refuse: &Refuse, date: &str, with_body: bool) -> Response {
 /// The response to libshout's `GET /admin/!POKE`: a 400, as in Icecast.
 #[must_use]
 pub fn poke(date: &str) -> Response {
-    refusal(&Refuse::Other(400, "unknown admin command".into()), date, true)
+    refusal(&RefusalReason::Other(400, "unknown admin command".into()), date, true)
 }
 
 const ALLOW: &str = "GET, HEAD, PUT, SOURCE, OPTIONS";
@@ -199,7 +201,7 @@ pub fn metadata(message: &str, date: &str) -> Response {
 }
 
 /// The message that [`metadata`] returns for a successful title update.
-pub const METADATA_TAKEN: &str = "Metadata update successful";
+pub const METADATA_UPDATED: &str = "Metadata update successful";
 
 /// Redirects a listener to another node. Uses 302, the only redirect that Icecast's relays and old players follow.
 #[must_use]
@@ -241,7 +243,7 @@ pub enum Caching {
 /// `is_private` keeps the response to a request with credentials out of shared caches, because a proxy in front of the
 /// node may be checking those credentials.
 #[must_use]
-pub fn head_of_file(
+pub fn file_head(
     date: &str,
     content_type: &'static str,
     length_bytes: Option<usize>,
@@ -260,7 +262,7 @@ pub fn head_of_file(
         (Caching::Never, _) => {
             // Without this header nginx delays a stream until its buffer is full. It also disables nginx's cache.
             out.add_header("X-Accel-Buffering", "no");
-            out.add_headers(&NOT_CACHED);
+            out.add_headers(&NO_CACHE_HEADERS);
             return out;
         }
         (Caching::Briefly, true) => "private, max-age=1",
@@ -286,7 +288,7 @@ fn finish(mut out: Response, mime: &str, body: &str, with_body: bool) -> Respons
     out.add_header("Content-Type", clean(mime).into_owned());
     out.add_header("Content-Length", body.len().to_string());
     out.add_headers(&SANDBOX_HEADERS);
-    out.add_headers(&NOT_CACHED);
+    out.add_headers(&NO_CACHE_HEADERS);
     if with_body {
         out.body = body.into();
     }
@@ -315,5 +317,3 @@ fn reason_phrase(status: u16) -> &'static str {
 
 #[cfg(test)]
 mod tests;
-
-//~ ListenerAnswer>ListenerResponse answer>response said>announced SHOWN_TO_SCRIPTS>EXPOSE_HEADERS NOT_CACHED>NO_CACHE_HEADERS Refuse>RefusalReason SilentMount>NoSource METADATA_TAKEN>METADATA_UPDATED head_of_file>file_head

@@ -110,14 +110,14 @@ pub fn route(head: &RequestHead) -> Route {
 /// than the page.
 #[must_use]
 pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -> Route {
-    let is_own = |path: &str| {
+    let is_built_in = |path: &str| {
         is_built_in_path(path) && !MountName::parse(split_playlist(path).0).is_ok_and(|mount| is_stored(&mount))
     };
     let method = head.method.as_str();
     match table::find(method, &head.path) {
         Some(Handler::Options) => Route::Options,
         _ if method == "CONNECT" || head.path == "*" => bad(400, "this server is not a proxy"),
-        Some(Handler::Source) => source(&head.path, is_own),
+        Some(Handler::Source) => source(&head.path, is_built_in),
         Some(Handler::Poke) => Route::Poke,
         Some(Handler::IcecastLogin) => Route::IcecastLogin,
         Some(Handler::ShoutcastAdmin) if head.parameter("mode") != Some("updinfo") => Route::Http,
@@ -132,8 +132,8 @@ pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -
             | Handler::Page(_)
             | Handler::ShoutcastPage
             | Handler::IcecastAdmin,
-        ) => get(head, method == "HEAD", is_own),
-        None if is_own(&head.path) => Route::Http,
+        ) => get(head, method == "HEAD", is_built_in),
+        None if is_built_in(&head.path) => Route::Http,
         None => bad(405, "only GET, HEAD, PUT, SOURCE and OPTIONS are served here"),
     }
 }
@@ -142,9 +142,9 @@ fn bad(status: u16, reason: impl Into<String>) -> Route {
     Route::Bad { status, reason: reason.into() }
 }
 
-fn source(path: &str, is_own: impl Fn(&str) -> bool) -> Route {
+fn source(path: &str, is_built_in: impl Fn(&str) -> bool) -> Route {
     let (path, passthrough) = strip_stream(path);
-    if is_own(path) || split_playlist(path).1.is_some() {
+    if is_built_in(path) || split_playlist(path).1.is_some() {
         return bad(403, format!("{path} is the server's own path and cannot be a mount; use another name"));
     }
     match mount_name(path) {
@@ -153,9 +153,9 @@ fn source(path: &str, is_own: impl Fn(&str) -> bool) -> Route {
     }
 }
 
-fn get(head: &RequestHead, head_only: bool, is_own: impl Fn(&str) -> bool) -> Route {
+fn get(head: &RequestHead, head_only: bool, is_built_in: impl Fn(&str) -> bool) -> Route {
     let (path, passthrough) = strip_stream(&head.path);
-    if is_own(path) {
+    if is_built_in(path) {
         return if passthrough { bad(404, "the file you requested could not be found") } else { Route::Http };
     }
     let (stem, kind) = split_playlist(path);
@@ -217,5 +217,3 @@ fn mount_name(path: &str) -> Result<MountName, String> {
 
 #[cfg(test)]
 mod tests;
-
-//~ is_own>is_built_in

@@ -1,8 +1,7 @@
 //! Control messages between a node and a sender (`radioctl send`), which is a source that numbers its frames.
 //!
 //! The sender makes a source request with an `Upgrade` header. After the 101 response the sender writes frames, and the
-//! node writes
-//! [`Report`]s, one line of JSON each.
+//! node writes [`Report`]s, one line of JSON each.
 
 use std::{collections::BTreeMap, fmt::Write, net::SocketAddr};
 
@@ -15,11 +14,11 @@ use crate::{
 };
 
 /// Interval between reports. Missing reports are the only sign that a node has lost power.
-pub const REPORT_EVERY_MS: u64 = 100;
+pub const REPORT_INTERVAL_MS: u64 = 100;
 /// Maximum length of a report line.
 pub const REPORT_BYTES_MAX: usize = 16 * 1024;
 /// The response to an accepted sender.
-pub const SWITCHED: &[u8] =
+pub const SWITCHING_PROTOCOLS: &[u8] =
     b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: autoradio-send/1\r\n\r\n";
 /// Maximum number of node addresses in a report. In IPv4 and IPv6, this covers more nodes than a cluster can lose while
 /// keeping its majority.
@@ -43,7 +42,7 @@ impl SenderOptions {
 
     /// The options of a request.
     #[must_use]
-    pub fn of(head: &RequestHead) -> Self {
+    pub fn from_head(head: &RequestHead) -> Self {
         let [is_live, is_resumed, needs_majority] =
             Self::TOKENS.map(|token| head.has_token("autoradio-options", token));
         Self { is_live, is_resumed, needs_majority }
@@ -94,7 +93,7 @@ impl Request<'_> {
             head += &format!("Autoradio-Options: {}\r\n", self.options.header_value());
         }
         for (name, value) in self.ice {
-            let _is_a_string = write!(head, "Ice-{}: {}\r\n", clean(name), clean(value));
+            let _infallible = write!(head, "Ice-{}: {}\r\n", clean(name), clean(value));
         }
         head + "\r\n"
     }
@@ -121,8 +120,7 @@ pub fn sender_of(head: &RequestHead) -> Option<SenderTurn> {
 #[serde(default)]
 pub struct Report {
     /// The sequence number of the first chunk that the node lacks. The first report takes it from the mount log, and
-    /// has `None` if the
-    /// log holds nothing from this sender.
+    /// has `None` if the log holds nothing from this sender.
     #[serde(skip_serializing_if = "is_default")]
     pub next: Option<u64>,
     /// Chunks below this number arrived while another source was on air, and must not be sent again.
@@ -160,7 +158,7 @@ impl Report {
 
     /// Parses one line of JSON. Returns `None` if it is not a valid report.
     #[must_use]
-    pub fn of_line(line: &[u8]) -> Option<Self> {
+    pub fn from_line(line: &[u8]) -> Option<Self> {
         serde_json::from_slice(line).ok()
     }
 }
@@ -189,7 +187,7 @@ mod tests {
     use crate::head::{HeadResult, parse_head};
 
     #[test]
-    fn a_senders_request_is_a_sources_that_is_never_redirected() {
+    fn sender_request_is_a_source_request_on_the_stream_path() {
         let (mount, sender) = (MountName::parse("/live.mp3").unwrap(), SenderTurn { id: u64::MAX - 1, turn: 3 });
         let ice = BTreeMap::from([("name".to_owned(), "Night\r\nHost: other".to_owned())]);
         let login = ("anna", "pass:word");
@@ -202,18 +200,16 @@ mod tests {
         };
         assert_eq!((head(&text).method.as_str(), head(&text).path.as_str()), ("PUT", "/_stream/live.mp3"));
         assert_eq!(sender_of(&head(&text)), Some(sender));
-        assert_eq!(SenderOptions::of(&head(&text)), options);
+        assert_eq!(SenderOptions::from_head(&head(&text)), options);
         assert_eq!(head(&text).basic_auth(), Some(("anna".into(), "pass:word".into())));
         assert_eq!(head(&text).ice()["name"], "NightHost: other");
         assert_eq!(sender_of(&head(&text.replace("send/1", "send/2"))), None);
     }
 
     #[test]
-    fn reports_are_short_and_bear_what_later_versions_add() {
+    fn reports_omit_defaults_and_ignore_unknown_fields() {
         let report = Report { next: Some(0), ..Report::default() };
         assert_eq!(report.line(), b"{\"next\":0}\n");
-        assert_eq!(Report::of_line(br#"{"next":0,"later":[1]}"#), Some(report));
+        assert_eq!(Report::from_line(br#"{"next":0,"later":[1]}"#), Some(report));
     }
 }
-
-//~ REPORT_EVERY_MS>REPORT_INTERVAL_MS SWITCHED>SWITCHING_PROTOCOLS of>from_head of_line>from_line _is_a_string>_infallible a_senders_request_is_a_sources_that_is_never_redirected>sender_request_is_a_source_request_on_the_stream_path reports_are_short_and_bear_what_later_versions_add>reports_omit_defaults_and_ignore_unknown_fields

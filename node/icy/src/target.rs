@@ -18,7 +18,7 @@ pub(crate) struct Target {
 ///
 /// # Errors
 /// The target is invalid. The error is a short message for the client.
-pub(crate) fn parse_target(raw: &[u8], usual: Option<&'static Encoding>) -> Result<Target, &'static str> {
+pub(crate) fn parse_target(raw: &[u8], fallback: Option<&'static Encoding>) -> Result<Target, &'static str> {
     if raw == b"*" {
         return Ok(Target { path: "*".into(), query: Vec::new() });
     }
@@ -34,7 +34,7 @@ pub(crate) fn parse_target(raw: &[u8], usual: Option<&'static Encoding>) -> Resu
     if path.chars().any(char::is_control) {
         return Err("the path has control characters");
     }
-    Ok(Target { path, query: if query.is_empty() { Vec::new() } else { parse_query(query, usual) } })
+    Ok(Target { path, query: if query.is_empty() { Vec::new() } else { parse_query(query, fallback) } })
 }
 
 /// Strips a leading `http://host`. Servers must accept the absolute form (RFC 9112 §3.2.2).
@@ -76,27 +76,26 @@ pub fn percent_encode(text: &str, plain: &[u8]) -> String {
 }
 
 /// Splits a query at `&` and decodes `+` and `%XX`. An invalid escape is kept as it is, because some encoders send
-/// titles with a
-/// bare `%`. The `charset` parameter selects the charset of titles that are not UTF-8.
-fn parse_query(raw: &[u8], usual: Option<&'static Encoding>) -> Vec<(String, String)> {
+/// titles with a bare `%`. The `charset` parameter selects the charset of titles that are not UTF-8.
+fn parse_query(raw: &[u8], fallback: Option<&'static Encoding>) -> Vec<(String, String)> {
     let pairs: Vec<(Vec<u8>, Vec<u8>)> = raw
         .split(|b| *b == b'&')
-        .filter(|piece| !piece.is_empty())
+        .filter(|pair| !pair.is_empty())
         .take(MAX_QUERY_PARAMETERS)
-        .map(|piece| {
-            let at = piece.iter().position(|b| *b == b'=').unwrap_or(piece.len());
-            let (name, value) = piece.split_at(at);
+        .map(|pair| {
+            let at = pair.iter().position(|b| *b == b'=').unwrap_or(pair.len());
+            let (name, value) = pair.split_at(at);
             (decode_form(name), decode_form(value.get(1..).unwrap_or_default()))
         })
         .collect();
-    let said = pairs.iter().find(|(name, _)| name == b"charset").and_then(|(_, value)| charset::named(value));
+    let declared = pairs.iter().find(|(name, _)| name == b"charset").and_then(|(_, value)| charset::by_label(value));
     let is_title = |name: &[u8]| matches!(name, b"song" | b"artist" | b"title");
     // Charset detection is more reliable on artist and title together.
     let words: Vec<&[u8]> = pairs.iter().filter(|(name, _)| is_title(name)).map(|(_, value)| &value[..]).collect();
-    let of_title = charset::of(&words.join(&b' '), said, usual);
+    let title_charset = charset::detect(&words.join(&b' '), declared, fallback);
     let text = |name, value| match is_title(name) {
-        true => of_title.decode_with_bom_removal(value).0.into_owned(),
-        false => to_text(value, usual),
+        true => title_charset.decode_with_bom_removal(value).0.into_owned(),
+        false => to_text(value, fallback),
     };
     pairs.iter().map(|(name, value)| (to_text(name, None), text(name, value))).collect()
 }
@@ -154,5 +153,3 @@ mod tests {
         }
     }
 }
-
-//~ usual>fallback said>declared piece>pair of_title>title_charset

@@ -17,7 +17,7 @@ impl Xml {
 
     /// Writes an element with an optional attribute. `fill` writes the content.
     pub fn element(&mut self, name: &str, attribute: Option<(&str, &str)>, fill: impl FnOnce(&mut Self)) {
-        let attribute = attribute.map(|(key, value)| format!(" {key}=\"{}\"", escape(allowed(value))));
+        let attribute = attribute.map(|(key, value)| format!(" {key}=\"{}\"", escape(strip_invalid_chars(value))));
         self.0.extend(["<", name, attribute.as_deref().unwrap_or_default(), ">"]);
         fill(self);
         self.0.extend(["</", name, ">"]);
@@ -25,12 +25,12 @@ impl Xml {
 
     /// Writes an element that contains only text.
     pub fn text(&mut self, name: &str, value: impl Display) {
-        self.element(name, None, |xml| xml.0.push_str(&partial_escape(allowed(&value.to_string()))));
+        self.element(name, None, |xml| xml.0.push_str(&partial_escape(strip_invalid_chars(&value.to_string()))));
     }
 }
 
 /// Removes characters that XML cannot represent, so that one listener's `User-Agent` cannot break the page.
-fn allowed(text: &str) -> String {
+fn strip_invalid_chars(text: &str) -> String {
     text.replace(|c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'), "")
 }
 
@@ -39,10 +39,10 @@ pub const XML: &str = "text/xml; charset=utf-8";
 
 /// Icecast's `iceresponse` document, which reports whether an admin command succeeded.
 #[must_use]
-pub fn response(message: &str, is_done: bool) -> String {
+pub fn response(message: &str, is_success: bool) -> String {
     Xml::document("iceresponse", |xml| {
         xml.text("message", message);
-        xml.text("return", u8::from(is_done));
+        xml.text("return", u8::from(is_success));
     })
 }
 
@@ -51,11 +51,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_text_becomes_markup() {
+    fn text_is_escaped() {
         let page =
             Xml::document("a", |xml| xml.element("b", Some(("c", "\"&")), |xml| xml.text("d", "</d>\0\u{ffff}é")));
         assert!(page.ends_with("<a><b c=\"&quot;&amp;\"><d>&lt;/d&gt;é</d></b></a>\n"), "{page}");
     }
 }
-
-//~ allowed>strip_invalid_chars is_done>is_success no_text_becomes_markup>text_is_escaped

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Cut,
-    sync::{Codec, Found, FrameScanner, Header, channels_name},
+    sync::{Codec, FrameScanner, Header, HeaderMatch, channels_name},
 };
 
 #[cfg(test)]
@@ -26,14 +26,14 @@ const CHANNELS: [u8; 8] = [0, 1, 2, 3, 4, 5, 6, 8];
 pub(crate) struct Adts;
 
 impl Codec for Adts {
-    fn header(bytes: &[u8]) -> Found {
+    fn header(bytes: &[u8]) -> HeaderMatch {
         if let Some(header) = bytes.first_chunk::<HEADER_BYTES>() {
-            return parse(*header).map_or(Found::Nothing, Found::Header);
+            return parse(*header).map_or(HeaderMatch::Nothing, HeaderMatch::Header);
         }
         match bytes {
-            [] | [0xff] => Found::NeedMore,
-            [0xff, second, ..] if second & 0xf6 == 0xf0 => Found::NeedMore,
-            _ => Found::Nothing,
+            [] | [0xff] => HeaderMatch::NeedMore,
+            [0xff, second, ..] if second & 0xf6 == 0xf0 => HeaderMatch::NeedMore,
+            _ => HeaderMatch::Nothing,
         }
     }
 }

@@ -40,7 +40,7 @@ impl Container {
     /// Whether ICY metadata may be inserted. Ogg and WebM carry their own titles, and players would decode ICY blocks
     /// as media.
     #[must_use]
-    pub fn takes_icy(self) -> bool {
+    pub fn supports_icy(self) -> bool {
         !matches!(self, Self::Ogg | Self::WebM)
     }
 
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stream_goes_on_under_another_name_of_its_container() {
+    fn aliases_of_a_container_are_the_same_stream() {
         for (one, other, same) in [
             ("application/ogg", "audio/ogg", true),
             ("audio/mpeg", "audio/mp3", true),
@@ -68,5 +68,3 @@ mod tests {
         }
     }
 }
-
-//~ takes_icy>supports_icy a_stream_goes_on_under_another_name_of_its_container>aliases_of_a_container_are_the_same_stream

@@ -9,7 +9,7 @@ use crate::{
     adts::Adts,
     mp3::MpegAudio,
     ogg::{self, Codec},
-    sync::{Codec as _, Found},
+    sync::{Codec as _, HeaderMatch},
     track::Packet,
     webm::{cluster, setup::Setup},
 };
@@ -75,7 +75,7 @@ impl Demuxer {
 
     fn packed(&mut self, container: Container, data: &Bytes) -> Option<(Arc<Track>, Vec<Packet>)> {
         let is_aac = container == Container::Adts;
-        let Found::Header(header) = (if is_aac { Adts::header(data) } else { MpegAudio::header(data) }) else {
+        let HeaderMatch::Header(header) = (if is_aac { Adts::header(data) } else { MpegAudio::header(data) }) else {
             return None;
         };
         let (codec, config) = match data[..] {

@@ -17,16 +17,16 @@ mod signature;
 mod tests;
 
 /// Consecutive frames needed to override the announced type. Fewer could be a chance match.
-const FRAMES_SURE: usize = 3;
+const CONFIRMING_FRAMES: usize = 3;
 /// How much is buffered before deciding, when an unknown type is announced but the stream starts like a known one. Half
 /// a second at 128 kbit/s.
-const HELD_BYTES_MAX: usize = 8 * 1024;
+const PROBE_BYTES_MAX: usize = 8 * 1024;
 /// A stream is rejected after this many bytes without a frame of any codec.
-const STRANGE_BYTES_MAX: u64 = 64 * 1024;
+const UNRECOGNIZED_BYTES_MAX: u64 = 64 * 1024;
 
 /// Why a source's stream cannot be played.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Unplayable {
+pub enum UnplayableError {
     /// A format that can only be played from its beginning.
     #[error("the source sends {0}, which listeners cannot join mid-stream; send MP3, AAC (ADTS), Ogg, WebM or FLAC")]
     FileFormat(String),
@@ -39,11 +39,12 @@ pub enum Unplayable {
 
 /// Whether the type is specific but has no parser here. Such streams are passed through, because players support more
 /// formats.
-fn is_believed(content_type: &str) -> bool {
-    const ANYTHING: [&str; 4] = ["text/", "image/", "application/octet-stream", "application/x-www-form-urlencoded"];
+fn is_passthrough(content_type: &str) -> bool {
+    const GENERIC_TYPES: [&str; 4] =
+        ["text/", "image/", "application/octet-stream", "application/x-www-form-urlencoded"];
     Container::of_mime(content_type) == Container::Bytes
         && !content_type.is_empty()
-        && !ANYTHING.iter().any(|generic| content_type.starts_with(generic))
+        && !GENERIC_TYPES.iter().any(|generic| content_type.starts_with(generic))
 }
 
 /// The MIME type to use for each container when the source announced a wrong one.
@@ -57,7 +58,7 @@ const TYPES: [(Container, &str); 5] = [
 
 /// The result of format detection.
 #[derive(Debug)]
-pub struct Detected {
+pub struct Detection {
     /// The stream's MIME type. The announced type is kept if it was correct.
     pub content_type: String,
     /// The parser to use for the rest of the stream.
@@ -86,8 +87,8 @@ impl Candidate {
     }
 
     /// Whether this candidate has parsed enough to override the announced type.
-    fn is_sure(&self) -> bool {
-        self.cuts.len() >= FRAMES_SURE || self.cuts.first().is_some_and(|cut| cut.kind == FrameKind::Header)
+    fn is_confirmed(&self) -> bool {
+        self.cuts.len() >= CONFIRMING_FRAMES || self.cuts.first().is_some_and(|cut| cut.kind == FrameKind::Header)
     }
 }
 
@@ -102,7 +103,7 @@ pub struct Detector {
     tag_left: usize,
     /// Bytes of parsed frames needed to confirm the announced type.
     enough_bytes: usize,
-    refused: Option<Unplayable>,
+    refused: Option<UnplayableError>,
 }
 
 impl Detector {
@@ -110,8 +111,8 @@ impl Detector {
     #[must_use]
     pub fn new(content_type: &str) -> Self {
         let container = Container::of_mime(content_type);
-        let says_nothing = container == Container::Bytes && !is_believed(content_type);
-        let (container, content_type) = if says_nothing { TYPES[0] } else { (container, content_type) };
+        let is_generic = container == Container::Bytes && !is_passthrough(content_type);
+        let (container, content_type) = if is_generic { TYPES[0] } else { (container, content_type) };
         let others = TYPES.iter().filter(|(other, _)| *other != container);
         Self {
             announced: Candidate::new(content_type),
@@ -124,23 +125,23 @@ impl Detector {
     }
 
     /// Processes the next bytes, and returns the result once the format is known. Do not call it again after that.
-    pub fn push(&mut self, bytes: &Bytes) -> Option<Detected> {
-        let bytes = self.after_start(bytes).filter(|_| self.refused.is_none())?;
-        self.each(|parser| parser.push(&bytes));
+    pub fn push(&mut self, bytes: &Bytes) -> Option<Detection> {
+        let bytes = self.check_start(bytes).filter(|_| self.refused.is_none())?;
+        self.run_parsers(|parser| parser.push(&bytes));
         self.decide()
     }
 
     /// Returns the best guess after the source has ended.
-    pub fn finish(&mut self) -> Detected {
+    pub fn finish(&mut self) -> Detection {
         let held = self.start.take().unwrap_or_default().freeze();
-        self.each(|parser| [parser.push(&held), parser.finish()].concat());
-        self.decide().unwrap_or_else(|| Self::give(&mut self.announced))
+        self.run_parsers(|parser| [parser.push(&held), parser.finish()].concat());
+        self.decide().unwrap_or_else(|| Self::take_result(&mut self.announced))
     }
 
     /// Returns the reason once the stream is known to be unplayable.
     #[must_use]
-    pub fn unplayable(&self) -> Option<Unplayable> {
-        self.refused.clone().or((self.skipped_bytes() > STRANGE_BYTES_MAX).then_some(Unplayable::NoFrames))
+    pub fn unplayable(&self) -> Option<UnplayableError> {
+        self.refused.clone().or((self.skipped_bytes() > UNRECOGNIZED_BYTES_MAX).then_some(UnplayableError::NoFrames))
     }
 
     /// The number of bytes that even the best parser skipped, excluding leading tags.
@@ -152,7 +153,7 @@ impl Detector {
             .fold(self.announced.parser.skipped_bytes(), u64::min)
     }
 
-    fn each(&mut self, cut: impl Fn(&mut Parser) -> Vec<Cut>) {
+    fn run_parsers(&mut self, cut: impl Fn(&mut Parser) -> Vec<Cut>) {
         for candidate in self.others.iter_mut().chain([&mut self.announced]) {
             let cuts = cut(&mut candidate.parser);
             candidate.take(cuts);
@@ -160,60 +161,61 @@ impl Detector {
     }
 
     /// Skips leading tags and checks the signature. Returns the bytes to pass to the parsers.
-    fn after_start(&mut self, bytes: &Bytes) -> Option<Bytes> {
+    fn check_start(&mut self, bytes: &Bytes) -> Option<Bytes> {
         let Some(start) = &mut self.start else { return Some(bytes.clone()) };
         start.extend_from_slice(bytes);
         loop {
-            let passed = self.tag_left.min(start.len());
-            start.advance(passed);
-            self.tag_left -= passed;
+            let skipped = self.tag_left.min(start.len());
+            start.advance(skipped);
+            self.tag_left -= skipped;
             let Some(tag) = start.first_chunk().and_then(tag_bytes) else { break };
             self.tag_left = tag;
         }
-        let is_believed = is_believed(&self.announced.content_type);
-        let is_own = is_believed && !may_be_known(start);
+        let is_passthrough = is_passthrough(&self.announced.content_type);
+        let is_unrecognized = is_passthrough && !may_be_known(start);
         let found = signature(start).filter(|_| start.len() >= TAG_HEADER_BYTES);
-        match found.or(is_own.then_some(Signature::None))? {
+        match found.or(is_unrecognized.then_some(Signature::None))? {
             Signature::Known(container) => {
                 let is_other = container != Container::of_mime(&self.announced.content_type);
                 let name = TYPES.iter().find(|(known, _)| is_other && *known == container);
-                self.only(name.map(|(_, name)| *name));
+                self.narrow_to(name.map(|(_, name)| *name));
             }
-            Signature::Passes(name) => self.only((!is_believed).then_some(name)),
+            Signature::Passthrough(name) => self.narrow_to((!is_passthrough).then_some(name)),
             Signature::Refused(why) => self.refused = Some(why),
-            Signature::None if is_believed && !is_own => self.enough_bytes = HELD_BYTES_MAX,
+            Signature::None if is_passthrough && !is_unrecognized => self.enough_bytes = PROBE_BYTES_MAX,
             Signature::None => {}
         }
         self.start.take().map(BytesMut::freeze)
     }
 
     /// Narrows the candidates to this type, or to the announced type if `None`.
-    fn only(&mut self, content_type: Option<&str>) {
+    fn narrow_to(&mut self, content_type: Option<&str>) {
         self.others.clear();
         if let Some(content_type) = content_type {
             self.announced = Candidate::new(content_type);
         }
     }
 
-    fn decide(&mut self) -> Option<Detected> {
+    fn decide(&mut self) -> Option<Detection> {
         // The pass-through parser counts all bytes as frames, so its byte count is no evidence.
-        let is_believed = is_believed(&self.announced.content_type);
-        let least = if is_believed { 0 } else { self.announced.bytes };
+        let is_passthrough = is_passthrough(&self.announced.content_type);
+        let bytes_to_beat = if is_passthrough { 0 } else { self.announced.bytes };
         // An unknown video container may embed complete MP3 or AAC frames.
-        let is_video = is_believed && self.announced.content_type.trim().to_ascii_lowercase().starts_with("video/");
-        let is_within = |other: &Candidate| is_video && other.parser.skipped_bytes() > 0;
-        let sure = self.others.iter_mut().filter(|other| other.is_sure() && other.bytes > least && !is_within(other));
-        if let Some(best) = sure.max_by_key(|other| other.bytes) {
-            return Some(Self::give(best));
+        let is_video = is_passthrough && self.announced.content_type.trim().to_ascii_lowercase().starts_with("video/");
+        let is_embedded = |other: &Candidate| is_video && other.parser.skipped_bytes() > 0;
+        let confirmed = self
+            .others
+            .iter_mut()
+            .filter(|other| other.is_confirmed() && other.bytes > bytes_to_beat && !is_embedded(other));
+        if let Some(best) = confirmed.max_by_key(|other| other.bytes) {
+            return Some(Self::take_result(best));
         }
-        (self.announced.bytes >= self.enough_bytes).then(|| Self::give(&mut self.announced))
+        (self.announced.bytes >= self.enough_bytes).then(|| Self::take_result(&mut self.announced))
     }
 
-    fn give(candidate: &mut Candidate) -> Detected {
+    fn take_result(candidate: &mut Candidate) -> Detection {
         let content_type = std::mem::take(&mut candidate.content_type);
         let parser = std::mem::replace(&mut candidate.parser, Parser::raw());
-        Detected { content_type, parser, cuts: std::mem::take(&mut candidate.cuts) }
+        Detection { content_type, parser, cuts: std::mem::take(&mut candidate.cuts) }
     }
 }
-
-//~ FRAMES_SURE>CONFIRMING_FRAMES HELD_BYTES_MAX>PROBE_BYTES_MAX STRANGE_BYTES_MAX>UNRECOGNIZED_BYTES_MAX Unplayable>UnplayableError is_believed>is_passthrough ANYTHING>GENERIC_TYPES Detected>Detection is_sure>is_confirmed says_nothing>is_generic each>run_parsers after_start>check_start passed>skipped is_own>is_unrecognized only>narrow_to is_within>is_embedded sure>confirmed give>take_result least>bytes_to_beat

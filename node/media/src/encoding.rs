@@ -6,7 +6,7 @@
 use crate::Format;
 
 /// Used while the stream's bit rate is unknown.
-const USUAL_KBIT_PER_S: u64 = 128;
+const DEFAULT_KBIT_PER_S: u64 = 128;
 /// Bounds for the measured bit rate, which is unreliable while a source is silent or has just started.
 const KBIT_PER_S: (u64, u64) = (32, 320);
 /// Below this, encoders of surround sound refuse to start or sound bad.
@@ -26,7 +26,7 @@ impl Encoding {
     #[must_use]
     pub fn candidates(format: &Format, bitrate_bits_per_s: u64) -> Vec<Self> {
         let kbit_per_s = match bitrate_bits_per_s {
-            0 => USUAL_KBIT_PER_S,
+            0 => DEFAULT_KBIT_PER_S,
             bits => (bits.saturating_add(4_000) / 8_000 * 8).clamp(KBIT_PER_S.0, KBIT_PER_S.1),
         };
         Self::all(&format.describe(), format.header().unwrap_or_default(), kbit_per_s).unwrap_or_default()
@@ -34,8 +34,8 @@ impl Encoding {
 
     /// Returns default encodings for a mount that has never had a source, based on its file extension.
     #[must_use]
-    pub fn usual(mount: &str) -> Vec<Self> {
-        let described = match mount.rsplit('.').next().unwrap_or_default() {
+    pub fn default_for(mount: &str) -> Vec<Self> {
+        let description = match mount.rsplit('.').next().unwrap_or_default() {
             "ogg" | "oga" => "ogg vorbis 44100 Hz stereo",
             "opus" => "ogg opus 48000 Hz stereo",
             "webm" => "webm opus 48000 Hz stereo",
@@ -43,11 +43,11 @@ impl Encoding {
             "aac" => "aac 44100 Hz stereo",
             _ => "mp3 44100 Hz stereo",
         };
-        Self::all(described, &[], USUAL_KBIT_PER_S).unwrap_or_default()
+        Self::all(description, &[], DEFAULT_KBIT_PER_S).unwrap_or_default()
     }
 
-    fn all(described: &str, header: &[u8], kbit_per_s: u64) -> Option<Vec<Self>> {
-        let (kind, channels) = described.split_once(" Hz ")?;
+    fn all(description: &str, header: &[u8], kbit_per_s: u64) -> Option<Vec<Self>> {
+        let (kind, channels) = description.split_once(" Hz ")?;
         let (kind, rate_hz) = kind.rsplit_once(' ')?;
         let rate_hz: u32 = rate_hz.parse().ok()?;
         let channels: u8 = match channels.split(' ').next()? {
@@ -71,7 +71,9 @@ impl Encoding {
         let encoders = match codec {
             "mp3" | "mpeg/l3" => vec![format!("libmp3lame -b:a {kbit_per_s}k")],
             // ffmpeg has no encoder for layer I. Layer II allows only certain bit rates, and 128 kbit/s at every sample rate.
-            "mp1" | "mp2" | "mpeg/l2" => [kbit_per_s, USUAL_KBIT_PER_S].map(|rate| format!("mp2 -b:a {rate}k")).into(),
+            "mp1" | "mp2" | "mpeg/l2" => {
+                [kbit_per_s, DEFAULT_KBIT_PER_S].map(|rate| format!("mp2 -b:a {rate}k")).into()
+            }
             "aac" | "ac3" | "eac3" => vec![format!("{codec} -b:a {kbit_per_s}k")],
             "opus" => opus(kbit_per_s),
             "vorbis" => vorbis(header),
@@ -109,8 +111,8 @@ fn speex(header: &[u8]) -> String {
 }
 
 /// Returns the `N` bytes at offset `at` from the start of `magic`.
-fn field<const N: usize>(header: &[u8], mark: &[u8], at: usize) -> Option<[u8; N]> {
-    let start = header.windows(mark.len()).position(|bytes| bytes == mark)?;
+fn field<const N: usize>(header: &[u8], magic: &[u8], at: usize) -> Option<[u8; N]> {
+    let start = header.windows(magic.len()).position(|bytes| bytes == magic)?;
     header.get(start + at..)?.first_chunk().copied()
 }
 
@@ -141,7 +143,7 @@ mod tests {
 
     #[test]
     fn nothing_of_a_stream_but_numbers_becomes_an_option() {
-        let first = |described| Encoding::all(described, &[], 64).map(|all| all[0].options.clone());
+        let first = |description| Encoding::all(description, &[], 64).map(|all| all[0].options.clone());
         assert_eq!(
             first("aac 22050 Hz mono").unwrap(),
             "-af aformat=sample_rates=22050:channel_layouts=mono -c:a aac -b:a 64k -f adts"
@@ -151,5 +153,3 @@ mod tests {
         }
     }
 }
-
-//~ USUAL_KBIT_PER_S>DEFAULT_KBIT_PER_S usual>default_for mark>magic described>description

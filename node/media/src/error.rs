@@ -32,12 +32,10 @@ pub enum LogError {
     },
     /// The requested frames have been evicted from the log.
     #[error("the frames after {after:?} are no longer in the log, which starts at {oldest:?}")]
-    Fallen {
+    Evicted {
         /// The position after which frames were requested.
         after: Position,
         /// The oldest frame still in the log.
         oldest: Option<Position>,
     },
 }
-
-//~ Fallen>Evicted

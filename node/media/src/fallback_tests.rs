@@ -126,7 +126,7 @@ fn silence_and_renditions_continue_every_audio_format() {
         let (format, bits_per_s) = (Format::of(&log).unwrap(), log.bitrate_bits_per_s());
         let rendition = Encoding::candidates(&format, bits_per_s).into_iter().find_map(|encoding| {
             let data = tone("stereo", &encoding.options);
-            let fits = format.can_go_on_with(&Format::of_file(encoding.content_type, &data)?);
+            let fits = format.is_compatible_with(&Format::of_file(encoding.content_type, &data)?);
             fits.then(|| cuts(encoding.content_type, &data))
         });
         let rendition = rendition.unwrap_or_else(|| panic!("{case}: no rendition"));

@@ -75,9 +75,9 @@ impl FlacParser {
     /// Consumes one item from the buffer. Returns `None` if more input is needed.
     fn step(&mut self, at_end: bool, cuts: &mut Vec<Cut>) -> Option<()> {
         if self.block_left > 0 {
-            let passed = self.block_left.min(self.buffer.len());
-            self.buffer.advance(passed);
-            self.block_left -= passed;
+            let skipped_now = self.block_left.min(self.buffer.len());
+            self.buffer.advance(skipped_now);
+            self.block_left -= skipped_now;
         } else if self.in_metadata {
             self.block()?;
         } else if self.buffer.starts_with(MAGIC) {
@@ -161,5 +161,3 @@ impl FlacParser {
         (known == longest).then(|| self.skip(known))
     }
 }
-
-//~ passed>skipped_now

@@ -9,7 +9,7 @@ use crate::{
     adts::Adts,
     mp3::MpegAudio,
     ogg::{Codec, streams},
-    sync::{Codec as _, Found},
+    sync::{Codec as _, HeaderMatch},
     webm::setup::Setup,
 };
 
@@ -31,12 +31,12 @@ impl Change {
     pub(crate) fn between(container: Container, before: &Bytes, after: &Bytes) -> Option<Self> {
         match container {
             Container::Ogg => {
-                let (before, after) = (sounds(before), sounds(after));
-                let differs = |by: fn(&Sound) -> &str| !before.iter().map(by).eq(after.iter().map(by));
+                let (before, after) = (stream_formats(before), stream_formats(after));
+                let differs = |by: fn(&StreamFormat) -> &str| !before.iter().map(by).eq(after.iter().map(by));
                 if before == after {
                     return None;
                 }
-                Some(match (differs(Sound::codec), differs(Sound::format)) {
+                Some(match (differs(StreamFormat::codec), differs(StreamFormat::format)) {
                     (true, _) => Self::Stream,
                     (false, true) => Self::Format,
                     (false, false) => Self::Setup,
@@ -60,7 +60,7 @@ impl Change {
 /// Returns a frame's sample rate and, for AAC, its channel count.
 fn frame_format(container: Container, frame: &[u8]) -> Option<(u32, u8)> {
     let is_aac = container == Container::Adts;
-    let Found::Header(header) = (if is_aac { Adts::header(frame) } else { MpegAudio::header(frame) }) else {
+    let HeaderMatch::Header(header) = (if is_aac { Adts::header(frame) } else { MpegAudio::header(frame) }) else {
         return None;
     };
     Some((header.rate_hz, if is_aac { header.channels } else { 0 }))
@@ -91,7 +91,11 @@ impl Chain {
         let setup = match (&header, container) {
             (Some(header), _) if self.header == Some(header.position) => self.setup,
             (Some(header), Container::Ogg) => CRC.checksum(
-                &sounds(&header.data).into_iter().filter_map(|sound| sound.setup).flatten().collect::<Vec<_>>(),
+                &stream_formats(&header.data)
+                    .into_iter()
+                    .filter_map(|stream_format| stream_format.setup)
+                    .flatten()
+                    .collect::<Vec<_>>(),
             ),
             (Some(header), _) => CRC.checksum(&header.data),
             (None, Container::Mp3 | Container::Adts) => {
@@ -104,9 +108,9 @@ impl Chain {
         };
         let format = match &header {
             Some(header) if self.header == Some(header.position) => self.format,
-            Some(header) if container == Container::Ogg => {
-                Some(CRC.checksum(sounds(&header.data).iter().map(Sound::format).collect::<String>().as_bytes()))
-            }
+            Some(header) if container == Container::Ogg => Some(CRC.checksum(
+                stream_formats(&header.data).iter().map(StreamFormat::format).collect::<String>().as_bytes(),
+            )),
             _ => None,
         };
         Self { header: header.map(|header| header.position), setup, format }
@@ -115,13 +119,13 @@ impl Chain {
 
 /// The format of one logical stream in an Ogg header.
 #[derive(PartialEq)]
-struct Sound {
+struct StreamFormat {
     /// For example `vorbis 44100 Hz stereo`.
     format: String,
     setup: Option<Vec<u8>>,
 }
 
-impl Sound {
+impl StreamFormat {
     fn format(&self) -> &str {
         &self.format
     }
@@ -131,9 +135,9 @@ impl Sound {
     }
 }
 
-fn sounds(header: &Bytes) -> Vec<Sound> {
+fn stream_formats(header: &Bytes) -> Vec<StreamFormat> {
     let streams = streams(header).into_iter().filter(|stream| stream.codec != Codec::Skeleton);
-    streams.map(|stream| Sound { format: stream.codec.describe(), setup: stream.setup() }).collect()
+    streams.map(|stream| StreamFormat { format: stream.codec.describe(), setup: stream.setup() }).collect()
 }
 
 #[cfg(test)]
@@ -148,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_title_is_none() {
+    fn new_title_is_not_a_format_change() {
         let between = |after: Bytes| Change::between(Container::Ogg, &opus(2, 0, "a"), &after);
         assert_eq!(between(opus(2, 0, "b")), None);
         assert_eq!(between(opus(2, 9, "a")), Some(Change::Setup));
@@ -156,5 +160,3 @@ mod tests {
         assert_eq!(between(page(2, 0, 7, 0, &[b"something"])), Some(Change::Stream));
     }
 }
-
-//~ Sound>StreamFormat sounds>stream_formats sound>stream_format a_title_is_none>new_title_is_not_a_format_change

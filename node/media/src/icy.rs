@@ -38,22 +38,22 @@ impl IcyInserter {
     /// Returns slices of `audio` interleaved with metadata blocks. A block holds the title if it has changed, and is a
     /// single zero byte otherwise.
     pub fn insert(&mut self, audio: &Bytes, title: Option<&Title>) -> Vec<Bytes> {
-        let mut pieces = Vec::new();
+        let mut chunks = Vec::new();
         let mut at = 0;
         while at < audio.len() {
-            let there = audio.len() - at;
+            let available = audio.len() - at;
             let left = self.left as usize;
-            if there < left {
-                pieces.push(audio.slice(at..));
-                self.left -= u32::try_from(there).expect("the length is less than `left`, which is a u32");
+            if available < left {
+                chunks.push(audio.slice(at..));
+                self.left -= u32::try_from(available).expect("the length is less than `left`, which is a u32");
                 break;
             }
-            pieces.push(audio.slice(at..at + left));
-            pieces.push(self.next_block(title));
+            chunks.push(audio.slice(at..at + left));
+            chunks.push(self.next_block(title));
             at += left;
             self.left = self.metaint;
         }
-        pieces
+        chunks
     }
 
     fn next_block(&mut self, title: Option<&Title>) -> Bytes {
@@ -82,5 +82,3 @@ fn block(title: &Title, had_url: bool) -> Bytes {
     block.resize(1 + units * UNIT_BYTES, 0);
     block.freeze()
 }
-
-//~ pieces>chunks there>available

@@ -127,7 +127,7 @@ impl MountLog {
             return Err(LogError::StaleEpoch { epoch: start.epoch, newest: newest.epoch });
         }
         if self.epoch_start(start.epoch).is_none() {
-            self.forget_empty_epochs();
+            self.drop_empty_epochs();
             let at = self.epochs.partition_point(|known| known.start.epoch < start.epoch);
             self.epochs.insert(at, Epoch::new(start));
         }
@@ -135,7 +135,7 @@ impl MountLog {
     }
 
     /// Drops empty epochs that are already stale, and the oldest ones beyond [`EMPTY_EPOCHS_MAX`].
-    fn forget_empty_epochs(&mut self) {
+    fn drop_empty_epochs(&mut self) {
         let newest = self.newest.map(|newest| newest.epoch);
         self.epochs.retain(|known| known.has_frames() || Some(known.start.epoch) > newest);
         let mut empty = self.epochs.iter().filter(|known| !known.has_frames()).count();
@@ -252,25 +252,25 @@ impl MountLog {
         while self.frames.len() > 1
             && (self.bytes > self.limits.bytes_max || self.timed_us() > self.limits.duration_us_max)
         {
-            self.forget_oldest();
+            self.evict_oldest();
         }
     }
 
-    fn forget_oldest(&mut self) {
-        let Some(gone) = self.frames.pop_oldest() else { return };
-        self.bytes -= cost_bytes(&gone);
-        while self.marks.front().is_some_and(|mark| mark.frame <= gone.position) {
+    fn evict_oldest(&mut self) {
+        let Some(evicted) = self.frames.pop_oldest() else { return };
+        self.bytes -= cost_bytes(&evicted);
+        while self.marks.front().is_some_and(|mark| mark.frame <= evicted.position) {
             self.marks.pop_front();
         }
-        if let Some(epoch) = self.epoch_mut(gone.position.epoch) {
-            epoch.remove(&gone);
+        if let Some(epoch) = self.epoch_mut(evicted.position.epoch) {
+            epoch.remove(&evicted);
         }
-        let (gone_at, oldest) = (gone.position.epoch, self.oldest().map_or(0, |oldest| oldest.epoch));
-        if gone.kind == FrameKind::Header {
+        let (evicted_epoch, oldest) = (evicted.position.epoch, self.oldest().map_or(0, |oldest| oldest.epoch));
+        if evicted.kind == FrameKind::Header {
             // Copy the data, so that the header does not keep its whole block in memory.
-            self.header = Some(Frame { data: Bytes::copy_from_slice(&gone.data), ..gone });
+            self.header = Some(Frame { data: Bytes::copy_from_slice(&evicted.data), ..evicted });
         }
-        if self.container(gone_at) != self.container(oldest) {
+        if self.container(evicted_epoch) != self.container(oldest) {
             // The header belongs to a different container than the remaining frames.
             self.header = None;
         }
@@ -290,5 +290,3 @@ impl MountLog {
         self.epochs.iter().filter_map(Epoch::timed).map(|(_, us)| us).sum()
     }
 }
-
-//~ forget_empty_epochs>drop_empty_epochs forget_oldest>evict_oldest gone>evicted gone_at>evicted_epoch

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Cut,
-    sync::{Codec, Found, FrameScanner, Header, channels_name},
+    sync::{Codec, FrameScanner, Header, HeaderMatch, channels_name},
 };
 
 #[cfg(test)]
@@ -32,20 +32,20 @@ const KEY_MASK: u32 = 0x001e_0c00;
 pub(crate) struct MpegAudio;
 
 impl Codec for MpegAudio {
-    fn header(bytes: &[u8]) -> Found {
+    fn header(bytes: &[u8]) -> HeaderMatch {
         if let Some(header) = bytes.first_chunk::<HEADER_BYTES>() {
-            return parse(u32::from_be_bytes(*header)).map_or(Found::Nothing, Found::Header);
+            return parse(u32::from_be_bytes(*header)).map_or(HeaderMatch::Nothing, HeaderMatch::Header);
         }
         match bytes {
-            [] | [0xff] => Found::NeedMore,
-            [0xff, second, ..] if second & 0xe0 == 0xe0 => Found::NeedMore,
-            _ => Found::Nothing,
+            [] | [0xff] => HeaderMatch::NeedMore,
+            [0xff, second, ..] if second & 0xe0 == 0xe0 => HeaderMatch::NeedMore,
+            _ => HeaderMatch::Nothing,
         }
     }
 
     /// Detects the silent Xing, Info or VBRI frame that LAME and other encoders put first. It holds the file's length
     /// and seek table.
-    fn is_about_file(header: &Header, frame: &[u8]) -> bool {
+    fn is_file_metadata(header: &Header, frame: &[u8]) -> bool {
         if layer(header.key) != 3 {
             return false;
         }
@@ -56,8 +56,8 @@ impl Codec for MpegAudio {
             _ => 17,
         };
         // Encoders disagree on whether a checksum after the header shifts the tag.
-        let places = [(side_info_bytes, 0), (side_info_bytes, 2), (32, 0)];
-        places.into_iter().any(|(zeros, checksum_bytes)| {
+        let layouts = [(side_info_bytes, 0), (side_info_bytes, 2), (32, 0)];
+        layouts.into_iter().any(|(zeros, checksum_bytes)| {
             let start = HEADER_BYTES + checksum_bytes;
             let silent = frame.get(start..start + zeros).is_some_and(|info| info.iter().all(|byte| *byte == 0));
             let name = frame.get(start + zeros..start + zeros + 4);
@@ -148,5 +148,3 @@ impl Mp3Parser {
         self.0.skipped_bytes()
     }
 }
-
-//~ places>layouts

@@ -7,7 +7,7 @@ use crate::{
 
 const TRACK_ID: [u8; 4] = 1u32.to_be_bytes();
 /// The identity transformation matrix.
-const UNITY: [u32; 9] = [0x1_0000, 0, 0, 0, 0x1_0000, 0, 0, 0, 0x4000_0000];
+const IDENTITY_MATRIX: [u32; 9] = [0x1_0000, 0, 0, 0, 0x1_0000, 0, 0, 0, 0x4000_0000];
 const HEAD_BYTES: usize = 8;
 /// Scheme URI of events that carry an ID3 tag (AOM, "Carriage of ID3 Timed Metadata in CMAF").
 const ID3_SCHEME: &[u8] = b"https://aomedia.org/emsg/ID3\0";
@@ -18,7 +18,7 @@ fn boxed(name: &[u8; 4], parts: &[&[u8]]) -> Vec<u8> {
 }
 
 /// Builds a full box, which starts with version and flags in one 32-bit word.
-fn full(name: &[u8; 4], version_and_flags: u32, parts: &[&[u8]]) -> Vec<u8> {
+fn full_box(name: &[u8; 4], version_and_flags: u32, parts: &[&[u8]]) -> Vec<u8> {
     boxed(name, &[&version_and_flags.to_be_bytes(), &parts.concat()])
 }
 
@@ -29,33 +29,33 @@ fn be32(size: usize) -> [u8; 4] {
 
 /// Builds the initialization segment. Returns `None` for Vorbis, which MP4 cannot carry.
 pub(crate) fn init(track: &Track) -> Option<Vec<u8>> {
-    let (rate, matrix) = (track.rate_hz.to_be_bytes(), UNITY.map(u32::to_be_bytes).concat());
-    let none = |name| full(name, 0, &[&[0; 4]]);
-    let entries = full(b"stsd", 0, &[&be32(1), &sample_entry(track)?]);
+    let (rate, matrix) = (track.rate_hz.to_be_bytes(), IDENTITY_MATRIX.map(u32::to_be_bytes).concat());
+    let none = |name| full_box(name, 0, &[&[0; 4]]);
+    let entries = full_box(b"stsd", 0, &[&be32(1), &sample_entry(track)?]);
     let table =
-        boxed(b"stbl", &[&entries, &none(b"stts"), &none(b"stsc"), &full(b"stsz", 0, &[&[0; 8]]), &none(b"stco")]);
-    let in_this_file = boxed(b"dinf", &[&full(b"dref", 0, &[&be32(1), &full(b"url ", 1, &[])])]);
+        boxed(b"stbl", &[&entries, &none(b"stts"), &none(b"stsc"), &full_box(b"stsz", 0, &[&[0; 8]]), &none(b"stco")]);
+    let in_this_file = boxed(b"dinf", &[&full_box(b"dref", 0, &[&be32(1), &full_box(b"url ", 1, &[])])]);
     let media = boxed(
         b"mdia",
         &[
             // The language is "und".
-            &full(b"mdhd", 0, &[&[0; 8], &rate, &[0; 4], &[0x55, 0xc4, 0, 0]]),
-            &full(b"hdlr", 0, &[&[0; 4], b"soun", &[0; 13]]),
+            &full_box(b"mdhd", 0, &[&[0; 8], &rate, &[0; 4], &[0x55, 0xc4, 0, 0]]),
+            &full_box(b"hdlr", 0, &[&[0; 4], b"soun", &[0; 13]]),
             &boxed(b"minf", &[&none(b"smhd"), &in_this_file, &table]),
         ],
     );
     let (full_volume, normal_speed) = ([1, 0], [0, 1, 0, 0]);
-    let head = full(b"tkhd", 3, &[&[0; 8], &TRACK_ID, &[0; 20], &full_volume, &[0; 2], &matrix, &[0; 8]]);
+    let head = full_box(b"tkhd", 3, &[&[0; 8], &TRACK_ID, &[0; 20], &full_volume, &[0; 2], &matrix, &[0; 8]]);
     let movie = boxed(
         b"moov",
         &[
-            &full(
+            &full_box(
                 b"mvhd",
                 0,
                 &[&[0; 8], &rate, &[0; 4], &normal_speed, &full_volume, &[0; 10], &matrix, &[0; 24], &be32(2)],
             ),
             &boxed(b"trak", &[&head, &media]),
-            &boxed(b"mvex", &[&full(b"trex", 0, &[&TRACK_ID, &be32(1), &[0; 12]])]),
+            &boxed(b"mvex", &[&full_box(b"trex", 0, &[&TRACK_ID, &be32(1), &[0; 12]])]),
         ],
     );
     Some([boxed(b"ftyp", &[b"iso6", &[0; 4], b"iso6mp41"]), movie].concat())
@@ -80,7 +80,7 @@ fn sample_entry(track: &Track) -> Option<Vec<u8>> {
         }
         AudioCodec::Flac => {
             bits = ((config.get(12)? & 1) << 4 | config.get(13)? >> 4) + 1;
-            (b"fLaC", full(b"dfLa", 0, &[&[0x80, 0, 0, 34], config]))
+            (b"fLaC", full_box(b"dfLa", 0, &[&[0x80, 0, 0, 34], config]))
         }
     };
     // This field has only 16 bits, so higher rates are halved until they fit. The codec's own box has the real rate.
@@ -94,7 +94,7 @@ fn elementary_stream(object_type: u8, config: &[u8]) -> Vec<u8> {
     let descriptor = |tag: u8, parts: &[&[u8]]| [&[tag, parts.concat().len() as u8][..], &parts.concat()].concat();
     let specific = if config.is_empty() { Vec::new() } else { descriptor(5, &[config]) };
     let decoder = descriptor(4, &[&[object_type, 0x15], &[0; 11], &specific]);
-    full(b"esds", 0, &[&descriptor(3, &[&[0, 1, 0], &decoder, &descriptor(6, &[&[2]])])])
+    full_box(b"esds", 0, &[&descriptor(3, &[&[0, 1, 0], &decoder, &descriptor(6, &[&[2]])])])
 }
 
 /// Converts a packet to an MP4 sample by removing the ADTS header, if any.
@@ -115,13 +115,13 @@ pub(crate) fn fragment(track: &Track, number: u64, start_flicks: u64, packets: &
             b"traf",
             &[
                 // Offsets count from the start of `moof`.
-                &full(b"tfhd", 0x2_0000, &[&TRACK_ID]),
-                &full(b"tfdt", 1 << 24, &[&rescale(start_flicks, track.rate_hz).to_be_bytes()]),
+                &full_box(b"tfhd", 0x2_0000, &[&TRACK_ID]),
+                &full_box(b"tfdt", 1 << 24, &[&rescale(start_flicks, track.rate_hz).to_be_bytes()]),
                 // The flags select a data offset, and a duration and size per sample.
-                &full(b"trun", 0x301, &[&be32(packets.len()), &be32(data_offset), &rows]),
+                &full_box(b"trun", 0x301, &[&be32(packets.len()), &be32(data_offset), &rows]),
             ],
         );
-        boxed(b"moof", &[&full(b"mfhd", 0, &[&(number as u32).to_be_bytes()]), &track])
+        boxed(b"moof", &[&full_box(b"mfhd", 0, &[&(number as u32).to_be_bytes()]), &track])
     };
     [head(head(0).len() + HEAD_BYTES), boxed(b"mdat", &samples)].concat()
 }
@@ -129,8 +129,6 @@ pub(crate) fn fragment(track: &Track, number: u64, start_flicks: u64, packets: &
 /// Builds an event that carries an ID3 tag. It must precede its fragment.
 pub(crate) fn id3_event(track: &Track, number: u64, start_flicks: u64, tag: &[u8]) -> Vec<u8> {
     let (rate, time) = (track.rate_hz.to_be_bytes(), rescale(start_flicks, track.rate_hz).to_be_bytes());
-    let (until_the_next, id) = ([0xff; 4], (number as u32).to_be_bytes());
-    full(b"emsg", 1 << 24, &[&rate, &time, &until_the_next, &id, ID3_SCHEME, b"\0", tag])
+    let (unknown_duration, id) = ([0xff; 4], (number as u32).to_be_bytes());
+    full_box(b"emsg", 1 << 24, &[&rate, &time, &unknown_duration, &id, ID3_SCHEME, b"\0", tag])
 }
-
-//~ full>full_box UNITY>IDENTITY_MATRIX until_the_next>unknown_duration

@@ -9,11 +9,11 @@ use autoradio_text::Title;
 use crate::{AudioCodec, FrameKind, LogError, MountLog, Position, Track, demux::Demuxer, mp4, track::Packet, webm};
 
 /// A chunk ends once its frames reach this size.
-const PIECE_BYTES_MAX: usize = 64 * 1024;
+const CHUNK_BYTES_MAX: usize = 64 * 1024;
 
 /// Up to a few seconds of audio, ready for Media Source Extensions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Piece {
+pub struct Chunk {
     /// The position of the chunk's last frame.
     pub upto: Position,
     /// The MIME type, set on the first chunk of each track. `data` then starts with the initialization segment, if
@@ -31,7 +31,7 @@ pub struct Piece {
 
 /// Reads chunks from a mount log for one listener.
 #[derive(Debug)]
-pub struct PieceReader {
+pub struct ChunkReader {
     /// The next frame to read. It may be an unused position just before that frame.
     next: Position,
     demuxer: Demuxer,
@@ -43,13 +43,13 @@ pub struct PieceReader {
     count: u64,
 }
 
-impl PieceReader {
+impl ChunkReader {
     /// Creates a reader that starts after the frame `after`, which need not have arrived yet. If `after` is `None`,
     /// evicted or outdated, it starts `burst_us` behind the newest frame. Returns `None` if there is no frame to start
     /// at.
     #[must_use]
     pub fn new(log: &MountLog, after: Option<Position>, burst_us: u64, packed: Vec<String>) -> Option<Self> {
-        let next = match after.filter(|after| log.after(Some(*after), 0).is_ok() && !log.is_past(*after)) {
+        let next = match after.filter(|after| log.after(Some(*after), 0).is_ok() && !log.is_outdated(*after)) {
             Some(after) => Position { seq: after.seq.saturating_add(1), ..after },
             None => log.join_point(burst_us)?.first,
         };
@@ -68,13 +68,13 @@ impl PieceReader {
     ///
     /// # Errors
     /// [`LogError::Evicted`] if the next frame is no longer in the log.
-    pub fn next(&mut self, log: &MountLog) -> Result<Option<Piece>, LogError> {
+    pub fn next(&mut self, log: &MountLog) -> Result<Option<Chunk>, LogError> {
         if let Some(seq) = self.next.seq.checked_sub(1) {
             log.after(Some(Position { seq, ..self.next }), 0)?;
         }
-        let (mut sound, mut bytes) = (None::<(Arc<Track>, Vec<Packet>, Position)>, 0);
+        let (mut audio, mut bytes) = (None::<(Arc<Track>, Vec<Packet>, Position)>, 0);
         for frame in log.frames_from(self.next) {
-            if sound.is_some() && (frame.kind == FrameKind::Title || bytes >= PIECE_BYTES_MAX) {
+            if audio.is_some() && (frame.kind == FrameKind::Title || bytes >= CHUNK_BYTES_MAX) {
                 break;
             }
             if frame.kind == FrameKind::Title {
@@ -82,28 +82,28 @@ impl PieceReader {
             }
             let packets =
                 log.container(frame.position.epoch).and_then(|container| self.demuxer.push(container, &frame));
-            match (packets, &mut sound) {
+            match (packets, &mut audio) {
                 (Some((track, _)), Some((before, ..))) if track != *before => break,
                 (Some((_, packets)), Some((_, all, upto))) => {
                     all.extend(packets);
                     *upto = frame.position;
                 }
-                (Some((track, packets)), None) => sound = Some((track, packets, frame.position)),
+                (Some((track, packets)), None) => audio = Some((track, packets, frame.position)),
                 (None, _) => {}
             }
             bytes += frame.data.len();
             self.next = Position { seq: frame.position.seq.saturating_add(1), ..frame.position };
         }
-        Ok(sound.map(|(track, packets, upto)| self.piece(&track, &packets, upto)))
+        Ok(audio.map(|(track, packets, upto)| self.build_chunk(&track, &packets, upto)))
     }
 
-    fn piece(&mut self, track: &Arc<Track>, packets: &[Packet], upto: Position) -> Piece {
+    fn build_chunk(&mut self, track: &Arc<Track>, packets: &[Packet], upto: Position) -> Chunk {
         let is_first = self.track.replace(track.clone()).is_none_or(|before| before != *track);
         let (start_flicks, duration_flicks) = (self.time_flicks, track.duration_flicks(packets));
         self.time_flicks = start_flicks.saturating_add(duration_flicks);
         self.count += 1;
-        let packed = track.codec.packed_type().filter(|packed| self.packed.iter().any(|taken| taken == packed));
-        let (content_type, init, sound) = match (packed, track.codec) {
+        let packed = track.codec.packed_type().filter(|packed| self.packed.iter().any(|accepted| accepted == packed));
+        let (content_type, init, audio) = match (packed, track.codec) {
             (Some(packed), _) => {
                 (packed.to_owned(), None, packets.iter().map(|packet| &packet.data[..]).collect::<Vec<_>>().concat())
             }
@@ -123,10 +123,10 @@ impl PieceReader {
             ),
         };
         let data = match init {
-            Some(init) => [init, sound].concat(),
-            None => sound,
+            Some(init) => [init, audio].concat(),
+            None => audio,
         };
-        Piece {
+        Chunk {
             upto,
             content_type: is_first.then_some(content_type),
             start_flicks,
@@ -136,5 +136,3 @@ impl PieceReader {
         }
     }
 }
-
-//~ PIECE_BYTES_MAX>CHUNK_BYTES_MAX Piece>Chunk PieceReader>ChunkReader piece>build_chunk sound>audio taken>accepted

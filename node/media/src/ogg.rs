@@ -20,15 +20,15 @@ use crate::{Cut, FrameKind};
 pub(crate) use chain::{STREAMS_MAX, Stream, streams};
 pub(crate) use codec::Codec;
 pub(crate) use comments::title_of;
-pub(crate) use page::{Marks, Page, packet_heads, packets, pages};
+pub(crate) use page::{Page, PageFields, packet_heads, packets, pages};
 
-use page::{Found, find};
+use page::{PageMatch, find};
 
 /// Limit on a chain's headers. Vorbis needs 4 KiB, and 1 MB of cover art takes 1.4 MB as a comment. Larger headers are
 /// rebuilt without pictures, because every listener must download them before any audio.
 const HEADER_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// FLAC's limit on the size of a picture. Header data beyond it counts as garbage.
-const LEFT_OUT_BYTES_MAX: usize = 16 * 1024 * 1024;
+const OMITTED_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Limit on the pages (up to 64 KiB each) buffered until the packets that span them are complete. Enough for a 1 MiB
 /// video key frame.
 const HELD_PAGES_MAX: usize = 64;
@@ -77,12 +77,12 @@ struct Audio {
 
 impl Audio {
     fn new(streams: Vec<Stream>) -> Self {
-        let pictures = streams.iter().position(|stream| matches!(stream.codec, Codec::Theora { .. }));
-        let main = pictures.or_else(|| streams.iter().position(|stream| stream.codec.us_of(0).is_some()));
+        let video = streams.iter().position(|stream| matches!(stream.codec, Codec::Theora { .. }));
+        let main = video.or_else(|| streams.iter().position(|stream| stream.codec.us_of(0).is_some()));
         Self { streams, main, end_us: None, held: VecDeque::new(), held_bytes: 0, open: Vec::new() }
     }
 
-    fn has_pictures(&self) -> bool {
+    fn has_video(&self) -> bool {
         self.main_stream().is_some_and(|stream| matches!(stream.codec, Codec::Theora { .. }))
     }
 
@@ -92,14 +92,14 @@ impl Audio {
 
     /// Whether a listener can start at this page. For audio, the page must not start within a packet. For video, it
     /// must start with a key frame (Theora I §7.1: the second bit of the packet is clear).
-    fn joins(&self, page: &Page) -> bool {
+    fn is_join_point(&self, page: &Page) -> bool {
         if page.continued {
             return false;
         }
-        if !self.has_pictures() {
+        if !self.has_video() {
             return true;
         }
-        let first = page.pieces().first().and_then(|piece| piece.data.first().copied());
+        let first = page.packet_parts().first().and_then(|part| part.data.first().copied());
         self.main_stream().is_some_and(|main| main.serial == page.marks.serial)
             && first.is_some_and(|first| first & 0xc0 == 0)
     }
@@ -107,12 +107,12 @@ impl Audio {
     /// Adds a page, and appends any completed frames to `cuts`.
     fn push(&mut self, page: Page, cuts: &mut Vec<Cut>) {
         // A key frame starts a new frame even if other streams have incomplete packets.
-        if self.has_pictures() && self.joins(&page) {
+        if self.has_video() && self.is_join_point(&page) {
             cuts.extend(self.cut());
         }
         let serial = page.marks.serial;
         self.open.retain(|open| *open != serial);
-        if page.open() && !page.marks.eos {
+        if page.ends_mid_packet() && !page.marks.eos {
             self.open.push(serial);
         }
         self.held_bytes += page.data.len();
@@ -124,7 +124,7 @@ impl Audio {
 
     /// Turns the buffered pages into a frame.
     fn cut(&mut self) -> Option<Cut> {
-        let kind = if self.joins(self.held.front()?) { FrameKind::Join } else { FrameKind::Continue };
+        let kind = if self.is_join_point(self.held.front()?) { FrameKind::Join } else { FrameKind::Continue };
         let duration_us = self.duration_us();
         let data = if self.held.len() == 1 {
             self.held.pop_front().map(|page| page.data).unwrap_or_default()
@@ -160,15 +160,15 @@ impl OggParser {
         let mut cuts = Vec::new();
         loop {
             match find(&self.buffer) {
-                Found::Page(len) => {
+                PageMatch::Page(len) => {
                     let page = Page::new(self.buffer.split_to(len).freeze());
                     self.page(page.expect("find() has validated the page"), &mut cuts);
                 }
-                Found::Junk(len) if len > 0 => {
+                PageMatch::Junk(len) if len > 0 => {
                     self.skipped += len as u64;
                     drop(self.buffer.split_to(len));
                 }
-                Found::Junk(_) | Found::Incomplete => return cuts,
+                PageMatch::Junk(_) | PageMatch::Incomplete => return cuts,
             }
         }
     }
@@ -178,12 +178,12 @@ impl OggParser {
     pub(crate) fn finish(&mut self) -> Vec<Cut> {
         self.skipped += self.buffer.len() as u64;
         self.buffer.clear();
-        self.leave();
+        self.discard_chain();
         Vec::new()
     }
 
     /// Discards the current chain and counts its buffered bytes as skipped.
-    fn leave(&mut self) {
+    fn discard_chain(&mut self) {
         let held = match std::mem::take(&mut self.state) {
             State::Idle => 0,
             State::Headers { data, .. } => data.len(),
@@ -211,16 +211,16 @@ impl OggParser {
                     self.skipped += len as u64;
                     return;
                 };
-                let good = stream.take(&page).is_ok();
+                let good = stream.push_page(&page).is_ok();
                 if data.len() <= HEADER_BYTES_MAX {
                     data.extend_from_slice(&page.data);
-                } else if self.left_out > LEFT_OUT_BYTES_MAX {
+                } else if self.left_out > OMITTED_BYTES_MAX {
                     self.skipped += len as u64;
                 } else {
                     self.left_out += len;
                 }
                 if !good {
-                    self.leave();
+                    self.discard_chain();
                 } else if streams.iter().all(Stream::complete) {
                     self.complete(cuts);
                 }
@@ -248,7 +248,7 @@ impl OggParser {
         {
             self.complete(cuts);
         }
-        self.leave();
+        self.discard_chain();
         let data = BytesMut::from(&page.data[..]);
         self.state = State::Headers { streams: vec![Stream::new(page)], data, bos_only: true };
     }
@@ -303,10 +303,8 @@ fn ends_headers(streams: &[Stream], page: &Page) -> bool {
     }
     let Some(stream) = streams.iter().find(|stream| stream.serial == page.marks.serial) else { return false };
     let starts_header = || {
-        let pieces = page.pieces();
-        pieces.first().is_none_or(|piece| !piece.starts || stream.codec.is_header(1, piece.data))
+        let parts = page.packet_parts();
+        parts.first().is_none_or(|part| !part.starts || stream.codec.is_header(1, part.data))
     };
     stream.complete() || !starts_header()
 }
-
-//~ LEFT_OUT_BYTES_MAX>OMITTED_BYTES_MAX has_pictures>has_video pictures>video joins>is_join_point leave>discard_chain piece>part pieces>parts

@@ -21,10 +21,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Cut, Frame, FrameKind, MountLog,
     ogg::{Page, Stream, pages, streams},
-    splice::Joint,
+    splice::SpliceKind,
 };
 
-use logical_stream::Lane;
+use logical_stream::LogicalStream;
 
 /// How many recent serials a new chain avoids, because a listener's player may still remember them.
 const USED_SERIALS_MAX: usize = 64;
@@ -32,10 +32,10 @@ const USED_SERIALS_MAX: usize = 64;
 /// Splices one epoch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct OggSplice {
-    before: Joint,
-    joint: Option<Joint>,
+    before: SpliceKind,
+    joint: Option<SpliceKind>,
     /// The logical streams of the current chain. Empty if there is no chain.
-    lanes: Vec<Lane>,
+    lanes: Vec<LogicalStream>,
     used: VecDeque<u32>,
     /// Whether to pass on a chain that changes only the comments within the epoch.
     titles: bool,
@@ -53,8 +53,8 @@ pub(crate) struct OggSplice {
 
 impl OggSplice {
     /// Creates a splicer that continues `log`. `joint` is the splice kind that the content types suggest.
-    pub(crate) fn new(joint: Joint, log: &MountLog) -> Self {
-        let mut splice = Self { before: joint, titles: true, ..Self::of_one_chain() };
+    pub(crate) fn new(joint: SpliceKind, log: &MountLog) -> Self {
+        let mut splice = Self { before: joint, titles: true, ..Self::single_chain() };
         let header = log.newest().and_then(|newest| log.header_for(newest));
         let headers = log.frames().filter(|frame| frame.kind == FrameKind::Header);
         for stream in headers.chain(header.clone()).flat_map(|frame| streams(&frame.data)) {
@@ -62,23 +62,23 @@ impl OggSplice {
         }
         splice.has_ended =
             log.frames().next_back().is_some_and(|last| last.kind == FrameKind::Continue && is_last_page(&last.data));
-        if let Some(header) = header.filter(|_| joint == Joint::Continued && !splice.has_ended) {
+        if let Some(header) = header.filter(|_| joint == SpliceKind::Continued && !splice.has_ended) {
             let streams = streams(&header.data);
             splice.title = streams.iter().find_map(Stream::title).unwrap_or_default();
-            splice.lanes = streams.into_iter().map(Lane::in_log).collect();
+            splice.lanes = streams.into_iter().map(LogicalStream::in_log).collect();
             let after = |frame: &Frame| frame.position > header.position;
-            let sound = |frame: &Frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
-            for frame in log.frames().filter(after).filter(sound) {
-                splice.each_lane(&pages(&frame.data), Lane::observe);
+            let is_audio = |frame: &Frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
+            for frame in log.frames().filter(after).filter(is_audio) {
+                splice.for_each_stream(&pages(&frame.data), LogicalStream::observe);
             }
         }
         splice
     }
 
     /// Creates a splicer that merges all compatible chains, for players that stop after the first chain.
-    pub(crate) fn of_one_chain() -> Self {
+    pub(crate) fn single_chain() -> Self {
         Self {
-            before: Joint::First,
+            before: SpliceKind::First,
             joint: None,
             lanes: Vec::new(),
             used: VecDeque::new(),
@@ -108,9 +108,9 @@ impl OggSplice {
 
     /// Ends the current chain and begins one whose only comment is this title.
     fn begin_chain(&mut self, title: Title) -> Option<Vec<Cut>> {
-        let sounds: Vec<usize> = (0..self.lanes.len()).filter(|at| !self.lanes[*at].is_index()).collect();
-        let [only] = sounds[..] else { return None };
-        let serial = self.fresh(self.lanes[only].serial_out);
+        let audio_streams: Vec<usize> = (0..self.lanes.len()).filter(|at| !self.lanes[*at].is_index()).collect();
+        let [only] = audio_streams[..] else { return None };
+        let serial = self.unused_serial(self.lanes[only].serial_out);
         let end = self.lanes[only].last_page();
         let pages = self.lanes[only].retitle(&title, serial)?;
         self.remember(serial);
@@ -127,7 +127,7 @@ impl OggSplice {
         }
     }
 
-    fn each_lane(&mut self, pages: &[Page], take: impl Fn(&mut Lane, &[&Page])) {
+    fn for_each_stream(&mut self, pages: &[Page], take: impl Fn(&mut LogicalStream, &[&Page])) {
         for lane in &mut self.lanes {
             let own: Vec<_> = pages.iter().filter(|page| page.marks.serial == lane.serial_in).collect();
             take(lane, &own);
@@ -135,7 +135,7 @@ impl OggSplice {
     }
 
     /// How the epoch joins the previous one. `None` until its first frame or header has arrived.
-    pub(crate) fn joint(&self) -> Option<Joint> {
+    pub(crate) fn joint(&self) -> Option<SpliceKind> {
         self.joint
     }
 
@@ -160,9 +160,9 @@ impl OggSplice {
         let first = self.joint.is_none();
         let matched = self.matched(&new, self.titles && !first);
         self.joint.get_or_insert(match (self.before, &matched) {
-            (Joint::First, _) => Joint::First,
-            (_, Some(_)) => Joint::Continued,
-            (_, None) => Joint::NewChain,
+            (SpliceKind::First, _) => SpliceKind::First,
+            (_, Some(_)) => SpliceKind::Continued,
+            (_, None) => SpliceKind::NewChain,
         });
         if let Some(lanes) = matched {
             self.lanes = lanes;
@@ -174,11 +174,11 @@ impl OggSplice {
         self.title = new.iter().find_map(Stream::title).unwrap_or_default();
         let is_unsafe = self.titles && new.iter().any(Stream::has_unsafe_title);
         for stream in new {
-            let serial = self.fresh(stream.serial);
+            let serial = self.unused_serial(stream.serial);
             self.remember(serial);
-            self.lanes.push(Lane::begin(stream, serial));
+            self.lanes.push(LogicalStream::begin(stream, serial));
         }
-        self.lanes.iter_mut().filter(|_| from_zero).for_each(Lane::restart_time);
+        self.lanes.iter_mut().filter(|_| from_zero).for_each(LogicalStream::restart_time);
         // Players fail on a chain without audio, so a pending title replaces the comments of these headers.
         let retitled = self.retitle().or_else(|| if is_unsafe { self.begin_chain(self.title.clone()) } else { None });
         let header = retitled.unwrap_or_else(|| vec![Cut { data: self.rewrite_header(cut.data), ..cut }]);
@@ -187,23 +187,23 @@ impl OggSplice {
 
     /// Pairs each current logical stream with the new stream that continues it. Returns `None` if the chains are
     /// incompatible.
-    fn matched(&self, new: &[Stream], with_comments: bool) -> Option<Vec<Lane>> {
+    fn matched(&self, new: &[Stream], with_comments: bool) -> Option<Vec<LogicalStream>> {
         let mut old: Vec<_> = self.lanes.iter().filter(|lane| !lane.is_index()).collect();
         let mut lanes = Vec::new();
-        for stream in new.iter().filter(|stream| !Lane::indexes(stream)) {
+        for stream in new.iter().filter(|stream| !LogicalStream::is_skeleton(stream)) {
             let at = old.iter().position(|lane| lane.continues(stream, with_comments))?;
-            lanes.push(old.remove(at).go_on(stream));
+            lanes.push(old.remove(at).continue_with(stream));
         }
-        let common = Lane::common_end_us(&lanes);
+        let common = LogicalStream::common_end_us(&lanes);
         lanes.iter_mut().for_each(|lane| lane.align(common));
         (old.is_empty() && !lanes.is_empty()).then_some(lanes)
     }
 
     /// Returns a serial that no recent chain has used. Decoders treat equal serials as the same stream.
-    fn fresh(&self, serial: u32) -> u32 {
-        let taken = |serial: &u32| !self.used.contains(serial);
+    fn unused_serial(&self, serial: u32) -> u32 {
+        let is_free = |serial: &u32| !self.used.contains(serial);
         // There are more candidates than remembered serials, so one is always free.
-        (0..=USED_SERIALS_MAX as u32 + 1).map(|step| serial.wrapping_add(step)).find(taken).unwrap_or(serial)
+        (0..=USED_SERIALS_MAX as u32 + 1).map(|step| serial.wrapping_add(step)).find(is_free).unwrap_or(serial)
     }
 
     fn rewrite_header(&self, data: Bytes) -> Bytes {
@@ -218,16 +218,16 @@ impl OggSplice {
         let mut pages = pages(&data);
         // Shorten the chain's first audio page. The very first stream passes unchanged.
         if let ([only], 2..) = (&mut self.lanes[..], self.used.len())
-            && let Some(two) = pages.first().and_then(|first| only.opening(first))
+            && let Some(two) = pages.first().and_then(|first| only.split_first_page(first))
         {
             pages.splice(..1, two);
         }
-        self.each_lane(&pages, Lane::start);
+        self.for_each_stream(&pages, LogicalStream::start);
         // The first stream with a known start time sets the time origin for all streams.
-        if let Some(start) = self.lanes.iter().find_map(Lane::start_us) {
+        if let Some(start) = self.lanes.iter().find_map(LogicalStream::start_us) {
             self.lanes.iter_mut().for_each(|lane| lane.set_origin(start));
         }
-        self.lanes.iter_mut().for_each(Lane::settle);
+        self.lanes.iter_mut().for_each(LogicalStream::compute_offset);
         let page = |page: Page| match self.lanes.iter_mut().find(|lane| lane.serial_in == page.marks.serial) {
             Some(lane) => lane.page(&page),
             None => page.data,
@@ -237,7 +237,7 @@ impl OggSplice {
 }
 
 fn is_last_page(data: &Bytes) -> bool {
-    Page::new(data.clone()).is_some_and(|page| page.marks.eos && page.pieces().is_empty())
+    Page::new(data.clone()).is_some_and(|page| page.marks.eos && page.packet_parts().is_empty())
 }
 
 /// Whether `data` is a splicer's EOS page for a stream that these headers did not begin.
@@ -254,5 +254,3 @@ fn joined(mut parts: Vec<Bytes>) -> Bytes {
     parts.iter().for_each(|part| data.extend_from_slice(part));
     data.freeze()
 }
-
-//~ fresh>unused_serial taken>is_free sounds>audio_streams sound>is_audio of_one_chain>single_chain each_lane>for_each_stream

@@ -9,21 +9,21 @@ use crate::{
 
 /// A copy of a mount log that stays one chain while the codec setup is unchanged. Frames keep their original positions.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct OneChain {
+pub struct UnchainedLog {
     log: MountLog,
     splice: OggSplice,
     container: Option<Container>,
     upto: Option<Position>,
 }
 
-impl Default for OneChain {
+impl Default for UnchainedLog {
     fn default() -> Self {
         let log = MountLog::new(LogLimits::default());
-        Self { log, splice: OggSplice::of_one_chain(), container: None, upto: None }
+        Self { log, splice: OggSplice::single_chain(), container: None, upto: None }
     }
 }
 
-impl OneChain {
+impl UnchainedLog {
     /// The rewritten log to serve to listeners.
     #[must_use]
     pub fn log(&self) -> &MountLog {
@@ -33,7 +33,7 @@ impl OneChain {
     /// Copies the frames that were appended to `log` since the last call.
     pub fn follow(&mut self, log: &MountLog) {
         let frames = match log.after(self.upto, usize::MAX) {
-            Err(LogError::Fallen { .. }) => {
+            Err(LogError::Evicted { .. }) => {
                 *self = Self::default();
                 log.after(None, usize::MAX)
             }
@@ -58,28 +58,28 @@ impl OneChain {
         if self.container == container {
             return;
         }
-        (self.container, self.splice) = (container, OggSplice::of_one_chain());
+        (self.container, self.splice) = (container, OggSplice::single_chain());
         let header = log.header_for(frame.position).filter(|header| header.position < frame.position);
-        if let Some(header) = header.and_then(|header| self.made_of(header)) {
+        if let Some(header) = header.and_then(|header| self.rewrite(header)) {
             self.log.set_header(header);
         }
     }
 
     fn push(&mut self, frame: Frame) {
-        if let Some(frame) = self.made_of(frame) {
+        if let Some(frame) = self.rewrite(frame) {
             // Dropped headers leave gaps. The frame cannot be stale, because the original log accepted it.
             let _missing = self.log.append_after_gap(frame);
         }
     }
 
     /// Rewrites a frame. Returns `None` for dropped headers.
-    fn made_of(&mut self, frame: Frame) -> Option<Frame> {
+    fn rewrite(&mut self, frame: Frame) -> Option<Frame> {
         if self.container != Some(Container::Ogg) || frame.kind == FrameKind::Title {
             return Some(frame);
         }
         let Frame { position, kind, duration_us, data } = frame;
-        let made = self.splice.push(Cut { kind, duration_us, data }).into_iter().next()?;
-        Some(Frame { position, kind: made.kind, duration_us: made.duration_us, data: made.data })
+        let rewritten = self.splice.push(Cut { kind, duration_us, data }).into_iter().next()?;
+        Some(Frame { position, kind: rewritten.kind, duration_us: rewritten.duration_us, data: rewritten.data })
     }
 }
 
@@ -106,7 +106,7 @@ mod tests {
     #[test]
     fn songs_are_one_stream() {
         let songs = [opus(7, "First", 3), opus(8, "Second", 4), opus(7, "Third", 2)];
-        let mut one = OneChain::default();
+        let mut one = UnchainedLog::default();
         (1..=3).for_each(|count| one.follow(&log(&songs[..count])));
         let frames: Vec<_> = one.log().frames().collect();
         assert_eq!(frames.iter().filter(|frame| frame.kind == FrameKind::Header).count(), 1);
@@ -118,17 +118,15 @@ mod tests {
     }
 
     #[test]
-    fn who_comes_in_the_middle_of_a_song_has_its_headers() {
+    fn copy_that_starts_mid_song_has_its_headers() {
         let whole = log(&[opus(7, "First", 9)]);
         let mut later = MountLog::new(LogLimits::default());
         later.begin_epoch(whole.epoch_start(1).unwrap().clone()).unwrap();
         later.set_header(whole.frames().next().unwrap());
         whole.frames().skip(4).for_each(|frame| later.append(frame).unwrap());
-        let mut one = OneChain::default();
+        let mut one = UnchainedLog::default();
         one.follow(&later);
         assert_eq!(one.log().frames().count(), later.frames().count());
         assert_eq!(one.log().join_point(u64::MAX), later.join_point(u64::MAX));
     }
 }
-
-//~ OneChain>UnchainedLog made_of>rewrite made>rewritten who_comes_in_the_middle_of_a_song_has_its_headers>copy_that_starts_mid_song_has_its_headers

@@ -17,14 +17,14 @@ use crate::{Container, Cut, FrameKind, MountLog, ogg, webm};
 mod tests;
 
 /// How long unmatched audio is buffered in case a match follows. The burst arrives at line speed, so this can be short.
-const SURE: Duration = Duration::from_millis(500);
+const MATCH_WAIT: Duration = Duration::from_millis(500);
 /// How long duplicate audio is dropped at most. The new server may lag far behind the old one, and a repeat is better
 /// than silence.
-const LIMIT: Duration = Duration::from_secs(3);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 /// Buffer limit: half a minute of MP3 at the highest bit rate, or a few seconds of FLAC.
-const HELD_BYTES_MAX: usize = 2 * 1024 * 1024;
+const BUFFER_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Shorter packets are not matched, because they are silence or could match by chance.
-const TELLING_BYTES: usize = 16;
+const MATCH_BYTES_MIN: usize = 16;
 /// Only the end of a WebM block is compared, because the time code at its start is rewritten.
 const BLOCK_END_BYTES: usize = 64;
 
@@ -33,19 +33,19 @@ const BLOCK_END_BYTES: usize = 64;
 pub struct Overlap {
     container: Container,
     /// The packets that occur exactly once in the log. Repeated packets, such as silence, do not identify a position.
-    heard: BTreeMap<Bytes, bool>,
+    unique_packets: BTreeMap<Bytes, bool>,
     /// The last of the unique packets.
     last: Option<Bytes>,
     /// The log's packets after `last`.
     rest: VecDeque<Bytes>,
     /// Frames buffered until the end of the log is found among them.
-    held: Vec<Cut>,
-    held_bytes: usize,
+    buffered: Vec<Cut>,
+    buffered_bytes: usize,
     /// The number of buffered frames that are known to be in the log.
-    known: usize,
-    known_at: Duration,
+    matched: usize,
+    matched_at: Duration,
     dropped_us: u64,
-    is_open: bool,
+    is_search_done: bool,
 }
 
 impl Overlap {
@@ -53,27 +53,27 @@ impl Overlap {
     #[must_use]
     pub fn new(content_type: &str, log: &MountLog) -> Self {
         let container = Container::of_mime(content_type);
-        let mut it = Self { container, ..Self::default() };
-        for frame in log.frames().filter(|frame| is_sound(frame.kind)) {
+        let mut overlap = Self { container, ..Self::default() };
+        for frame in log.frames().filter(|frame| is_audio(frame.kind)) {
             let start = log.epoch_start(frame.position.epoch);
             if start.is_none_or(|start| Container::of_mime(&start.content_type) != container) {
                 // Audio before a codec change cannot be continued, because decoders have restarted since.
-                (it.heard, it.rest) = Default::default();
+                (overlap.unique_packets, overlap.rest) = Default::default();
                 continue;
             }
-            for piece in pieces(container, &frame.data) {
-                it.heard.entry(piece.clone()).and_modify(|is_once| *is_once = false).or_insert(true);
-                it.rest.push_back(piece);
+            for packet in packets(container, &frame.data) {
+                overlap.unique_packets.entry(packet.clone()).and_modify(|is_once| *is_once = false).or_insert(true);
+                overlap.rest.push_back(packet);
             }
         }
-        it.heard.retain(|piece, is_once| *is_once && piece.len() >= TELLING_BYTES);
-        let last = it.rest.iter().rposition(|piece| it.heard.contains_key(piece));
-        it.last = last.and_then(|last| it.rest.drain(..=last).next_back());
-        if it.last.is_none() {
-            it.is_open = true;
-            it.rest.clear();
+        overlap.unique_packets.retain(|packet, is_once| *is_once && packet.len() >= MATCH_BYTES_MIN);
+        let last = overlap.rest.iter().rposition(|packet| overlap.unique_packets.contains_key(packet));
+        overlap.last = last.and_then(|last| overlap.rest.drain(..=last).next_back());
+        if overlap.last.is_none() {
+            overlap.is_search_done = true;
+            overlap.rest.clear();
         }
-        it
+        overlap
     }
 
     /// Filters frames that arrived `at` after the connection's first bytes. Returns the frames to play.
@@ -83,16 +83,16 @@ impl Overlap {
         }
         let mut new = Vec::new();
         for cut in cuts {
-            if self.is_open {
+            if self.is_search_done {
                 new.extend(self.after_last(cut));
             } else if self.find_last(cut, at) {
-                self.is_open = true;
-                new.extend(self.let_go());
+                self.is_search_done = true;
+                new.extend(self.release());
             }
         }
-        let is_new = self.held.len() > self.known && at >= self.known_at + SURE;
-        let is_over = is_new || at >= LIMIT || self.held_bytes > HELD_BYTES_MAX;
-        if !self.is_open && is_over {
+        let is_new = self.buffered.len() > self.matched && at >= self.matched_at + MATCH_WAIT;
+        let is_over = is_new || at >= SEARCH_TIMEOUT || self.buffered_bytes > BUFFER_BYTES_MAX;
+        if !self.is_search_done && is_over {
             new.extend(self.finish());
         }
         new
@@ -100,9 +100,9 @@ impl Overlap {
 
     /// Stops searching and returns the buffered frames that are not in the log.
     pub fn finish(&mut self) -> Vec<Cut> {
-        self.is_open = true;
+        self.is_search_done = true;
         self.rest.clear();
-        self.let_go()
+        self.release()
     }
 
     /// Duration of the dropped audio, in microseconds.
@@ -114,59 +114,59 @@ impl Overlap {
     /// Whether filtering has finished, so that all further frames pass.
     #[must_use]
     pub fn is_over(&self) -> bool {
-        self.is_open && self.rest.is_empty()
+        self.is_search_done && self.rest.is_empty()
     }
 
     /// Buffers a frame. Returns whether it ends with the log's last unique packet.
     fn find_last(&mut self, cut: Cut, at: Duration) -> bool {
-        let piece = is_sound(cut.kind).then(|| pieces(self.container, &cut.data).pop()).flatten();
-        self.held_bytes += cut.data.len();
-        self.held.push(cut);
-        let Some(piece) = piece.filter(|piece| self.heard.contains_key(piece)) else { return false };
-        (self.known, self.known_at) = (self.held.len(), at);
-        self.last.as_ref() == Some(&piece)
+        let packet = is_audio(cut.kind).then(|| packets(self.container, &cut.data).pop()).flatten();
+        self.buffered_bytes += cut.data.len();
+        self.buffered.push(cut);
+        let Some(packet) = packet.filter(|packet| self.unique_packets.contains_key(packet)) else { return false };
+        (self.matched, self.matched_at) = (self.buffered.len(), at);
+        self.last.as_ref() == Some(&packet)
     }
 
     /// Drops frames that repeat the log's tail after its last unique packet, which is usually silence.
     fn after_last(&mut self, cut: Cut) -> Option<Cut> {
-        if !is_sound(cut.kind) {
+        if !is_audio(cut.kind) {
             return Some(cut);
         }
-        let pieces = pieces(self.container, &cut.data);
-        let is_heard = !self.rest.is_empty() && pieces.iter().zip(&self.rest).all(|(one, other)| one == other);
-        if !is_heard {
+        let packets = packets(self.container, &cut.data);
+        let is_duplicate = !self.rest.is_empty() && packets.iter().zip(&self.rest).all(|(one, other)| one == other);
+        if !is_duplicate {
             self.rest.clear();
             return Some(cut);
         }
-        self.rest.drain(..pieces.len().min(self.rest.len()));
+        self.rest.drain(..packets.len().min(self.rest.len()));
         self.dropped_us += u64::from(cut.duration_us);
         None
     }
 
     /// Empties the buffer. Returns the frames that are not in the log, preceded by their headers.
-    fn let_go(&mut self) -> Vec<Cut> {
-        let mut held = std::mem::take(&mut self.held);
-        let new = held.split_off(self.known.min(held.len()));
-        self.dropped_us += held.iter().map(|cut| u64::from(cut.duration_us)).sum::<u64>();
-        (self.heard, self.held_bytes) = (BTreeMap::new(), 0);
-        held.into_iter().rfind(|cut| cut.kind == FrameKind::Header).into_iter().chain(new).collect()
+    fn release(&mut self) -> Vec<Cut> {
+        let mut buffered = std::mem::take(&mut self.buffered);
+        let new = buffered.split_off(self.matched.min(buffered.len()));
+        self.dropped_us += buffered.iter().map(|cut| u64::from(cut.duration_us)).sum::<u64>();
+        (self.unique_packets, self.buffered_bytes) = (BTreeMap::new(), 0);
+        buffered.into_iter().rfind(|cut| cut.kind == FrameKind::Header).into_iter().chain(new).collect()
     }
 }
 
-fn is_sound(kind: FrameKind) -> bool {
+fn is_audio(kind: FrameKind) -> bool {
     matches!(kind, FrameKind::Join | FrameKind::Continue)
 }
 
 /// Returns the parts of a frame that splicing does not change.
-fn pieces(container: Container, data: &Bytes) -> Vec<Bytes> {
+fn packets(container: Container, data: &Bytes) -> Vec<Bytes> {
     match container {
         Container::Mp3 | Container::Adts => vec![data.clone()],
         Container::Ogg => {
             let pages = ogg::pages(data);
-            let pieces = pages.iter().flat_map(|page| {
-                page.pieces().into_iter().map(|piece| page.data.slice_ref(piece.data)).collect::<Vec<_>>()
+            let packets = pages.iter().flat_map(|page| {
+                page.packet_parts().into_iter().map(|packet| page.data.slice_ref(packet.data)).collect::<Vec<_>>()
             });
-            pieces.collect()
+            packets.collect()
         }
         Container::WebM => {
             let blocks = webm::blocks(data).into_iter();
@@ -177,5 +177,3 @@ fn pieces(container: Container, data: &Bytes) -> Vec<Bytes> {
         Container::Bytes => Vec::new(),
     }
 }
-
-//~ SURE>MATCH_WAIT LIMIT>SEARCH_TIMEOUT HELD_BYTES_MAX>BUFFER_BYTES_MAX TELLING_BYTES>MATCH_BYTES_MIN heard>unique_packets held>buffered held_bytes>buffered_bytes known>matched known_at>matched_at is_open>is_search_done it>overlap is_heard>is_duplicate let_go>release is_sound>is_audio pieces>packets piece>packet

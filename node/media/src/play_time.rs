@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transport_stream_plays_as_its_clock_goes_and_a_jump_is_no_sound() {
+    fn transport_stream_is_timed_by_its_clock_ignoring_jumps() {
         let packet = |tenth: u64| {
             let base = ((tenth * 9_000) << 7).to_be_bytes();
             [&[ts::SYNC, 1, 0, 0x30, 7, 0x10][..], &base[3..], &[0; 177]].concat()
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn ac_3_plays_as_long_as_its_frames_and_what_is_not_known_for_no_time() {
+    fn ac3_is_timed_by_its_frames_and_unknown_formats_count_as_zero() {
         for header in [[0x0b, 0x77, 9, 9, 0x14, 0x40], [0x0b, 0x77, 1, 0x7f, 0x34, 0x87]] {
             let stream = [&header[..], &[0x55; 762]].concat().repeat(1_000);
             assert!((31.9..=32.001).contains(&seconds(&stream)), "{}", seconds(&stream));
@@ -115,10 +115,8 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn no_bytes_panic(first in proptest::sample::select(&[ts::SYNC, 0x0b][..]), rest: Vec<u8>) {
+        fn arbitrary_bytes_never_panic(first in proptest::sample::select(&[ts::SYNC, 0x0b][..]), rest: Vec<u8>) {
             seconds(&[vec![first, 0x77], rest].concat().repeat(4));
         }
     }
 }
-
-//~ a_transport_stream_plays_as_its_clock_goes_and_a_jump_is_no_sound>transport_stream_is_timed_by_its_clock_ignoring_jumps ac_3_plays_as_long_as_its_frames_and_what_is_not_known_for_no_time>ac3_is_timed_by_its_frames_and_unknown_formats_count_as_zero no_bytes_panic>arbitrary_bytes_never_panic

@@ -64,9 +64,9 @@ impl Format {
     /// [`Format::describe`], or the MIME type of a stream that is not parsed. For messages.
     #[must_use]
     pub fn name(&self) -> String {
-        let described = self.describe();
-        if !described.is_empty() {
-            return described;
+        let description = self.describe();
+        if !description.is_empty() {
+            return description;
         }
         self.content_type.chars().take_while(|c| c.is_ascii_graphic() && *c != ';').take(NAME_CHARS_MAX).collect()
     }
@@ -77,7 +77,7 @@ impl Format {
 
     /// Whether every player can switch from this format to `other` without reconnecting.
     #[must_use]
-    pub fn can_go_on_with(&self, other: &Self) -> bool {
+    pub fn is_compatible_with(&self, other: &Self) -> bool {
         if !Container::same_stream(&self.content_type, &other.content_type) {
             return false;
         }
@@ -101,9 +101,9 @@ fn format(log: &MountLog, content_type: &str) -> String {
 
 /// Returns the parser's description without the bit rate, which may change at any frame.
 fn without_bit_rate(parser: &Parser) -> String {
-    let described = parser.describe();
-    let without = described.strip_suffix(" kbit/s").and_then(|described| described.rsplit_once(' '));
-    without.map_or(described.as_str(), |(codec, _)| codec).to_owned()
+    let description = parser.describe();
+    let without = description.strip_suffix(" kbit/s").and_then(|description| description.rsplit_once(' '));
+    without.map_or(description.as_str(), |(codec, _)| codec).to_owned()
 }
 
 #[cfg(test)]
@@ -123,11 +123,11 @@ mod tests {
 
     fn can_follow(before: &MountLog, after: &MountLog) -> bool {
         let of = |log| Format::of(log).expect("the log has frames");
-        of(before).can_go_on_with(&of(after))
+        of(before).is_compatible_with(&of(after))
     }
 
     #[test]
-    fn the_same_codec_rate_and_channels() {
+    fn compatibility_needs_the_same_codec_rate_and_channels() {
         let mp3 = |rate: u8, channels: u8, len: usize| {
             let frame = [&[0xff, 0xfb, rate, channels][..], &vec![0x55; len - 4]].concat();
             log("audio/mpeg", &frame.repeat(6).into())
@@ -139,5 +139,3 @@ mod tests {
         assert_eq!(Format::of(&MountLog::new(LogLimits::default())), None);
     }
 }
-
-//~ can_go_on_with>is_compatible_with described>description the_same_codec_rate_and_channels>compatibility_needs_the_same_codec_rate_and_channels

@@ -88,8 +88,8 @@ impl PlayoutClock {
     }
 
     /// Caps the deficit at `max`. Players that ran dry have paused, and more audio would only delay them.
-    pub fn limit_deficit(&mut self, now: Duration, most: Duration) {
-        self.end_us = self.end_us.map(|end| end.max(micros(now).saturating_sub(micros(most))));
+    pub fn limit_deficit(&mut self, now: Duration, max: Duration) {
+        self.end_us = self.end_us.map(|end| end.max(micros(now).saturating_sub(micros(max))));
     }
 }
 
@@ -97,10 +97,10 @@ impl PlayoutClock {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlayerBuffer {
     /// The burst's play time, which every player has.
-    pub least: Duration,
+    pub min: Duration,
     /// The burst's play time, extended at low bit rates, where the burst is measured in bytes. Longer gaps are not
     /// refilled.
-    pub most: Duration,
+    pub max: Duration,
     /// The length of the newest frame. Nothing arrives while an encoder fills an Ogg page.
     pub frame: Duration,
 }
@@ -109,7 +109,7 @@ impl PlayerBuffer {
     /// The deficit at which another programme must replace a stalled source, so that no player runs dry.
     #[must_use]
     pub fn stall_limit(self) -> Duration {
-        self.least.saturating_sub(SWITCH_TIME).max(SWITCH_TIME + self.frame)
+        self.min.saturating_sub(SWITCH_TIME).max(SWITCH_TIME + self.frame)
     }
 }
 
@@ -119,9 +119,7 @@ impl PlayerBuffer {
 /// After a partition the subscriber has played another programme for the same time. It lacks only the difference of the leads.
 /// If its lead is the higher one, it must be sent nothing until this log has caught up.
 #[must_use]
-pub fn lacked_after_fork(backlog_us: i64, own_lead_us: i64, subscriber_lead_us: i64) -> Option<Duration> {
-    let lacked_us = own_lead_us.saturating_sub(subscriber_lead_us);
-    (backlog_us > lacked_us.saturating_add(FORK_US).max(0)).then(|| duration(lacked_us))
+pub fn missing_after_fork(backlog_us: i64, own_lead_us: i64, subscriber_lead_us: i64) -> Option<Duration> {
+    let missing_us = own_lead_us.saturating_sub(subscriber_lead_us);
+    (backlog_us > missing_us.saturating_add(FORK_US).max(0)).then(|| duration(missing_us))
 }
-
-//~ most>max least>min lacked_after_fork>missing_after_fork lacked_us>missing_us

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Cut, FrameKind};
 
 /// Limit on the frame size, so that a frame fits into one write.
-const PIECE_BYTES_MAX: usize = 16 * 1024;
+const FRAME_BYTES_MAX: usize = 16 * 1024;
 
 /// Turns any bytes into frames without parsing them.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -15,9 +15,9 @@ pub(crate) struct RawParser;
 impl RawParser {
     #[allow(clippy::unused_self, reason = "same signature as the other parsers")]
     pub(crate) fn push(&mut self, bytes: &Bytes) -> Vec<Cut> {
-        let piece = |at: usize| bytes.slice(at..bytes.len().min(at + PIECE_BYTES_MAX));
+        let chunk = |at: usize| bytes.slice(at..bytes.len().min(at + FRAME_BYTES_MAX));
         let cut = |data| Cut { kind: FrameKind::Join, duration_us: 0, data };
-        (0..bytes.len()).step_by(PIECE_BYTES_MAX).map(|at| cut(piece(at))).collect()
+        (0..bytes.len()).step_by(FRAME_BYTES_MAX).map(|at| cut(chunk(at))).collect()
     }
 
     #[allow(clippy::unused_self, reason = "same signature as the other parsers")]
@@ -25,5 +25,3 @@ impl RawParser {
         Vec::new()
     }
 }
-
-//~ PIECE_BYTES_MAX>FRAME_BYTES_MAX piece>chunk

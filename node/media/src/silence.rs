@@ -61,9 +61,9 @@ impl Silence {
     }
 
     /// Returns frames that play for at least `min`. The first call starts with the header.
-    pub fn next(&mut self, least: Duration) -> Vec<Cut> {
+    pub fn next(&mut self, min: Duration) -> Vec<Cut> {
         let (mut cuts, mut us) = (Vec::new(), 0);
-        while us < least.as_micros() {
+        while us < min.as_micros() {
             let cut = match (self.header.take(), &mut self.frames) {
                 (Some(data), _) => Cut { kind: FrameKind::Header, duration_us: 0, data },
                 (None, Frames::Same(packet)) => packet.cut(),
@@ -77,5 +77,3 @@ impl Silence {
         cuts
     }
 }
-
-//~ least>min

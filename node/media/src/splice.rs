@@ -19,7 +19,7 @@ mod tests;
 
 /// How an epoch joins the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Joint {
+pub enum SpliceKind {
     /// The log was empty.
     First,
     /// The epoch continues the same logical stream.
@@ -33,7 +33,7 @@ pub enum Joint {
 pub struct Splicer {
     epoch: u64,
     next_seq: u64,
-    joint: Option<Joint>,
+    joint: Option<SpliceKind>,
     codec: Codec,
 }
 
@@ -41,7 +41,7 @@ pub struct Splicer {
 enum Codec {
     /// Frames are self-contained and need no rewriting.
     Plain {
-        joint: Joint,
+        joint: SpliceKind,
     },
     Flac(FlacSplice),
     Ogg(Box<OggSplice>),
@@ -56,9 +56,9 @@ impl Splicer {
         let before = log.newest().and_then(|newest| log.epoch_start(newest.epoch));
         let same = before.map(|start| Container::of_mime(&start.content_type) == container);
         let joint = match same {
-            None => Joint::First,
-            Some(true) => Joint::Continued,
-            Some(false) => Joint::NewChain,
+            None => SpliceKind::First,
+            Some(true) => SpliceKind::Continued,
+            Some(false) => SpliceKind::NewChain,
         };
         let codec = match container {
             Container::Ogg => Codec::Ogg(Box::new(OggSplice::new(joint, log))),
@@ -127,7 +127,7 @@ impl Splicer {
 
     /// How the epoch joins the previous one. `None` until its first frame or header has arrived.
     #[must_use]
-    pub fn joint(&self) -> Option<Joint> {
+    pub fn joint(&self) -> Option<SpliceKind> {
         self.joint
     }
 
@@ -137,5 +137,3 @@ impl Splicer {
         Frame { position, kind, duration_us, data }
     }
 }
-
-//~ Joint>SpliceKind

@@ -39,7 +39,7 @@ pub(crate) struct Header {
 
 /// The result of looking for a frame header at one offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
+pub(crate) enum HeaderMatch {
     Header(Header),
     /// The bytes could be the start of a header.
     NeedMore,
@@ -49,10 +49,10 @@ pub(crate) enum Found {
 /// Recognizes the frame headers of one codec.
 pub(crate) trait Codec {
     /// Looks for a header at the start of arbitrary bytes.
-    fn header(bytes: &[u8]) -> Found;
+    fn header(bytes: &[u8]) -> HeaderMatch;
 
     /// Whether a frame holds file metadata instead of audio.
-    fn is_about_file(_header: &Header, _frame: &[u8]) -> bool {
+    fn is_file_metadata(_header: &Header, _frame: &[u8]) -> bool {
         false
     }
 }
@@ -116,7 +116,7 @@ impl<C: Codec> FrameScanner<C> {
     fn scan(&mut self, at_end: bool) -> Vec<Cut> {
         let mut cuts = Vec::new();
         let held = std::mem::take(&mut self.held);
-        let mut at = self.pass_tag(held.len());
+        let mut at = self.skip_pending(held.len());
         loop {
             let rest = held.get(at..).unwrap_or_default();
             match self.step(rest, at_end) {
@@ -124,7 +124,7 @@ impl<C: Codec> FrameScanner<C> {
                     let data = held.slice(at..at + header.len);
                     self.in_sync = true;
                     at += header.len;
-                    if C::is_about_file(&header, &data) {
+                    if C::is_file_metadata(&header, &data) {
                         self.skipped += data.len() as u64;
                     } else {
                         cuts.push(self.cut(header, data));
@@ -132,7 +132,7 @@ impl<C: Codec> FrameScanner<C> {
                 }
                 Step::Skip(bytes) => {
                     self.tag_left = bytes;
-                    at += self.pass_tag(rest.len());
+                    at += self.skip_pending(rest.len());
                 }
                 Step::Wait => break,
             }
@@ -147,11 +147,11 @@ impl<C: Codec> FrameScanner<C> {
     }
 
     /// Skips as much of the pending tag as is available, and returns the number of bytes skipped.
-    fn pass_tag(&mut self, there: usize) -> usize {
-        let passed = self.tag_left.min(there);
-        self.tag_left -= passed;
-        self.skipped += passed as u64;
-        passed
+    fn skip_pending(&mut self, available: usize) -> usize {
+        let count = self.tag_left.min(available);
+        self.tag_left -= count;
+        self.skipped += count as u64;
+        count
     }
 
     fn step(&mut self, rest: &[u8], at_end: bool) -> Step {
@@ -159,22 +159,26 @@ impl<C: Codec> FrameScanner<C> {
             return Step::Wait;
         }
         let step = match C::header(rest) {
-            Found::Header(header) if self.in_sync && self.last.is_none_or(|last| last.key == header.key) => {
-                if rest.len() < header.len { Step::Wait } else { Step::Frame(header) }
+            HeaderMatch::Header(header) if self.in_sync && self.last.is_none_or(|last| last.key == header.key) => {
+                if rest.len() < header.len {
+                    Step::Wait
+                } else {
+                    Step::Frame(header)
+                }
             }
-            Found::Header(header) => self.confirm(header, rest, at_end),
-            Found::NeedMore => Step::Wait,
-            Found::Nothing => tag(rest),
+            HeaderMatch::Header(header) => self.confirm(header, rest, at_end),
+            HeaderMatch::NeedMore => Step::Wait,
+            HeaderMatch::Nothing => tag(rest),
         };
         match step {
             // The stream has ended, so this frame will never be complete.
-            Step::Wait if at_end => self.lose(1),
-            Step::Skip(1) => self.lose(1),
+            Step::Wait if at_end => self.lose_sync(1),
+            Step::Skip(1) => self.lose_sync(1),
             step => step,
         }
     }
 
-    fn lose(&mut self, bytes: usize) -> Step {
+    fn lose_sync(&mut self, bytes: usize) -> Step {
         self.in_sync = false;
         Step::Skip(bytes)
     }
@@ -183,10 +187,12 @@ impl<C: Codec> FrameScanner<C> {
     fn confirm(&self, header: Header, rest: &[u8], at_end: bool) -> Step {
         let Some(after) = rest.get(header.len..) else { return Step::Wait };
         match C::header(after) {
-            Found::Header(next) if next.key == header.key => Step::Frame(header),
+            HeaderMatch::Header(next) if next.key == header.key => Step::Frame(header),
             // No header follows the stream's last frame.
-            Found::NeedMore if at_end && self.last.is_none_or(|last| last.key == header.key) => Step::Frame(header),
-            Found::NeedMore if !at_end => Step::Wait,
+            HeaderMatch::NeedMore if at_end && self.last.is_none_or(|last| last.key == header.key) => {
+                Step::Frame(header)
+            }
+            HeaderMatch::NeedMore if !at_end => Step::Wait,
             _ => Step::Skip(1),
         }
     }
@@ -236,5 +242,3 @@ pub(crate) fn channels_name(channels: u8) -> String {
         n => format!(" {n} channels"),
     }
 }
-
-//~ Found>HeaderMatch is_about_file>is_file_metadata pass_tag>skip_pending there>available passed>count lose>lose_sync

@@ -6,9 +6,9 @@ use bytes::{Bytes, BytesMut};
 /// Size of a transport stream packet. Each packet starts with `SYNC`.
 pub(crate) const PACKET_BYTES: usize = 188;
 pub(crate) const SYNC: u8 = 0x47;
-const PID_OF_PROGRAMMES: u16 = 0;
+const PAT_PID: u16 = 0;
 /// The stream types of MPEG-1 audio, MPEG-2 audio and ADTS AAC.
-const SOUND_TYPES: [u8; 3] = [0x03, 0x04, 0x0f];
+const AUDIO_STREAM_TYPES: [u8; 3] = [0x03, 0x04, 0x0f];
 /// Size of a table section's header: table id, length, id extension, version and section numbers.
 const SECTION_HEAD_BYTES: usize = 8;
 const CRC_BYTES: usize = 4;
@@ -19,13 +19,13 @@ const PES_HEAD_BYTES: usize = 9;
 #[derive(Debug, Default)]
 pub struct SegmentReader {
     /// An incomplete transport stream packet. Unused for packed audio.
-    held: BytesMut,
+    buffer: BytesMut,
     /// Whether the segment is a transport stream; `None` before its first byte.
     is_ts: Option<bool>,
     /// The PID of the programme map table.
-    programme: Option<u16>,
+    pmt_pid: Option<u16>,
     /// The PID of the audio stream.
-    sound: Option<u16>,
+    audio_pid: Option<u16>,
 }
 
 fn pid(bytes: &[u8], at: usize) -> Option<u16> {
@@ -48,7 +48,7 @@ fn section(payload: &[u8]) -> Option<&[u8]> {
 impl SegmentReader {
     /// Resets the reader for the start of a new segment.
     pub fn begin(&mut self) {
-        self.held.clear();
+        self.buffer.clear();
         self.is_ts = None;
     }
 
@@ -58,32 +58,32 @@ impl SegmentReader {
         if !*self.is_ts.get_or_insert(*first == SYNC) {
             return bytes.clone();
         }
-        self.held.extend_from_slice(bytes);
-        let mut sound = BytesMut::new();
-        while self.held.len() >= PACKET_BYTES {
-            if self.held.first() == Some(&SYNC) {
-                let packet = self.held.split_to(PACKET_BYTES);
-                sound.extend_from_slice(self.packet(&packet).unwrap_or_default());
+        self.buffer.extend_from_slice(bytes);
+        let mut audio = BytesMut::new();
+        while self.buffer.len() >= PACKET_BYTES {
+            if self.buffer.first() == Some(&SYNC) {
+                let packet = self.buffer.split_to(PACKET_BYTES);
+                audio.extend_from_slice(self.packet(&packet).unwrap_or_default());
             } else {
-                drop(self.held.split_to(1));
+                drop(self.buffer.split_to(1));
             }
         }
-        sound.freeze()
+        audio.freeze()
     }
 
     /// Returns a packet's audio payload, or `None` if it has none.
     fn packet<'a>(&mut self, packet: &'a [u8]) -> Option<&'a [u8]> {
-        let (begins, own, control) = (packet.get(1)? & 0x40 != 0, pid(packet, 1)?, *packet.get(3)?);
+        let (begins, packet_pid, control) = (packet.get(1)? & 0x40 != 0, pid(packet, 1)?, *packet.get(3)?);
         let has_payload = control & 0x10 != 0;
         let adaptation = if control & 0x20 == 0 { 0 } else { 1 + usize::from(*packet.get(4)?) };
         let payload = packet.get(4 + adaptation..).filter(|_| has_payload)?;
-        if begins && own == PID_OF_PROGRAMMES {
+        if begins && packet_pid == PAT_PID {
             // Programme number 0 refers to the network information table.
             let mut entries = section(payload)?.chunks_exact(4);
-            self.programme = pid(entries.find(|entry| !entry.starts_with(&[0, 0]))?, 2);
-        } else if begins && Some(own) == self.programme {
-            self.sound = sound_of(section(payload)?);
-        } else if Some(own) == self.sound {
+            self.pmt_pid = pid(entries.find(|entry| !entry.starts_with(&[0, 0]))?, 2);
+        } else if begins && Some(packet_pid) == self.pmt_pid {
+            self.audio_pid = find_audio_pid(section(payload)?);
+        } else if Some(packet_pid) == self.audio_pid {
             if !begins {
                 return Some(payload);
             }
@@ -96,11 +96,11 @@ impl SegmentReader {
 }
 
 /// Returns the PID of the first supported audio stream in a programme map table.
-fn sound_of(listed: &[u8]) -> Option<u16> {
+fn find_audio_pid(listed: &[u8]) -> Option<u16> {
     let mut rest = listed.get(4 + length(listed, 2)?..)?;
     loop {
         let kind = *rest.first()?;
-        if SOUND_TYPES.contains(&kind) {
+        if AUDIO_STREAM_TYPES.contains(&kind) {
             return pid(rest, 1);
         }
         rest = rest.get(5 + length(rest, 3)?..)?;
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sound_of_a_programme() {
+    fn audio_is_extracted_from_a_transport_stream() {
         let expected = [&b"sound "[..], &[7; 170]].concat();
         for step in [1, 187, 5_000] {
             let mut reader = SegmentReader::default();
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_pass_as_they_are() {
+    fn packed_audio_passes_unchanged() {
         let mut reader = SegmentReader::default();
         reader.begin();
         assert_eq!(reader.push(&Bytes::from_static(b"ID3")), "ID3");
@@ -185,5 +185,3 @@ mod tests {
         }
     }
 }
-
-//~ PID_OF_PROGRAMMES>PAT_PID SOUND_TYPES>AUDIO_STREAM_TYPES held>buffer programme>pmt_pid sound#0>audio_pid sound#1>audio sound_of>find_audio_pid own>packet_pid the_sound_of_a_programme>audio_is_extracted_from_a_transport_stream frames_pass_as_they_are>packed_audio_passes_unchanged

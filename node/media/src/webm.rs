@@ -35,7 +35,7 @@ const BLOCK_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// at most this many bytes.
 const AUDIO_BLOCK_BYTES_MAX: u64 = 1024 * 1024;
 /// Limit on a skipped element (Tags with a picture, Attachments, Cues of a long file). A larger size counts as corrupt.
-const PASSED_BYTES_MAX: u64 = 16 * 1024 * 1024;
+const SKIPPED_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Larger time codes are rejected, so that adding to a time code cannot overflow.
 const TIME_MAX: u64 = i64::MAX as u64 / 4;
 
@@ -90,11 +90,11 @@ impl WebmParser {
             return self.passing == 0;
         }
         if self.lost {
-            return self.find();
+            return self.resync();
         }
         match ebml::head(&self.held) {
             Head::Incomplete => false,
-            Head::Bad => self.lose(),
+            Head::Bad => self.lose_sync(),
             Head::Element(element) => self.element(element, cuts),
         }
     }
@@ -108,10 +108,12 @@ impl WebmParser {
                 self.emit_header(cuts);
             }
             id::VOID | id::CRC32 | id::SEEK_HEAD | id::CUES | id::TAGS | id::CHAPTERS | id::ATTACHMENTS => {
-                return self.pass(element);
+                return self.skip_element(element);
             }
-            id::SILENT_TRACKS | id::POSITION | id::PREV_SIZE | id::ENCRYPTED_BLOCK => return self.pass(element),
-            id::INFO | id::TRACKS if self.header.is_none() => return self.pass(element),
+            id::SILENT_TRACKS | id::POSITION | id::PREV_SIZE | id::ENCRYPTED_BLOCK => {
+                return self.skip_element(element);
+            }
+            id::INFO | id::TRACKS if self.header.is_none() => return self.skip_element(element),
             id::EBML | id::INFO | id::TRACKS => return self.whole(element, HEADER_BYTES_MAX, cuts),
             id::TIMECODE => return self.whole(element, 8, cuts),
             id::SIMPLE_BLOCK | id::BLOCK_GROUP => {
@@ -120,21 +122,21 @@ impl WebmParser {
                 return self.whole(element, max, cuts);
             }
             // RFC 9559 allows no other elements here.
-            _ => return self.lose(),
+            _ => return self.lose_sync(),
         }
         true
     }
 
     /// Consumes an element that must be parsed whole, once it is fully buffered.
     fn whole(&mut self, element: Element, size_max: u64, cuts: &mut Vec<Cut>) -> bool {
-        let Some(size) = element.size.filter(|&size| size <= size_max) else { return self.lose() };
+        let Some(size) = element.size.filter(|&size| size <= size_max) else { return self.lose_sync() };
         let len = element.header_len + size as usize;
         if self.held.len() < len {
             self.held.reserve(len - self.held.len());
             return false;
         }
         let whole = self.held.split_to(len).freeze();
-        let taken = match element.id {
+        let is_accepted = match element.id {
             id::EBML => self.begin_header(&whole, cuts),
             id::TIMECODE => {
                 let time = whole.get(element.header_len..).and_then(ebml::uint).filter(|&time| time <= TIME_MAX);
@@ -149,7 +151,7 @@ impl WebmParser {
                 true
             }
         };
-        if !taken {
+        if !is_accepted {
             self.skipped += len as u64;
         }
         true
@@ -183,15 +185,15 @@ impl WebmParser {
     }
 
     /// Skips an element that listeners do not need.
-    fn pass(&mut self, element: Element) -> bool {
-        let Some(size) = element.size.filter(|&size| size <= PASSED_BYTES_MAX) else { return self.lose() };
+    fn skip_element(&mut self, element: Element) -> bool {
+        let Some(size) = element.size.filter(|&size| size <= SKIPPED_BYTES_MAX) else { return self.lose_sync() };
         self.held.advance(element.header_len);
         self.passing = size;
         true
     }
 
     /// Starts resynchronizing, because no valid element starts here.
-    fn lose(&mut self) -> bool {
+    fn lose_sync(&mut self) -> bool {
         self.lost = true;
         self.cluster_time = None;
         self.skip(1);
@@ -199,7 +201,7 @@ impl WebmParser {
     }
 
     /// Skips to the next possible cluster or header.
-    fn find(&mut self) -> bool {
+    fn resync(&mut self) -> bool {
         let starts = [id::CLUSTER.to_be_bytes(), id::EBML.to_be_bytes()];
         match self.held.windows(4).position(|window| starts.iter().any(|start| window == start)) {
             Some(at) => {
@@ -226,5 +228,3 @@ pub(crate) fn blocks(cluster: &[u8]) -> Vec<&[u8]> {
         .map(|child| child.whole)
         .collect()
 }
-
-//~ PASSED_BYTES_MAX>SKIPPED_BYTES_MAX pass>skip_element lose>lose_sync find>resync taken>is_accepted

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Cut, FrameKind, MountLog,
-    splice::Joint,
+    splice::SpliceKind,
     webm::{cluster, setup::Setup},
 };
 
@@ -19,7 +19,7 @@ mod tests;
 pub(crate) struct WebmSplice {
     /// Whether the log was empty when the epoch began.
     first: bool,
-    joint: Option<Joint>,
+    joint: Option<SpliceKind>,
     /// The setup from the current header.
     chain: Option<Setup>,
     /// The end time of the last cluster, in ticks.
@@ -31,11 +31,11 @@ pub(crate) struct WebmSplice {
 }
 
 impl WebmSplice {
-    pub(crate) fn new(joint: Joint, log: &MountLog) -> Self {
-        let newest = log.newest().filter(|_| joint == Joint::Continued);
+    pub(crate) fn new(joint: SpliceKind, log: &MountLog) -> Self {
+        let newest = log.newest().filter(|_| joint == SpliceKind::Continued);
         let chain = newest.and_then(|newest| log.header_for(newest)).and_then(|header| Setup::of_header(&header.data));
         let end = chain.as_ref().and_then(|chain| end_of_log(log, chain));
-        Self { first: joint == Joint::First, joint: None, chain, end, offset: 0, begins: false }
+        Self { first: joint == SpliceKind::First, joint: None, chain, end, offset: 0, begins: false }
     }
 
     pub(crate) fn push(&mut self, cut: Cut) -> Vec<Cut> {
@@ -45,7 +45,7 @@ impl WebmSplice {
         }
     }
 
-    pub(crate) fn joint(&self) -> Option<Joint> {
+    pub(crate) fn joint(&self) -> Option<SpliceKind> {
         self.joint
     }
 
@@ -53,10 +53,10 @@ impl WebmSplice {
         let setup = Setup::of_header(&cut.data);
         self.begins = true;
         if setup.is_some() && setup == self.chain {
-            self.joint.get_or_insert(Joint::Continued);
+            self.joint.get_or_insert(SpliceKind::Continued);
             return Vec::new();
         }
-        self.joint.get_or_insert(if self.first { Joint::First } else { Joint::NewChain });
+        self.joint.get_or_insert(if self.first { SpliceKind::First } else { SpliceKind::NewChain });
         let end = self.end.zip(self.chain.as_ref());
         self.end = end.zip(setup.as_ref()).map(|((end, from), to)| to.ticks_of(end, from));
         self.chain = setup;
@@ -66,7 +66,7 @@ impl WebmSplice {
     fn cluster(&mut self, cut: Cut) -> Cut {
         let Some(time) = cluster::time(&cut.data) else { return cut };
         if std::mem::take(&mut self.begins) {
-            let earliest = time.saturating_add(cluster::reach(&cut.data).0);
+            let earliest = time.saturating_add(cluster::time_range(&cut.data).0);
             self.offset = self.end.map_or(0, |end| end.saturating_sub(earliest));
         }
         let time = time.saturating_add(self.offset).max(0);
@@ -94,6 +94,6 @@ fn end_of_log(log: &MountLog, chain: &Setup) -> Option<i64> {
 
 /// Returns a cluster's end time: its time plus its duration, but at least one tick after its latest block.
 fn end(time: i64, data: &[u8], duration_us: u32, setup: &Setup) -> i64 {
-    let ticks = setup.ticks(duration_us.into()).max(cluster::reach(data).1 + 1);
+    let ticks = setup.ticks(duration_us.into()).max(cluster::time_range(data).1 + 1);
     time.saturating_add(ticks)
 }

@@ -13,8 +13,8 @@ use std::{
 use autoradio_http::status_json::{IcecastServer, icecast_status_json, status_json};
 use autoradio_machine::{Claim, Member, Mount, MountName, NodeId, Origin, PublicFace};
 use autoradio_placement::{
-    ClusterView, Heard, Load, MountLoad,
-    followers::{Followed, Spread},
+    ClusterView, Load, LoadReport, MountLoad,
+    followers::{FollowedMounts, FollowerPool},
     load_change::LoadChange,
 };
 
@@ -51,11 +51,11 @@ fn view() -> ClusterView {
         let public = PublicFace { http_port: 80, ..PublicFace::default() };
         let member = Member { id, name: format!("host{id}"), public, ..Member::default() };
         view.catalog.members.insert(id, Arc::new(member));
-        view.loads.insert(id, Heard { age_ms: 100, load: Arc::new(load.clone()) });
+        view.loads.insert(id, LoadReport { age_ms: 100, load: Arc::new(load.clone()) });
     }
     let settings: Mount =
         serde_json::from_str(r#"{"username":"source","password_hash":"x"}"#).expect("the mount is valid");
-    let (settings, spread) = (Arc::new(settings), Spread::of(&view));
+    let (settings, spread) = (Arc::new(settings), FollowerPool::of(&view));
     for n in 0..MOUNTS {
         let (mount, node) = (name(n), 1 + n % NODES);
         let origin = Arc::new(Origin {
@@ -69,18 +69,18 @@ fn view() -> ClusterView {
         view.catalog.mounts.insert(mount.clone(), settings.clone());
         view.catalog.origins.insert(mount.clone(), Claim { epoch: 1_000 + n, origin });
         for holder in spread.followers(&mount, node).into_iter().chain([node]) {
-            let heard = view.loads.get_mut(&holder).expect("every node has a report");
-            Arc::make_mut(&mut heard.load).mounts.insert(mount.clone(), log(n, 1_000_000));
+            let report = view.loads.get_mut(&holder).expect("every node has a report");
+            Arc::make_mut(&mut report.load).mounts.insert(mount.clone(), log(n, 1_000_000));
         }
     }
     view
 }
 
-fn quickest<T>(mut work: impl FnMut() -> T) -> Duration {
+fn fastest<T>(mut work: impl FnMut() -> T) -> Duration {
     let once = |_| {
-        let began = Instant::now();
+        let started = Instant::now();
         black_box(work());
-        began.elapsed()
+        started.elapsed()
     };
     (0..ROUNDS).map(once).min().unwrap_or_default()
 }
@@ -94,29 +94,30 @@ fn ms(time: Duration) -> String {
 }
 
 fn main() {
-    let (view, nobody) = (view(), BTreeSet::new());
+    let (view, no_listeners) = (view(), BTreeSet::new());
     row(
         "compute the followed mounts",
-        ms(quickest(|| {
-            let mut followed = Followed::default();
+        ms(fastest(|| {
+            let mut followed = FollowedMounts::default();
             followed.update(&view);
             followed
         })),
     );
-    let mut followed = Followed::default();
-    row("update the followed mounts from an unchanged view", ms(quickest(|| followed.update(&view))));
-    row("mounts that a node copies, with or without Icecast", followed.desired_logs(&view, &nobody).len().to_string());
+    let mut followed = FollowedMounts::default();
+    row("update the followed mounts from an unchanged view", ms(fastest(|| followed.update(&view))));
+    row(
+        "mounts that a node copies, with or without Icecast",
+        followed.desired_logs(&view, &no_listeners).len().to_string(),
+    );
     let before = &*view.loads[&1].load;
     let mut after = before.clone();
     after.mounts.values_mut().for_each(|log| log.seq += 40);
     let bytes = |text: serde_json::Result<Vec<u8>>| format!("{} bytes", text.map_or(0, |text| text.len()));
     row("first load report", bytes(serde_json::to_vec(&after)));
     row("each later load report (one per second)", bytes(serde_json::to_vec(&LoadChange::between(before, &after))));
-    row("`/status.json`, built once per second", ms(quickest(|| status_json(&view))));
+    row("`/status.json`, built once per second", ms(fastest(|| status_json(&view))));
     let server = IcecastServer { admin: "", location: "", server_id: "autoradio", start_iso8601: "" };
-    row("`/status-json.xsl`, built once per second", ms(quickest(|| icecast_status_json(&view, &server))));
+    row("`/status-json.xsl`, built once per second", ms(fastest(|| icecast_status_json(&view, &server))));
     let page = icecast_status_json(&view, &server);
-    row("`/status-json.xsl`, per request", ms(quickest(|| page.for_host("http", "radio.example.org"))));
+    row("`/status-json.xsl`, per request", ms(fastest(|| page.for_host("http", "radio.example.org"))));
 }
-
-//~ quickest>fastest heard>report began>started nobody>no_listeners

@@ -11,7 +11,7 @@ use std::{
 use autoradio_machine::{
     Budget, Command, DeleteRequest, InitRequest, LeaseInfo, Machine, Member, MemberUpdate, PutRequest, RangeRequest,
 };
-use autoradio_placement::leases::LeaseKeeper;
+use autoradio_placement::leases::LeaseTracker;
 
 /// The numbers of keys, leases and mounts: a small station, a large cluster, and more than any real deployment.
 const SIZES: [u64; 3] = [64, 1_000, 20_000];
@@ -48,12 +48,12 @@ fn machine(size: u64) -> Machine {
 }
 
 /// The time to apply a command while a reader holds the previous state, as is always the case in a running node.
-fn applied(machine: &mut Machine, command: impl Fn(u64) -> Command) -> Duration {
+fn time_apply(machine: &mut Machine, command: impl Fn(u64) -> Command) -> Duration {
     let once = |round| {
         let (command, reader) = (command(round), machine.clone());
-        let began = Instant::now();
+        let started = Instant::now();
         black_box(machine.apply(1_000_000 + round, &command)).result.expect("the command succeeds");
-        let took = began.elapsed();
+        let took = started.elapsed();
         drop(reader);
         took
     };
@@ -74,11 +74,11 @@ fn queue(size: u64) -> Machine {
     machine
 }
 
-fn quickest<T>(mut work: impl FnMut() -> T) -> Duration {
+fn fastest<T>(mut work: impl FnMut() -> T) -> Duration {
     let once = |_| {
-        let began = Instant::now();
+        let started = Instant::now();
         black_box(work());
-        began.elapsed()
+        started.elapsed()
     };
     (0..ROUNDS).map(once).min().unwrap_or_default()
 }
@@ -87,8 +87,8 @@ fn measure(size: u64) -> Vec<(&'static str, Duration)> {
     let mut machine = machine(size);
     let far = i64::try_from(size).unwrap_or(1) + 1_000;
     let next = |round: u64| far + i64::try_from(round).unwrap_or(0);
-    let mut keeper = LeaseKeeper::default();
-    keeper.lead(Some(1));
+    let mut keeper = LeaseTracker::default();
+    keeper.set_leader_term(Some(1));
     let leases = machine.leases();
     keeper.sync(0, &leases);
     let get = RangeRequest { key: "key-7".into(), ..RangeRequest::default() };
@@ -97,33 +97,33 @@ fn measure(size: u64) -> Vec<(&'static str, Duration)> {
         RangeRequest { key: "queue/".into(), range_end: "queue0".into(), limit: 1, ..RangeRequest::default() },
     );
     vec![
-        ("put a key", applied(&mut machine, |round| put(format!("key-{}", round % size), "other", 0))),
-        ("read a key", quickest(|| machine.range_within(&get, Budget::COMMAND))),
+        ("put a key", time_apply(&mut machine, |round| put(format!("key-{}", round % size), "other", 0))),
+        ("read a key", fastest(|| machine.range_within(&get, Budget::COMMAND))),
         ("read the head of a queue after this many deletions", {
-            quickest(|| queue.range_within(&first, Budget::COMMAND))
+            fastest(|| queue.range_within(&first, Budget::COMMAND))
         }),
         (
             "delete a key",
-            applied(&mut machine, |round| {
+            time_apply(&mut machine, |round| {
                 Command::Delete(DeleteRequest { key: format!("key-{}", round % 64).into(), ..DeleteRequest::default() })
             }),
         ),
-        ("grant a lease", applied(&mut machine, |round| Command::LeaseGrant { id: next(round), ttl_s: 60 })),
-        ("revoke a lease", applied(&mut machine, |round| Command::LeaseRevoke { id: next(round) })),
-        ("renew a lease", quickest(|| keeper.keep(1, LeaseInfo { id: 7, ttl_s: 60 }))),
+        ("grant a lease", time_apply(&mut machine, |round| Command::LeaseGrant { id: next(round), ttl_s: 60 })),
+        ("revoke a lease", time_apply(&mut machine, |round| Command::LeaseRevoke { id: next(round) })),
+        ("renew a lease", fastest(|| keeper.renew(1, LeaseInfo { id: 7, ttl_s: 60 }))),
         (
             "update a mount",
-            applied(&mut machine, |round| put(format!("autoradio/mounts/station-{}.mp3", round % size), MOUNT, 0)),
+            time_apply(&mut machine, |round| put(format!("autoradio/mounts/station-{}.mp3", round % size), MOUNT, 0)),
         ),
         (
             "update a member (of at most 50)",
-            applied(&mut machine, |round| {
+            time_apply(&mut machine, |round| {
                 Command::MemberUpdate(MemberUpdate { id: 1, drained: Some(round % 2 == 0), ..MemberUpdate::default() })
             }),
         ),
-        ("clone the state for a reader", quickest(|| machine.clone())),
+        ("clone the state for a reader", fastest(|| machine.clone())),
         ("scan all leases (four times per second)", {
-            quickest(|| {
+            fastest(|| {
                 keeper.sync(1, &machine.leases());
                 keeper.expired(1)
             })
@@ -138,5 +138,3 @@ fn main() {
         println!("| {} | {} |", columns[0][row].0, cells.collect::<Vec<_>>().join(" | "));
     }
 }
-
-//~ quickest>fastest applied>time_apply began>started

@@ -1,7 +1,7 @@
 //! Simulates which nodes hold, copy and serve which mounts, with the real DNS, follower and tree code.
 //!
 //! Reads a [`Scenario`] as JSON from standard input and prints an [`Outcome`]. `scripts/bench-cluster` turns the counts
-//! into bandwidth, memory and CPU time (docs/sizing.md), and compares them with real clusters.
+//! into bandwidth, memory and CPU time (docs/operating/sizing.md), and compares them with real clusters.
 
 use std::{
     collections::BTreeMap,
@@ -14,8 +14,8 @@ use std::{
 use autoradio_dns::rules::{self as dns, CLASS_IN, Question, RecordData, qtype};
 use autoradio_machine::{Claim, Member, MountName, NodeId, Origin, PublicFace};
 use autoradio_placement::{
-    ClusterView, Heard, Load, MountLoad, bandwidth::with_overhead, followers::Spread, link::Link, seeded_hash::Dice,
-    settings::ClusterSettings, tree::Topology,
+    ClusterView, Load, LoadReport, MountLoad, bandwidth::with_overhead, followers::FollowerPool, link::Link,
+    seeded_hash::Rng, settings::ClusterSettings, tree::Topology,
 };
 use serde::{Deserialize, Serialize};
 
@@ -96,7 +96,7 @@ impl<'a> Simulation<'a> {
             };
             let links = scenario.nodes.iter().filter(|peer| peer.id != node.id).map(link).collect();
             let load = Arc::new(Load { ready: true, links, ..Load::default() });
-            view.loads.insert(node.id, Heard { age_ms: 0, load });
+            view.loads.insert(node.id, LoadReport { age_ms: 0, load });
         }
         Self { scenario, view, node_by_address }
     }
@@ -114,7 +114,7 @@ impl<'a> Simulation<'a> {
     }
 
     fn connect_sources(&mut self) {
-        let (scenario, spread) = (self.scenario, Spread::of(&self.view));
+        let (scenario, spread) = (self.scenario, FollowerPool::of(&self.view));
         for mount in &scenario.mounts {
             let origin = Arc::new(Origin { node: mount.origin, ..Origin::default() });
             self.view.catalog.mounts.insert(mount.name.clone(), Arc::default());
@@ -138,8 +138,8 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    fn admit_wave(&mut self, wave: u64, rng: &mut Dice) {
-        let responses: Vec<NodeId> = (0..RESOLVERS).map(|_| self.resolve(rng.roll())).collect();
+    fn admit_wave(&mut self, wave: u64, rng: &mut Rng) {
+        let responses: Vec<NodeId> = (0..RESOLVERS).map(|_| self.resolve(rng.next_u64())).collect();
         for mount in &self.scenario.mounts {
             let arrived_before = |wave: u64| mount.audience * wave / WAVES;
             let mut arrivals = BTreeMap::new();
@@ -154,7 +154,7 @@ impl<'a> Simulation<'a> {
     fn report(&mut self) -> Outcome {
         let sites: BTreeMap<_, _> = self.scenario.nodes.iter().map(|node| (node.id, node.site)).collect();
         let mut outcome = Outcome::default();
-        for (node, Heard { load, .. }) in &self.view.loads {
+        for (node, LoadReport { load, .. }) in &self.view.loads {
             outcome.nodes.insert(*node, Work { listeners: load.listeners, logs: load.mounts.len(), ..Work::default() });
         }
         let topology = Topology::of(&self.view);
@@ -178,7 +178,7 @@ impl<'a> Simulation<'a> {
 
 fn main() -> Result<(), Box<dyn Error>> {
     let scenario: Scenario = serde_json::from_reader(stdin().lock())?;
-    let (mut simulation, mut rng) = (Simulation::new(&scenario), Dice::new(1));
+    let (mut simulation, mut rng) = (Simulation::new(&scenario), Rng::new(1));
     simulation.connect_sources();
     let mut outcome = simulation.report();
     if scenario.mounts.iter().any(|mount| mount.audience > 0) {

@@ -8,14 +8,14 @@ use autoradio_machine::{Filter, LbPolicy, Member, MountName, NodeId, Policy};
 use crate::{
     ClusterView, Load,
     bandwidth::{Limit, Room, has_room, listener_bytes_per_s, reported_bits_per_s, used_bytes_per_s},
-    fitness::{Unfit, fitness, is_in_service, usable},
+    fitness::{IneligibleReason, eligibility, is_in_service, usable},
     host::node_host,
-    seeded_hash::Dice,
+    seeded_hash::Rng,
 };
 
 /// A node and its weight for load balancing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Weighted {
+pub struct WeightedNode {
     /// The node.
     pub node: NodeId,
     /// The number of further listeners that the node has capacity for.
@@ -41,13 +41,13 @@ fn free_capacity(policy: &LbPolicy, member: &Member, load: &Load, listener_bytes
 /// The weights of these nodes for listeners of a bit rate (0 if unknown). An unlimited node gets the largest weight of
 /// any limited node. If all nodes are full, they get equal weights: a full node can still redirect a listener, or tell
 /// it to retry.
-pub fn weigh(view: &ClusterView, policy: &LbPolicy, nodes: &[NodeId], bits_per_s: u64) -> Vec<Weighted> {
+pub fn weigh(view: &ClusterView, policy: &LbPolicy, nodes: &[NodeId], bits_per_s: u64) -> Vec<WeightedNode> {
     const UNLIMITED: u64 = u64::MAX;
     let (unreported, each) = (Load::default(), listener_bytes_per_s(bits_per_s));
     let weighted = |node: &NodeId| {
-        let load = view.loads.get(node).map_or(&unreported, |heard| &heard.load);
+        let load = view.loads.get(node).map_or(&unreported, |report| &report.load);
         let free = free_capacity(policy, view.catalog.members.get(node)?, load, each);
-        Some(Weighted { node: *node, weight: free.unwrap_or(UNLIMITED) })
+        Some(WeightedNode { node: *node, weight: free.unwrap_or(UNLIMITED) })
     };
     let mut nodes: Vec<_> = nodes.iter().filter_map(weighted).collect();
     let are_all_full = nodes.iter().all(|it| it.weight == 0);
@@ -57,8 +57,8 @@ pub fn weigh(view: &ClusterView, policy: &LbPolicy, nodes: &[NodeId], bits_per_s
 }
 
 /// Removes and returns a random node, chosen with a probability proportional to its weight.
-pub fn draw(from: &mut Vec<Weighted>, dice: &mut Dice) -> Option<NodeId> {
-    let mut point = dice.below(from.iter().map(|it| it.weight).sum());
+pub fn draw(from: &mut Vec<WeightedNode>, rng: &mut Rng) -> Option<NodeId> {
+    let mut point = rng.below(from.iter().map(|it| it.weight).sum());
     let at = from.iter().position(|it| {
         let is_hit = point < it.weight;
         point = point.saturating_sub(it.weight);
@@ -75,13 +75,13 @@ fn ranked(
     bits_per_s: u64,
     seed: u64,
 ) -> impl Iterator<Item = NodeId> + use<> {
-    let (mut dice, mut nodes, policy) = (Dice::new(seed), weigh(view, policy, nodes, bits_per_s), policy.policy);
+    let (mut rng, mut nodes, policy) = (Rng::new(seed), weigh(view, policy, nodes, bits_per_s), policy.policy);
     nodes.retain(|it| it.weight > 0);
     // Break ties between equal weights at random.
-    dice.shuffle(&mut nodes);
+    rng.shuffle(&mut nodes);
     std::iter::from_fn(move || {
         let among = match policy {
-            Policy::Weighted => return draw(&mut nodes, &mut dice),
+            Policy::Weighted => return draw(&mut nodes, &mut rng),
             Policy::Random => 1,
             Policy::Least => 2,
             Policy::Best => nodes.len(),
@@ -138,11 +138,11 @@ pub fn redirect_target(
     let each = listener_bytes_per_s(reported_bits_per_s(view, mount));
     let is_better_off = |member: &Member| {
         let is_eligible = if room <= Room::Reserve {
-            fitness(view, member.id).is_ok() && !is_stalled(view, mount, member.id)
+            eligibility(view, member.id).is_ok() && !is_stalled(view, mount, member.id)
         } else {
             is_in_service(view, member.id)
         };
-        is_eligible && view.loads.get(&member.id).is_some_and(|heard| has_room(member, &heard.load, each))
+        is_eligible && view.loads.get(&member.id).is_some_and(|report| has_room(member, &report.load, each))
     };
     let is_other = |member: &Member| member.id != view.me && !member.public.ips.is_empty();
     let nodes = usable(view, |member| is_other(member) && is_better_off(member) && is_reachable(member));
@@ -151,11 +151,11 @@ pub fn redirect_target(
 
 /// How the load balancer rates one node for a mount's listeners.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Explained {
+pub struct NodeRating {
     /// The node.
     pub node: NodeId,
     /// Why the node is not eligible for new listeners, if it is not.
-    pub unfit: Option<Unfit>,
+    pub ineligible: Option<IneligibleReason>,
     /// Whether the node is receiving the mount's frames.
     pub has_log: bool,
     /// The node's weight, as a percentage of the largest weight.
@@ -166,22 +166,22 @@ pub struct Explained {
 
 /// Estimates how a mount's listeners are currently distributed, by running the load balancer 1,000 times.
 #[must_use]
-pub fn explain(view: &ClusterView, policy: &LbPolicy, mount: &MountName) -> Vec<Explained> {
-    const TIMES: u32 = 1_000;
+pub fn explain(view: &ClusterView, policy: &LbPolicy, mount: &MountName) -> Vec<NodeRating> {
+    const TRIALS: u32 = 1_000;
     let mut firsts = BTreeMap::new();
-    let chosen = (0..TIMES).filter_map(|seed| best_nodes(view, policy, mount, 1, seed.into()).first().copied());
+    let chosen = (0..TRIALS).filter_map(|seed| best_nodes(view, policy, mount, 1, seed.into()).first().copied());
     chosen.for_each(|node| *firsts.entry(node).or_insert(0) += 1);
     let members: Vec<_> = view.catalog.members.keys().copied().collect();
     let weights = weigh(view, policy, &members, reported_bits_per_s(view, mount));
     let largest = weights.iter().map(|it| it.weight).fold(1, u64::max);
-    let explained = weights.into_iter().map(|Weighted { node, weight }| Explained {
+    let ratings = weights.into_iter().map(|WeightedNode { node, weight }| NodeRating {
         node,
-        unfit: fitness(view, node).err(),
-        has_log: view.loads.get(&node).and_then(|heard| heard.load.mounts.get(mount)).is_some_and(|log| log.live),
+        ineligible: eligibility(view, node).err(),
+        has_log: view.loads.get(&node).and_then(|report| report.load.mounts.get(mount)).is_some_and(|log| log.live),
         score_percent: weight * 100 / largest,
-        share_percent: firsts.get(&node).map_or(0, |count| (count * 100 + TIMES / 2) / TIMES),
+        share_percent: firsts.get(&node).map_or(0, |count| (count * 100 + TRIALS / 2) / TRIALS),
     });
-    explained.collect()
+    ratings.collect()
 }
 
 /// The URL at which a node serves a mount. The host is the node's name in the domain, or else its first address (IPv4
@@ -217,5 +217,3 @@ fn base_url_at(member: &Member, domain: &str, port: u16) -> Option<String> {
 
 #[cfg(test)]
 mod tests;
-
-//~ Explained>NodeRating Weighted#0>WeightedNode unfit>ineligible dice>rng heard>report TIMES>TRIALS explained>ratings

@@ -56,7 +56,7 @@ impl ClaimReport {
 
 /// The inputs of [`Reported::apply`] besides the store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Reported {
+pub struct ClaimInputs {
     /// Each node's last reports, including this node's.
     pub reports: BTreeMap<NodeId, Arc<ClaimReports>>,
     /// The other nodes whose reports are overdue.
@@ -67,7 +67,7 @@ pub struct Reported {
     pub is_store_stale: bool,
 }
 
-impl Reported {
+impl ClaimInputs {
     /// The stored catalog with the claims and transcoding leases that are in force.
     #[must_use]
     pub fn apply(&self, stored: &Catalog) -> Catalog {
@@ -173,16 +173,16 @@ mod tests {
         }
     }
 
-    fn reported(reports: &[(NodeId, ClaimReport)]) -> Reported {
+    fn reported(reports: &[(NodeId, ClaimReport)]) -> ClaimInputs {
         let of = |(node, report): &(NodeId, ClaimReport)| (*node, Arc::new([(name("/a"), report.clone())].into()));
-        Reported { reports: reports.iter().map(of).collect(), ..Reported::default() }
+        ClaimInputs { reports: reports.iter().map(of).collect(), ..ClaimInputs::default() }
     }
 
     fn holds(node: NodeId, epoch: u64) -> (NodeId, ClaimReport) {
         (node, ClaimReport { created: 3, held: Some(origin(node, epoch)), ..ClaimReport::default() })
     }
 
-    fn holder(reported: &Reported) -> Option<NodeId> {
+    fn holder(reported: &ClaimInputs) -> Option<NodeId> {
         reported.apply(&stored()).origins.get(&name("/a")).map(|claim| claim.origin.node)
     }
 
@@ -209,9 +209,9 @@ mod tests {
 
     #[test]
     fn stored_claims_expire_only_without_a_majority() {
-        let unreachable = Reported { expired: vec![1, 2], ..reported(&[holds(1, 10), holds(2, 12)]) };
+        let unreachable = ClaimInputs { expired: vec![1, 2], ..reported(&[holds(1, 10), holds(2, 12)]) };
         assert_eq!(holder(&unreachable), Some(1));
-        let alone = Reported { is_store_stale: true, ..unreachable };
+        let alone = ClaimInputs { is_store_stale: true, ..unreachable };
         assert_eq!(holder(&alone), None);
         assert!(alone.apply(&stored()).transcoders.is_empty());
     }
@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn claim_crosses_a_broken_link_by_way_of_a_third_node() {
         let load = |node, unreached: &[NodeId]| {
-            let unreached = unreached.iter().map(|other| (*other, crate::reach::Unreached::default())).collect();
+            let unreached = unreached.iter().map(|other| (*other, crate::reach::ConnectFailure::default())).collect();
             (
                 node,
                 Arc::new(Load {
@@ -233,8 +233,8 @@ mod tests {
         let relayed = to_relay(&[load(2, &[4]), load(4, &[])].into()).remove(&name("/a"));
         let by_third = reported(&[(3, ClaimReport { created: 3, relayed, ..ClaimReport::default() })]);
         assert_eq!(holder(&by_third), Some(1), "node 4 is directly reachable");
-        assert_eq!(holder(&Reported { unreachable: vec![4], ..by_third.clone() }), Some(4));
-        assert_eq!(holder(&Reported { unreachable: vec![3, 4], ..by_third }), Some(1));
+        assert_eq!(holder(&ClaimInputs { unreachable: vec![4], ..by_third.clone() }), Some(4));
+        assert_eq!(holder(&ClaimInputs { unreachable: vec![3, 4], ..by_third }), Some(1));
     }
 
     #[test]
@@ -255,5 +255,3 @@ mod tests {
         assert!(!may_contest(&fallback, &live, false, true));
     }
 }
-
-//~ Reported>ClaimInputs

@@ -21,7 +21,7 @@ use crate::{ClusterView, health::health, label::node_label};
 /// A node's measurements of itself. Nodes of different releases exchange them, so a missing field has its default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Examination {
+pub struct Diagnostics {
     /// The node's clock when it received the request and when it responded, in milliseconds since 1970.
     pub clock_ms: (u64, u64),
     /// The number of open files.
@@ -55,11 +55,11 @@ pub struct Certificate {
 
 /// The result of requesting one node's diagnostics.
 #[derive(Clone, Debug)]
-pub struct Examined {
+pub struct DiagnosticsResult {
     /// This node's clock when it sent the request and when it received the response, in milliseconds since 1970.
-    pub asked_ms: (u64, u64),
+    pub request_times_ms: (u64, u64),
     /// The response, or the error.
-    pub answer: Result<Examination, String>,
+    pub response: Result<Diagnostics, String>,
 }
 
 /// How serious a finding is.
@@ -84,20 +84,20 @@ pub struct Finding {
     /// What was found.
     pub text: String,
     /// How to fix it; empty if there is nothing to do, or if `text` already explains it.
-    pub cure: String,
+    pub fix: String,
 }
 
 impl Finding {
     fn ok(topic: &'static str, text: impl Into<String>) -> Self {
-        Self { topic, severity: Severity::Ok, text: text.into(), cure: String::new() }
+        Self { topic, severity: Severity::Ok, text: text.into(), fix: String::new() }
     }
 
-    fn note(topic: &'static str, text: impl Into<String>, cure: impl Into<String>) -> Self {
-        Self { topic, severity: Severity::Note, text: text.into(), cure: cure.into() }
+    fn note(topic: &'static str, text: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self { topic, severity: Severity::Note, text: text.into(), fix: fix.into() }
     }
 
-    fn problem(topic: &'static str, text: impl Into<String>, cure: impl Into<String>) -> Self {
-        Self { severity: Severity::Problem, ..Self::note(topic, text, cure) }
+    fn problem(topic: &'static str, text: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self { severity: Severity::Problem, ..Self::note(topic, text, fix) }
     }
 }
 
@@ -106,12 +106,12 @@ impl Finding {
 #[must_use]
 pub fn diagnose(
     view: &ClusterView,
-    nodes: &BTreeMap<NodeId, Examined>,
+    nodes: &BTreeMap<NodeId, DiagnosticsResult>,
     delegation: Option<&Result<Delegation, String>>,
 ) -> Vec<Finding> {
     let health = health(view);
     let mut findings: Vec<_> = health.problems.iter().map(|text| Finding::problem("cluster", text, "")).collect();
-    findings.push(match health.survival.can_lose {
+    findings.push(match health.fault_tolerance.can_lose {
         0 => Finding::note(
             "cluster",
             "The cluster loses its majority if a voter fails.",
@@ -122,17 +122,15 @@ pub fn diagnose(
             format!("The cluster can survive the loss of {some} of {} voters.", view.voters.len()),
         ),
     });
-    for (id, why) in nodes.iter().filter_map(|(id, it)| Some((id, it.answer.as_ref().err()?))) {
+    for (id, why) in nodes.iter().filter_map(|(id, it)| Some((id, it.response.as_ref().err()?))) {
         let text = format!("{} could not be checked: {why}.", node_label(view, *id));
-        let cure =
+        let fix =
             "Check that autoradio-node runs there in the same version, and that this node can reach its port 2380.";
-        findings.push(Finding::problem("cluster", text, cure));
+        findings.push(Finding::problem("cluster", text, fix));
     }
-    findings.extend(delegation::judge(view, delegation));
-    findings.extend(links::judge(view));
-    findings.extend(ports::judge(view, nodes));
-    findings.extend(machine::judge(view, nodes));
+    findings.extend(delegation::check(view, delegation));
+    findings.extend(links::check(view));
+    findings.extend(ports::check(view, nodes));
+    findings.extend(machine::check(view, nodes));
     findings
 }
-
-//~ Examination>Diagnostics Examined>DiagnosticsResult asked_ms>request_times_ms answer>response cure>fix

@@ -6,7 +6,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use autoradio_machine::{Claim, Member, Mount, MountName, NodeId, Origin, PublicFace};
 
-use crate::{ClusterView, Heard, Load, MountLoad};
+use crate::{ClusterView, Load, LoadReport, MountLoad};
 
 /// A cluster view that tests can modify.
 pub struct Example {
@@ -27,8 +27,8 @@ impl Example {
     /// Healthy nodes 1 to n, named host1 to hostN, at 192.0.2.N and 2001:db8::N. Node 1 is the leader and the local
     /// node.
     pub fn nodes(n: u8) -> Self {
-        let mut it = Self { view: ClusterView { me: 1, leader: Some(1), quorum: true, ..ClusterView::default() } };
-        it.view.catalog.revision = 41;
+        let mut example = Self { view: ClusterView { me: 1, leader: Some(1), quorum: true, ..ClusterView::default() } };
+        example.view.catalog.revision = 41;
         for id in 1..=n {
             let node = NodeId::from(id);
             let ips = vec![IpAddr::from([192, 0, 2, id]), IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, u16::from(id)])];
@@ -47,7 +47,7 @@ impl Example {
                 drained: false,
                 learner: false,
             };
-            it.view.catalog.members.insert(node, Arc::new(member));
+            example.view.catalog.members.insert(node, Arc::new(member));
             let load = Load {
                 ready: true,
                 version: "0.1.0".into(),
@@ -55,12 +55,12 @@ impl Example {
                 uptime_s: 60,
                 ..Load::default()
             };
-            it.view.loads.insert(node, Heard { age_ms: 0, load: Arc::new(load) });
+            example.view.loads.insert(node, LoadReport { age_ms: 0, load: Arc::new(load) });
             if id <= 5 {
-                it.view.voters.push(node);
+                example.view.voters.push(node);
             }
         }
-        it
+        example
     }
 
     pub fn view(&self) -> ClusterView {
@@ -71,12 +71,12 @@ impl Example {
         Arc::make_mut(self.view.catalog.members.get_mut(&id).unwrap())
     }
 
-    pub fn heard(&mut self, id: NodeId) -> &mut Heard {
+    pub fn report(&mut self, id: NodeId) -> &mut LoadReport {
         self.view.loads.get_mut(&id).unwrap()
     }
 
     pub fn load(&mut self, id: NodeId) -> &mut Load {
-        Arc::make_mut(&mut self.heard(id).load)
+        Arc::make_mut(&mut self.report(id).load)
     }
 
     /// Adds a mount whose origin is node `origin`, and whose log is at `seq` on `holders`.
@@ -119,5 +119,3 @@ impl Example {
         Arc::make_mut(mounts.entry(name(path)).or_insert_with(|| Arc::new(mount())))
     }
 }
-
-//~ heard>report it>example

@@ -6,14 +6,14 @@ use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName, NodeId, Shar
 
 use crate::{
     ClusterView,
-    fitness::{fitness, is_alive, is_prompt},
+    fitness::{eligibility, has_fresh_report, is_alive},
     seeded_hash::{hash, mix},
     settings::ClusterSettings,
     task_assignment,
 };
 
 /// The default time without a source before a mount's fallback starts.
-pub const AFTER: Duration = Duration::from_secs(2);
+pub const DEFAULT_DELAY: Duration = Duration::from_secs(2);
 
 /// The `source` of a fallback's claim when a source is connected to the same node but sends silence.
 pub const DEAD_AIR: &str = "fallback for dead air";
@@ -23,8 +23,8 @@ const CHAIN_MAX: usize = 16;
 
 /// How long this mount must have no source before its fallback starts.
 #[must_use]
-pub fn after(mount: &Mount) -> Duration {
-    mount.fallback_after_ms.map_or(AFTER, |ms| Duration::from_millis(ms.into()))
+pub fn delay(mount: &Mount) -> Duration {
+    mount.fallback_after_ms.map_or(DEFAULT_DELAY, |ms| Duration::from_millis(ms.into()))
 }
 
 /// How long a mount's listeners stay connected without audio, on any port; `None` if the mount does not exist.
@@ -47,7 +47,7 @@ pub fn hold_of(mount: &Mount, mounts: &SharedMap<MountName, Arc<Mount>>, setting
     let chain =
         || successors(Some(mount), |mount| Some(&**mounts.get(&mount.transcode.as_ref()?.source)?)).take(CHAIN_MAX);
     let hold = own(mount).unwrap_or_else(|| chain().filter_map(own).fold(settings.hold, Ord::max));
-    chain().filter(|mount| !mount.fallback.is_empty()).map(|mount| after(mount) + MARGIN).fold(hold, Ord::max)
+    chain().filter(|mount| !mount.fallback.is_empty()).map(|mount| delay(mount) + MARGIN).fold(hold, Ord::max)
 }
 
 /// This node's position in the order of nodes that start the fallback: 0 goes first, and each later node waits a little
@@ -55,32 +55,32 @@ pub fn hold_of(mount: &Mount, mounts: &SharedMap<MountName, Arc<Mount>>, setting
 #[must_use]
 pub fn turn(view: &ClusterView, mount: &MountName) -> Option<u32> {
     let seed = hash(mount.as_str());
-    let rank = |node: NodeId| (fitness(view, node).is_err(), Reverse(mix(seed ^ mix(node))), node);
+    let rank = |node: NodeId| (eligibility(view, node).is_err(), Reverse(mix(seed ^ mix(node))), node);
     task_assignment::turn(view, |node| is_alive(view, node), rank)
 }
 
 /// Whether any reachable node receives frames of this epoch or a newer one. A holder that is unreachable from this node
 /// may still reach other nodes, which pass its frames on.
 #[must_use]
-pub fn is_heard(view: &ClusterView, mount: &MountName, epoch: u64) -> bool {
+pub fn is_received(view: &ClusterView, mount: &MountName, epoch: u64) -> bool {
     let mut logs = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
-    logs.any(|(_, heard)| heard.load.mounts.get(mount).is_some_and(|log| log.live && log.epoch >= epoch))
+    logs.any(|(_, report)| report.load.mounts.get(mount).is_some_and(|log| log.live && log.epoch >= epoch))
 }
 
 /// Whether another node holds this claim and may have died: its report is late, or no longer lists the claim.
 #[must_use]
 pub fn is_holder_suspect(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
     let node = claim.origin.node;
-    let reported = view.loads.get(&node).and_then(|heard| heard.load.claims.get(mount)?.claim());
+    let reported = view.loads.get(&node).and_then(|report| report.load.claims.get(mount)?.claim());
     let is_forgotten = claim.origin.epoch.is_some() && reported.is_none_or(|reported| reported.epoch < claim.epoch);
-    node != view.me && (!is_prompt(view, node) || is_forgotten)
+    node != view.me && (!has_fresh_report(view, node) || is_forgotten)
 }
 
 /// Whether a source waits for this mount at any reachable node.
 #[must_use]
 pub fn has_waiting_source(view: &ClusterView, mount: &MountName) -> bool {
     let mut loads = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
-    loads.any(|(_, heard)| heard.load.mounts.get(mount).is_some_and(|log| log.has_waiting_source))
+    loads.any(|(_, report)| report.load.mounts.get(mount).is_some_and(|log| log.has_waiting_source))
 }
 
 /// Whether a claim is for audio that other mounts can use as their fallback: anything but silence.
@@ -94,7 +94,7 @@ pub fn is_programme(claim: &Claim) -> bool {
 #[must_use]
 pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
     let Some(claim) = catalog.origins.get(other).filter(|claim| is_programme(claim)) else { return false };
-    is_heard(view, other, claim.epoch) && !(claim.origin.is_fallback() && may_lead_to(catalog, other, mount))
+    is_received(view, other, claim.epoch) && !(claim.origin.is_fallback() && may_lead_to(catalog, other, mount))
 }
 
 /// Whether `target` is a direct or indirect fallback of `start`. Returns true if the search exceeds [`CHAIN_MAX`]
@@ -110,7 +110,7 @@ fn may_lead_to(catalog: &Catalog, start: &MountName, target: &MountName) -> bool
             Fallback::Mount(other) => Some(other),
             Fallback::File(_) | Fallback::Silence => None,
         });
-        let inputs = fallbacks.chain(mount.transcode.as_ref().map(|made| &made.source));
+        let inputs = fallbacks.chain(mount.transcode.as_ref().map(|transcode| &transcode.source));
         open.extend(inputs.filter(|input| seen.insert(*input)));
     }
     false
@@ -136,15 +136,15 @@ pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), 
         if settings.and_then(|other| other.relay.as_ref()).is_some_and(|relay| relay.on_demand) {
             return Err(format!("{other} is an on-demand relay, but a fallback must be available at all times"));
         }
-        if is_made_of(&view.catalog, other, name) {
+        if is_transcoded_from(&view.catalog, other, name) {
             return Err(format!("{other} is transcoded from {name}, so it has no audio when {name} has none"));
         }
-        let (own, its) = (format(view, name), format(view, other));
-        if let (Some(own), Some(its)) = (own, its)
-            && own != its
+        let (own, theirs) = (format(view, name), format(view, other));
+        if let (Some(own), Some(theirs)) = (own, theirs)
+            && own != theirs
         {
             return Err(format!(
-                "players cannot switch from {own} ({name}) to {its} ({other}): a fallback must have the same codec, sample rate and \
+                "players cannot switch from {own} ({name}) to {theirs} ({other}): a fallback must have the same codec, sample rate and \
                 channels. Create one with radioctl create-transcoding-mount, or use `silence`"
             ));
         }
@@ -153,7 +153,7 @@ pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), 
 }
 
 /// Whether `mount` is transcoded from `other`, directly or indirectly.
-fn is_made_of(catalog: &Catalog, mount: &MountName, other: &MountName) -> bool {
+fn is_transcoded_from(catalog: &Catalog, mount: &MountName, other: &MountName) -> bool {
     let source = |mount: &MountName| Some(&catalog.mounts.get(mount)?.transcode.as_ref()?.source);
     successors(source(mount), |mount| source(mount)).take(CHAIN_MAX).any(|source| source == other)
 }
@@ -181,86 +181,86 @@ mod tests {
     use crate::example::{Example, name};
 
     #[test]
-    fn each_living_node_has_a_turn_of_its_own() {
-        let mut it = Example::nodes(5);
-        it.heard(4).age_ms = 60_000;
+    fn each_reachable_node_has_a_distinct_turn() {
+        let mut cluster = Example::nodes(5);
+        cluster.report(4).age_ms = 60_000;
         let mut turns: Vec<_> = [1, 2, 3, 5]
             .into_iter()
-            .map(|me| turn(&ClusterView { me, ..it.view.clone() }, &name("/a")).unwrap())
+            .map(|me| turn(&ClusterView { me, ..cluster.view.clone() }, &name("/a")).unwrap())
             .collect();
         turns.sort_unstable();
         assert_eq!(turns, [0, 1, 2, 3]);
-        assert_eq!(turn(&ClusterView { me: 9, ..it.view.clone() }, &name("/a")), None);
+        assert_eq!(turn(&ClusterView { me: 9, ..cluster.view.clone() }, &name("/a")), None);
     }
 
     #[test]
     fn listeners_are_held_until_a_late_fallback_has_begun() {
-        let mut it = Example::nodes(1);
-        let held_s = |it: &Example| hold(&it.view, &name("/a")).map(|hold| hold.as_secs());
-        assert_eq!(held_s(&it), None);
-        (it.mount("/a").hold_ms, it.mount("/a").fallback_after_ms) = (Some(30_000), Some(45_000));
-        assert_eq!(held_s(&it), Some(30), "there is no fallback");
-        it.mount("/a").fallback = vec![Fallback::Silence];
-        assert_eq!(held_s(&it), Some(55));
-        it.mount("/a").fallback_after_ms = None;
-        assert_eq!(held_s(&it), Some(30));
+        let mut cluster = Example::nodes(1);
+        let held_s = |cluster: &Example| hold(&cluster.view, &name("/a")).map(|hold| hold.as_secs());
+        assert_eq!(held_s(&cluster), None);
+        (cluster.mount("/a").hold_ms, cluster.mount("/a").fallback_after_ms) = (Some(30_000), Some(45_000));
+        assert_eq!(held_s(&cluster), Some(30), "there is no fallback");
+        cluster.mount("/a").fallback = vec![Fallback::Silence];
+        assert_eq!(held_s(&cluster), Some(55));
+        cluster.mount("/a").fallback_after_ms = None;
+        assert_eq!(held_s(&cluster), Some(30));
     }
 
     #[test]
-    fn a_transcoded_mounts_listeners_wait_for_its_source_as_that_ones_do() {
-        let mut it = Example::nodes(1);
-        let held_s = |it: &Example| hold(&it.view, &name("/low")).map(|hold| hold.as_secs());
-        it.mount("/low").transcode = Some(Transcode::new(name("/a"), Codec::Mp3));
-        it.mount("/a").hold_ms = Some(600_000);
-        assert_eq!(held_s(&it), Some(600));
-        it.mount("/low").hold_ms = Some(5_000);
-        assert_eq!(held_s(&it), Some(5));
-        (it.mount("/a").fallback, it.mount("/a").fallback_after_ms) = (vec![Fallback::Silence], Some(45_000));
-        assert_eq!(held_s(&it), Some(55));
+    fn transcoded_mount_inherits_the_hold_of_its_input() {
+        let mut cluster = Example::nodes(1);
+        let held_s = |cluster: &Example| hold(&cluster.view, &name("/low")).map(|hold| hold.as_secs());
+        cluster.mount("/low").transcode = Some(Transcode::new(name("/a"), Codec::Mp3));
+        cluster.mount("/a").hold_ms = Some(600_000);
+        assert_eq!(held_s(&cluster), Some(600));
+        cluster.mount("/low").hold_ms = Some(5_000);
+        assert_eq!(held_s(&cluster), Some(5));
+        (cluster.mount("/a").fallback, cluster.mount("/a").fallback_after_ms) = (vec![Fallback::Silence], Some(45_000));
+        assert_eq!(held_s(&cluster), Some(55));
     }
 
     /// Regression test: one broken link caused dropouts in a stream that all other nodes received.
     #[test]
-    fn what_others_hear_is_on_air() {
-        let mut it = Example::nodes(3);
-        it.on_air("/a", 1, 7, 10, &[1, 3]);
-        it.heard(1).age_ms = 60_000;
-        assert!(is_heard(&it.view, &name("/a"), 7) && !is_heard(&it.view, &name("/a"), 8));
-        assert!(has_audio_for(&it.view, &it.view.catalog, &name("/a"), &name("/b")));
-        it.log("/a", 3, 7, 10).live = false;
-        assert!(!has_audio_for(&it.view, &it.view.catalog, &name("/a"), &name("/b")));
+    fn mount_that_other_nodes_receive_is_on_air() {
+        let mut cluster = Example::nodes(3);
+        cluster.on_air("/a", 1, 7, 10, &[1, 3]);
+        cluster.report(1).age_ms = 60_000;
+        assert!(is_received(&cluster.view, &name("/a"), 7) && !is_received(&cluster.view, &name("/a"), 8));
+        assert!(has_audio_for(&cluster.view, &cluster.view.catalog, &name("/a"), &name("/b")));
+        cluster.log("/a", 3, 7, 10).live = false;
+        assert!(!has_audio_for(&cluster.view, &cluster.view.catalog, &name("/a"), &name("/b")));
     }
 
     #[test]
     fn fallback_of_a_fallback_plays_unless_it_is_silence_or_leads_back() {
-        let mut it = Example::nodes(1);
-        it.on_air("/loop", 1, 7, 10, &[1]);
+        let mut cluster = Example::nodes(1);
+        cluster.on_air("/loop", 1, 7, 10, &[1]);
         let mut has_audio = |playing: &str, second: &str| {
             let origin = Origin { priority: FALLBACK_PRIORITY, user_agent: playing.into(), ..Origin::default() };
-            it.view.catalog.origins.insert(name("/loop"), Claim { epoch: 7, origin: origin.into() });
-            it.mount("/loop").fallback = [playing, second].map(|text| text.parse().unwrap()).into();
-            has_audio_for(&it.view, &it.view.catalog, &name("/loop"), &name("/live"))
+            cluster.view.catalog.origins.insert(name("/loop"), Claim { epoch: 7, origin: origin.into() });
+            cluster.mount("/loop").fallback = [playing, second].map(|text| text.parse().unwrap()).into();
+            has_audio_for(&cluster.view, &cluster.view.catalog, &name("/loop"), &name("/live"))
         };
         assert!(has_audio("file:night.mp3", "/other"));
         assert!(!has_audio("file:night.mp3", "/live") && !has_audio("silence", "/other"));
     }
 
     #[test]
-    fn what_nobody_could_hear_is_refused() {
-        let mut it = Example::nodes(3);
+    fn unplayable_fallbacks_are_rejected() {
+        let mut cluster = Example::nodes(3);
         for path in ["/a", "/b", "/c"] {
-            it.on_air(path, 1, 7, 10, &[1]);
+            cluster.on_air(path, 1, 7, 10, &[1]);
         }
-        it.mount("/new");
+        cluster.mount("/new");
         let mut codec = |path: &str, codec: &str| {
-            it.load(1).mounts.get_mut(&name(path)).unwrap().codec = codec.into();
+            cluster.load(1).mounts.get_mut(&name(path)).unwrap().codec = codec.into();
         };
         codec("/a", "mp3 44100 Hz stereo 128 kbit/s");
         codec("/b", "mp3 44100 Hz stereo 64 kbit/s");
         codec("/c", "ogg vorbis 44100 Hz stereo");
         let check = |fallback: &str| {
             let mount = Mount { fallback: vec![fallback.parse().unwrap()], ..Mount::default() };
-            check(&it.view(), &name("/a"), &mount)
+            check(&cluster.view(), &name("/a"), &mount)
         };
         assert_eq!((check("/b"), check("/new"), check("silence")), (Ok(()), Ok(()), Ok(())));
         for (bad, why) in [("/c", "vorbis"), ("/a", "its own"), ("/gone", "no mount")] {
@@ -268,5 +268,3 @@ mod tests {
         }
     }
 }
-
-//~ AFTER>DEFAULT_DELAY after>delay is_heard>is_received heard#0>report heard#2>report heard#4>report is_made_of>is_transcoded_from made>transcode its>theirs it>cluster each_living_node_has_a_turn_of_its_own>each_reachable_node_has_a_distinct_turn a_transcoded_mounts_listeners_wait_for_its_source_as_that_ones_do>transcoded_mount_inherits_the_hold_of_its_input what_others_hear_is_on_air>mount_that_other_nodes_receive_is_on_air what_nobody_could_hear_is_refused>unplayable_fallbacks_are_rejected

@@ -6,21 +6,21 @@ use crate::{ClusterView, Load, bandwidth::used_bytes_per_s, own_address::is_behi
 
 /// A node counts as dead after this long without a report. Reports are sent every second, so two may be lost. This
 /// timeout and the next are for a LAN, and grow by [`crate::link::Link::grace_ms`].
-pub const HEARD_LIMIT_MS: u64 = 3_000;
+pub const LIVENESS_TIMEOUT_MS: u64 = 3_000;
 /// A node has missed a report after this long. A view may be half a second old, so a death shows within two seconds.
-const PROMPT_LIMIT_MS: u64 = 1_400;
+const FRESH_REPORT_TIMEOUT_MS: u64 = 1_400;
 /// A node counts as full at this percentage of its limits, because listeners can arrive faster than reports.
 pub const FULL_PERCENT: u64 = 90;
 
 /// Why a node gets no new listeners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unfit {
+pub enum IneligibleReason {
     /// The node is not a member.
     #[error("it is not a member")]
     Unknown,
     /// The node's last report is too old. Holds its age in milliseconds, or `None` if no report has ever arrived.
     #[error("it has been unreachable {}", .0.map_or_else(|| "since this node started".to_owned(), |ms| format!("for {} s", ms / 1000)))]
-    Silent(Option<u64>),
+    Unreachable(Option<u64>),
     /// Not ready yet, or stopping.
     #[error("it is not ready")]
     NotReady,
@@ -45,29 +45,29 @@ pub enum Unfit {
 ///
 /// # Errors
 /// The most serious reason why it is not.
-pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
-    let member = view.catalog.members.get(&node).ok_or(Unfit::Unknown)?;
-    let heard = view.loads.get(&node).ok_or(Unfit::Silent(None))?;
-    if !heard.is_within(HEARD_LIMIT_MS, view.me) {
-        return Err(Unfit::Silent(Some(heard.age_ms)));
+pub fn eligibility(view: &ClusterView, node: NodeId) -> Result<(), IneligibleReason> {
+    let member = view.catalog.members.get(&node).ok_or(IneligibleReason::Unknown)?;
+    let report = view.loads.get(&node).ok_or(IneligibleReason::Unreachable(None))?;
+    if !report.is_within(LIVENESS_TIMEOUT_MS, view.me) {
+        return Err(IneligibleReason::Unreachable(Some(report.age_ms)));
     }
-    if !heard.load.ready {
-        return Err(Unfit::NotReady);
+    if !report.load.ready {
+        return Err(IneligibleReason::NotReady);
     }
     if member.drained {
-        return Err(Unfit::Drained);
+        return Err(IneligibleReason::Drained);
     }
-    if !heard.load.starved.is_empty() {
-        return Err(Unfit::Starved);
+    if !report.load.starved.is_empty() {
+        return Err(IneligibleReason::Starved);
     }
     if is_behind_nat(view, member) {
-        return Err(Unfit::BehindNat);
+        return Err(IneligibleReason::BehindNat);
     }
-    if clients_percent(member, &heard.load) >= FULL_PERCENT {
-        return Err(Unfit::ClientsFull);
+    if clients_percent(member, &report.load) >= FULL_PERCENT {
+        return Err(IneligibleReason::ClientsFull);
     }
-    if bandwidth_percent(member, &heard.load) >= FULL_PERCENT {
-        return Err(Unfit::BandwidthFull);
+    if bandwidth_percent(member, &report.load) >= FULL_PERCENT {
+        return Err(IneligibleReason::BandwidthFull);
     }
     Ok(())
 }
@@ -75,19 +75,19 @@ pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
 /// Whether a node is eligible for listeners, apart from being full.
 #[must_use]
 pub fn is_in_service(view: &ClusterView, node: NodeId) -> bool {
-    matches!(fitness(view, node), Ok(()) | Err(Unfit::ClientsFull | Unfit::BandwidthFull))
+    matches!(eligibility(view, node), Ok(()) | Err(IneligibleReason::ClientsFull | IneligibleReason::BandwidthFull))
 }
 
 /// Whether the node has reported recently, eligible or not.
 #[must_use]
 pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
-    view.loads.get(&node).is_some_and(|heard| heard.is_within(HEARD_LIMIT_MS, view.me))
+    view.loads.get(&node).is_some_and(|report| report.is_within(LIVENESS_TIMEOUT_MS, view.me))
 }
 
 /// Whether the node's last report arrived on time. Use it where a false alarm is cheap and a late reaction is costly.
 #[must_use]
-pub fn is_prompt(view: &ClusterView, node: NodeId) -> bool {
-    view.loads.get(&node).is_some_and(|heard| heard.is_within(PROMPT_LIMIT_MS, view.me))
+pub fn has_fresh_report(view: &ClusterView, node: NodeId) -> bool {
+    view.loads.get(&node).is_some_and(|report| report.is_within(FRESH_REPORT_TIMEOUT_MS, view.me))
 }
 
 /// A node's listeners as a percentage of `--max-clients`; 0 if there is no limit.
@@ -112,9 +112,9 @@ fn percent(part: u64, whole: u64) -> u64 {
 /// exists because a wrong view must not take the station off the air.
 #[must_use]
 pub fn usable(view: &ClusterView, wanted: impl Fn(&Member) -> bool) -> Vec<NodeId> {
-    let fit = |id| fitness(view, id).is_ok();
-    let full_or_fit = |id| is_in_service(view, id);
-    let tiers: [&dyn Fn(NodeId) -> bool; 4] = [&fit, &full_or_fit, &|id| is_alive(view, id), &|_| true];
+    let eligible = |id| eligibility(view, id).is_ok();
+    let in_service = |id| is_in_service(view, id);
+    let tiers: [&dyn Fn(NodeId) -> bool; 4] = [&eligible, &in_service, &|id| is_alive(view, id), &|_| true];
     let all = || view.catalog.members.values().filter(|member| wanted(member)).map(|member| member.id);
     let mut tiers = tiers.into_iter().map(|keep| all().filter(|id| keep(*id)).collect::<Vec<_>>());
     tiers.find(|tier| !tier.is_empty()).unwrap_or_default()
@@ -127,63 +127,64 @@ mod tests {
 
     #[test]
     fn retransmitted_reports_of_a_distant_node_are_not_late() {
-        let mut it = Example::nodes(2);
-        it.load(2).links.insert(1, crate::link::Link { rtt_ms: 150, loss_ppm: 30_000, uses_bbr: false });
-        for (age_ms, prompt, alive) in [(2_200, true, true), (3_600, false, true), (4_200, false, false)] {
-            it.heard(2).age_ms = age_ms;
-            assert_eq!((is_prompt(&it.view, 2), is_alive(&it.view, 2)), (prompt, alive), "{age_ms}");
-            assert_eq!(fitness(&it.view, 2).is_ok(), alive);
+        let mut cluster = Example::nodes(2);
+        cluster.load(2).links.insert(1, crate::link::Link { rtt_ms: 150, loss_ppm: 30_000, uses_bbr: false });
+        for (age_ms, fresh, alive) in [(2_200, true, true), (3_600, false, true), (4_200, false, false)] {
+            cluster.report(2).age_ms = age_ms;
+            assert_eq!((has_fresh_report(&cluster.view, 2), is_alive(&cluster.view, 2)), (fresh, alive), "{age_ms}");
+            assert_eq!(eligibility(&cluster.view, 2).is_ok(), alive);
         }
     }
 
     #[test]
-    fn each_reason() {
-        let mut it = Example::nodes(3);
-        assert_eq!(fitness(&it.view(), 1), Ok(()));
-        assert_eq!(fitness(&it.view(), 9), Err(Unfit::Unknown));
-        it.heard(1).age_ms = 3_000;
-        assert_eq!(fitness(&it.view(), 1), Err(Unfit::Silent(Some(3_000))));
-        it.view.loads.remove(&1);
-        assert_eq!(fitness(&it.view(), 1).unwrap_err().to_string(), "it has been unreachable since this node started");
-        it.load(2).ready = false;
-        assert_eq!(fitness(&it.view(), 2), Err(Unfit::NotReady));
-        it.member(3).drained = true;
-        assert_eq!(fitness(&it.view(), 3), Err(Unfit::Drained));
+    fn ineligible_nodes_have_a_reason() {
+        let mut cluster = Example::nodes(3);
+        assert_eq!(eligibility(&cluster.view(), 1), Ok(()));
+        assert_eq!(eligibility(&cluster.view(), 9), Err(IneligibleReason::Unknown));
+        cluster.report(1).age_ms = 3_000;
+        assert_eq!(eligibility(&cluster.view(), 1), Err(IneligibleReason::Unreachable(Some(3_000))));
+        cluster.view.loads.remove(&1);
+        assert_eq!(
+            eligibility(&cluster.view(), 1).unwrap_err().to_string(),
+            "it has been unreachable since this node started"
+        );
+        cluster.load(2).ready = false;
+        assert_eq!(eligibility(&cluster.view(), 2), Err(IneligibleReason::NotReady));
+        cluster.member(3).drained = true;
+        assert_eq!(eligibility(&cluster.view(), 3), Err(IneligibleReason::Drained));
     }
 
     #[test]
-    fn bounds() {
-        let mut it = Example::nodes(1);
-        it.member(1).public.max_clients = 100;
-        it.member(1).public.bwlimit_mbit_per_s = 100;
-        it.load(1).listeners = 89;
-        it.load(1).sent_bytes_per_s = 89 * 125_000;
-        assert_eq!(fitness(&it.view(), 1), Ok(()));
-        it.load(1).sent_bytes_per_s = 90 * 125_000;
-        assert_eq!(fitness(&it.view(), 1), Err(Unfit::BandwidthFull));
-        it.load(1).listeners = 90;
-        assert_eq!(fitness(&it.view(), 1), Err(Unfit::ClientsFull));
-        it.load(1).sent_bytes_per_s = u64::MAX;
-        it.member(1).public.max_clients = 0;
-        it.member(1).public.bwlimit_mbit_per_s = 0;
-        assert_eq!(fitness(&it.view(), 1), Ok(()));
+    fn node_is_full_at_90_percent_of_a_limit() {
+        let mut cluster = Example::nodes(1);
+        cluster.member(1).public.max_clients = 100;
+        cluster.member(1).public.bwlimit_mbit_per_s = 100;
+        cluster.load(1).listeners = 89;
+        cluster.load(1).sent_bytes_per_s = 89 * 125_000;
+        assert_eq!(eligibility(&cluster.view(), 1), Ok(()));
+        cluster.load(1).sent_bytes_per_s = 90 * 125_000;
+        assert_eq!(eligibility(&cluster.view(), 1), Err(IneligibleReason::BandwidthFull));
+        cluster.load(1).listeners = 90;
+        assert_eq!(eligibility(&cluster.view(), 1), Err(IneligibleReason::ClientsFull));
+        cluster.load(1).sent_bytes_per_s = u64::MAX;
+        cluster.member(1).public.max_clients = 0;
+        cluster.member(1).public.bwlimit_mbit_per_s = 0;
+        assert_eq!(eligibility(&cluster.view(), 1), Ok(()));
     }
 
     #[test]
-    fn somebody_is_always_usable() {
-        let mut it = Example::nodes(3);
-        assert_eq!(usable(&it.view(), |_| true), [1, 2, 3]);
-        it.member(1).drained = true;
-        it.member(2).public.max_clients = 1;
-        it.load(2).listeners = 5;
-        it.heard(3).age_ms = 60_000;
-        assert_eq!(usable(&it.view(), |_| true), [2]);
-        it.load(2).ready = false;
-        assert_eq!(usable(&it.view(), |_| true), [1, 2]);
-        it.view.loads.clear();
-        assert_eq!(usable(&it.view(), |_| true), [1, 2, 3]);
-        assert_eq!(usable(&it.view(), |m| m.id == 3), [3]);
+    fn some_node_is_always_usable() {
+        let mut cluster = Example::nodes(3);
+        assert_eq!(usable(&cluster.view(), |_| true), [1, 2, 3]);
+        cluster.member(1).drained = true;
+        cluster.member(2).public.max_clients = 1;
+        cluster.load(2).listeners = 5;
+        cluster.report(3).age_ms = 60_000;
+        assert_eq!(usable(&cluster.view(), |_| true), [2]);
+        cluster.load(2).ready = false;
+        assert_eq!(usable(&cluster.view(), |_| true), [1, 2]);
+        cluster.view.loads.clear();
+        assert_eq!(usable(&cluster.view(), |_| true), [1, 2, 3]);
+        assert_eq!(usable(&cluster.view(), |m| m.id == 3), [3]);
     }
 }
-
-//~ HEARD_LIMIT_MS>LIVENESS_TIMEOUT_MS PROMPT_LIMIT_MS>FRESH_REPORT_TIMEOUT_MS Unfit>IneligibleReason Silent>Unreachable fitness>eligibility is_prompt>has_fresh_report heard#0>report heard#7>report heard#9>report fit>eligible full_or_fit>in_service prompt>fresh it>cluster each_reason>ineligible_nodes_have_a_reason bounds>node_is_full_at_90_percent_of_a_limit somebody_is_always_usable>some_node_is_always_usable

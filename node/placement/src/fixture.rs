@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{ClusterView, Heard, Load, MountLoad};
+use crate::{ClusterView, Load, LoadReport, MountLoad};
 use autoradio_machine::{Claim, Member, Mount, MountName, Origin, PublicFace};
 
 /// Three voters. host1 is the leader and the origin of `/live.ogg`, and host2 has a copy of its log.
@@ -31,7 +31,7 @@ pub fn view() -> ClusterView {
             };
             load.mounts.insert(name.clone(), log);
         }
-        view.loads.insert(id, Heard { age_ms: 10, load: Arc::new(load) });
+        view.loads.insert(id, LoadReport { age_ms: 10, load: Arc::new(load) });
     }
     let mount = Mount {
         username: "source".into(),

@@ -5,12 +5,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use crate::fitness::is_prompt;
+use crate::fitness::has_fresh_report;
 use autoradio_machine::{Claim, MountName, NodeId, SharedMap};
 
 use crate::{
     ClusterView,
-    fitness::{Unfit, fitness, is_alive},
+    fitness::{IneligibleReason, eligibility, is_alive},
     seeded_hash::{hash, mix},
 };
 
@@ -19,31 +19,38 @@ pub const FOLLOWERS: usize = 2;
 
 /// The reachable nodes that can be followers, with the per-node inputs of the ranking computed once for all mounts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Spread(Vec<Place>);
+pub struct FollowerPool(Vec<Candidate>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Place {
+struct Candidate {
     node: NodeId,
-    mixed: u64,
-    unfit: bool,
+    id_hash: u64,
+    is_ineligible: bool,
 }
 
-impl Spread {
+impl FollowerPool {
     /// Collects the reachable members of a view.
     #[must_use]
     pub fn of(view: &ClusterView) -> Self {
-        let living = view.catalog.members.keys().copied().filter(|id| is_alive(view, *id));
-        Self(living.map(|node| Place { node, mixed: mix(node), unfit: fitness(view, node).is_err() }).collect())
+        let reachable = view.catalog.members.keys().copied().filter(|id| is_alive(view, *id));
+        Self(
+            reachable
+                .map(|node| Candidate { node, id_hash: mix(node), is_ineligible: eligibility(view, node).is_err() })
+                .collect(),
+        )
     }
 
     /// Like [`Self::of`], but treats this node as ready. A node copies the resulting logs while it catches up.
     #[must_use]
     pub fn once_ready(view: &ClusterView) -> Self {
-        let mut spread = Self::of(view);
-        if fitness(view, view.me) == Err(Unfit::NotReady) {
-            spread.0.iter_mut().filter(|place| place.node == view.me).for_each(|place| place.unfit = false);
+        let mut pool = Self::of(view);
+        if eligibility(view, view.me) == Err(IneligibleReason::NotReady) {
+            pool.0
+                .iter_mut()
+                .filter(|candidate| candidate.node == view.me)
+                .for_each(|candidate| candidate.is_ineligible = false);
         }
-        spread
+        pool
     }
 
     /// The nodes besides `origin` that must hold the mount's log, even without listeners. Eligible nodes come first.
@@ -52,8 +59,8 @@ impl Spread {
     pub fn followers(&self, mount: &MountName, origin: NodeId) -> Vec<NodeId> {
         let seed = hash(mount.as_str());
         let mut best = Vec::with_capacity(FOLLOWERS + 1);
-        for place in self.0.iter().filter(|place| place.node != origin) {
-            let rank = (place.unfit, Reverse(mix(seed ^ place.mixed)), place.node);
+        for candidate in self.0.iter().filter(|candidate| candidate.node != origin) {
+            let rank = (candidate.is_ineligible, Reverse(mix(seed ^ candidate.id_hash)), candidate.node);
             let at = best.partition_point(|better| *better < rank);
             if at < FOLLOWERS {
                 best.insert(at, rank);
@@ -66,26 +73,26 @@ impl Spread {
 
 /// The mounts that this node follows. The inputs are cached, because most new views do not change them.
 #[derive(Clone, Debug, Default)]
-pub struct Followed {
+pub struct FollowedMounts {
     me: NodeId,
-    spread: Spread,
+    pool: FollowerPool,
     origins: SharedMap<MountName, Claim>,
     mounts: BTreeSet<MountName>,
 }
 
-impl Followed {
+impl FollowedMounts {
     /// Recomputes the mounts if the nodes or the origins have changed.
     pub fn update(&mut self, view: &ClusterView) {
-        let spread = Spread::once_ready(view);
-        if spread == self.spread && self.origins.ptr_eq(&view.catalog.origins) && self.me == view.me {
+        let pool = FollowerPool::once_ready(view);
+        if pool == self.pool && self.origins.ptr_eq(&view.catalog.origins) && self.me == view.me {
             return;
         }
         let is_ours = |(mount, claim): &(&MountName, &Claim)| {
             let origin = claim.origin.node;
-            origin != view.me && spread.followers(mount, origin).contains(&view.me)
+            origin != view.me && pool.followers(mount, origin).contains(&view.me)
         };
         let mounts = view.catalog.origins.iter().filter(is_ours).map(|(mount, _)| mount.clone()).collect();
-        *self = Self { me: view.me, spread, origins: view.catalog.origins.clone(), mounts };
+        *self = Self { me: view.me, pool, origins: view.catalog.origins.clone(), mounts };
     }
 
     /// Whether this node copies a mount's log even without local listeners.
@@ -98,10 +105,10 @@ impl Followed {
     /// Mounts that originate on this node are excluded. A log that is no longer desired may still be kept for the
     /// mount's hold time.
     #[must_use]
-    pub fn desired_logs(&self, view: &ClusterView, heard_here: &BTreeSet<MountName>) -> BTreeSet<MountName> {
+    pub fn desired_logs(&self, view: &ClusterView, with_listeners: &BTreeSet<MountName>) -> BTreeSet<MountName> {
         let is_mine = |mount: &MountName| view.catalog.origins.get(mount).is_some_and(|c| c.origin.node == view.me);
-        let heard = heard_here.iter().filter(|mount| !is_mine(mount));
-        self.mounts.iter().chain(heard).filter(|mount| view.catalog.mounts.contains_key(*mount)).cloned().collect()
+        let listened = with_listeners.iter().filter(|mount| !is_mine(mount));
+        self.mounts.iter().chain(listened).filter(|mount| view.catalog.mounts.contains_key(*mount)).cloned().collect()
     }
 }
 
@@ -113,7 +120,7 @@ pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeI
     let mut found: BTreeMap<NodeId, (u64, u64)> = view
         .loads
         .iter()
-        .filter_map(|(id, heard)| heard.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq))))
+        .filter_map(|(id, report)| report.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq))))
         .collect();
     if let Some(origin) = origin {
         // The origin may have claimed the mount after its last report.
@@ -134,15 +141,15 @@ pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeI
 #[must_use]
 pub fn is_replicated(view: &ClusterView, mount: &MountName, upto: (u64, u64), is_overdue: bool) -> bool {
     let others = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(view, **id));
-    let logs = others.filter_map(|(id, heard)| heard.load.mounts.get(mount).map(|log| (*id, log)));
-    let (mut is_had, mut is_copied, mut is_awaited) = (false, false, false);
+    let logs = others.filter_map(|(id, report)| report.load.mounts.get(mount).map(|log| (*id, log)));
+    let (mut has_copy, mut is_being_copied, mut is_awaited) = (false, false, false);
     for (node, log) in logs {
         let has = (log.epoch, log.seq) >= upto;
-        is_had |= has;
-        is_copied |= log.live;
-        is_awaited |= !has && log.live && is_prompt(view, node);
+        has_copy |= has;
+        is_being_copied |= log.live;
+        is_awaited |= !has && log.live && has_fresh_report(view, node);
     }
-    (is_had || !is_copied) && (is_overdue || !is_awaited)
+    (has_copy || !is_being_copied) && (is_overdue || !is_awaited)
 }
 
 #[cfg(test)]
@@ -151,29 +158,29 @@ mod tests {
     use crate::example::{Example, name};
 
     fn followers(view: &ClusterView, mount: &MountName, origin: NodeId) -> Vec<NodeId> {
-        Spread::of(view).followers(mount, origin)
+        FollowerPool::of(view).followers(mount, origin)
     }
 
-    fn desired_logs(view: &ClusterView, me: NodeId, heard_here: &BTreeSet<MountName>) -> BTreeSet<MountName> {
-        let (view, mut followed) = (ClusterView { me, ..view.clone() }, Followed::default());
+    fn desired_logs(view: &ClusterView, me: NodeId, with_listeners: &BTreeSet<MountName>) -> BTreeSet<MountName> {
+        let (view, mut followed) = (ClusterView { me, ..view.clone() }, FollowedMounts::default());
         followed.update(&view);
-        followed.desired_logs(&view, heard_here)
+        followed.desired_logs(&view, with_listeners)
     }
 
     #[test]
     fn two_followers_spread_and_stable() {
-        let it = Example::nodes(10);
+        let cluster = Example::nodes(10);
         let mut shares = BTreeMap::new();
         for n in 0..1000 {
             let mount = name(&format!("/m{n}"));
-            let found = followers(&it.view, &mount, 1);
+            let found = followers(&cluster.view, &mount, 1);
             assert_eq!(found.len(), FOLLOWERS);
             assert!(found[0] != found[1] && !found.contains(&1));
             found.iter().for_each(|id| *shares.entry(*id).or_insert(0) += 1);
             // The loss of a node that is not a follower changes no follower.
             let mut smaller = Example::nodes(10);
             let gone = (2..=10).find(|id| !found.contains(id)).unwrap();
-            smaller.heard(gone).age_ms = 60_000;
+            smaller.report(gone).age_ms = 60_000;
             assert_eq!(followers(&smaller.view, &mount, 1), found);
         }
         assert_eq!(shares.len(), 9);
@@ -181,71 +188,70 @@ mod tests {
     }
 
     #[test]
-    fn unfit_nodes_follow_only_if_they_must() {
-        let mut it = Example::nodes(4);
-        it.member(2).drained = true;
-        let mut found = followers(&it.view, &name("/a"), 1);
+    fn ineligible_nodes_follow_only_as_a_last_resort() {
+        let mut cluster = Example::nodes(4);
+        cluster.member(2).drained = true;
+        let mut found = followers(&cluster.view, &name("/a"), 1);
         found.sort_unstable();
         assert_eq!(found, [3, 4]);
-        it.heard(3).age_ms = 60_000;
-        assert_eq!(followers(&it.view, &name("/a"), 1), [4, 2]);
+        cluster.report(3).age_ms = 60_000;
+        assert_eq!(followers(&cluster.view, &name("/a"), 1), [4, 2]);
         assert!(followers(&Example::nodes(1).view, &name("/a"), 1).is_empty());
     }
 
     #[test]
-    fn desire() {
-        let mut it = Example::nodes(5);
-        it.on_air("/a", 1, 7, 10, &[1]);
-        it.mount("/silent");
-        let follows: Vec<_> = (1..=5).filter(|id| !desired_logs(&it.view, *id, &BTreeSet::new()).is_empty()).collect();
-        let mut expected = followers(&it.view, &name("/a"), 1);
+    fn desired_logs_are_followed_or_listened_to() {
+        let mut cluster = Example::nodes(5);
+        cluster.on_air("/a", 1, 7, 10, &[1]);
+        cluster.mount("/silent");
+        let follows: Vec<_> =
+            (1..=5).filter(|id| !desired_logs(&cluster.view, *id, &BTreeSet::new()).is_empty()).collect();
+        let mut expected = followers(&cluster.view, &name("/a"), 1);
         expected.sort_unstable();
         assert_eq!(follows, expected);
         let listeners: BTreeSet<_> = [name("/a"), name("/silent"), name("/gone")].into();
-        assert!(desired_logs(&it.view, 1, &listeners).iter().map(MountName::as_str).eq(["/silent"]));
+        assert!(desired_logs(&cluster.view, 1, &listeners).iter().map(MountName::as_str).eq(["/silent"]));
         for id in 2..=5 {
-            assert!(desired_logs(&it.view, id, &listeners).iter().map(MountName::as_str).eq(["/a", "/silent"]));
+            assert!(desired_logs(&cluster.view, id, &listeners).iter().map(MountName::as_str).eq(["/a", "/silent"]));
         }
     }
 
     #[test]
-    fn what_is_remembered_is_what_would_be_found_out_anew() {
-        let mut it = Example::nodes(6);
-        it.view.me = 4;
-        (0..40).for_each(|n| it.on_air(&format!("/m{n}"), 1 + n % 3, n, 1, &[1]));
-        let mut followed = Followed::default();
+    fn cached_result_equals_a_fresh_computation() {
+        let mut cluster = Example::nodes(6);
+        cluster.view.me = 4;
+        (0..40).for_each(|n| cluster.on_air(&format!("/m{n}"), 1 + n % 3, n, 1, &[1]));
+        let mut followed = FollowedMounts::default();
         let mut check = |view: &ClusterView| {
             followed.update(view);
-            let nobody = BTreeSet::new();
-            assert_eq!(followed.desired_logs(view, &nobody), desired_logs(view, 4, &nobody));
+            let no_listeners = BTreeSet::new();
+            assert_eq!(followed.desired_logs(view, &no_listeners), desired_logs(view, 4, &no_listeners));
             followed.mounts.clone()
         };
-        let at_first = check(&it.view);
-        it.load(5).listeners = 7;
-        assert_eq!(check(&it.view), at_first);
-        it.heard(5).age_ms = 60_000;
-        let without_one = check(&it.view);
+        let at_first = check(&cluster.view);
+        cluster.load(5).listeners = 7;
+        assert_eq!(check(&cluster.view), at_first);
+        cluster.report(5).age_ms = 60_000;
+        let without_one = check(&cluster.view);
         assert!(without_one.len() > at_first.len() && at_first.is_subset(&without_one));
-        it.on_air("/m0", 4, 99, 1, &[4]);
-        it.member(6).drained = true;
-        assert_ne!(check(&it.view), without_one);
+        cluster.on_air("/m0", 4, 99, 1, &[4]);
+        cluster.member(6).drained = true;
+        assert_ne!(check(&cluster.view), without_one);
     }
 
     #[test]
-    fn the_order_of_upstreams() {
-        let mut it = Example::nodes(5);
-        it.on_air("/a", 1, 7, 10, &[1]);
-        it.log("/a", 2, 7, 12);
-        it.log("/a", 3, 6, 99);
-        it.log("/a", 4, 7, 11);
-        assert_eq!(upstreams(&it.view, &name("/a"), 5), [1, 2, 4, 3]);
-        assert_eq!(upstreams(&it.view, &name("/a"), 2), [1, 4, 3]);
-        it.heard(1).age_ms = 3_000;
-        assert_eq!(upstreams(&it.view, &name("/a"), 5), [2, 4, 3, 1]);
-        it.view.loads.clear();
-        assert_eq!(upstreams(&it.view, &name("/a"), 5), [1]);
-        assert!(upstreams(&it.view, &name("/b"), 5).is_empty());
+    fn upstreams_are_ordered_by_origin_then_newest_frame() {
+        let mut cluster = Example::nodes(5);
+        cluster.on_air("/a", 1, 7, 10, &[1]);
+        cluster.log("/a", 2, 7, 12);
+        cluster.log("/a", 3, 6, 99);
+        cluster.log("/a", 4, 7, 11);
+        assert_eq!(upstreams(&cluster.view, &name("/a"), 5), [1, 2, 4, 3]);
+        assert_eq!(upstreams(&cluster.view, &name("/a"), 2), [1, 4, 3]);
+        cluster.report(1).age_ms = 3_000;
+        assert_eq!(upstreams(&cluster.view, &name("/a"), 5), [2, 4, 3, 1]);
+        cluster.view.loads.clear();
+        assert_eq!(upstreams(&cluster.view, &name("/a"), 5), [1]);
+        assert!(upstreams(&cluster.view, &name("/b"), 5).is_empty());
     }
 }
-
-//~ Spread>FollowerPool spread>pool Place>Candidate place>candidate mixed>id_hash unfit>is_ineligible living>reachable Followed>FollowedMounts heard_here>with_listeners heard#0>listened heard#2>report heard#4>report is_had>has_copy is_copied>is_being_copied nobody>no_listeners it>cluster unfit_nodes_follow_only_if_they_must>ineligible_nodes_follow_only_as_a_last_resort desire>desired_logs_are_followed_or_listened_to what_is_remembered_is_what_would_be_found_out_anew>cached_result_equals_a_fresh_computation the_order_of_upstreams>upstreams_are_ordered_by_origin_then_newest_frame

@@ -8,12 +8,12 @@ use serde::Serialize;
 
 use crate::{
     ClusterView, clocks,
-    fitness::{Unfit, fitness, is_alive},
+    fitness::{IneligibleReason, eligibility, is_alive},
     host::node_host,
     isolation,
     label::{members_by_name, node_label, node_labels},
     link,
-    membership::{Survival, survives},
+    membership::{FaultTolerance, fault_tolerance_of},
     reach, transcode,
 };
 
@@ -31,7 +31,7 @@ pub const DNS_OFF: &str = "off";
 /// The overall status of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum HealthWord {
+pub enum HealthStatus {
     /// There are no problems.
     Healthy,
     /// The cluster works, but has a problem that needs attention.
@@ -40,7 +40,7 @@ pub enum HealthWord {
     Unavailable,
 }
 
-impl std::fmt::Display for HealthWord {
+impl std::fmt::Display for HealthStatus {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Healthy => "healthy",
@@ -54,22 +54,25 @@ impl std::fmt::Display for HealthWord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Health {
     /// The overall status.
-    pub word: HealthWord,
+    pub status: HealthStatus,
     /// The problems with their fixes, most serious first, in one or two sentences each.
     pub problems: Vec<String>,
     /// How many voter failures the cluster can survive.
-    pub survival: Survival,
+    pub fault_tolerance: FaultTolerance,
 }
 
 /// Evaluates the health of the cluster in a view.
 #[must_use]
 pub fn health(view: &ClusterView) -> Health {
-    let reachable: BTreeSet<NodeId> = view.voters.iter().copied().filter(|id| reach::counts(view, *id)).collect();
-    let by_set = view.voters_by_set().map(|voters| survives(voters, &reachable));
-    let survival = by_set.min_by_key(|survival| survival.can_lose).unwrap_or_else(|| survives(&[], &reachable));
+    let reachable: BTreeSet<NodeId> =
+        view.voters.iter().copied().filter(|id| reach::counts_for_majority(view, *id)).collect();
+    let by_set = view.voters_by_set().map(|voters| fault_tolerance_of(voters, &reachable));
+    let fault_tolerance = by_set
+        .min_by_key(|fault_tolerance| fault_tolerance.can_lose)
+        .unwrap_or_else(|| fault_tolerance_of(&[], &reachable));
     let mut problems = Vec::new();
-    let closed = reach::closed(view);
-    if !view.quorum && reachable.len() >= survival.quorum {
+    let closed = reach::find_blocked(view);
+    if !view.quorum && reachable.len() >= fault_tolerance.quorum {
         problems.push(format!(
             "No leader: {} of {} voters are reachable and are electing one. Streams continue; changes wait for the election.",
             reachable.len(),
@@ -77,34 +80,34 @@ pub fn health(view: &ClusterView) -> Health {
         ));
     } else if !view.quorum {
         // If this node's own port is blocked, the other nodes and the network need no fix.
-        let is_shut = closed.iter().any(|closed| closed.node == view.me && closed.open_to.is_empty());
-        let advice = if is_shut { "" } else { " Start the missing nodes or fix the network between them." };
+        let is_blocked = closed.iter().any(|closed| closed.node == view.me && closed.open_to.is_empty());
+        let advice = if is_blocked { "" } else { " Start the missing nodes or fix the network between them." };
         problems.push(format!(
             "No majority: {} of {} voters reachable, {} needed. {}{advice}",
             reachable.len(),
             view.voters.len(),
-            survival.quorum,
+            fault_tolerance.quorum,
             without_majority(view)
         ));
     }
     problems.extend(unfinished_change(view));
-    problems.extend(closed.iter().map(|closed| reach::sentence(view, closed)));
+    problems.extend(closed.iter().map(|closed| reach::describe_blocked(view, closed)));
     for id in members_by_name(view) {
         node_problems(view, *id, &mut problems);
     }
     problems.extend(link::problems(view, &closed).into_iter().map(|problem| problem.text));
     problems.extend(transcode::problems(view));
-    let word = match (view.quorum, problems.is_empty()) {
-        (false, _) => HealthWord::Unavailable,
-        (true, true) => HealthWord::Healthy,
-        (true, false) => HealthWord::Degraded,
+    let status = match (view.quorum, problems.is_empty()) {
+        (false, _) => HealthStatus::Unavailable,
+        (true, true) => HealthStatus::Healthy,
+        (true, false) => HealthStatus::Degraded,
     };
     // Added after the status is decided: a misconfigured encoder does not degrade the cluster.
     let refused = |mount| Some(format!("The source of {mount} was refused: {}.", view.refused(mount)?));
     problems.extend(view.catalog.mounts.keys().filter_map(refused));
     // Problems quote errors of other programs and servers, which may contain secrets.
     let problems = problems.iter().map(|problem| redact::urls_in(problem)).collect();
-    Health { word, problems, survival }
+    Health { status, problems, fault_tolerance }
 }
 
 /// A sentence on what works, and what does not, while there is no majority (invariant 5).
@@ -138,52 +141,52 @@ fn unfinished_change(view: &ClusterView) -> Option<String> {
 }
 
 fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
-    let who = node_label(view, id);
-    match fitness(view, id) {
+    let name = node_label(view, id);
+    match eligibility(view, id) {
         // The node is running. Its blocked port is reported separately.
-        Err(Unfit::Silent(_)) if reach::is_up(view, id) => {}
-        Err(Unfit::Silent(Some(age_ms))) => problems.push(format!(
-            "{who} has been unreachable for {} s. Start autoradio-node there, or remove the node if it is gone for good.",
+        Err(IneligibleReason::Unreachable(_)) if reach::is_up(view, id) => {}
+        Err(IneligibleReason::Unreachable(Some(age_ms))) => problems.push(format!(
+            "{name} has been unreachable for {} s. Start autoradio-node there, or remove the node if it is gone for good.",
             age_ms / 1000
         )),
         // Do not advise removing a node only because this node started a second earlier.
-        Err(Unfit::Silent(None)) if has_just_started(view) => {
-            problems.push(format!("{who} has not reported yet: {} has just started.", node_label(view, view.me)));
+        Err(IneligibleReason::Unreachable(None)) if has_just_started(view) => {
+            problems.push(format!("{name} has not reported yet: {} has just started.", node_label(view, view.me)));
         }
-        Err(Unfit::Silent(None)) => problems.push(format!(
-            "{who} has been unreachable since this node started. Start autoradio-node there, or remove the node."
+        Err(IneligibleReason::Unreachable(None)) => problems.push(format!(
+            "{name} has been unreachable since this node started. Start autoradio-node there, or remove the node."
         )),
-        Err(Unfit::NotReady) => problems.push(format!("{who} is not ready: it is starting, catching up or stopping.")),
-        Err(reason @ (Unfit::ClientsFull | Unfit::BandwidthFull)) => problems.push(format!(
-            "{who} gets no new listeners: {reason}. Raise the limit there or add a node."
+        Err(IneligibleReason::NotReady) => problems.push(format!("{name} is not ready: it is starting, catching up or stopping.")),
+        Err(reason @ (IneligibleReason::ClientsFull | IneligibleReason::BandwidthFull)) => problems.push(format!(
+            "{name} gets no new listeners: {reason}. Raise the limit there or add a node."
         )),
-        Err(reason @ Unfit::BehindNat) => problems.push(format!(
-            "{who} gets no listeners: {reason}. Set --public-ip to the address that listeners reach it at."
+        Err(reason @ IneligibleReason::BehindNat) => problems.push(format!(
+            "{name} gets no listeners: {reason}. Set --public-ip to the address that listeners reach it at."
         )),
-        Err(Unfit::Starved) => problems.extend(view.loads.get(&id).map(|heard| {
-            let reason = isolation::reason(&heard.load.starved);
-            format!("{who} cannot serve some mounts: {reason}. It still serves the others, and recovers by itself.")
+        Err(IneligibleReason::Starved) => problems.extend(view.loads.get(&id).map(|report| {
+            let reason = isolation::reason(&report.load.starved);
+            format!("{name} cannot serve some mounts: {reason}. It still serves the others, and recovers by itself.")
         })),
-        Err(Unfit::Drained | Unfit::Unknown) | Ok(()) => {}
+        Err(IneligibleReason::Drained | IneligibleReason::Unknown) | Ok(()) => {}
     }
-    let Some(heard) = view.loads.get(&id).filter(|_| is_alive(view, id)) else { return };
-    if heard.load.disk_full {
+    let Some(report) = view.loads.get(&id).filter(|_| is_alive(view, id)) else { return };
+    if report.load.disk_full {
         problems.push(format!(
-            "{who}'s disk is full: it refuses changes until its data folder has free space. Its streams continue."
+            "{name}'s disk is full: it refuses changes until its data folder has free space. Its streams continue."
         ));
     }
-    if !heard.load.complaint.is_empty() {
-        problems.push(format!("{who}: {}.", heard.load.complaint));
+    if !report.load.complaint.is_empty() {
+        problems.push(format!("{name}: {}.", report.load.complaint));
     }
-    problems.extend(heard.load.https.problems.iter().map(|problem| format!("{who}: {problem}.")));
-    if let Some(off) = clocks::complaint(view, id) {
-        problems.push(format!("{who}'s clock is {off}. Enable time synchronization: timedatectl set-ntp true."));
+    problems.extend(report.load.https.problems.iter().map(|problem| format!("{name}: {problem}.")));
+    if let Some(skew) = clocks::describe_skew(view, id) {
+        problems.push(format!("{name}'s clock is {skew}. Enable time synchronization: timedatectl set-ntp true."));
     }
-    problems.extend(dns_problem(view, id, &heard.load.dns).map(|problem| format!("{who} {problem}")));
-    problems.extend(heard.load.mount_problems.iter().map(|problem| format!("{who}: {problem}.")));
-    let icecast = heard.load.icecast.as_str();
+    problems.extend(dns_problem(view, id, &report.load.dns).map(|problem| format!("{name} {problem}")));
+    problems.extend(report.load.mount_problems.iter().map(|problem| format!("{name}: {problem}.")));
+    let icecast = report.load.icecast.as_str();
     if !matches!(icecast, "" | "off" | "running") {
-        problems.push(format!("Icecast on {who} is not running: {icecast}. The node's own port is not affected."));
+        problems.push(format!("Icecast on {name} is not running: {icecast}. The node's own port is not affected."));
     }
 }
 
@@ -216,29 +219,29 @@ mod tests {
     use crate::{example::Example, settings::ClusterSettings};
 
     #[test]
-    fn all_well() {
-        let mut it = Example::nodes(3);
-        it.on_air("/a", 1, 7, 9, &[1, 2, 3]);
-        it.member(3).drained = true;
-        let found = health(&it.view);
-        assert_eq!((found.word, found.problems.len()), (HealthWord::Healthy, 0), "{:?}", found.problems);
-        assert_eq!((found.survival.quorum, found.survival.can_lose), (2, 1));
+    fn healthy_cluster_has_no_problems() {
+        let mut cluster = Example::nodes(3);
+        cluster.on_air("/a", 1, 7, 9, &[1, 2, 3]);
+        cluster.member(3).drained = true;
+        let found = health(&cluster.view);
+        assert_eq!((found.status, found.problems.len()), (HealthStatus::Healthy, 0), "{:?}", found.problems);
+        assert_eq!((found.fault_tolerance.quorum, found.fault_tolerance.can_lose), (2, 1));
     }
 
     #[test]
     fn each_problem() {
-        let mut it = Example::nodes(5);
-        it.on_air("/a", 1, 7, 9, &[1, 3]);
-        it.heard(2).age_ms = 38_000;
-        it.view.loads.remove(&5);
-        it.load(3).icecast = "crashed, again in 8 s".into();
-        it.load(4).ready = false;
-        it.member(1).public.max_clients = 10;
-        it.load(1).listeners = 10;
-        it.load(1).disk_full = true;
-        it.load(1).complaint = "it may open 1024 files".into();
-        let found = health(&it.view);
-        assert_eq!((found.word, found.survival.can_lose), (HealthWord::Degraded, 0));
+        let mut cluster = Example::nodes(5);
+        cluster.on_air("/a", 1, 7, 9, &[1, 3]);
+        cluster.report(2).age_ms = 38_000;
+        cluster.view.loads.remove(&5);
+        cluster.load(3).icecast = "crashed, again in 8 s".into();
+        cluster.load(4).ready = false;
+        cluster.member(1).public.max_clients = 10;
+        cluster.load(1).listeners = 10;
+        cluster.load(1).disk_full = true;
+        cluster.load(1).complaint = "it may open 1024 files".into();
+        let found = health(&cluster.view);
+        assert_eq!((found.status, found.fault_tolerance.can_lose), (HealthStatus::Degraded, 0));
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
         host1 gets no new listeners: it has as many listeners as --max-clients allows. Raise the limit there or add a node.
         host1's disk is full: it refuses changes until its data folder has free space. Its streams continue.
@@ -253,32 +256,32 @@ mod tests {
 
     #[test]
     fn an_isolated_node_names_the_only_mounts_that_it_cannot_serve() {
-        let mut it = Example::nodes(2);
-        it.load(1).starved = vec![crate::example::name("/a")];
+        let mut cluster = Example::nodes(2);
+        cluster.load(1).starved = vec![crate::example::name("/a")];
         let expected = "host1 cannot serve some mounts: it has no majority, and no audio for /a. It still serves the others, \
                         and recovers by itself.";
-        assert_eq!(health(&it.view).problems, [expected]);
+        assert_eq!(health(&cluster.view).problems, [expected]);
     }
 
     /// Regression test: after all nodes rebooted, the first one to start advised removing the others.
     #[test]
-    fn who_has_just_started_takes_nobody_for_gone() {
-        let mut it = Example::nodes(3);
-        it.view.loads.remove(&3);
-        it.load(1).uptime_s = 1;
-        assert_eq!(health(&it.view).problems, ["host3 has not reported yet: host1 has just started."]);
-        it.load(1).uptime_s = JUST_STARTED_S;
-        assert!(health(&it.view).problems[0].ends_with("Start autoradio-node there, or remove the node."));
+    fn just_started_node_does_not_advise_removal() {
+        let mut cluster = Example::nodes(3);
+        cluster.view.loads.remove(&3);
+        cluster.load(1).uptime_s = 1;
+        assert_eq!(health(&cluster.view).problems, ["host3 has not reported yet: host1 has just started."]);
+        cluster.load(1).uptime_s = JUST_STARTED_S;
+        assert!(health(&cluster.view).problems[0].ends_with("Start autoradio-node there, or remove the node."));
     }
 
     /// Regression test: a leader died between the two steps, and the status claimed that three voters could lose one.
     #[test]
-    fn a_change_of_voters_that_was_left_unfinished_is_said() {
-        let mut it = Example::nodes(4);
-        it.view.voters = vec![1, 2, 3, 4];
-        it.view.voter_sets = vec![vec![1, 2, 3], vec![1, 4]];
-        let found = health(&it.view);
-        assert_eq!((found.word, found.survival.can_lose), (HealthWord::Degraded, 0));
+    fn unfinished_voter_change_is_reported() {
+        let mut cluster = Example::nodes(4);
+        cluster.view.voters = vec![1, 2, 3, 4];
+        cluster.view.voter_sets = vec![vec![1, 2, 3], vec![1, 4]];
+        let found = health(&cluster.view);
+        assert_eq!((found.status, found.fault_tolerance.can_lose), (HealthStatus::Degraded, 0));
         assert_eq!(
             found.problems,
             [
@@ -286,20 +289,20 @@ mod tests {
                 host1 and host4. The leader completes it automatically once these nodes respond."
             ]
         );
-        it.view.voter_sets.truncate(1);
-        assert_eq!(health(&it.view).word, HealthWord::Healthy);
+        cluster.view.voter_sets.truncate(1);
+        assert_eq!(health(&cluster.view).status, HealthStatus::Healthy);
     }
 
     #[test]
     fn a_node_that_does_not_answer_dns_is_named_where_there_is_a_domain() {
-        let mut it = Example::nodes(5);
-        it.load(1).dns = "cannot listen on 192.0.2.1:53: in use".into();
-        it.load(2).dns = DNS_OFF.into();
-        it.load(3).dns = DNS_SERVING.into();
-        it.load(5).dns = DNS_OFF.into();
-        assert_eq!(health(&it.view).word, HealthWord::Healthy, "there is no domain");
-        it.view.settings = Arc::new(ClusterSettings { domain: "radio.test".into(), ..ClusterSettings::default() });
-        insta::assert_snapshot!(health(&it.view).problems.join("\n"), @r"
+        let mut cluster = Example::nodes(5);
+        cluster.load(1).dns = "cannot listen on 192.0.2.1:53: in use".into();
+        cluster.load(2).dns = DNS_OFF.into();
+        cluster.load(3).dns = DNS_SERVING.into();
+        cluster.load(5).dns = DNS_OFF.into();
+        assert_eq!(health(&cluster.view).status, HealthStatus::Healthy, "there is no domain");
+        cluster.view.settings = Arc::new(ClusterSettings { domain: "radio.test".into(), ..ClusterSettings::default() });
+        insta::assert_snapshot!(health(&cluster.view).problems.join("\n"), @r"
         host1 does not answer DNS for radio.test: cannot listen on 192.0.2.1:53: in use.
         host2 is a name server of radio.test, but its DNS server is off: remove --dns-listen there, or choose other name servers with radioctl cluster set nameservers.
         ");
@@ -307,24 +310,24 @@ mod tests {
 
     /// Regression test: during every election, the status advised starting the missing nodes.
     #[test]
-    fn an_election_is_no_missing_majority() {
-        let mut it = Example::nodes(3);
-        (it.view.quorum, it.view.leader) = (false, None);
-        let found = health(&it.view);
-        assert_eq!(found.word, HealthWord::Unavailable);
-        let said = "No leader: 3 of 3 voters are reachable and are electing one. Streams continue; changes wait for the election.";
-        assert_eq!(found.problems, [said]);
+    fn election_is_not_reported_as_a_lost_majority() {
+        let mut cluster = Example::nodes(3);
+        (cluster.view.quorum, cluster.view.leader) = (false, None);
+        let found = health(&cluster.view);
+        assert_eq!(found.status, HealthStatus::Unavailable);
+        let expected = "No leader: 3 of 3 voters are reachable and are electing one. Streams continue; changes wait for the election.";
+        assert_eq!(found.problems, [expected]);
     }
 
     #[test]
     fn no_majority() {
-        let mut it = Example::nodes(3);
-        it.view.quorum = false;
-        it.heard(2).age_ms = 9_000;
-        it.heard(3).age_ms = 9_000;
-        it.member(3).name.clear();
-        let found = health(&it.view);
-        assert_eq!(found.word, HealthWord::Unavailable);
+        let mut cluster = Example::nodes(3);
+        cluster.view.quorum = false;
+        cluster.report(2).age_ms = 9_000;
+        cluster.report(3).age_ms = 9_000;
+        cluster.member(3).name.clear();
+        let found = health(&cluster.view);
+        assert_eq!(found.status, HealthStatus::Unavailable);
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
         No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority. Start the missing nodes or fix the network between them.
         host2 has been unreachable for 9 s. Start autoradio-node there, or remove the node if it is gone for good.
@@ -334,16 +337,14 @@ mod tests {
 
     #[test]
     fn two_nodes_are_told_what_needs_both() {
-        let mut it = Example::nodes(2);
+        let mut cluster = Example::nodes(2);
         assert_eq!(
-            without_majority(&it.view),
+            without_majority(&cluster.view),
             "Streams, sources and fallbacks go on; configuration changes need both nodes."
         );
-        Arc::make_mut(&mut it.view.settings).sources_need_majority = true;
-        assert!(without_majority(&it.view).contains("new sources are rejected"));
-        it.load(1).claims_need_majority = true;
-        assert!(without_majority(&it.view).contains("until every node is upgraded"));
+        Arc::make_mut(&mut cluster.view.settings).sources_need_majority = true;
+        assert!(without_majority(&cluster.view).contains("new sources are rejected"));
+        cluster.load(1).claims_need_majority = true;
+        assert!(without_majority(&cluster.view).contains("until every node is upgraded"));
     }
 }
-
-//~ HealthWord>HealthStatus word>status survival>fault_tolerance who>name heard#0>report heard#2>report is_shut>is_blocked said>expected off>skew it>cluster all_well>healthy_cluster_has_no_problems who_has_just_started_takes_nobody_for_gone>just_started_node_does_not_advise_removal a_change_of_voters_that_was_left_unfinished_is_said>unfinished_voter_change_is_reported an_election_is_no_missing_majority>election_is_not_reported_as_a_lost_majority

@@ -30,7 +30,7 @@ pub fn url_host(url: &str) -> &str {
 /// Whether clients may address a member by this host name or IP address. Accepts the member's name (alone or in any
 /// domain), a host from its URLs, its public addresses, and loopback.
 #[must_use]
-pub fn is_called(member: &Member, host: &str) -> bool {
+pub fn matches_host(member: &Member, host: &str) -> bool {
     let is_loopback = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
     let rest = host.strip_prefix(&member.name).filter(|_| !member.name.is_empty());
     let is_named = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_is_called_by_what_is_its_own() {
+    fn member_matches_only_its_own_hosts() {
         let mut member = Member {
             name: "host2".into(),
             peer_urls: vec!["https://[fd00::2]:2380".into()],
@@ -72,16 +72,16 @@ mod tests {
         };
         member.public.ips = vec!["192.0.2.2".parse().expect("an address")];
         for own in ["host2", "host2.radio.test", "fd00::2", "two.example", "192.0.2.2", "localhost", "127.0.0.9"] {
-            assert!(is_called(&member, own), "{own}");
+            assert!(matches_host(&member, own), "{own}");
         }
         for other in ["host1", "host22", "host1.radio.test", "192.0.2.1", "example", ""] {
-            assert!(!is_called(&member, other), "{other}");
+            assert!(!matches_host(&member, other), "{other}");
         }
-        assert!(!is_called(&Member::default(), ".radio.test"), "a member without a name");
+        assert!(!matches_host(&Member::default(), ".radio.test"), "a member without a name");
     }
 
     #[test]
-    fn names() {
+    fn node_host_is_a_valid_dns_name() {
         let host = |name: &str, domain: &str| node_host(&Member { name: name.into(), ..Member::default() }, domain);
         assert_eq!(host("Host1", "Radio.Test.").as_deref(), Some("host1.radio.test"));
         assert_eq!(host("host1.radio.test", "radio.test").as_deref(), Some("host1.radio.test"));
@@ -93,5 +93,3 @@ mod tests {
         assert_eq!(host("host1", ""), None);
     }
 }
-
-//~ is_called>matches_host a_member_is_called_by_what_is_its_own>member_matches_only_its_own_hosts names>node_host_is_a_valid_dns_name

@@ -10,7 +10,7 @@ use autoradio_machine::{Catalog, MountName, NodeId};
 
 use crate::{
     ClusterView,
-    fitness::{fitness, is_alive},
+    fitness::{eligibility, is_alive},
     senders::may_be_cut_off,
 };
 
@@ -23,22 +23,22 @@ pub const REPORTED_MAX: usize = 3;
 
 /// The state of a mount on this node.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Local {
+pub struct LocalMountState {
     /// Whether a source, relay, transcoder or fallback feeds the mount on this node.
     pub has_source: bool,
     /// The time since the mount's last frame; `None` if this node has no frames.
-    pub silent_for: Option<Duration>,
+    pub idle_for: Option<Duration>,
     /// How long the mount has continuously had listeners on this node.
     pub wanted_for: Duration,
 }
 
 /// Whether a mount is starved on an isolated node. `stored` has the claims that the majority stored before the node lost it.
 #[must_use]
-pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local: Local) -> bool {
+pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local: LocalMountState) -> bool {
     let (Some(settings), Some(hold)) = (view.catalog.mounts.get(mount), crate::fallback::hold(view, mount)) else {
         return false;
     };
-    if local.has_source || local.silent_for.is_some_and(|silent| silent < STARVED_AFTER) {
+    if local.has_source || local.idle_for.is_some_and(|silent| silent < STARVED_AFTER) {
         return false;
     }
     // An on-demand relay is fetched only when a listener requests it.
@@ -48,10 +48,10 @@ pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local
         return false;
     }
     let may_play_elsewhere = stored.origins.get(mount).is_some_and(|claim| {
-        let report = view.loads.get(&claim.origin.node).and_then(|heard| heard.load.claims.get(mount));
+        let report = view.loads.get(&claim.origin.node).and_then(|peer| peer.load.claims.get(mount));
         !is_alive(view, claim.origin.node) && report.is_none_or(|report| report.released < claim.epoch)
     });
-    may_play_elsewhere || local.silent_for.is_some_and(|silent| silent < hold)
+    may_play_elsewhere || local.idle_for.is_some_and(|silent| silent < hold)
 }
 
 /// Whether a load balancer should remove this node because it has a starved mount. In a cluster of two, the node stays
@@ -65,10 +65,10 @@ pub fn fails_health_check(view: &ClusterView) -> bool {
 /// The other reachable nodes that receive a mount's audio, eligible ones first.
 #[must_use]
 pub fn nodes_with_audio(view: &ClusterView, mount: &MountName) -> Vec<NodeId> {
-    let others = view.loads.iter().filter(|(id, heard)| **id != view.me && heard.load.ready && is_alive(view, **id));
-    let with_audio = others.filter(|(_, heard)| heard.load.mounts.get(mount).is_some_and(|log| log.live));
+    let others = view.loads.iter().filter(|(id, peer)| **id != view.me && peer.load.ready && is_alive(view, **id));
+    let with_audio = others.filter(|(_, peer)| peer.load.mounts.get(mount).is_some_and(|log| log.live));
     let mut nodes: Vec<NodeId> = with_audio.map(|(id, _)| *id).collect();
-    nodes.sort_by_key(|id| fitness(view, *id).is_err());
+    nodes.sort_by_key(|id| eligibility(view, *id).is_err());
     nodes
 }
 
@@ -87,76 +87,85 @@ mod tests {
     use super::*;
     use crate::{
         example::{Example, name},
-        fitness::{Unfit, usable},
+        fitness::{IneligibleReason, usable},
     };
 
     /// Node 1 has lost nodes 2 and 3. `/a` was on air at node 2.
     fn cut_off() -> Example {
-        let mut it = Example::nodes(3);
-        it.on_air("/a", 2, 7, 9, &[2, 3]);
-        (it.heard(2).age_ms, it.heard(3).age_ms, it.view.quorum) = (9_000, 9_000, false);
-        it
+        let mut cluster = Example::nodes(3);
+        cluster.on_air("/a", 2, 7, 9, &[2, 3]);
+        (cluster.report(2).age_ms, cluster.report(3).age_ms, cluster.view.quorum) = (9_000, 9_000, false);
+        cluster
     }
 
-    fn silent(seconds: u64) -> Local {
-        Local { silent_for: Some(Duration::from_secs(seconds)), ..Local::default() }
+    fn silent(seconds: u64) -> LocalMountState {
+        LocalMountState { idle_for: Some(Duration::from_secs(seconds)), ..LocalMountState::default() }
     }
 
-    fn starved(it: &Example, local: Local) -> bool {
-        is_starved(&it.view, &it.view.catalog, &name("/a"), local)
+    fn starved(cluster: &Example, local: LocalMountState) -> bool {
+        is_starved(&cluster.view, &cluster.view.catalog, &name("/a"), local)
     }
 
     #[test]
     fn survivor_of_two_nodes_is_healthy_while_it_plays_any_mount() {
         let fails = |nodes, plays_another| {
-            let mut it = Example::nodes(nodes);
-            it.on_air("/b", 1, 7, 9, &[1]);
-            it.log("/b", 1, 7, 9).live = plays_another;
-            (it.load(1).starved, it.view.quorum) = (vec![name("/a")], false);
-            fails_health_check(&it.view)
+            let mut cluster = Example::nodes(nodes);
+            cluster.on_air("/b", 1, 7, 9, &[1]);
+            cluster.log("/b", 1, 7, 9).live = plays_another;
+            (cluster.load(1).starved, cluster.view.quorum) = (vec![name("/a")], false);
+            fails_health_check(&cluster.view)
         };
         assert_eq!([fails(2, true), fails(2, false), fails(3, true)], [false, true, true]);
     }
 
     #[test]
     fn mount_of_an_unreachable_node_is_starved_whatever_its_hold() {
-        let mut it = cut_off();
+        let mut cluster = cut_off();
         for hold_ms in [0, 5_000, 3_600_000] {
-            it.mount("/a").hold_ms = Some(hold_ms);
-            let states =
-                [silent(5), silent(6), silent(9_999), Local::default(), Local { has_source: true, ..silent(9) }];
-            assert_eq!(states.map(|local| starved(&it, local)), [false, true, true, true, false]);
+            cluster.mount("/a").hold_ms = Some(hold_ms);
+            let states = [
+                silent(5),
+                silent(6),
+                silent(9_999),
+                LocalMountState::default(),
+                LocalMountState { has_source: true, ..silent(9) },
+            ];
+            assert_eq!(states.map(|local| starved(&cluster, local)), [false, true, true, true, false]);
         }
     }
 
     #[test]
     fn unclaimed_mount_is_starved_only_during_its_hold() {
-        let mut it = cut_off();
-        it.view.catalog.origins.clear();
-        assert_eq!([Local::default(), silent(29), silent(30)].map(|local| starved(&it, local)), [false, true, false]);
+        let mut cluster = cut_off();
+        cluster.view.catalog.origins.clear();
+        assert_eq!(
+            [LocalMountState::default(), silent(29), silent(30)].map(|local| starved(&cluster, local)),
+            [false, true, false]
+        );
     }
 
     #[test]
     fn mount_that_can_be_fetched_is_starved_only_when_listeners_have_waited() {
         let (mut on_demand, mut with_neighbour) = (cut_off(), cut_off());
         on_demand.mount("/a").relay = Some(Relay { urls: Vec::new(), on_demand: true, allow_private: false });
-        with_neighbour.heard(3).age_ms = 0;
+        with_neighbour.report(3).age_ms = 0;
         assert_eq!(nodes_with_audio(&with_neighbour.view, &name("/a")), [3]);
-        for it in [on_demand, with_neighbour] {
-            assert!(!starved(&it, silent(20)) && !starved(&it, Local::default()));
-            assert!(starved(&it, Local { wanted_for: STARVED_AFTER, ..silent(20) }));
+        for cluster in [on_demand, with_neighbour] {
+            assert!(!starved(&cluster, silent(20)) && !starved(&cluster, LocalMountState::default()));
+            assert!(starved(&cluster, LocalMountState { wanted_for: STARVED_AFTER, ..silent(20) }));
         }
     }
 
     #[test]
     fn starved_node_is_avoided_unless_it_is_the_only_one() {
-        let mut it = cut_off();
-        assert_eq!(fitness(&it.view, 1), Ok(()));
-        it.load(1).starved = vec![name("/a")];
-        assert_eq!((fitness(&it.view, 1), usable(&it.view, |_| true)), (Err(Unfit::Starved), vec![1]));
-        it.heard(3).age_ms = 0;
-        assert_eq!(usable(&it.view, |_| true), [3]);
+        let mut cluster = cut_off();
+        assert_eq!(eligibility(&cluster.view, 1), Ok(()));
+        cluster.load(1).starved = vec![name("/a")];
+        assert_eq!(
+            (eligibility(&cluster.view, 1), usable(&cluster.view, |_| true)),
+            (Err(IneligibleReason::Starved), vec![1])
+        );
+        cluster.report(3).age_ms = 0;
+        assert_eq!(usable(&cluster.view, |_| true), [3]);
     }
 }
-
-//~ Local>LocalMountState silent_for>idle_for heard#0>peer heard#2>peer heard#4>peer it>cluster

@@ -9,7 +9,7 @@ use autoradio_machine::{LeaseId, LeaseInfo};
 
 /// The deadline of each lease, kept on the leader.
 #[derive(Debug, Default)]
-pub struct LeaseKeeper {
+pub struct LeaseTracker {
     /// The term in which this node leads.
     term: Option<u64>,
     deadlines: BTreeMap<LeaseId, Deadline>,
@@ -22,15 +22,15 @@ struct Deadline {
 }
 
 impl Deadline {
-    fn anew(ttl_s: i64, now_ms: u64) -> Self {
+    fn full_ttl(ttl_s: i64, now_ms: u64) -> Self {
         let ttl_ms = u64::try_from(ttl_s).unwrap_or(0).saturating_mul(1_000);
         Self { ttl_s, at_ms: now_ms.saturating_add(ttl_ms) }
     }
 }
 
-impl LeaseKeeper {
+impl LeaseTracker {
     /// Sets the term in which this node leads, or `None` if it does not. Each new term resets all leases.
-    pub fn lead(&mut self, term: Option<u64>) {
+    pub fn set_leader_term(&mut self, term: Option<u64>) {
         if self.term != term {
             *self = Self { term, deadlines: BTreeMap::new() };
         }
@@ -40,24 +40,24 @@ impl LeaseKeeper {
     pub fn sync(&mut self, now_ms: u64, leases: &[LeaseInfo]) {
         let known = std::mem::take(&mut self.deadlines);
         let deadline = |lease: &LeaseInfo| known.get(&lease.id).copied();
-        let followed = leases.iter().filter(|_| self.term.is_some());
-        self.deadlines = followed
-            .map(|lease| (lease.id, deadline(lease).unwrap_or_else(|| Deadline::anew(lease.ttl_s, now_ms))))
+        let tracked = leases.iter().filter(|_| self.term.is_some());
+        self.deadlines = tracked
+            .map(|lease| (lease.id, deadline(lease).unwrap_or_else(|| Deadline::full_ttl(lease.ttl_s, now_ms))))
             .collect();
     }
 
     /// A lease's deadline. An unknown lease gets its full TTL.
     fn deadline(&mut self, now_ms: u64, lease: LeaseInfo) -> Option<&mut Deadline> {
         self.term?;
-        let deadline = self.deadlines.entry(lease.id).or_insert_with(|| Deadline::anew(lease.ttl_s, now_ms));
+        let deadline = self.deadlines.entry(lease.id).or_insert_with(|| Deadline::full_ttl(lease.ttl_s, now_ms));
         // An expired lease is being revoked, and must not be renewed.
         (deadline.at_ms > now_ms).then_some(deadline)
     }
 
     /// Renews a lease and returns its TTL in seconds; `None` if the lease has expired or this node is not the leader.
-    pub fn keep(&mut self, now_ms: u64, lease: LeaseInfo) -> Option<i64> {
+    pub fn renew(&mut self, now_ms: u64, lease: LeaseInfo) -> Option<i64> {
         let deadline = self.deadline(now_ms, lease)?;
-        *deadline = Deadline::anew(deadline.ttl_s, now_ms);
+        *deadline = Deadline::full_ttl(deadline.ttl_s, now_ms);
         Some(deadline.ttl_s)
     }
 
@@ -81,61 +81,59 @@ mod tests {
         LeaseInfo { id, ttl_s }
     }
 
-    fn leader(leases: &[LeaseInfo]) -> LeaseKeeper {
-        let mut keeper = LeaseKeeper::default();
-        keeper.lead(Some(1));
-        keeper.sync(0, leases);
-        keeper
+    fn leader(leases: &[LeaseInfo]) -> LeaseTracker {
+        let mut tracker = LeaseTracker::default();
+        tracker.set_leader_term(Some(1));
+        tracker.sync(0, leases);
+        tracker
     }
 
     #[test]
-    fn a_lease_that_is_not_kept_runs_out() {
-        let keeper = leader(&[lease(1, 10), lease(2, 20)]);
-        assert_eq!(keeper.expired(9_999), Vec::<LeaseId>::new());
-        assert_eq!(keeper.expired(10_000), [1]);
-        assert_eq!(keeper.expired(20_000), [1, 2]);
+    fn lease_expires_without_renewal() {
+        let tracker = leader(&[lease(1, 10), lease(2, 20)]);
+        assert_eq!(tracker.expired(9_999), Vec::<LeaseId>::new());
+        assert_eq!(tracker.expired(10_000), [1]);
+        assert_eq!(tracker.expired(20_000), [1, 2]);
     }
 
     #[test]
-    fn a_lease_that_is_kept_lives_on() {
-        let mut keeper = leader(&[lease(1, 10)]);
-        assert_eq!(keeper.keep(9_000, lease(1, 10)), Some(10));
-        keeper.sync(9_500, &[lease(1, 10)]);
-        assert_eq!(keeper.expired(18_999), Vec::<LeaseId>::new());
-        assert_eq!(keeper.remaining_ms(18_000, lease(1, 10)), Some(1_000));
-        assert_eq!(keeper.expired(19_000), [1]);
+    fn renewal_extends_a_lease() {
+        let mut tracker = leader(&[lease(1, 10)]);
+        assert_eq!(tracker.renew(9_000, lease(1, 10)), Some(10));
+        tracker.sync(9_500, &[lease(1, 10)]);
+        assert_eq!(tracker.expired(18_999), Vec::<LeaseId>::new());
+        assert_eq!(tracker.remaining_ms(18_000, lease(1, 10)), Some(1_000));
+        assert_eq!(tracker.expired(19_000), [1]);
     }
 
     /// Regression test: a late keep-alive was granted two more seconds on a lease that was already being revoked.
     #[test]
-    fn a_lease_whose_time_is_up_is_gone_for_whoever_asks() {
-        let mut keeper = leader(&[lease(1, 10)]);
-        assert_eq!(keeper.remaining_ms(9_999, lease(1, 10)), Some(1));
-        assert_eq!((keeper.keep(10_000, lease(1, 10)), keeper.remaining_ms(10_000, lease(1, 10))), (None, None));
-        assert_eq!(keeper.expired(10_000), [1], "the lease stays expired");
+    fn expired_lease_cannot_be_renewed() {
+        let mut tracker = leader(&[lease(1, 10)]);
+        assert_eq!(tracker.remaining_ms(9_999, lease(1, 10)), Some(1));
+        assert_eq!((tracker.renew(10_000, lease(1, 10)), tracker.remaining_ms(10_000, lease(1, 10))), (None, None));
+        assert_eq!(tracker.expired(10_000), [1], "the lease stays expired");
     }
 
     #[test]
-    fn a_new_leader_gives_full_time_anew() {
-        let mut keeper = leader(&[lease(1, 10)]);
-        keeper.lead(None);
-        keeper.sync(5_000, &[lease(1, 10)]);
-        assert_eq!(keeper.expired(1_000_000), Vec::<LeaseId>::new());
-        assert_eq!(keeper.keep(6_000, lease(1, 10)), None, "only the leader renews leases");
-        keeper.lead(Some(3));
-        assert_eq!(keeper.keep(9_000, lease(1, 10)), Some(10), "renewal works before the first sync");
-        keeper.sync(9_100, &[lease(1, 10)]);
-        assert_eq!(keeper.expired(18_999), Vec::<LeaseId>::new());
-        assert_eq!(keeper.expired(19_000), [1]);
+    fn new_leader_resets_every_ttl() {
+        let mut tracker = leader(&[lease(1, 10)]);
+        tracker.set_leader_term(None);
+        tracker.sync(5_000, &[lease(1, 10)]);
+        assert_eq!(tracker.expired(1_000_000), Vec::<LeaseId>::new());
+        assert_eq!(tracker.renew(6_000, lease(1, 10)), None, "only the leader renews leases");
+        tracker.set_leader_term(Some(3));
+        assert_eq!(tracker.renew(9_000, lease(1, 10)), Some(10), "renewal works before the first sync");
+        tracker.sync(9_100, &[lease(1, 10)]);
+        assert_eq!(tracker.expired(18_999), Vec::<LeaseId>::new());
+        assert_eq!(tracker.expired(19_000), [1]);
     }
 
     #[test]
-    fn a_revoked_lease_is_forgotten_and_absurd_times_do_no_harm() {
-        let mut keeper = leader(&[lease(1, i64::MAX), lease(2, -5)]);
-        assert_eq!(keeper.expired(u64::MAX - 1), [2], "a negative TTL expires immediately");
-        keeper.sync(1, &[]);
-        assert_eq!(keeper.expired(u64::MAX), Vec::<LeaseId>::new());
+    fn revoked_leases_are_dropped_and_extreme_ttls_are_safe() {
+        let mut tracker = leader(&[lease(1, i64::MAX), lease(2, -5)]);
+        assert_eq!(tracker.expired(u64::MAX - 1), [2], "a negative TTL expires immediately");
+        tracker.sync(1, &[]);
+        assert_eq!(tracker.expired(u64::MAX), Vec::<LeaseId>::new());
     }
 }
-
-//~ LeaseKeeper>LeaseTracker keeper>tracker keep>renew lead>set_leader_term anew>full_ttl followed>tracked a_lease_that_is_not_kept_runs_out>lease_expires_without_renewal a_lease_that_is_kept_lives_on>renewal_extends_a_lease a_lease_whose_time_is_up_is_gone_for_whoever_asks>expired_lease_cannot_be_renewed a_new_leader_gives_full_time_anew>new_leader_resets_every_ttl a_revoked_lease_is_forgotten_and_absurd_times_do_no_harm>revoked_leases_are_dropped_and_extreme_ttls_are_safe

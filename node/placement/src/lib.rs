@@ -45,4 +45,4 @@ pub mod tree;
 pub mod upstream;
 mod view;
 
-pub use view::{ClusterView, Heard, Load, MountLoad};
+pub use view::{ClusterView, Load, LoadReport, MountLoad};

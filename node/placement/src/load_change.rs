@@ -58,11 +58,11 @@ struct MountChange {
     is_leftover: Option<bool>,
 }
 
-fn new<T: PartialEq + Clone>(before: &T, after: &T) -> Option<T> {
+fn if_changed<T: PartialEq + Clone>(before: &T, after: &T) -> Option<T> {
     (before != after).then(|| after.clone())
 }
 
-fn take<T>(into: &mut T, new: Option<T>) {
+fn set_if_some<T>(into: &mut T, new: Option<T>) {
     if let Some(new) = new {
         *into = new;
     }
@@ -71,30 +71,30 @@ fn take<T>(into: &mut T, new: Option<T>) {
 impl MountChange {
     fn between(before: &MountLoad, after: &MountLoad) -> Self {
         Self {
-            epoch: new(&before.epoch, &after.epoch),
-            seq: new(&before.seq, &after.seq),
-            live: new(&before.live, &after.live),
-            listeners: new(&before.listeners, &after.listeners),
-            bitrate_bits_per_s: new(&before.bitrate_bits_per_s, &after.bitrate_bits_per_s),
-            codec: new(&before.codec, &after.codec),
-            content_type: new(&before.content_type, &after.content_type),
-            title: new(&before.title, &after.title),
-            has_waiting_source: new(&before.has_waiting_source, &after.has_waiting_source),
-            is_leftover: new(&before.is_leftover, &after.is_leftover),
+            epoch: if_changed(&before.epoch, &after.epoch),
+            seq: if_changed(&before.seq, &after.seq),
+            live: if_changed(&before.live, &after.live),
+            listeners: if_changed(&before.listeners, &after.listeners),
+            bitrate_bits_per_s: if_changed(&before.bitrate_bits_per_s, &after.bitrate_bits_per_s),
+            codec: if_changed(&before.codec, &after.codec),
+            content_type: if_changed(&before.content_type, &after.content_type),
+            title: if_changed(&before.title, &after.title),
+            has_waiting_source: if_changed(&before.has_waiting_source, &after.has_waiting_source),
+            is_leftover: if_changed(&before.is_leftover, &after.is_leftover),
         }
     }
 
     fn apply(self, to: &mut MountLoad) {
-        take(&mut to.epoch, self.epoch);
-        take(&mut to.seq, self.seq);
-        take(&mut to.live, self.live);
-        take(&mut to.listeners, self.listeners);
-        take(&mut to.bitrate_bits_per_s, self.bitrate_bits_per_s);
-        take(&mut to.codec, self.codec);
-        take(&mut to.content_type, self.content_type);
-        take(&mut to.title, self.title);
-        take(&mut to.has_waiting_source, self.has_waiting_source);
-        take(&mut to.is_leftover, self.is_leftover);
+        set_if_some(&mut to.epoch, self.epoch);
+        set_if_some(&mut to.seq, self.seq);
+        set_if_some(&mut to.live, self.live);
+        set_if_some(&mut to.listeners, self.listeners);
+        set_if_some(&mut to.bitrate_bits_per_s, self.bitrate_bits_per_s);
+        set_if_some(&mut to.codec, self.codec);
+        set_if_some(&mut to.content_type, self.content_type);
+        set_if_some(&mut to.title, self.title);
+        set_if_some(&mut to.has_waiting_source, self.has_waiting_source);
+        set_if_some(&mut to.is_leftover, self.is_leftover);
     }
 }
 
@@ -102,12 +102,12 @@ impl LoadChange {
     /// Computes the difference from `before` to `after`.
     #[must_use]
     pub fn between(before: &Load, after: &Load) -> Self {
-        let nothing = MountLoad::default();
+        let empty = MountLoad::default();
         let changed = |(name, log): (&MountName, &MountLoad)| {
             let known = before.mounts.get(name);
             // A new mount is listed even if all its fields have their defaults.
             let is_new = known.is_none_or(|known| known != log);
-            is_new.then(|| (name.clone(), MountChange::between(known.unwrap_or(&nothing), log)))
+            is_new.then(|| (name.clone(), MountChange::between(known.unwrap_or(&empty), log)))
         };
         let claims = before.claims.keys().chain(after.claims.keys());
         let claims = claims.filter(|name| before.claims.get(*name) != after.claims.get(*name));
@@ -151,17 +151,17 @@ impl LoadChange {
 /// Whether a report has a change that other nodes must act on immediately, such as readiness, held logs or
 /// reachability. Counts, rates and log positions change constantly, and are ignored.
 #[must_use]
-pub fn is_news(before: &Load, after: &Load) -> bool {
+pub fn has_urgent_change(before: &Load, after: &Load) -> bool {
     let state = |load: &Load| (load.ready, load.disk_full, load.starved.is_empty());
     state(before) != state(after)
         || before.claims != after.claims
         || before.icecast != after.icecast
         || before.transcoder.codecs != after.transcoder.codecs
         || !before.unreached.keys().eq(after.unreached.keys())
-        || !before.mounts.iter().map(place).eq(after.mounts.iter().map(place))
+        || !before.mounts.iter().map(log_state).eq(after.mounts.iter().map(log_state))
 }
 
-fn place<'a>((name, log): (&'a MountName, &MountLoad)) -> (&'a MountName, u64, bool) {
+fn log_state<'a>((name, log): (&'a MountName, &MountLoad)) -> (&'a MountName, u64, bool) {
     (name, log.epoch, log.live)
 }
 
@@ -209,23 +209,23 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_sent_of_a_load_gives_it_whole(before in load(), after in load()) {
+        fn delta_reconstructs_the_report(before in load(), after in load()) {
             let sent = serde_json::to_vec(&LoadChange::between(&before, &after)).unwrap();
-            let taken: LoadChange = serde_json::from_slice(&sent).unwrap();
-            prop_assert_eq!(taken.apply(&before), after);
+            let received: LoadChange = serde_json::from_slice(&sent).unwrap();
+            prop_assert_eq!(received.apply(&before), after);
         }
     }
 
     /// With full reports, a thousand mounts cost 210 KB per second and peer.
     #[test]
-    fn a_mount_on_air_costs_its_name_and_a_number() {
+    fn live_mount_costs_only_its_name_and_sequence() {
         let mounts = |seq| (0..1_000).map(|n| (name(&format!("/station{n}.mp3")), log_at(seq))).collect();
         let load = |seq| Load { mounts: mounts(seq), version: "0.1.0".into(), ..Load::default() };
         let bytes = |load: &Load, since: &Load| serde_json::to_vec(&LoadChange::between(since, load)).unwrap().len();
         let (before, after) = (load(1_000_000), load(1_000_040));
         assert!(bytes(&after, &before) < 40_000, "{}", bytes(&after, &before));
         assert!(bytes(&after, &after) < 400, "{}", bytes(&after, &after));
-        assert!(!is_news(&before, &after));
+        assert!(!has_urgent_change(&before, &after));
     }
 
     #[test]
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn news_is_what_others_act_on() {
+    fn only_state_changes_are_urgent() {
         let load = |change: &dyn Fn(&mut Load)| {
             let mut load = Load { mounts: [(name("/a"), log_at(1))].into(), ..Load::default() };
             change(&mut load);
@@ -253,12 +253,10 @@ mod tests {
             (true, |load| load.ready = true),
             (true, |load| load.mounts.values_mut().for_each(|log| log.live = false)),
             (true, |load| load.mounts.clear()),
-            (true, |load| load.unreached = [(2, crate::reach::Unreached::default())].into()),
+            (true, |load| load.unreached = [(2, crate::reach::ConnectFailure::default())].into()),
         ];
-        for (news, change) in changes {
-            assert_eq!(is_news(&before, &load(&change)), news);
+        for (is_urgent, change) in changes {
+            assert_eq!(has_urgent_change(&before, &load(&change)), is_urgent);
         }
     }
 }
-
-//~ new#0>if_changed take>set_if_some is_news>has_urgent_change place>log_state nothing>empty news>is_urgent taken>received what_is_sent_of_a_load_gives_it_whole>delta_reconstructs_the_report a_mount_on_air_costs_its_name_and_a_number>live_mount_costs_only_its_name_and_sequence news_is_what_others_act_on>only_state_changes_are_urgent

@@ -7,19 +7,19 @@ use autoradio_machine::{Claim, MountName, NodeId};
 use crate::{ClusterView, MountLoad, fitness::is_alive};
 
 /// A mount's log, and the node that holds it.
-pub type Held<'a> = (NodeId, &'a MountLoad);
+pub type NodeLog<'a> = (NodeId, &'a MountLoad);
 
 /// The logs on reachable nodes, by mount.
 #[derive(Clone, Debug, Default)]
-pub struct Logs<'a>(BTreeMap<&'a MountName, Vec<Held<'a>>>);
+pub struct LogHolders<'a>(BTreeMap<&'a MountName, Vec<NodeLog<'a>>>);
 
-impl<'a> Logs<'a> {
+impl<'a> LogHolders<'a> {
     /// Indexes all mounts of a view.
     #[must_use]
     pub fn of(view: &'a ClusterView) -> Self {
-        let mut by_mount: BTreeMap<&MountName, Vec<Held<'_>>> = BTreeMap::new();
-        for (&id, heard) in view.loads.iter().filter(|(id, _)| is_alive(view, **id)) {
-            for (mount, log) in &heard.load.mounts {
+        let mut by_mount: BTreeMap<&MountName, Vec<NodeLog<'_>>> = BTreeMap::new();
+        for (&id, report) in view.loads.iter().filter(|(id, _)| is_alive(view, **id)) {
+            for (mount, log) in &report.load.mounts {
                 by_mount.entry(mount).or_default().push((id, log));
             }
         }
@@ -28,15 +28,15 @@ impl<'a> Logs<'a> {
 
     /// Indexes only the given mounts.
     #[must_use]
-    pub fn of_these(view: &'a ClusterView, mounts: &'a [MountName]) -> Self {
-        let living = || view.loads.iter().filter(|(id, _)| is_alive(view, **id));
-        let held = |mount| living().filter_map(|(id, heard)| Some((*id, heard.load.mounts.get(mount)?))).collect();
+    pub fn of_mounts(view: &'a ClusterView, mounts: &'a [MountName]) -> Self {
+        let reachable = || view.loads.iter().filter(|(id, _)| is_alive(view, **id));
+        let held = |mount| reachable().filter_map(|(id, report)| Some((*id, report.load.mounts.get(mount)?))).collect();
         Self(mounts.iter().map(|mount| (mount, held(mount))).collect())
     }
 
     /// The logs of one mount, in node order.
     #[must_use]
-    pub fn of_mount(&self, mount: &MountName) -> &[Held<'a>] {
+    pub fn of_mount(&self, mount: &MountName) -> &[NodeLog<'a>] {
         self.0.get(mount).map_or(&[], Vec::as_slice)
     }
 
@@ -64,21 +64,19 @@ mod tests {
     use crate::example::{Example, name};
 
     #[test]
-    fn only_the_living_count() {
-        let mut it = Example::nodes(3);
-        it.on_air("/a", 1, 7, 9, &[1, 2, 3]);
-        it.on_air("/b", 2, 8, 1, &[2]);
-        it.heard(3).age_ms = 60_000;
-        let logs = Logs::of(&it.view);
+    fn only_reachable_nodes_count() {
+        let mut cluster = Example::nodes(3);
+        cluster.on_air("/a", 1, 7, 9, &[1, 2, 3]);
+        cluster.on_air("/b", 2, 8, 1, &[2]);
+        cluster.report(3).age_ms = 60_000;
+        let logs = LogHolders::of(&cluster.view);
         let holders = |mount| logs.of_mount(&name(mount)).iter().map(|(id, _)| *id).collect::<Vec<_>>();
         assert_eq!((holders("/a"), holders("/b"), holders("/c")), (vec![1, 2], vec![2], vec![]));
         assert_eq!(logs.on(&name("/b"), 2).map(|log| log.epoch), Some(8));
-        let claim = it.view.catalog.origins[&name("/b")].clone();
+        let claim = cluster.view.catalog.origins[&name("/b")].clone();
         assert_eq!(logs.content_type(&name("/b"), &claim), "audio/mpeg", "the announced type");
         assert!(logs.on(&name("/a"), 3).is_none());
-        it.load(2).mounts.get_mut(&name("/b")).unwrap().content_type = "audio/aac".into();
-        assert_eq!(Logs::of(&it.view).content_type(&name("/b"), &claim), "audio/aac", "the detected type");
+        cluster.load(2).mounts.get_mut(&name("/b")).unwrap().content_type = "audio/aac".into();
+        assert_eq!(LogHolders::of(&cluster.view).content_type(&name("/b"), &claim), "audio/aac", "the detected type");
     }
 }
-
-//~ Held>NodeLog Logs>LogHolders of_these>of_mounts living>reachable heard#0>report heard#2>report it>cluster only_the_living_count>only_reachable_nodes_count

@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_machine::{LogIndex, Member, NodeId, SharedMap};
 
-use crate::fitness::HEARD_LIMIT_MS;
+use crate::fitness::LIVENESS_TIMEOUT_MS;
 
 mod removal;
 
@@ -24,7 +24,7 @@ pub const DEAD_AFTER_MS: u64 = 60_000;
 
 /// The Raft membership and replication state, as the leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RaftPicture {
+pub struct RaftMembership {
     /// The leader: this node.
     pub me: NodeId,
     /// The current voters.
@@ -44,7 +44,7 @@ pub struct RaftPicture {
     pub autopilot: bool,
     /// How long this node has been receiving reports. A node that has never reported counts as unreachable for this
     /// long.
-    pub listened_ms: u64,
+    pub observed_for_ms: u64,
 }
 
 /// One change of the Raft membership.
@@ -68,12 +68,12 @@ pub enum Step {
 #[must_use]
 pub fn next_step(
     members: &SharedMap<NodeId, Arc<Member>>,
-    raft: &RaftPicture,
-    heard_age_ms: &BTreeMap<NodeId, u64>,
+    raft: &RaftMembership,
+    report_age_ms: &BTreeMap<NodeId, u64>,
 ) -> Option<Step> {
-    let plan = Plan { members, raft, heard_age_ms };
+    let plan = Plan { members, raft, report_age_ms };
     plan.finish()
-        .or_else(|| plan.readdress())
+        .or_else(|| plan.update_address())
         .or_else(|| plan.remove_learners())
         .or_else(|| plan.remove_voters())
         .or_else(|| plan.add_learner())
@@ -84,13 +84,13 @@ pub fn next_step(
 
 struct Plan<'a> {
     members: &'a SharedMap<NodeId, Arc<Member>>,
-    raft: &'a RaftPicture,
-    heard_age_ms: &'a BTreeMap<NodeId, u64>,
+    raft: &'a RaftMembership,
+    report_age_ms: &'a BTreeMap<NodeId, u64>,
 }
 
 impl Plan<'_> {
     fn is_live(&self, id: NodeId) -> bool {
-        id == self.raft.me || self.heard_age_ms.get(&id).is_some_and(|age| *age < HEARD_LIMIT_MS)
+        id == self.raft.me || self.report_age_ms.get(&id).is_some_and(|age| *age < LIVENESS_TIMEOUT_MS)
     }
 
     fn in_raft(&self, id: NodeId) -> bool {
@@ -100,14 +100,14 @@ impl Plan<'_> {
     /// A set of voters is safe if a majority of it is reachable.
     fn is_safe(&self, voters: &BTreeSet<NodeId>) -> bool {
         let live = voters.iter().filter(|id| self.is_live(**id)).count();
-        live >= survival(voters.len(), live).quorum
+        live >= fault_tolerance(voters.len(), live).quorum
     }
 
     fn finish(&self) -> Option<Step> {
         self.raft.unfinished.clone().map(Step::SetVoters)
     }
 
-    fn readdress(&self) -> Option<Step> {
+    fn update_address(&self) -> Option<Step> {
         self.members.values().filter(|m| self.in_raft(m.id)).find_map(|member| {
             let addr = member.peer_urls.first()?;
             (self.raft.addresses.get(&member.id) != Some(addr))
@@ -137,7 +137,7 @@ impl Plan<'_> {
         self.members
             .values()
             .filter(|m| !self.in_raft(m.id))
-            .filter(|m| !m.client_urls.is_empty() || self.heard_age_ms.contains_key(&m.id))
+            .filter(|m| !m.client_urls.is_empty() || self.report_age_ms.contains_key(&m.id))
             .find_map(|m| Some(Step::SetLearner { id: m.id, addr: m.peer_urls.first()?.clone() }))
     }
 
@@ -151,7 +151,7 @@ impl Plan<'_> {
     }
 
     /// The candidates that have caught up.
-    fn fit(&self) -> impl Iterator<Item = NodeId> {
+    fn promotable(&self) -> impl Iterator<Item = NodeId> {
         let caught_up = move |id: &NodeId| {
             let matched = self.raft.matched.get(id);
             matched.is_some_and(|m| self.raft.last_log_index.saturating_sub(*m) < CAUGHT_UP_ENTRIES)
@@ -170,24 +170,24 @@ impl Plan<'_> {
 
     /// Replaces a dead voter with a learner.
     fn replace_dead(&self) -> Option<Step> {
-        let silent_ms = |id: &NodeId| self.heard_age_ms.get(id).copied().unwrap_or(self.raft.listened_ms);
-        let is_dead = |id: &&NodeId| **id != self.raft.me && silent_ms(id) >= DEAD_AFTER_MS;
+        let unreachable_ms = |id: &NodeId| self.report_age_ms.get(id).copied().unwrap_or(self.raft.observed_for_ms);
+        let is_dead = |id: &&NodeId| **id != self.raft.me && unreachable_ms(id) >= DEAD_AFTER_MS;
         let dead = self.raft.voters.iter().filter(|_| self.raft.autopilot).find(is_dead)?;
         let mut voters = self.voters();
-        voters.insert(self.fit().next()?);
+        voters.insert(self.promotable().next()?);
         voters.remove(dead);
         self.voters_if_safe(voters)
     }
 
     fn promote(&self) -> Option<Step> {
-        let (count, fit) = (self.raft.voters.len(), self.fit().count());
+        let (count, promotable_count) = (self.raft.voters.len(), self.promotable().count());
         // Four voters survive no more failures than three and write more slowly, so the fourth waits for a fifth.
-        let together = if self.raft.autopilot && count > 2 && count % 2 == 1 { 2 } else { 1 };
-        if count + together > MAX_VOTERS || fit < together {
+        let batch = if self.raft.autopilot && count > 2 && count % 2 == 1 { 2 } else { 1 };
+        if count + batch > MAX_VOTERS || promotable_count < batch {
             return None;
         }
         let mut voters = self.voters();
-        voters.insert(self.fit().next()?);
+        voters.insert(self.promotable().next()?);
         self.voters_if_safe(voters)
     }
 
@@ -208,7 +208,7 @@ impl Plan<'_> {
 
 /// How many voter failures a cluster can survive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Survival {
+pub struct FaultTolerance {
     /// How many voters must be reachable.
     pub quorum: usize,
     /// How many more voters may fail; 0 if the quorum is already lost.
@@ -217,18 +217,16 @@ pub struct Survival {
 
 /// The fault tolerance of a cluster, given its numbers of voters and of reachable voters.
 #[must_use]
-pub fn survival(voters: usize, reachable: usize) -> Survival {
+pub fn fault_tolerance(voters: usize, reachable: usize) -> FaultTolerance {
     let quorum = voters / 2 + 1;
-    Survival { quorum, can_lose: reachable.min(voters).saturating_sub(quorum) }
+    FaultTolerance { quorum, can_lose: reachable.min(voters).saturating_sub(quorum) }
 }
 
 /// [`fault_tolerance`] for the given voters and reachable nodes.
 #[must_use]
-pub fn survives(voters: &[NodeId], reachable: &BTreeSet<NodeId>) -> Survival {
-    survival(voters.len(), voters.iter().filter(|id| reachable.contains(id)).count())
+pub fn fault_tolerance_of(voters: &[NodeId], reachable: &BTreeSet<NodeId>) -> FaultTolerance {
+    fault_tolerance(voters.len(), voters.iter().filter(|id| reachable.contains(id)).count())
 }
 
 #[cfg(test)]
 mod tests;
-
-//~ RaftPicture>RaftMembership Survival>FaultTolerance survival>fault_tolerance survives>fault_tolerance_of heard_age_ms>report_age_ms listened_ms>observed_for_ms fit#0>promotable fit#2>promotable_count silent_ms>unreachable_ms readdress>update_address together>batch

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
     use crate::{
         example::Example,
-        fitness::{Unfit, fitness},
+        fitness::{IneligibleReason, eligibility},
         health::health,
     };
 
@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn public_goes_before_private_and_then_the_name_before_the_route() {
+    fn public_addresses_win_and_then_the_first_source() {
         for (name, route, source, taken) in [
             ("203.0.113.1", "203.0.113.2", "name", "203.0.113.1"),
             ("203.0.113.1 10.0.0.1", "10.0.0.1", "name", "203.0.113.1"),
@@ -69,17 +69,18 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_sent_to_a_private_address_unless_all_are_private() {
-        let mut it = Example::nodes(2);
-        it.member(1).public.ips = ips("10.0.0.1");
-        it.member(2).public.ips = ips("10.0.0.2");
-        assert_eq!(fitness(&it.view(), 2), Ok(()));
-        it.member(1).public.ips = ips("203.0.113.1");
-        assert_eq!((fitness(&it.view(), 1), fitness(&it.view(), 2)), (Ok(()), Err(Unfit::BehindNat)));
-        assert!(health(&it.view()).problems.concat().contains("--public-ip"));
-        it.heard(1).age_ms = 60_000;
-        assert_eq!(fitness(&it.view(), 2), Ok(()));
+    fn private_node_is_eligible_only_if_all_are_private() {
+        let mut cluster = Example::nodes(2);
+        cluster.member(1).public.ips = ips("10.0.0.1");
+        cluster.member(2).public.ips = ips("10.0.0.2");
+        assert_eq!(eligibility(&cluster.view(), 2), Ok(()));
+        cluster.member(1).public.ips = ips("203.0.113.1");
+        assert_eq!(
+            (eligibility(&cluster.view(), 1), eligibility(&cluster.view(), 2)),
+            (Ok(()), Err(IneligibleReason::BehindNat))
+        );
+        assert!(health(&cluster.view()).problems.concat().contains("--public-ip"));
+        cluster.report(1).age_ms = 60_000;
+        assert_eq!(eligibility(&cluster.view(), 2), Ok(()));
     }
 }
-
-//~ it>cluster public_goes_before_private_and_then_the_name_before_the_route>public_addresses_win_and_then_the_first_source nobody_is_sent_to_a_private_address_unless_all_are_private>private_node_is_eligible_only_if_all_are_private

@@ -6,7 +6,7 @@ use autoradio_machine::{Mount, MountName, Origin};
 use autoradio_text::redact;
 use serde::Serialize;
 
-use crate::{ClusterView, fallback::DEAD_AIR, fitness::is_alive, label::sorted_labels, log_holders::Logs};
+use crate::{ClusterView, fallback::DEAD_AIR, fitness::is_alive, label::sorted_labels, log_holders::LogHolders};
 
 /// A node notices a change of programme at most this late. Within this margin the claim's timestamp is preferred, so
 /// that all nodes agree.
@@ -72,7 +72,7 @@ pub struct Playing {
 
 /// What a mount plays according to this view.
 #[must_use]
-pub fn playing(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount: &Mount) -> Playing {
+pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mount: &Mount) -> Playing {
     let origin = view.catalog.origins.get(name).map(|claim| &*claim.origin);
     let (kind, label) = programme(view, logs, name);
     let lacks_programme = matches!(kind, Kind::Nothing | Kind::Fallback);
@@ -119,8 +119,8 @@ pub fn playing(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount: &Mo
 
 /// The mounts that are claimed or whose relay has failed, in order, with what they play. Idle mounts cost nothing.
 #[must_use]
-pub fn of_active_mounts<'a>(view: &'a ClusterView, logs: &Logs<'_>) -> BTreeMap<&'a MountName, Playing> {
-    let failed = view.loads.values().flat_map(|heard| heard.load.relay_failures.keys());
+pub fn of_active_mounts<'a>(view: &'a ClusterView, logs: &LogHolders<'_>) -> BTreeMap<&'a MountName, Playing> {
+    let failed = view.loads.values().flat_map(|report| report.load.relay_failures.keys());
     let names = view.catalog.origins.keys().chain(failed);
     names.filter_map(|name| Some((name, playing(view, logs, name, view.catalog.mounts.get(name)?)))).collect()
 }
@@ -128,7 +128,7 @@ pub fn of_active_mounts<'a>(view: &'a ClusterView, logs: &Logs<'_>) -> BTreeMap<
 /// Why a reachable node last failed to fetch a relayed mount.
 fn relay_failure<'a>(view: &'a ClusterView, name: &MountName) -> Option<&'a String> {
     let mut reachable = view.loads.iter().filter(|(id, _)| is_alive(view, **id));
-    reachable.find_map(|(_, heard)| heard.load.relay_failures.get(name))
+    reachable.find_map(|(_, report)| report.load.relay_failures.get(name))
 }
 
 impl Playing {
@@ -140,7 +140,7 @@ impl Playing {
 }
 
 /// The kind of the audio that arrives, and the name of its DJ, fallback or input.
-fn programme<'a>(view: &'a ClusterView, logs: &Logs<'_>, name: &MountName) -> (Kind, &'a str) {
+fn programme<'a>(view: &'a ClusterView, logs: &LogHolders<'_>, name: &MountName) -> (Kind, &'a str) {
     let has_frames = |epoch| logs.of_mount(name).iter().any(|(_, log)| log.live && log.epoch >= epoch);
     match (view.catalog.origins.get(name), view.catalog.mounts.get(name)) {
         (Some(claim), Some(mount)) if has_frames(claim.epoch) => kind_of(mount, &claim.origin),
@@ -163,7 +163,7 @@ fn kind_of<'a>(mount: &Mount, origin: &'a Origin) -> (Kind, &'a str) {
 }
 
 /// What the input of a transcoded mount plays.
-fn input_kind(view: &ClusterView, logs: &Logs<'_>, mount: &Mount) -> Option<Kind> {
+fn input_kind(view: &ClusterView, logs: &LogHolders<'_>, mount: &Mount) -> Option<Kind> {
     mount.transcode.as_ref().map(|transcode| programme(view, logs, &transcode.source).0)
 }
 
@@ -176,7 +176,7 @@ fn why_no_frames(view: &ClusterView, origin: &Origin, holder: Kind) -> String {
     }
 }
 
-fn why_unclaimed(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount: &Mount) -> String {
+fn why_unclaimed(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mount: &Mount) -> String {
     let has_listeners = || logs.of_mount(name).iter().any(|(_, log)| log.listeners > 0);
     let why = match (&mount.relay, input_kind(view, logs, mount)) {
         (Some(relay), _) if relay.on_demand && !has_listeners() => {
@@ -204,7 +204,7 @@ pub struct ChangeTracker {
 impl ChangeTracker {
     /// Compares a view with the previous one. A mount's first programme does not count as a change, because it may
     /// predate this process.
-    pub fn observe(&mut self, view: &ClusterView, logs: &Logs<'_>, now_ms: u64) -> ChangeTimes {
+    pub fn observe(&mut self, view: &ClusterView, logs: &LogHolders<'_>, now_ms: u64) -> ChangeTimes {
         let Self { on_air, times } = self;
         on_air.retain(|name, (kind, label)| {
             let is_same = programme(view, logs, name) == (*kind, label.as_str());
@@ -229,5 +229,3 @@ impl ChangeTracker {
 
 #[cfg(test)]
 mod tests;
-
-//~ heard>report

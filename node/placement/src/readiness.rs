@@ -2,7 +2,7 @@
 
 use autoradio_machine::{Catalog, MountName};
 
-use crate::{ClusterView, fitness::is_alive, followers::Spread};
+use crate::{ClusterView, fitness::is_alive, followers::FollowerPool};
 
 /// After this long a node counts as ready even if it lacks audio, so that one bad link does not keep it from serving
 /// its other mounts.
@@ -31,10 +31,10 @@ pub fn catch_up(
     for_ms: u64,
     is_current: impl Fn(&MountName) -> bool,
 ) -> CatchUp {
-    let spread = Spread::once_ready(view);
+    let spread = FollowerPool::once_ready(view);
     let awaits_reports = for_ms < REPORT_TIMEOUT_MS && !catalog.members.keys().all(|node| is_alive(view, *node));
     let is_on_air = |mount: &MountName, origin| match view.loads.get(&origin).filter(|_| is_alive(view, origin)) {
-        Some(heard) => heard.load.mounts.get(mount).is_some_and(|log| log.live),
+        Some(report) => report.load.mounts.get(mount).is_some_and(|log| log.live),
         None => awaits_reports,
     };
     let is_behind = catalog.origins.iter().any(|(mount, claim)| {
@@ -56,38 +56,39 @@ mod tests {
     use super::*;
     use crate::example::Example;
 
-    fn judge(it: &Example, for_ms: u64, is_current: bool) -> CatchUp {
-        catch_up(&it.view, &it.view.catalog, for_ms, |_| is_current)
+    fn progress(cluster: &Example, for_ms: u64, is_current: bool) -> CatchUp {
+        catch_up(&cluster.view, &cluster.view.catalog, for_ms, |_| is_current)
     }
 
     #[test]
     fn node_is_behind_until_it_has_every_live_mount_that_it_follows() {
-        let mut it = Example::nodes(3);
-        assert_eq!(judge(&it, 0, false), CatchUp::Done, "a mount that begins later does not make it unready");
-        it.heard(3).age_ms = 60_000;
-        assert_eq!(judge(&it, 0, false), CatchUp::Provisional);
-        it.on_air("/a", 2, 7, 100, &[2, 3]);
-        assert_eq!([false, true].map(|is_current| judge(&it, 5_000, is_current)), [CatchUp::Behind, CatchUp::Done]);
-        assert_eq!(judge(&it, CATCH_UP_MS_MAX, false), CatchUp::Done);
+        let mut cluster = Example::nodes(3);
+        assert_eq!(progress(&cluster, 0, false), CatchUp::Done, "a mount that begins later does not make it unready");
+        cluster.report(3).age_ms = 60_000;
+        assert_eq!(progress(&cluster, 0, false), CatchUp::Provisional);
+        cluster.on_air("/a", 2, 7, 100, &[2, 3]);
+        assert_eq!(
+            [false, true].map(|is_current| progress(&cluster, 5_000, is_current)),
+            [CatchUp::Behind, CatchUp::Done]
+        );
+        assert_eq!(progress(&cluster, CATCH_UP_MS_MAX, false), CatchUp::Done);
     }
 
     #[test]
     fn node_that_is_not_ready_yet_is_judged_by_the_mounts_that_it_will_follow() {
-        let mut it = Example::nodes(6);
-        (0..20).for_each(|n| it.on_air(&format!("/m{n}"), 2, 7, 100, &[2]));
-        it.load(1).ready = false;
-        assert_eq!(judge(&it, 5_000, false), CatchUp::Behind);
+        let mut cluster = Example::nodes(6);
+        (0..20).for_each(|n| cluster.on_air(&format!("/m{n}"), 2, 7, 100, &[2]));
+        cluster.load(1).ready = false;
+        assert_eq!(progress(&cluster, 5_000, false), CatchUp::Behind);
     }
 
     #[test]
     fn stalled_sources_and_dead_origins_are_not_waited_for() {
-        let mut it = Example::nodes(3);
-        it.on_air("/a", 2, 7, 100, &[2, 3]);
-        it.log("/a", 2, 7, 100).live = false;
-        assert_eq!(judge(&it, 5_000, false), CatchUp::Done);
-        it.view.loads.remove(&2);
-        assert_eq!([0, 5_000].map(|for_ms| judge(&it, for_ms, false)), [CatchUp::Behind, CatchUp::Done]);
+        let mut cluster = Example::nodes(3);
+        cluster.on_air("/a", 2, 7, 100, &[2, 3]);
+        cluster.log("/a", 2, 7, 100).live = false;
+        assert_eq!(progress(&cluster, 5_000, false), CatchUp::Done);
+        cluster.view.loads.remove(&2);
+        assert_eq!([0, 5_000].map(|for_ms| progress(&cluster, for_ms, false)), [CatchUp::Behind, CatchUp::Done]);
     }
 }
-
-//~ heard#0>report judge>progress it>cluster

@@ -2,9 +2,9 @@
 
 /// A seeded pseudo-random number generator (SplitMix64, Steele et al. 2014). Not for secrets.
 #[derive(Clone, Debug)]
-pub struct Dice(u64);
+pub struct Rng(u64);
 
-impl Dice {
+impl Rng {
     /// Creates a generator from a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
@@ -12,14 +12,14 @@ impl Dice {
     }
 
     /// The next number.
-    pub fn roll(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         mix(self.0)
     }
 
     /// A number below `bound` (0 for a bound of 0). The bias is below `bound` / 2^64.
     pub fn below(&mut self, bound: u64) -> u64 {
-        self.roll().checked_rem(bound).unwrap_or(0)
+        self.next_u64().checked_rem(bound).unwrap_or(0)
     }
 
     /// Shuffles the items (Fisher-Yates).
@@ -49,13 +49,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shuffles_are_even_and_repeatable() {
+    fn shuffles_are_uniform_and_repeatable() {
         let mut first = [0u32; 4];
         for seed in 0..4000 {
             let mut items = [0usize, 1, 2, 3];
-            Dice::new(seed).shuffle(&mut items);
+            Rng::new(seed).shuffle(&mut items);
             let mut again = [0usize, 1, 2, 3];
-            Dice::new(seed).shuffle(&mut again);
+            Rng::new(seed).shuffle(&mut again);
             assert_eq!(items, again);
             first[items[0]] += 1;
         }
@@ -63,10 +63,8 @@ mod tests {
     }
 
     #[test]
-    fn hashes_are_fixed_for_ever() {
+    fn hashes_never_change() {
         // Changing the hash would reassign followers during a rolling upgrade.
         assert_eq!((hash(""), hash("/live.ogg")), (17_665_956_581_633_026_203, 7_845_181_469_197_765_962));
     }
 }
-
-//~ Dice>Rng roll>next_u64 shuffles_are_even_and_repeatable>shuffles_are_uniform_and_repeatable hashes_are_fixed_for_ever>hashes_never_change

@@ -8,7 +8,7 @@ use url::Url;
 
 use crate::{
     ClusterView,
-    fitness::{fitness, is_prompt},
+    fitness::{eligibility, has_fresh_report},
 };
 
 /// Whether this node has no majority while the other voters could have one. With two voters, neither can.
@@ -21,8 +21,8 @@ pub fn may_be_cut_off(view: &ClusterView) -> bool {
 /// Whether a sender should look for a node with a majority. During an election a node has no majority either, but it still
 /// receives the reports of most voters, and they receive its frames.
 #[must_use]
-pub fn should_be_left(view: &ClusterView) -> bool {
-    let reached = view.voters.iter().filter(|voter| **voter == view.me || is_prompt(view, **voter)).count();
+pub fn should_sender_leave(view: &ClusterView) -> bool {
+    let reached = view.voters.iter().filter(|voter| **voter == view.me || has_fresh_report(view, **voter)).count();
     may_be_cut_off(view) && reached <= view.voters.len() / 2
 }
 
@@ -34,19 +34,19 @@ pub fn should_be_left(view: &ClusterView) -> bool {
 pub fn addresses(view: &ClusterView, is_secure: bool, mount: &MountName, recent: Option<(u64, u64)>) -> Vec<Address> {
     let mut members: Vec<_> = view.catalog.members.values().collect();
     members.sort_by_cached_key(|member| {
-        let log = view.loads.get(&member.id).and_then(|heard| heard.load.mounts.get(mount)).filter(|log| log.live);
+        let log = view.loads.get(&member.id).and_then(|report| report.load.mounts.get(mount)).filter(|log| log.live);
         let lags = log.is_none_or(|log| Some((log.epoch, log.seq)) < recent);
-        (fitness(view, member.id).is_err(), lags, log.is_none())
+        (eligibility(view, member.id).is_err(), lags, log.is_none())
     });
-    let place = |member: &Member| {
+    let endpoint = |member: &Member| {
         if !is_secure {
             return Some((member.name.clone(), member.public.http_port)).filter(|(_, port)| *port > 0);
         }
         let url = Url::parse(&view.loads.get(&member.id)?.load.https.url).ok()?;
         Some((url.host_str()?.to_owned(), url.port_or_known_default()?))
     };
-    let places = members.into_iter().filter_map(|member| Some((&member.public.ips, place(member)?)));
-    let all = places.flat_map(|(ips, (host, port))| {
+    let endpoints = members.into_iter().filter_map(|member| Some((&member.public.ips, endpoint(member)?)));
+    let all = endpoints.flat_map(|(ips, (host, port))| {
         ips.iter().map(move |ip| Address { host: host.clone(), at: SocketAddr::new(*ip, port) })
     });
     all.take(ADDRESSES_MAX).collect()
@@ -65,43 +65,41 @@ mod tests {
 
     #[test]
     fn election_is_no_reason_to_leave_a_node() {
-        let mut it = Example::nodes(3);
-        it.view.quorum = false;
-        it.heard(2).age_ms = 60_000;
-        assert!(!should_be_left(&it.view));
-        it.heard(3).age_ms = 60_000;
-        assert!(should_be_left(&it.view));
+        let mut cluster = Example::nodes(3);
+        cluster.view.quorum = false;
+        cluster.report(2).age_ms = 60_000;
+        assert!(!should_sender_leave(&cluster.view));
+        cluster.report(3).age_ms = 60_000;
+        assert!(should_sender_leave(&cluster.view));
     }
 
     #[test]
-    fn who_came_with_tls_is_told_only_of_nodes_that_have_it() {
-        let mut it = Example::nodes(3);
+    fn tls_sender_gets_only_nodes_with_https() {
+        let mut cluster = Example::nodes(3);
         for id in 1..=3 {
-            let public = &mut it.member(id).public;
+            let public = &mut cluster.member(id).public;
             (public.ips, public.http_port) = (vec![[192, 0, 2, id as u8].into()], 80);
         }
-        it.member(1).drained = true;
-        it.load(2).https.url = "https://two.radio.test".into();
-        let told: Vec<_> =
-            addresses(&it.view(), false, &name("/a"), None).iter().map(|node| node.at.to_string()).collect();
-        assert_eq!(told, ["192.0.2.2:80", "192.0.2.3:80", "192.0.2.1:80"]);
+        cluster.member(1).drained = true;
+        cluster.load(2).https.url = "https://two.radio.test".into();
+        let listed: Vec<_> =
+            addresses(&cluster.view(), false, &name("/a"), None).iter().map(|node| node.at.to_string()).collect();
+        assert_eq!(listed, ["192.0.2.2:80", "192.0.2.3:80", "192.0.2.1:80"]);
         let two = Address { host: "two.radio.test".into(), at: "192.0.2.2:443".parse().unwrap() };
-        assert_eq!(addresses(&it.view(), true, &name("/a"), None), [two]);
+        assert_eq!(addresses(&cluster.view(), true, &name("/a"), None), [two]);
     }
 
     #[test]
     fn nodes_that_lag_or_have_no_log_come_last() {
-        let mut it = Example::nodes(4);
+        let mut cluster = Example::nodes(4);
         for id in 1..=4 {
-            let public = &mut it.member(id).public;
+            let public = &mut cluster.member(id).public;
             (public.ips, public.http_port) = (vec![[192, 0, 2, id as u8].into()], 80);
         }
-        it.on_air("/a", 4, 7, 900, &[2, 3, 4]);
-        it.log("/a", 2, 7, 100);
-        let told = addresses(&it.view(), false, &name("/a"), Some((7, 800)));
-        let told: Vec<_> = told.iter().map(|node| node.at.ip().to_string()).collect();
-        assert_eq!(told, ["192.0.2.3", "192.0.2.4", "192.0.2.2", "192.0.2.1"]);
+        cluster.on_air("/a", 4, 7, 900, &[2, 3, 4]);
+        cluster.log("/a", 2, 7, 100);
+        let listed = addresses(&cluster.view(), false, &name("/a"), Some((7, 800)));
+        let listed: Vec<_> = listed.iter().map(|node| node.at.ip().to_string()).collect();
+        assert_eq!(listed, ["192.0.2.3", "192.0.2.4", "192.0.2.2", "192.0.2.1"]);
     }
 }
-
-//~ heard#0>report place>endpoint places>endpoints told>listed should_be_left>should_sender_leave it>cluster who_came_with_tls_is_told_only_of_nodes_that_have_it>tls_sender_gets_only_nodes_with_https

@@ -44,8 +44,8 @@ impl Default for ClusterSettings {
 impl ClusterSettings {
     /// Resolves the settings from the cluster's `stored` values and this node's `options`.
     #[must_use]
-    pub fn of(kept: &Settings, given: &Settings) -> Self {
-        let text = |setting| in_force(setting, kept.get(&setting).or_else(|| given.get(&setting)));
+    pub fn of(stored: &Settings, options: &Settings) -> Self {
+        let text = |setting| in_force(setting, stored.get(&setting).or_else(|| options.get(&setting)));
         let time = |setting| Duration::from_millis(time_ms(text(setting)).unwrap_or_default());
         let seconds = |setting| u32::try_from(time(setting).as_secs()).unwrap_or(u32::MAX);
         Self {
@@ -90,28 +90,28 @@ pub const fn default_of(setting: Setting) -> &'static str {
 
 /// The effective value of a setting: `value`, or the default if that is missing or empty.
 #[must_use]
-pub fn in_force(setting: Setting, decided: Option<&String>) -> &str {
-    decided.map(String::as_str).filter(|text| !text.is_empty()).unwrap_or(default_of(setting))
+pub fn in_force(setting: Setting, value: Option<&String>) -> &str {
+    value.map(String::as_str).filter(|text| !text.is_empty()).unwrap_or(default_of(setting))
 }
 
 /// The settings that a new cluster stores. It stores all of them, so that the options of nodes that join later have no
 /// effect.
 #[must_use]
-pub fn founding(given: &Settings) -> Settings {
-    Setting::ALL.into_iter().map(|setting| (setting, given.get(&setting).cloned().unwrap_or_default())).collect()
+pub fn initial_settings(options: &Settings) -> Settings {
+    Setting::ALL.into_iter().map(|setting| (setting, options.get(&setting).cloned().unwrap_or_default())).collect()
 }
 
 /// This node's options for which the cluster has no stored value.
 #[must_use]
-pub fn undecided(kept: &Settings, given: &Settings) -> Settings {
-    given.iter().filter(|(setting, _)| !kept.contains_key(setting)).map(|(s, text)| (*s, text.clone())).collect()
+pub fn not_stored(stored: &Settings, options: &Settings) -> Settings {
+    options.iter().filter(|(setting, _)| !stored.contains_key(setting)).map(|(s, text)| (*s, text.clone())).collect()
 }
 
 /// A warning for each of this node's options that conflicts with the cluster's stored value.
 #[must_use]
-pub fn differences(kept: &Settings, given: &Settings) -> Vec<String> {
+pub fn differences(stored: &Settings, options: &Settings) -> Vec<String> {
     let difference = |(setting, own): (&Setting, &String)| {
-        let ours = in_force(*setting, Some(kept.get(setting)?));
+        let ours = in_force(*setting, Some(stored.get(setting)?));
         let own = in_force(*setting, Some(own));
         let shown =
             |text: &str| if text.is_empty() { "none".to_owned() } else { format!("{:?}", redact::urls_in(text)) };
@@ -125,7 +125,7 @@ pub fn differences(kept: &Settings, given: &Settings) -> Vec<String> {
             )
         })
     };
-    given.iter().filter_map(difference).collect()
+    options.iter().filter_map(difference).collect()
 }
 
 #[cfg(test)]
@@ -147,27 +147,25 @@ mod tests {
     }
 
     #[test]
-    fn the_clusters_word_counts_then_the_nodes_then_the_default() {
-        let given = settings(&[(Setting::Domain, "b.example"), (Setting::Hold, "5s"), (Setting::DnsTtl, "1m")]);
-        let kept = settings(&[(Setting::Domain, "a.example"), (Setting::Hold, "")]);
-        let all = ClusterSettings::of(&kept, &given);
+    fn stored_value_overrides_option_and_default() {
+        let options = settings(&[(Setting::Domain, "b.example"), (Setting::Hold, "5s"), (Setting::DnsTtl, "1m")]);
+        let stored = settings(&[(Setting::Domain, "a.example"), (Setting::Hold, "")]);
+        let all = ClusterSettings::of(&stored, &options);
         assert_eq!((all.domain(), all.hold, all.dns_ttl_s), (Some("a.example"), Duration::from_secs(30), 60));
-        assert_eq!(undecided(&kept, &given), settings(&[(Setting::DnsTtl, "1m")]));
-        let founded = founding(&given);
+        assert_eq!(not_stored(&stored, &options), settings(&[(Setting::DnsTtl, "1m")]));
+        let founded = initial_settings(&options);
         assert_eq!((founded.len(), founded[&Setting::Domain].as_str()), (Setting::ALL.len(), "b.example"));
-        assert!(undecided(&founded, &kept).is_empty(), "a joining node's options have no effect");
+        assert!(not_stored(&founded, &stored).is_empty(), "a joining node's options have no effect");
     }
 
     #[test]
     fn a_difference_names_both_values_and_what_to_type() {
-        let kept = settings(&[(Setting::Domain, ""), (Setting::Hold, "30s"), (Setting::DnsTtl, "20s")]);
-        let given = settings(&[(Setting::Domain, "b.example"), (Setting::Hold, ""), (Setting::DnsTtl, "1m")]);
-        insta::assert_snapshot!(differences(&kept, &given).join("\n"), @r#"
+        let stored = settings(&[(Setting::Domain, ""), (Setting::Hold, "30s"), (Setting::DnsTtl, "20s")]);
+        let options = settings(&[(Setting::Domain, "b.example"), (Setting::Hold, ""), (Setting::DnsTtl, "1m")]);
+        insta::assert_snapshot!(differences(&stored, &options).join("\n"), @r#"
         the cluster's domain is none, which overrides "b.example" from this node's options or environment. Remove the option there, or change the setting for all nodes: radioctl cluster set domain b.example
         the cluster's dns-ttl is "20s", which overrides "1m" from this node's options or environment. Remove the option there, or change the setting for all nodes: radioctl cluster set dns-ttl 1m
         "#);
-        assert!(differences(&Settings::new(), &given).is_empty(), "the cluster has no stored values");
+        assert!(differences(&Settings::new(), &options).is_empty(), "the cluster has no stored values");
     }
 }
-
-//~ kept>stored given>options decided>value founding>initial_settings undecided>not_stored the_clusters_word_counts_then_the_nodes_then_the_default>stored_value_overrides_option_and_default

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{ClusterView, fitness::is_alive, health::health, log_holders::Logs, playing::of_active_mounts};
+use crate::{ClusterView, fitness::is_alive, health::health, log_holders::LogHolders, playing::of_active_mounts};
 
 /// The maximum number of mounts that are listed by name. More are only counted.
 const NAMED_MAX: usize = 3;
@@ -13,7 +13,7 @@ const NAMED_MAX: usize = 3;
 pub fn status_line(view: &ClusterView) -> String {
     let (health, members) = (health(view), &view.catalog.members);
     let alive = members.keys().filter(|id| is_alive(view, **id)).count();
-    let mut parts = vec![health.word.to_string(), format!("{alive}/{}", members.len())];
+    let mut parts = vec![health.status.to_string(), format!("{alive}/{}", members.len())];
     let own = view.catalog.origins.iter().filter(|(_, claim)| claim.origin.node == view.me);
     let own: Vec<String> = own.map(|(mount, _)| mount.to_string()).collect();
     match own.len() {
@@ -29,7 +29,7 @@ pub fn status_line(view: &ClusterView) -> String {
 }
 
 fn playing(view: &ClusterView) -> impl Iterator<Item = String> {
-    let (mounts, mut counts) = (of_active_mounts(view, &Logs::of(view)), BTreeMap::new());
+    let (mounts, mut counts) = (of_active_mounts(view, &LogHolders::of(view)), BTreeMap::new());
     mounts.values().for_each(|playing| *counts.entry(playing.kind).or_insert(0_usize) += 1);
     let counts: Vec<String> = counts.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
     let impaired = mounts.iter().find(|(_, playing)| playing.impaired).map(|(mount, playing)| {
@@ -47,21 +47,22 @@ mod tests {
     use crate::example::Example;
 
     #[test]
-    fn it_says_how_the_cluster_is_and_what_this_node_does() {
-        let mut it = Example::nodes(3);
-        it.on_air("/live.ogg", 1, 1, 10, &[1, 2, 3]);
-        it.on_air("/other.ogg", 2, 1, 10, &[1, 2, 3]);
-        it.load(1).listeners = 512;
-        assert_eq!(status_line(&it.view()), "healthy · 3/3 · origin of /live.ogg · 512 listeners · playing: 2 source");
-        it.on_air("/other.ogg", 2, 2, 10, &[]);
+    fn line_shows_cluster_health_and_local_work() {
+        let mut cluster = Example::nodes(3);
+        cluster.on_air("/live.ogg", 1, 1, 10, &[1, 2, 3]);
+        cluster.on_air("/other.ogg", 2, 1, 10, &[1, 2, 3]);
+        cluster.load(1).listeners = 512;
+        assert_eq!(
+            status_line(&cluster.view()),
+            "healthy · 3/3 · origin of /live.ogg · 512 listeners · playing: 2 source"
+        );
+        cluster.on_air("/other.ogg", 2, 2, 10, &[]);
         assert!(
-            status_line(&it.view())
+            status_line(&cluster.view())
                 .contains("1 nothing, 1 source · /other.ogg plays nothing: the source sends no audio")
         );
-        it.heard(3).age_ms = 9_000;
-        let line = status_line(&it.view());
+        cluster.report(3).age_ms = 9_000;
+        let line = status_line(&cluster.view());
         assert!(line.starts_with("degraded · 2/3") && line.contains("host3"), "{line}");
     }
 }
-
-//~ it>cluster it_says_how_the_cluster_is_and_what_this_node_does>line_shows_cluster_health_and_local_work

@@ -6,20 +6,20 @@ use autoradio_machine::{
     Claim, FALLBACK_PRIORITY, MountName, NodeId, Origin, RELAY_PRIORITY, Revision, TRANSCODER_PRIORITY,
 };
 
-use crate::{ClusterView, fallback::is_heard, fitness::is_alive, link};
+use crate::{ClusterView, fallback::is_received, fitness::is_alive, link};
 
 /// A holder loses its mount after this long without a response. A brief stall of its machine must not cost a working
 /// source the mount.
-pub const HOLDER_SILENT_MS: u64 = 3_000;
+pub const HOLDER_TIMEOUT_MS: u64 = 3_000;
 /// The timeout for a holder whose reports had already been missing for [`HOLDER_TIMEOUT_MS`]. It is not zero, because
 /// the requesting node may be the one that was suspended.
-pub const ASKED_MIN_MS: u64 = 1_000;
+pub const SUSPECT_HOLDER_TIMEOUT_MS: u64 = 1_000;
 /// A source has stalled after this long without data. Encoders send several times a second.
 pub const SOURCE_STALLED_MS: u64 = 3_000;
 /// Replaces [`SOURCE_STALLED_MS`] when listeners' buffers are running out.
 pub const URGENT_IDLE_MS: u64 = 1_000;
 /// How long a holder has to respond when listeners' buffers are running out: one request and its timeout.
-const URGENT_ASK_MS: u64 = 450;
+const URGENT_TIMEOUT_MS: u64 = 450;
 /// Replaces [`SOURCE_STALLED_MS`] for lossless audio, where silence compresses so well that an Ogg page takes 27 s to
 /// fill.
 const LOSSLESS_STALLED_MS: u64 = 30_000;
@@ -33,14 +33,14 @@ pub const RESTART_KEY: &[u8] = b"autoradio/jobs/restart";
 #[must_use]
 pub fn outlives_restart(holder: &Origin, newcomer: &Origin) -> bool {
     let is_encoder = ![FALLBACK_PRIORITY, RELAY_PRIORITY, TRANSCODER_PRIORITY].contains(&holder.priority);
-    is_encoder && !newcomer.is_fallback() && !may_be_back(holder, newcomer)
+    is_encoder && !newcomer.is_fallback() && !may_be_reconnect(holder, newcomer)
 }
 
 /// The result of querying a mount's holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HolderAnswer {
+pub enum HolderResponse {
     /// The holder responded. For this node's own claim, the fields hold the local state.
-    Answered {
+    Responded {
         /// Whether a source is connected to the holder. True from the moment that the holder proposes its claim.
         has_source: bool,
         /// How long ago the source last sent something, in milliseconds.
@@ -49,21 +49,23 @@ pub enum HolderAnswer {
         epoch: u64,
     },
     /// The holder did not respond in time, or could not be reached.
-    NoAnswer {
+    NoResponse {
         /// The time since the first request, in milliseconds.
-        asked_ms: u64,
+        waited_ms: u64,
     },
     /// The connection was refused, so the holder's process has exited.
-    Ended,
+    Exited,
 }
 
-impl HolderAnswer {
+impl HolderResponse {
     /// Subtracts the time that the network may need for a request, so that the result can be compared with LAN
     /// timeouts.
     #[must_use]
     pub fn net_of(self, round_trip: Duration) -> Self {
-        let Self::NoAnswer { asked_ms } = self else { return self };
-        Self::NoAnswer { asked_ms: asked_ms.saturating_sub(link::timeout_ms(0, round_trip, link::REQUEST_ROUND_TRIPS)) }
+        let Self::NoResponse { waited_ms } = self else { return self };
+        Self::NoResponse {
+            waited_ms: waited_ms.saturating_sub(link::timeout_ms(0, round_trip, link::REQUEST_ROUND_TRIPS)),
+        }
     }
 }
 
@@ -71,7 +73,7 @@ impl HolderAnswer {
 /// still holds the mount. Encoders treat "in use" as final, so such a newcomer waits until the state of the old
 /// connection is known.
 #[must_use]
-pub fn may_be_back(holder: &Origin, newcomer: &Origin) -> bool {
+pub fn may_be_reconnect(holder: &Origin, newcomer: &Origin) -> bool {
     (&holder.dj, &holder.source, &holder.user_agent) == (&newcomer.dj, &newcomer.source, &newcomer.user_agent)
 }
 
@@ -102,20 +104,20 @@ pub fn by_turn(present: &Claim, newcomer: &Origin) -> Option<Decision> {
 
 /// How long a source of this codec must be idle before a newcomer gets its mount, in milliseconds.
 #[must_use]
-pub fn stalled_ms(codec: &str, may_be_back: bool) -> u64 {
-    if codec.contains("flac") && !may_be_back { LOSSLESS_STALLED_MS } else { SOURCE_STALLED_MS }
+pub fn stalled_ms(codec: &str, may_be_reconnect: bool) -> u64 {
+    if codec.contains("flac") && !may_be_reconnect { LOSSLESS_STALLED_MS } else { SOURCE_STALLED_MS }
 }
 
 /// How long a node may fail to respond before it counts as dead, given the age of its last report (`None` if it has
 /// never reported).
-pub(crate) fn patience_ms(heard_age_ms: Option<u64>) -> u64 {
-    if heard_age_ms.is_none_or(|age| age >= HOLDER_SILENT_MS) { ASKED_MIN_MS } else { HOLDER_SILENT_MS }
+pub(crate) fn response_timeout_ms(report_age_ms: Option<u64>) -> u64 {
+    if report_age_ms.is_none_or(|age| age >= HOLDER_TIMEOUT_MS) { SUSPECT_HOLDER_TIMEOUT_MS } else { HOLDER_TIMEOUT_MS }
 }
 
 /// Whether the holder's source has sent nothing since a newcomer arrived, `waited_ms` ago.
 #[must_use]
-pub fn is_mute(answer: HolderAnswer, came_ms: u64) -> bool {
-    matches!(answer, HolderAnswer::Answered { has_source: true, source_idle_ms, .. } if source_idle_ms >= came_ms)
+pub fn is_idle_since(answer: HolderResponse, waited_ms: u64) -> bool {
+    matches!(answer, HolderResponse::Responded { has_source: true, source_idle_ms, .. } if source_idle_ms >= waited_ms)
 }
 
 /// Decides a takeover if the newcomer has a higher priority than the holder.
@@ -137,8 +139,8 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
 #[must_use]
 pub fn is_only_link_broken(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
     let is_long_gone =
-        view.loads.get(&claim.origin.node).is_none_or(|heard| !heard.is_within(2 * HOLDER_SILENT_MS, view.me));
-    is_long_gone && is_heard(view, mount, claim.epoch)
+        view.loads.get(&claim.origin.node).is_none_or(|report| !report.is_within(2 * HOLDER_TIMEOUT_MS, view.me));
+    is_long_gone && is_received(view, mount, claim.epoch)
 }
 
 /// Whether a displaced source may take the mount back.
@@ -150,7 +152,7 @@ pub fn may_return(view: &ClusterView, mount: &MountName, claim: Option<&Claim>, 
         let is_own = (present.node, &present.source, &present.dj) == (source.node, &source.source, &source.dj);
         present.priority < source.priority
             || is_own
-            || !(is_alive(view, present.node) || is_heard(view, mount, claim.epoch))
+            || !(is_alive(view, present.node) || is_received(view, mount, claim.epoch))
     })
 }
 
@@ -169,7 +171,7 @@ pub enum Decision {
     /// Another source is sending: reject the new one with 403.
     Busy,
     /// Query the holder again, because it may only be slow.
-    AskAgain,
+    Retry,
 }
 
 /// Decides whether a new source gets the mount. `report_age_ms` is the age of the holder's last report; `None` if it
@@ -178,26 +180,30 @@ pub enum Decision {
 /// A relay keeps its claim while its node responds, because that node reconnects by itself. An unresponsive relay node
 /// gets less time than an encoder's node, because its successor resumes where it stopped.
 #[must_use]
-pub fn decide(claim: Option<&Claim>, me: NodeId, heard_age_ms: Option<u64>, answer: HolderAnswer) -> Decision {
+pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, answer: HolderResponse) -> Decision {
     let Some(claim) = claim else { return Decision::Free };
     // An epoch outside the range of etcd revisions cannot be compared, so leave the claim alone.
     let Ok(expected_mod_revision) = Revision::try_from(claim.epoch) else { return Decision::Busy };
     let holder = if claim.origin.node == me { "this node".to_owned() } else { format!("node {:x}", claim.origin.node) };
     let why = match answer {
-        HolderAnswer::Answered { .. } if claim.origin.is_relay() && claim.origin.node != me => return Decision::Busy,
-        HolderAnswer::Answered { has_source: true, source_idle_ms, epoch } => {
+        HolderResponse::Responded { .. } if claim.origin.is_relay() && claim.origin.node != me => {
+            return Decision::Busy;
+        }
+        HolderResponse::Responded { has_source: true, source_idle_ms, epoch } => {
             if source_idle_ms < SOURCE_STALLED_MS {
                 return Decision::Busy;
             }
             format!("the source at {holder} (epoch {epoch}) sent nothing for {source_idle_ms} ms")
         }
-        HolderAnswer::Answered { has_source: false, .. } => format!("{holder} no longer has a source"),
-        HolderAnswer::Ended => format!("{holder} has exited"),
-        HolderAnswer::NoAnswer { asked_ms } => {
-            if asked_ms < if claim.origin.is_relay() { ASKED_MIN_MS } else { patience_ms(heard_age_ms) } {
-                return Decision::AskAgain;
+        HolderResponse::Responded { has_source: false, .. } => format!("{holder} no longer has a source"),
+        HolderResponse::Exited => format!("{holder} has exited"),
+        HolderResponse::NoResponse { waited_ms } => {
+            if waited_ms
+                < if claim.origin.is_relay() { SUSPECT_HOLDER_TIMEOUT_MS } else { response_timeout_ms(report_age_ms) }
+            {
+                return Decision::Retry;
             }
-            format!("{holder} did not respond for {asked_ms} ms")
+            format!("{holder} did not respond for {waited_ms} ms")
         }
     };
     Decision::TakeOver { expected_mod_revision, why }
@@ -206,13 +212,13 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, heard_age_ms: Option<u64>, answ
 /// The takeover by a fallback or a waiting source when listeners' buffers are running out. It waits less than [`decide`]: a holder
 /// that was only slow keeps its connection, and returns by its priority.
 #[must_use]
-pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderAnswer) -> Option<Decision> {
+pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderResponse) -> Option<Decision> {
     let why = match answer {
-        HolderAnswer::NoAnswer { asked_ms } if asked_ms >= URGENT_ASK_MS => {
-            format!("its node did not respond for {asked_ms} ms")
+        HolderResponse::NoResponse { waited_ms } if waited_ms >= URGENT_TIMEOUT_MS => {
+            format!("its node did not respond for {waited_ms} ms")
         }
         // The holder's own node starts the fallback for a stalled source.
-        HolderAnswer::Answered { has_source: true, source_idle_ms, .. }
+        HolderResponse::Responded { has_source: true, source_idle_ms, .. }
             if source_idle_ms >= URGENT_IDLE_MS && !newcomer.is_fallback() =>
         {
             format!("its source sent nothing for {source_idle_ms} ms")
@@ -243,7 +249,7 @@ mod tests {
 
     /// Regression test: a DJ whose network failed for a second was locked out by their own dead connection.
     #[test]
-    fn who_is_back_waits_for_his_own_dead_connection() {
+    fn reconnecting_encoder_is_recognized() {
         let origin = |source: &str, user_agent: &str| Origin {
             node: 2,
             content_type: "audio/mpeg".into(),
@@ -253,30 +259,30 @@ mod tests {
             ..Origin::default()
         };
         let holder = origin("192.0.2.7", "butt 1.47");
-        assert!(may_be_back(&holder, &holder));
-        assert!(!may_be_back(&holder, &origin("192.0.2.8", "butt 1.47")));
-        assert!(!may_be_back(&holder, &origin("192.0.2.7", "Mixxx")));
-        assert!(may_be_back(&origin("192.0.2.7", ""), &origin("192.0.2.7", "")));
-        assert!(!may_be_back(&holder, &Origin { dj: "anna".into(), ..holder.clone() }));
-        let answered = |source_idle_ms| HolderAnswer::Answered { has_source: true, source_idle_ms, epoch: 17 };
-        assert!(is_mute(answered(900), 0) && is_mute(answered(1_400), 500));
-        assert!(!is_mute(answered(20), 100), "the holder is still sending, so it is a different source");
-        assert!(!is_mute(HolderAnswer::Ended, 0));
+        assert!(may_be_reconnect(&holder, &holder));
+        assert!(!may_be_reconnect(&holder, &origin("192.0.2.8", "butt 1.47")));
+        assert!(!may_be_reconnect(&holder, &origin("192.0.2.7", "Mixxx")));
+        assert!(may_be_reconnect(&origin("192.0.2.7", ""), &origin("192.0.2.7", "")));
+        assert!(!may_be_reconnect(&holder, &Origin { dj: "anna".into(), ..holder.clone() }));
+        let answered = |source_idle_ms| HolderResponse::Responded { has_source: true, source_idle_ms, epoch: 17 };
+        assert!(is_idle_since(answered(900), 0) && is_idle_since(answered(1_400), 500));
+        assert!(!is_idle_since(answered(20), 100), "the holder is still sending, so it is a different source");
+        assert!(!is_idle_since(HolderResponse::Exited, 0));
     }
 
     #[test]
-    fn a_relay_is_taken_over_when_its_node_is_dead_and_at_once() {
+    fn relay_is_taken_over_quickly_but_only_from_a_dead_node() {
         let mut it = Example::nodes(3);
         it.on_air("/a", 2, 17, 5, &[2]);
         let claim = it.view.catalog.origins[&name("/a")].clone();
         let origin = Origin { priority: RELAY_PRIORITY, ..Origin::clone(&claim.origin) };
         let claim = Claim { origin: origin.into(), ..claim };
         let decide = |me, answer| decide(Some(&claim), me, Some(100), answer);
-        let answered = |has_source| HolderAnswer::Answered { has_source, source_idle_ms: 9_000, epoch: 17 };
+        let answered = |has_source| HolderResponse::Responded { has_source, source_idle_ms: 9_000, epoch: 17 };
         assert_eq!((decide(1, answered(true)), decide(1, answered(false))), (Decision::Busy, Decision::Busy));
-        assert_eq!(decide(1, HolderAnswer::NoAnswer { asked_ms: 500 }), Decision::AskAgain);
+        assert_eq!(decide(1, HolderResponse::NoResponse { waited_ms: 500 }), Decision::Retry);
         for (me, answer) in
-            [(1, HolderAnswer::NoAnswer { asked_ms: 1_000 }), (1, HolderAnswer::Ended), (2, answered(false))]
+            [(1, HolderResponse::NoResponse { waited_ms: 1_000 }), (1, HolderResponse::Exited), (2, answered(false))]
         {
             assert!(matches!(decide(me, answer), Decision::TakeOver { .. }), "{answer:?}");
         }
@@ -287,12 +293,12 @@ mod tests {
     }
 
     #[test]
-    fn table() {
+    fn decision_depends_on_response_and_report_age() {
         let mut it = Example::nodes(3);
         it.on_air("/a", 2, 17, 5, &[2]);
         let claim = it.view.catalog.origins[&name("/a")].clone();
-        let answered = |has_source, source_idle_ms| HolderAnswer::Answered { has_source, source_idle_ms, epoch: 17 };
-        let silent = |asked_ms| HolderAnswer::NoAnswer { asked_ms };
+        let answered = |has_source, source_idle_ms| HolderResponse::Responded { has_source, source_idle_ms, epoch: 17 };
+        let no_response = |waited_ms| HolderResponse::NoResponse { waited_ms };
         let (busy, again, over) = ("busy", "again", "over");
         for (age, answer, wanted) in [
             (Some(100), answered(true, 0), busy),
@@ -300,20 +306,20 @@ mod tests {
             (Some(100), answered(true, 3_000), over),
             (Some(100), answered(false, 0), over),
             (Some(9_000), answered(true, 0), busy),
-            (Some(100), HolderAnswer::Ended, over),
+            (Some(100), HolderResponse::Exited, over),
             // A stall of half a second must not cost a working source its mount.
-            (Some(100), silent(500), again),
-            (Some(100), silent(2_999), again),
-            (Some(100), silent(3_000), over),
+            (Some(100), no_response(500), again),
+            (Some(100), no_response(2_999), again),
+            (Some(100), no_response(3_000), over),
             // The requesting node has just resumed or started.
-            (Some(9_000), silent(500), again),
-            (None, silent(500), again),
-            (Some(9_000), silent(1_000), over),
-            (None, silent(1_000), over),
+            (Some(9_000), no_response(500), again),
+            (None, no_response(500), again),
+            (Some(9_000), no_response(1_000), over),
+            (None, no_response(1_000), over),
         ] {
             let found = match decide(Some(&claim), 1, age, answer) {
                 Decision::Busy => busy,
-                Decision::AskAgain => again,
+                Decision::Retry => again,
                 Decision::TakeOver { expected_mod_revision, why } => {
                     assert_eq!(expected_mod_revision, 17);
                     assert!(why.contains("node 2"), "{why}");
@@ -323,18 +329,22 @@ mod tests {
             };
             assert_eq!(found, wanted, "{age:?} {answer:?}");
         }
-        assert_eq!(decide(None, 1, None, HolderAnswer::Ended), Decision::Free);
+        assert_eq!(decide(None, 1, None, HolderResponse::Exited), Decision::Free);
         let endless = Claim { epoch: u64::MAX, ..claim };
-        assert_eq!(decide(Some(&endless), 1, None, HolderAnswer::Ended), Decision::Busy);
+        assert_eq!(decide(Some(&endless), 1, None, HolderResponse::Exited), Decision::Busy);
     }
 
     #[test]
     fn urgent_takeover_needs_an_unreachable_node_or_an_idle_source() {
         let (present, waiting) = (Claim { epoch: 7, origin: Origin::default().into() }, Origin::default());
         let fallback = Origin { priority: FALLBACK_PRIORITY, ..Origin::default() };
-        let idle = |source_idle_ms| HolderAnswer::Answered { has_source: true, source_idle_ms, epoch: 7 };
-        let answers =
-            [idle(50), idle(1_000), HolderAnswer::NoAnswer { asked_ms: 20 }, HolderAnswer::NoAnswer { asked_ms: 500 }];
+        let idle = |source_idle_ms| HolderResponse::Responded { has_source: true, source_idle_ms, epoch: 7 };
+        let answers = [
+            idle(50),
+            idle(1_000),
+            HolderResponse::NoResponse { waited_ms: 20 },
+            HolderResponse::NoResponse { waited_ms: 500 },
+        ];
         let takes_over = |newcomer| answers.map(|answer| by_urgency(&present, newcomer, answer).is_some());
         assert_eq!(takes_over(&waiting), [false, true, false, true]);
         assert_eq!(takes_over(&fallback), [false, false, false, true]);
@@ -351,5 +361,3 @@ mod tests {
         }
     }
 }
-
-//~ HOLDER_SILENT_MS>HOLDER_TIMEOUT_MS ASKED_MIN_MS>SUSPECT_HOLDER_TIMEOUT_MS URGENT_ASK_MS>URGENT_TIMEOUT_MS HolderAnswer>HolderResponse Answered>Responded NoAnswer>NoResponse Ended>Exited AskAgain>Retry asked_ms>waited_ms came_ms>waited_ms heard_age_ms>report_age_ms patience_ms>response_timeout_ms is_mute>is_idle_since may_be_back>may_be_reconnect heard#0>report silent>no_response who_is_back_waits_for_his_own_dead_connection>reconnecting_encoder_is_recognized table>decision_depends_on_response_and_report_age a_relay_is_taken_over_when_its_node_is_dead_and_at_once>relay_is_taken_over_quickly_but_only_from_a_dead_node

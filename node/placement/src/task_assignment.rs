@@ -5,10 +5,12 @@ use autoradio_machine::NodeId;
 use crate::ClusterView;
 
 /// The number of eligible members that come before this node by `rank`; `None` if this node is not a member.
-pub fn turn<K: Ord>(view: &ClusterView, may: impl Fn(NodeId) -> bool, rank: impl Fn(NodeId) -> K) -> Option<u32> {
+pub fn turn<K: Ord>(
+    view: &ClusterView,
+    is_eligible: impl Fn(NodeId) -> bool,
+    rank: impl Fn(NodeId) -> K,
+) -> Option<u32> {
     let me = rank(view.me);
-    let before = view.catalog.members.keys().filter(|node| may(**node) && rank(**node) < me).count();
+    let before = view.catalog.members.keys().filter(|node| is_eligible(**node) && rank(**node) < me).count();
     view.catalog.members.contains_key(&view.me).then(|| u32::try_from(before).unwrap_or(u32::MAX))
 }
-
-//~ may>is_eligible

@@ -9,7 +9,7 @@ use autoradio_machine::{MountName, NodeId};
 use crate::{
     ClusterView, Load,
     fitness::is_alive,
-    followers::Spread,
+    followers::FollowerPool,
     seeded_hash::{hash, mix},
 };
 
@@ -33,7 +33,7 @@ const LINK_WEIGHT: u32 = 4;
 #[derive(Clone, Debug)]
 pub struct Topology<'a> {
     view: &'a ClusterView,
-    spread: Spread,
+    spread: FollowerPool,
     nodes: Vec<(NodeId, &'a Load)>,
     /// The distance between each pair of nodes, in steps.
     distances: Vec<Vec<u32>>,
@@ -80,7 +80,7 @@ impl<'a> Topology<'a> {
                 .unwrap_or(UNMEASURED)
         };
         let distances = nodes.iter().map(|a| nodes.iter().map(|b| distance(a, b)).collect()).collect();
-        Self { view, spread: Spread::of(view), nodes, distances }
+        Self { view, spread: FollowerPool::of(view), nodes, distances }
     }
 
     /// The tree over the mount's origin, its followers, the nodes that report a copy, and `joining`, which is about to

@@ -8,9 +8,9 @@ use autoradio_machine::{MountName, NodeId};
 
 use crate::{
     ClusterView,
-    fitness::{is_alive, is_prompt},
+    fitness::{has_fresh_report, is_alive},
     followers::upstreams,
-    lag::{self, Lag, Place},
+    lag::{self, LagDetector, LogPosition},
     link,
 };
 
@@ -30,7 +30,7 @@ const RETURN_MS: (u64, u64) = (500, 300_000);
 /// A stall or a timeout counts as this many failures, because finding out takes seconds of the listeners' buffers.
 const STALL_STRIKES: u32 = 5;
 /// Failures are forgotten after this long.
-const FORGIVEN_MS: u64 = 600_000;
+const FAILURE_EXPIRY_MS: u64 = 600_000;
 
 /// How an upstream has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,14 +51,14 @@ pub struct CopyState<'a> {
     /// The mount.
     pub mount: &'a MountName,
     /// The copy's newest frame.
-    pub newest: Place,
+    pub newest: LogPosition,
     /// A monotonic time.
     pub now_ms: u64,
 }
 
 impl CopyState<'_> {
     fn is_ahead(&self, node: NodeId) -> bool {
-        let log = self.view.loads.get(&node).and_then(|heard| heard.load.mounts.get(self.mount));
+        let log = self.view.loads.get(&node).and_then(|report| report.load.mounts.get(self.mount));
         is_alive(self.view, node) && log.is_some_and(|log| (log.epoch, log.seq) > self.newest)
     }
 
@@ -70,39 +70,39 @@ impl CopyState<'_> {
     }
 
     fn is_reached(&self, node: NodeId) -> bool {
-        self.view.told.get(&self.view.me).is_none_or(|told| !told.unreached.contains_key(&node))
+        self.view.reachability.get(&self.view.me).is_none_or(|told| !told.unreached.contains_key(&node))
     }
 }
 
 /// Chooses the upstream of one copy, and remembers which upstreams have failed.
 #[derive(Clone, Debug, Default)]
 pub struct UpstreamChoice {
-    failed: BTreeMap<NodeId, Failed>,
+    failed: BTreeMap<NodeId, FailureRecord>,
     /// The copy's newest frame when another node was first seen to have more, and when that was.
-    behind: Option<(Place, u64)>,
+    behind: Option<(LogPosition, u64)>,
     /// The number of stalls since `behind` was set. If no node supplies the frames, attempts become less frequent.
     stalls: u32,
-    lag: Lag,
+    lag: LagDetector,
     /// Whether the last upstream stalled, so that the next one must have more than this copy.
     needs_more: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Failed {
+struct FailureRecord {
     at_ms: u64,
     /// Failures since the node last sent a frame.
     in_a_row: u32,
     strikes: u32,
 }
 
-fn doubled((first, longest): (u64, u64), count: u32) -> u64 {
+fn backoff_ms((first, longest): (u64, u64), count: u32) -> u64 {
     count.checked_sub(1).map_or(0, |doublings| (first << doublings.min(20)).min(longest))
 }
 
 impl UpstreamChoice {
     /// Records a failure. `had_frames` is whether the subscription had delivered any frame.
     pub fn fail(&mut self, node: NodeId, failure: Failure, had_frames: bool, now_ms: u64) {
-        self.failed.retain(|_, failed| now_ms < failed.at_ms + FORGIVEN_MS);
+        self.failed.retain(|_, failed| now_ms < failed.at_ms + FAILURE_EXPIRY_MS);
         let failed = self.failed.entry(node).or_default();
         failed.at_ms = now_ms;
         failed.in_a_row = if had_frames || failure == Failure::Stalled { 0 } else { failed.in_a_row.saturating_add(1) };
@@ -111,11 +111,11 @@ impl UpstreamChoice {
     }
 
     /// Forgets a node's failures, because it has claimed the mount.
-    pub fn forgive(&mut self, node: NodeId) {
+    pub fn clear_failures(&mut self, node: NodeId) {
         self.failed.remove(&node);
     }
 
-    fn has_waited(&self, node: NodeId, now_ms: u64, wait_ms: impl Fn(&Failed) -> u64) -> bool {
+    fn has_waited(&self, node: NodeId, now_ms: u64, wait_ms: impl Fn(&FailureRecord) -> u64) -> bool {
         self.failed.get(&node).is_none_or(|failed| now_ms >= failed.at_ms + wait_ms(failed))
     }
 
@@ -124,7 +124,7 @@ impl UpstreamChoice {
     pub fn may_return_to(&self, copy: &CopyState<'_>, node: NodeId) -> bool {
         copy.is_reached(node)
             && !copy.is_dormant(node)
-            && self.has_waited(node, copy.now_ms, |failed| doubled(RETURN_MS, failed.strikes))
+            && self.has_waited(node, copy.now_ms, |failed| backoff_ms(RETURN_MS, failed.strikes))
     }
 
     /// The node to subscribe to; `None` while every node that has the log has just failed. `in_tree` is
@@ -132,7 +132,7 @@ impl UpstreamChoice {
     pub fn choose(&mut self, copy: &CopyState<'_>, in_tree: &[NodeId]) -> Option<NodeId> {
         let needs_more = std::mem::take(&mut self.needs_more);
         let may_retry =
-            |node: &NodeId| self.has_waited(*node, copy.now_ms, |failed| doubled(RETRY_MS, failed.in_a_row));
+            |node: &NodeId| self.has_waited(*node, copy.now_ms, |failed| backoff_ms(RETRY_MS, failed.in_a_row));
         let others = upstreams(copy.view, copy.mount, copy.view.me);
         in_tree.iter().chain(&others).copied().filter(may_retry).min_by_key(|&node| {
             let is_usable = is_alive(copy.view, node) && copy.is_reached(node);
@@ -141,8 +141,8 @@ impl UpstreamChoice {
     }
 
     /// Whether `upstream`, which has sent nothing for `silent_ms`, has stalled. Call it several times a second during a silence.
-    pub fn has_stalled(&mut self, copy: &CopyState<'_>, upstream: NodeId, silent_ms: u64) -> bool {
-        if lag::furthest(copy.view, copy.mount, None).is_none_or(|(_, place)| place <= copy.newest) {
+    pub fn has_stalled(&mut self, copy: &CopyState<'_>, upstream: NodeId, idle_ms: u64) -> bool {
+        if lag::furthest(copy.view, copy.mount, None).is_none_or(|(_, position)| position <= copy.newest) {
             self.behind = None;
             return false;
         }
@@ -155,9 +155,9 @@ impl UpstreamChoice {
         };
         let round_trip = link::round_trip(copy.view, upstream);
         // An upstream that lacks the frames too is repairing its own subscription.
-        let is_repairing = is_prompt(copy.view, upstream) && !copy.is_ahead(upstream);
+        let is_repairing = has_fresh_report(copy.view, upstream) && !copy.is_ahead(upstream);
         let doublings = u32::from(is_repairing) + (self.stalls / STALLS_PER_DOUBLING).min(DOUBLINGS_MAX);
-        let has_stalled = silent_ms >= link::timeout_ms(STALL_MS, round_trip, STALL_ROUND_TRIPS) << doublings
+        let has_stalled = idle_ms >= link::timeout_ms(STALL_MS, round_trip, STALL_ROUND_TRIPS) << doublings
             && copy.now_ms >= since_ms + link::timeout_ms(IN_FLIGHT_MS, round_trip, 1);
         self.stalls = self.stalls.saturating_add(has_stalled.into());
         has_stalled
@@ -165,11 +165,9 @@ impl UpstreamChoice {
 
     /// Whether `upstream` sends slower than the stream plays, while another node keeps up. Call it every two seconds.
     pub fn is_too_slow(&mut self, copy: &CopyState<'_>, upstream: NodeId) -> bool {
-        self.lag.look(copy.newest, lag::furthest(copy.view, copy.mount, Some(upstream))).is_some()
+        self.lag.check(copy.newest, lag::furthest(copy.view, copy.mount, Some(upstream))).is_some()
     }
 }
 
 #[cfg(test)]
 mod tests;
-
-//~ Failed>FailureRecord FORGIVEN_MS>FAILURE_EXPIRY_MS forgive>clear_failures doubled>backoff_ms heard>report silent_ms>idle_ms place>position

@@ -11,7 +11,7 @@ use crate::{
     https::HttpsLoad,
     link::Link,
     playing::ChangeTimes,
-    reach::{Told, Unreached},
+    reach::{ConnectFailure, ReachabilityReport},
     settings::ClusterSettings,
     transcode::TranscoderLoad,
 };
@@ -35,9 +35,9 @@ pub struct ClusterView {
     /// Whether a majority of voters is reachable. A follower infers this from having a live leader.
     pub quorum: bool,
     /// Each node's latest load report. Nodes that have never reported are absent.
-    pub loads: BTreeMap<NodeId, Heard>,
+    pub loads: BTreeMap<NodeId, LoadReport>,
     /// Each node's latest list of unreachable peers, including this node's.
-    pub told: BTreeMap<NodeId, Told>,
+    pub reachability: BTreeMap<NodeId, ReachabilityReport>,
 }
 
 impl ClusterView {
@@ -46,7 +46,7 @@ impl ClusterView {
     pub fn refused(&self, mount: &MountName) -> Option<&String> {
         self.loads
             .iter()
-            .find_map(|(id, heard)| heard.load.refused.get(mount).filter(|_| crate::fitness::is_alive(self, *id)))
+            .find_map(|(id, report)| report.load.refused.get(mount).filter(|_| crate::fitness::is_alive(self, *id)))
     }
 
     /// The voter sets that must each have a majority.
@@ -58,14 +58,14 @@ impl ClusterView {
 
 /// A node's load and the age of that information.
 #[derive(Clone, Debug, Default)]
-pub struct Heard {
+pub struct LoadReport {
     /// The time since the report arrived, in milliseconds; 0 for this node's own report.
     pub age_ms: u64,
     /// The reported load.
     pub load: Arc<Load>,
 }
 
-impl Heard {
+impl LoadReport {
     /// The report's age at the node `me`, less the delay that the link explains. Compare it with the limits of a LAN.
     #[must_use]
     pub fn net_age_ms(&self, me: NodeId) -> u64 {
@@ -122,7 +122,7 @@ pub struct Load {
     /// The node's clock at the time of the report, in milliseconds since 1970. Earlier releases report 0.
     pub clock_ms: u64,
     /// The peers whose peer port the node cannot reach.
-    pub unreached: BTreeMap<NodeId, Unreached>,
+    pub unreached: BTreeMap<NodeId, ConnectFailure>,
     /// The node's link to each peer that has responded to it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub links: BTreeMap<NodeId, Link>,
@@ -188,5 +188,3 @@ pub struct MountLoad {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_leftover: bool,
 }
-
-//~ Heard>LoadReport told>reachability heard>report

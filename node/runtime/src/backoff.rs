@@ -18,20 +18,20 @@ pub fn jittered(wait: Duration) -> Duration {
 pub struct Backoff {
     next: Duration,
     first: Duration,
-    most: Duration,
+    max: Duration,
 }
 
 impl Backoff {
     /// Creates a backoff whose delay starts at `first` and doubles up to `max`.
     #[must_use]
-    pub fn new(first: Duration, most: Duration) -> Self {
-        Self { next: first, first, most }
+    pub fn new(first: Duration, max: Duration) -> Self {
+        Self { next: first, first, max }
     }
 
     /// Returns the current delay with jitter applied, and doubles the delay for the next call.
-    pub fn step(&mut self) -> Duration {
+    pub fn next_delay(&mut self) -> Duration {
         let step = self.next;
-        self.next = step.saturating_mul(2).min(self.most);
+        self.next = step.saturating_mul(2).min(self.max);
         jittered(step)
     }
 
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wait_is_between_half_and_whole() {
+    fn jitter_is_between_half_and_full_delay() {
         let wait = Duration::from_secs(1);
         for _ in 0..1_000 {
             let jittered = jittered(wait);
@@ -55,15 +55,13 @@ mod tests {
     }
 
     #[test]
-    fn doubles_up_to_the_bound_and_begins_anew() {
+    fn delay_doubles_up_to_the_maximum_and_resets() {
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_millis(300));
-        for (least, most) in [(50, 100), (100, 200), (150, 300), (150, 300)] {
-            let wait = backoff.step().as_millis();
-            assert!((least..=most).contains(&wait), "{wait} is not within {least}..={most}");
+        for (min, max) in [(50, 100), (100, 200), (150, 300), (150, 300)] {
+            let wait = backoff.next_delay().as_millis();
+            assert!((min..=max).contains(&wait), "{wait} is not within {min}..={max}");
         }
         backoff.reset();
-        assert!(backoff.step() <= Duration::from_millis(100));
+        assert!(backoff.next_delay() <= Duration::from_millis(100));
     }
 }
-
-//~ most>max least>min step#0>next_delay a_wait_is_between_half_and_whole>jitter_is_between_half_and_full_delay doubles_up_to_the_bound_and_begins_anew>delay_doubles_up_to_the_maximum_and_resets

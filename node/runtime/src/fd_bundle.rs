@@ -31,20 +31,20 @@ const BUFFER_BYTES: usize = 4 << 20;
 
 /// State and descriptors to hand over to the next process.
 #[derive(Debug, Default)]
-pub struct Parcel {
+pub struct FdBundle {
     /// Serialized state for the next process.
     pub state: Vec<u8>,
     /// The descriptors, in their original order. If not all of them fit, the last ones are missing.
     pub descriptors: Vec<OwnedFd>,
 }
 
-impl Parcel {
+impl FdBundle {
     /// Packs the bundle into a single descriptor.
     ///
     /// # Errors
     /// A system call failed.
     pub fn pack(self) -> io::Result<OwnedFd> {
-        let (sender, parcel) = UnixStream::pair()?;
+        let (sender, bundle) = UnixStream::pair()?;
         sender.set_nonblocking(true)?;
         set_socket_send_buffer_size(&sender, BUFFER_BYTES)?;
         let mut state = File::from(memfd_create("handover", MemfdFlags::CLOEXEC)?);
@@ -58,31 +58,31 @@ impl Parcel {
                 break;
             }
         }
-        Ok(parcel.into())
+        Ok(bundle.into())
     }
 
     /// Unpacks a bundle. Returns `None` if it was already unpacked.
     ///
     /// # Errors
     /// The descriptor is not a bundle.
-    pub fn open(parcel: &OwnedFd) -> io::Result<Option<Self>> {
-        let (mut descriptors, mut is_cut) = (Vec::new(), false);
+    pub fn unpack(bundle: &OwnedFd) -> io::Result<Option<Self>> {
+        let (mut descriptors, mut is_truncated) = (Vec::new(), false);
         loop {
             let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(BATCH))];
             let mut control = RecvAncillaryBuffer::new(&mut space);
             let flags = RecvFlags::DONTWAIT | RecvFlags::CMSG_CLOEXEC;
-            let received = match recvmsg(parcel, &mut [IoSliceMut::new(&mut [0])], &mut control, flags) {
+            let received = match recvmsg(bundle, &mut [IoSliceMut::new(&mut [0])], &mut control, flags) {
                 Ok(received) if received.bytes > 0 => received,
                 Ok(_) | Err(rustix::io::Errno::AGAIN) => break,
                 Err(error) => return Err(error.into()),
             };
             for message in control.drain() {
                 // Descriptors are identified by position, so those after a truncated message must be dropped.
-                if let (RecvAncillaryMessage::ScmRights(batch), false) = (message, is_cut) {
+                if let (RecvAncillaryMessage::ScmRights(batch), false) = (message, is_truncated) {
                     descriptors.extend(batch);
                 }
             }
-            is_cut |= received.flags.contains(ReturnFlags::CTRUNC);
+            is_truncated |= received.flags.contains(ReturnFlags::CTRUNC);
         }
         let mut descriptors = descriptors.into_iter();
         let Some(file) = descriptors.next() else { return Ok(None) };
@@ -111,19 +111,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_come_out_in_order_and_only_once() {
+    fn descriptors_are_unpacked_in_order_and_only_once() {
         let file = |bytes| {
             let file = File::from(memfd_create("test", MemfdFlags::CLOEXEC).unwrap());
             file.set_len(bytes).unwrap();
             file.into()
         };
         let sizes = 0..BATCH as u64 + 40;
-        let packed = Parcel { state: b"state".into(), descriptors: sizes.clone().map(file).collect() }.pack().unwrap();
-        let opened = Parcel::open(&packed).unwrap().unwrap();
+        let packed =
+            FdBundle { state: b"state".into(), descriptors: sizes.clone().map(file).collect() }.pack().unwrap();
+        let opened = FdBundle::unpack(&packed).unwrap().unwrap();
         assert_eq!(opened.state, b"state");
         assert!(opened.descriptors.into_iter().map(|file| File::from(file).metadata().unwrap().len()).eq(sizes));
-        assert!(Parcel::open(&packed).unwrap().is_none());
+        assert!(FdBundle::unpack(&packed).unwrap().is_none());
     }
 }
-
-//~ Parcel>FdBundle parcel>bundle open>unpack is_cut>is_truncated all_come_out_in_order_and_only_once>descriptors_are_unpacked_in_order_and_only_once

@@ -12,41 +12,41 @@ pub const DEFAULT_MAX_CLIENTS: u32 = 1_000;
 /// Descriptors reserved for the node itself: log, database and snapshots (about 30); listening sockets, the runtime and
 /// Icecast's pipes (about 50); two connections to each of 50 nodes and as many reconnects (200); DNS lookups; and
 /// connections that are being closed because a port is full (2 times 64).
-const OWN: u64 = 512;
+const RESERVED: u64 = 512;
 
 /// The limit for one kind of connection: its minimum, and its value when descriptors are plentiful.
-struct Share {
-    least: u64,
+struct Quota {
+    min: u64,
     usual: u64,
 }
 
 /// HTTP connections other than listeners: a source for each of 1,000 mounts, pages, incomplete requests, and clients
 /// about to be refused.
-const FRONT: Share = Share { least: 96, usual: 2_048 };
+const HTTP: Quota = Quota { min: 96, usual: 2_048 };
 /// etcd clients. A client library needs one connection.
-const CLIENTS: Share = Share { least: 64, usual: 2_048 };
+const CLIENTS: Quota = Quota { min: 64, usual: 2_048 };
 /// Connections from 50 nodes, with room for connections that are closing.
-const PEERS: Share = Share { least: 96, usual: 1_024 };
+const PEERS: Quota = Quota { min: 96, usual: 1_024 };
 /// DNS over TCP, which is used only after truncated responses and by tests.
-const DNS: Share = Share { least: 16, usual: 256 };
+const DNS: Quota = Quota { min: 16, usual: 256 };
 /// Connections to the admin socket, from administrators and their scripts.
-const ADMIN: Share = Share { least: 16, usual: 128 };
+const ADMIN: Quota = Quota { min: 16, usual: 128 };
 /// One connection for each mount on the local Icecast.
-const FEEDS: Share = Share { least: 32, usual: 1_024 };
+const FEEDS: Quota = Quota { min: 32, usual: 1_024 };
 
 /// Audio connections in a large cluster with lossy links: 32 to and from each of 50 nodes. They get the descriptors
 /// granted beyond [`ConnectionLimits::files_wanted`], half for each direction. A shortage causes no warning.
 const AUDIO: u64 = 2 * 1_600;
 
-const SHARES: [Share; 6] = [FRONT, CLIENTS, PEERS, DNS, ADMIN, FEEDS];
+const QUOTAS: [Quota; 6] = [HTTP, CLIENTS, PEERS, DNS, ADMIN, FEEDS];
 
 /// The maximum number of concurrent connections of each kind, across all of a node's addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Places {
+pub struct ConnectionLimits {
     /// Listeners: `--max-clients`, or fewer if descriptors are short.
     pub listeners: u32,
     /// Other HTTP connections: sources, pages and incomplete requests.
-    pub front: usize,
+    pub http: usize,
     /// Connections from etcd clients and `radioctl --server`.
     pub clients: usize,
     /// Incoming connections from other nodes.
@@ -58,16 +58,16 @@ pub struct Places {
     /// Connections to the local Icecast, one per mount.
     pub feeds: usize,
     /// The value of `--max-clients`.
-    asked: u32,
+    requested_listeners: u32,
     /// The open-file limit.
     granted: u64,
 }
 
-impl Places {
+impl ConnectionLimits {
     /// Returns the open-file limit needed for `max_clients` listeners and the usual limits on all other ports.
     #[must_use]
     pub fn files_wanted(max_clients: u32) -> u64 {
-        OWN + u64::from(max_clients) + SHARES.iter().map(|share| share.usual).sum::<u64>()
+        RESERVED + u64::from(max_clients) + QUOTAS.iter().map(|quota| quota.usual).sum::<u64>()
     }
 
     /// Returns the highest useful open-file limit, which includes the extra audio connections.
@@ -79,7 +79,7 @@ impl Places {
     /// Returns the lowest open-file limit that allows one listener.
     #[must_use]
     pub fn files_needed() -> u64 {
-        OWN + SHARES.iter().map(|share| share.least).sum::<u64>() + 1
+        RESERVED + QUOTAS.iter().map(|quota| quota.min).sum::<u64>() + 1
     }
 
     /// Divides `granted` descriptors. Each kind gets its minimum, then listeners get their share, and the rest is split
@@ -88,47 +88,48 @@ impl Places {
     pub fn new(max_clients: u32, granted: u64) -> Option<Self> {
         let free = (granted + 1).checked_sub(Self::files_needed()).filter(|free| *free > 0)?;
         let listeners = max_clients.min(u32::try_from(free).unwrap_or(u32::MAX));
-        let missing: u64 = SHARES.iter().map(|share| share.usual - share.least).sum();
+        let missing: u64 = QUOTAS.iter().map(|quota| quota.usual - quota.min).sum();
         let left = (free - u64::from(listeners)).min(missing);
-        let places = |share: Share| {
-            let places = share.least + (share.usual - share.least) * left / missing;
-            usize::try_from(places).unwrap_or(usize::MAX)
+        let limit_for = |quota: Quota| {
+            let limit = quota.min + (quota.usual - quota.min) * left / missing;
+            usize::try_from(limit).unwrap_or(usize::MAX)
         };
         let audio = granted.saturating_sub(Self::files_wanted(max_clients)).min(AUDIO);
         Some(Self {
             listeners,
-            front: places(FRONT),
-            clients: places(CLIENTS),
-            peers: places(PEERS) + usize::try_from(audio / 2).unwrap_or(0),
-            dns: places(DNS),
-            admin: places(ADMIN),
-            feeds: places(FEEDS),
-            asked: max_clients,
+            http: limit_for(HTTP),
+            clients: limit_for(CLIENTS),
+            peers: limit_for(PEERS) + usize::try_from(audio / 2).unwrap_or(0),
+            dns: limit_for(DNS),
+            admin: limit_for(ADMIN),
+            feeds: limit_for(FEEDS),
+            requested_listeners: max_clients,
             granted,
         })
     }
 
     /// The number of listeners requested with `--max-clients`.
     #[must_use]
-    pub fn asked(&self) -> u32 {
-        self.asked
+    pub fn requested_listeners(&self) -> u32 {
+        self.requested_listeners
     }
 
     /// Returns a warning for the administrator if the open-file limit is too low for `--max-clients`.
     #[must_use]
-    pub fn complaint(&self) -> Option<String> {
-        let (Self { listeners, asked, granted, .. }, wanted) = (self, Self::files_wanted(self.asked));
+    pub fn shortage_warning(&self) -> Option<String> {
+        let (Self { listeners, requested_listeners, granted, .. }, wanted) =
+            (self, Self::files_wanted(self.requested_listeners));
         (*granted < wanted).then(|| {
-            let taken = if listeners < asked { format!("only {listeners} listeners") } else { "fewer clients".to_owned() };
+            let taken = if listeners < requested_listeners { format!("only {listeners} listeners") } else { "fewer clients".to_owned() };
             format!(
-                "the open-file limit is {granted}, but --max-clients {asked} needs {wanted}, so the node accepts {taken}; set \
+                "the open-file limit is {granted}, but --max-clients {requested_listeners} needs {wanted}, so the node accepts {taken}; set \
                  LimitNOFILE={wanted} in its systemd unit, or use ulimit -n or docker run --ulimit nofile={wanted}"
             )
         })
     }
 }
 
-impl Default for Places {
+impl Default for ConnectionLimits {
     /// The limits for the default options, with enough descriptors.
     fn default() -> Self {
         let granted = Self::files_wanted(DEFAULT_MAX_CLIENTS);
@@ -145,11 +146,11 @@ pub fn hard_limit() -> u64 {
 /// Raises the soft limit on open files to `wanted`, capped at the hard limit. Returns the resulting soft limit.
 pub fn raise(wanted: u64) -> u64 {
     let now = getrlimit(Resource::Nofile);
-    let most = now.maximum.unwrap_or(u64::MAX);
+    let hard = now.maximum.unwrap_or(u64::MAX);
     let current = now.current.unwrap_or(u64::MAX);
     // Do not simply use the hard limit: it is a billion on some systems, and child processes may loop over all
     // descriptors.
-    let wanted = wanted.max(current).min(most);
+    let wanted = wanted.max(current).min(hard);
     let raised = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum: now.maximum });
     if raised.is_ok() { wanted } else { current }
 }
@@ -158,52 +159,52 @@ pub fn raise(wanted: u64) -> u64 {
 mod tests {
     use super::*;
 
-    fn all(places: &Places) -> u64 {
-        let Places { listeners, front, clients, peers, dns, admin, feeds, .. } = *places;
-        u64::from(listeners)
-            + [front, clients, peers, dns, admin, feeds].map(|places| places as u64).iter().sum::<u64>()
+    fn total(limits: &ConnectionLimits) -> u64 {
+        let ConnectionLimits { listeners, http, clients, peers, dns, admin, feeds, .. } = *limits;
+        u64::from(listeners) + [http, clients, peers, dns, admin, feeds].map(|limit| limit as u64).iter().sum::<u64>()
     }
 
     /// If the port limits added up to more than the open-file limit, full ports would make the node exit.
     #[test]
-    fn the_ports_together_always_leave_what_the_node_needs_for_itself() {
+    fn limits_always_leave_the_reserved_descriptors() {
         for max_clients in [1, 10, 1_000, 20_000, u32::MAX] {
-            for granted in [Places::files_needed(), 1_024, 4_096, 8_192, 20_000, 1 << 20, 1 << 40] {
-                let places = Places::new(max_clients, granted).expect("the limit allows one listener");
-                assert!(places.listeners > 0 && places.listeners <= max_clients);
-                assert!(all(&places) + OWN <= granted, "{max_clients} of {granted}: {places:?}");
+            for granted in [ConnectionLimits::files_needed(), 1_024, 4_096, 8_192, 20_000, 1 << 20, 1 << 40] {
+                let limits = ConnectionLimits::new(max_clients, granted).expect("the limit allows one listener");
+                assert!(limits.listeners > 0 && limits.listeners <= max_clients);
+                assert!(total(&limits) + RESERVED <= granted, "{max_clients} of {granted}: {limits:?}");
             }
         }
-        assert_eq!(Places::new(1_000, Places::files_needed() - 1), None);
-        assert_eq!(Places::new(1_000, 0), None);
+        assert_eq!(ConnectionLimits::new(1_000, ConnectionLimits::files_needed() - 1), None);
+        assert_eq!(ConnectionLimits::new(1_000, 0), None);
     }
 
     #[test]
-    fn what_is_asked_for_is_enough_for_all_and_no_complaint() {
+    fn wanted_files_give_full_limits_without_warning() {
         for max_clients in [1, 1_000, 20_000] {
-            let places = Places::new(max_clients, Places::files_wanted(max_clients)).unwrap();
-            assert_eq!((places.listeners, places.front, places.clients), (max_clients, 2_048, 2_048));
-            assert_eq!(places.complaint(), None);
+            let limits = ConnectionLimits::new(max_clients, ConnectionLimits::files_wanted(max_clients)).unwrap();
+            assert_eq!((limits.listeners, limits.http, limits.clients), (max_clients, 2_048, 2_048));
+            assert_eq!(limits.shortage_warning(), None);
         }
-        assert_eq!(Places::default().listeners, 1_000);
+        assert_eq!(ConnectionLimits::default().listeners, 1_000);
     }
 
     #[test]
     fn fifty_nodes_may_each_open_all_their_audio_connections() {
-        assert!(Places::new(1_000, Places::files_useful(1_000)).unwrap().peers >= 50 * (32 + 2));
+        assert!(ConnectionLimits::new(1_000, ConnectionLimits::files_useful(1_000)).unwrap().peers >= 50 * (32 + 2));
     }
 
     #[test]
-    fn listeners_come_first_and_what_is_short_is_said_with_what_to_do() {
-        let places = Places::new(1_000, 4_096).unwrap();
-        assert_eq!(places.listeners, 1_000);
-        assert!(places.clients > 64 && places.clients < 2_048, "{places:?}");
-        assert!(places.complaint().unwrap().contains("fewer clients"));
-        let places = Places::new(20_000, 8_192).unwrap();
-        assert!(places.listeners > 7_000 && places.listeners < 20_000, "{places:?}");
-        let complaint = places.complaint().unwrap();
-        assert!(complaint.contains("only 7360 listeners") && complaint.contains("LimitNOFILE=27040"), "{complaint}");
+    fn shortage_favours_listeners_and_warning_names_the_fix() {
+        let limits = ConnectionLimits::new(1_000, 4_096).unwrap();
+        assert_eq!(limits.listeners, 1_000);
+        assert!(limits.clients > 64 && limits.clients < 2_048, "{limits:?}");
+        assert!(limits.shortage_warning().unwrap().contains("fewer clients"));
+        let limits = ConnectionLimits::new(20_000, 8_192).unwrap();
+        assert!(limits.listeners > 7_000 && limits.listeners < 20_000, "{limits:?}");
+        let shortage_warning = limits.shortage_warning().unwrap();
+        assert!(
+            shortage_warning.contains("only 7360 listeners") && shortage_warning.contains("LimitNOFILE=27040"),
+            "{shortage_warning}"
+        );
     }
 }
-
-//~ OWN>RESERVED Share>Quota share>quota SHARES>QUOTAS least>min FRONT>HTTP front>http Places>ConnectionLimits places#0>limit_for places#1>limit places#9>limits places#11>limit places#13>limits places#17>limits places#22>limits places#27>limits asked>requested_listeners complaint>shortage_warning most>hard all>total the_ports_together_always_leave_what_the_node_needs_for_itself>limits_always_leave_the_reserved_descriptors what_is_asked_for_is_enough_for_all_and_no_complaint>wanted_files_give_full_limits_without_warning listeners_come_first_and_what_is_short_is_said_with_what_to_do>shortage_favours_listeners_and_warning_names_the_fix

@@ -17,7 +17,7 @@ const DRIFT: i64 = 200;
 
 /// Tracks how far a source is ahead of real time, and computes the delay before the next read.
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub struct Pacer {
     ahead_us: i64,
     /// The lead at which throttling starts.
     ahead_us_max: i64,
@@ -26,7 +26,7 @@ pub struct Pace {
     at: Instant,
 }
 
-impl Pace {
+impl Pacer {
     /// Creates a pacer for a source that starts at `now`.
     #[must_use]
     pub fn new(now: Instant) -> Self {
@@ -42,18 +42,18 @@ impl Pace {
     }
 
     /// Grants the source the full catch-up allowance, as after a network stall.
-    pub fn make_up(&mut self) {
+    pub fn allow_catch_up(&mut self) {
         self.ahead_us = -BEHIND_US_MAX;
     }
 
     /// Accounts for received frames and returns the delay before the next read. Frames of unknown duration add no
     /// delay.
-    pub fn take(&mut self, now: Instant, durations_us: impl Iterator<Item = u32>) -> Duration {
-        let passed = i64::try_from(now.saturating_duration_since(self.at).as_micros()).unwrap_or(i64::MAX);
-        let passed = passed.saturating_add(passed / self.drift);
-        let plays: i64 = durations_us.map(|us| i64::from(us).min(FRAME_US_MAX)).sum();
+    pub fn record(&mut self, now: Instant, durations_us: impl Iterator<Item = u32>) -> Duration {
+        let elapsed_us = i64::try_from(now.saturating_duration_since(self.at).as_micros()).unwrap_or(i64::MAX);
+        let elapsed_us = elapsed_us.saturating_add(elapsed_us / self.drift);
+        let audio_us: i64 = durations_us.map(|us| i64::from(us).min(FRAME_US_MAX)).sum();
         self.at = now;
-        self.ahead_us = self.ahead_us.saturating_sub(passed).max(-BEHIND_US_MAX).saturating_add(plays);
+        self.ahead_us = self.ahead_us.saturating_sub(elapsed_us).max(-BEHIND_US_MAX).saturating_add(audio_us);
         self.ahead_us = self.ahead_us.min(self.ahead_us_max + WAIT_US_MAX);
         Duration::from_micros(u64::try_from(self.ahead_us - self.ahead_us_max).unwrap_or(0))
     }
@@ -65,10 +65,10 @@ mod tests {
 
     /// Reads one second of audio `reads` times, waiting `every_ms` plus the pacer's delay each time. Returns the
     /// elapsed time.
-    fn read(pace: &mut Pace, from: Instant, reads: u32, every_ms: u64) -> Duration {
+    fn read(pacer: &mut Pacer, from: Instant, reads: u32, every_ms: u64) -> Duration {
         let mut now = from;
         for _ in 0..reads {
-            now += Duration::from_millis(every_ms) + pace.take(now, [250_000; 4].into_iter());
+            now += Duration::from_millis(every_ms) + pacer.record(now, [250_000; 4].into_iter());
         }
         now - from
     }
@@ -77,48 +77,46 @@ mod tests {
     #[test]
     fn a_file_is_read_as_fast_as_it_plays() {
         let began = Instant::now();
-        let took = read(&mut Pace::new(began), began, 100, 0).as_millis();
+        let took = read(&mut Pacer::new(began), began, 100, 0).as_millis();
         assert!((89_000..=90_000).contains(&took), "{took} ms for 100 s");
     }
 
     #[test]
-    fn a_living_source_is_never_waited_for() {
+    fn live_source_is_never_throttled() {
         let began = Instant::now();
-        let mut pace = Pace::new(began);
-        assert_eq!(read(&mut pace, began, 100_000, 996).as_millis(), 99_600_000, "a slightly fast clock is tolerated");
+        let mut pacer = Pacer::new(began);
+        assert_eq!(read(&mut pacer, began, 100_000, 996).as_millis(), 99_600_000, "a slightly fast clock is tolerated");
         // After a network stall, 30 s of audio arrive at once.
         let later = began + Duration::from_secs(200_000);
-        assert_eq!(read(&mut pace, later, 30, 0), Duration::ZERO);
+        assert_eq!(read(&mut pacer, later, 30, 0), Duration::ZERO);
     }
 
     #[test]
-    fn who_comes_back_with_half_a_minute_is_read_at_once() {
+    fn reconnected_source_may_catch_up_at_once() {
         let began = Instant::now();
-        let mut pace = Pace::new(began);
-        pace.make_up();
-        assert_eq!(read(&mut pace, began, 30, 0), Duration::ZERO);
-        assert!(read(&mut pace, began, 100, 0) > Duration::from_secs(70), "the catch-up allowance is limited");
+        let mut pacer = Pacer::new(began);
+        pacer.allow_catch_up();
+        assert_eq!(read(&mut pacer, began, 30, 0), Duration::ZERO);
+        assert!(read(&mut pacer, began, 100, 0) > Duration::from_secs(70), "the catch-up allowance is limited");
     }
 
     /// If a stream arrives in 10 s segments and is not smoothed, players underrun between segments.
     #[test]
-    fn what_comes_in_pieces_is_read_evenly() {
+    fn segmented_input_is_read_evenly() {
         let began = Instant::now();
-        let mut pace = Pace::even(began, Duration::from_secs(5));
-        assert_eq!(read(&mut pace, began, 5, 0), Duration::ZERO, "the first 5 s are read at once");
+        let mut pacer = Pacer::even(began, Duration::from_secs(5));
+        assert_eq!(read(&mut pacer, began, 5, 0), Duration::ZERO, "the first 5 s are read at once");
         let waits: Vec<_> =
-            (5..30).map(|second| read(&mut pace, began + Duration::from_secs(second - 5), 1, 0).as_millis()).collect();
+            (5..30).map(|second| read(&mut pacer, began + Duration::from_secs(second - 5), 1, 0).as_millis()).collect();
         assert!(waits.iter().all(|wait| (850..=1_000).contains(wait)), "{waits:?}");
     }
 
     #[test]
-    fn what_says_nonsense_is_not_stopped_by_it() {
+    fn absurd_frame_durations_do_not_stall_the_source() {
         let began = Instant::now();
-        let mut pace = Pace::new(began);
-        assert_eq!(pace.take(began, [u32::MAX].into_iter()), Duration::ZERO);
-        assert_eq!(pace.take(began, std::iter::repeat_n(u32::MAX, 1_000)), Duration::from_secs(4));
-        assert_eq!(pace.take(began + Duration::from_secs(9), std::iter::repeat_n(0, 1_000)), Duration::ZERO);
+        let mut pacer = Pacer::new(began);
+        assert_eq!(pacer.record(began, [u32::MAX].into_iter()), Duration::ZERO);
+        assert_eq!(pacer.record(began, std::iter::repeat_n(u32::MAX, 1_000)), Duration::from_secs(4));
+        assert_eq!(pacer.record(began + Duration::from_secs(9), std::iter::repeat_n(0, 1_000)), Duration::ZERO);
     }
 }
-
-//~ Pace>Pacer pace>pacer make_up>allow_catch_up take>record passed>elapsed_us plays>audio_us a_living_source_is_never_waited_for>live_source_is_never_throttled who_comes_back_with_half_a_minute_is_read_at_once>reconnected_source_may_catch_up_at_once what_comes_in_pieces_is_read_evenly>segmented_input_is_read_evenly what_says_nonsense_is_not_stopped_by_it>absurd_frame_durations_do_not_stall_the_source

@@ -15,7 +15,7 @@ const TABLES: [(&str, &str); 4] =
 
 /// Explains why binding `addr` failed. May scan all processes, so do not call it on an async runtime thread.
 #[must_use]
-pub fn why(addr: SocketAddr, error: &io::Error) -> String {
+pub fn explain_blocking(addr: SocketAddr, error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::AddrInUse => match owner(addr) {
             Some(program) => format!("{program} has this port"),
@@ -34,7 +34,7 @@ pub fn why(addr: SocketAddr, error: &io::Error) -> String {
 
 /// Runs [`explain_blocking`] on a blocking thread.
 pub async fn explain(addr: SocketAddr, error: io::Error) -> String {
-    tokio::task::spawn_blocking(move || why(addr, &error)).await.unwrap_or_else(|error| error.to_string())
+    tokio::task::spawn_blocking(move || explain_blocking(addr, &error)).await.unwrap_or_else(|error| error.to_string())
 }
 
 /// Returns the process that holds the port, if this user may inspect it.
@@ -44,7 +44,7 @@ fn owner(addr: SocketAddr) -> Option<String> {
         .flat_map(|(table, state)| sockets(&fs::read_to_string(table).unwrap_or_default(), state, addr))
         .map(|inode| format!("socket:[{inode}]"))
         .collect();
-    let has_one = |process: &Path| {
+    let holds_socket = |process: &Path| {
         let files = fs::read_dir(process.join("fd")).into_iter().flatten().flatten();
         let targets = files.filter_map(|file| fs::read_link(file.path()).ok());
         targets.into_iter().any(|target| inodes.iter().any(|inode| target.as_os_str() == inode.as_str()))
@@ -54,7 +54,7 @@ fn owner(addr: SocketAddr) -> Option<String> {
     }
     let processes = fs::read_dir("/proc").ok()?.flatten().filter_map(|entry| {
         let id: u32 = entry.file_name().to_str()?.parse().ok()?;
-        has_one(&entry.path()).then_some(id)
+        holds_socket(&entry.path()).then_some(id)
     });
     processes.map(program).next()
 }
@@ -106,13 +106,13 @@ mod tests {
     fn the_program_that_has_a_port_is_named() {
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = taken.local_addr().unwrap();
-        let said = why(addr, &std::net::TcpListener::bind(addr).unwrap_err());
-        assert!(said.contains(&format!("(process {})", std::process::id())), "{said}");
-        let said = why((Ipv4Addr::UNSPECIFIED, addr.port()).into(), &ErrorKind::AddrInUse.into());
-        assert!(said.contains(&format!("(process {})", std::process::id())), "{said}");
+        let message = explain_blocking(addr, &std::net::TcpListener::bind(addr).unwrap_err());
+        assert!(message.contains(&format!("(process {})", std::process::id())), "{message}");
+        let message = explain_blocking((Ipv4Addr::UNSPECIFIED, addr.port()).into(), &ErrorKind::AddrInUse.into());
+        assert!(message.contains(&format!("(process {})", std::process::id())), "{message}");
         let udp = std::net::UdpSocket::bind("[::1]:0").or_else(|_| std::net::UdpSocket::bind("127.0.0.1:0")).unwrap();
-        let said = why(udp.local_addr().unwrap(), &ErrorKind::AddrInUse.into());
-        assert!(said.contains(&format!("(process {})", std::process::id())), "{said}");
+        let message = explain_blocking(udp.local_addr().unwrap(), &ErrorKind::AddrInUse.into());
+        assert!(message.contains(&format!("(process {})", std::process::id())), "{message}");
     }
 
     #[test]
@@ -128,5 +128,3 @@ mod tests {
         assert_eq!((read_ip("xyz"), read_ip("0000000000")), (None, None));
     }
 }
-
-//~ why>explain_blocking has_one>holds_socket said>message

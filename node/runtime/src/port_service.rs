@@ -15,7 +15,7 @@ const GUIDE: &str = "/usr/share/doc/autoradio-server/docs";
 pub fn conflict(port: u16) -> Option<String> {
     let listed = Command::new("ss").args(["-Hlntu", "--cgroup", &format!("sport = :{port}")]).output().ok()?;
     let listed = String::from_utf8_lossy(&listed.stdout);
-    service(&listed).map(|name| format!("{name} has port {port} ({})", cure(name)))
+    service(&listed).map(|name| format!("{name} has port {port} ({})", suggest_fix(name)))
 }
 
 /// Explains why the socket unit failed to provide its ports.
@@ -35,7 +35,7 @@ fn service(listed: &str) -> Option<&str> {
     groups.filter_map(|group| group.rsplit('/').next()?.strip_suffix(".service")).find(|name| *name != "autoradio-node")
 }
 
-fn cure(name: &str) -> String {
+fn suggest_fix(name: &str) -> String {
     let stop = format!("systemctl disable --now {}", shell::quote(name));
     match name {
         "systemd-resolved" => "set DNSStubListener=no in /etc/systemd/resolved.conf, and restart it".into(),
@@ -63,5 +63,3 @@ mod tests {
         }
     }
 }
-
-//~ cure>suggest_fix

@@ -5,21 +5,19 @@ use std::{any::Any, fmt, sync::Arc};
 
 /// Holds a value until the response has been sent or the client has disconnected.
 #[derive(Clone)]
-pub struct UntilTaken {
+pub struct ResponseGuard {
     _held: Arc<dyn Any + Send + Sync>,
 }
 
-impl UntilTaken {
+impl ResponseGuard {
     /// Wraps the value to keep alive.
     pub fn new(held: impl Any + Send + Sync) -> Self {
         Self { _held: Arc::new(held) }
     }
 }
 
-impl fmt::Debug for UntilTaken {
+impl fmt::Debug for ResponseGuard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("ResponseGuard")
     }
 }
-
-//~ UntilTaken>ResponseGuard

@@ -18,36 +18,36 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use crate::backoff::Backoff;
 
 /// Initial and maximum restart delay. A task that runs for longer than the maximum resets the backoff.
-const AGAIN: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+const RESTART_DELAY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
 /// One run of a task, which borrows the task's state.
-pub type Work<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
+pub type TaskFuture<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
 /// A type-erased task with its state, so that the restart loop and tokio's task code are compiled once instead of about
 /// 50 times.
 trait Task: Send {
-    fn begin(&mut self, stop: CancellationToken) -> Work<'_>;
+    fn start(&mut self, stop: CancellationToken) -> TaskFuture<'_>;
 }
 
-impl<T: Send, F: for<'a> FnMut(&'a mut T, CancellationToken) -> Work<'a> + Send> Task for (T, F) {
-    fn begin(&mut self, stop: CancellationToken) -> Work<'_> {
+impl<T: Send, F: for<'a> FnMut(&'a mut T, CancellationToken) -> TaskFuture<'a> + Send> Task for (T, F) {
+    fn start(&mut self, stop: CancellationToken) -> TaskFuture<'_> {
         (self.1)(&mut self.0, stop)
     }
 }
 
 /// Spawns background tasks and restarts them when they fail. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Lasting {
+pub struct Supervisor {
     tasks: TaskTracker,
     stop: CancellationToken,
-    broken: Counter,
+    restarts: Counter,
 }
 
-impl Lasting {
+impl Supervisor {
     /// Creates a supervisor that spawns on `tasks`, shuts down on `stop` and counts restarts in `restarts`.
     #[must_use]
-    pub fn new(tasks: TaskTracker, stop: CancellationToken, broken: Counter) -> Self {
-        Self { tasks, stop, broken }
+    pub fn new(tasks: TaskTracker, stop: CancellationToken, restarts: Counter) -> Self {
+        Self { tasks, stop, restarts }
     }
 
     /// Returns a supervisor whose tasks end when `stop` is cancelled. That must happen no later than the node's
@@ -59,46 +59,46 @@ impl Lasting {
 
     /// Keeps a task running until shutdown. Each run receives `state`, as the previous run left it, and the shutdown
     /// token.
-    pub fn keep<T: Send + 'static>(
+    pub fn supervise<T: Send + 'static>(
         &self,
-        what: &'static str,
-        own: T,
-        run: impl for<'a> FnMut(&'a mut T, CancellationToken) -> Work<'a> + Send + 'static,
+        name: &'static str,
+        state: T,
+        run: impl for<'a> FnMut(&'a mut T, CancellationToken) -> TaskFuture<'a> + Send + 'static,
     ) {
-        self.spawn(what, Box::new((own, run)), false);
+        self.spawn(name, Box::new((state, run)), false);
     }
 
     /// Like [`Self::supervise`], for a task that may complete. It is restarted only after a panic.
-    pub fn finish<T: Send + 'static>(
+    pub fn supervise_to_completion<T: Send + 'static>(
         &self,
-        what: &'static str,
-        own: T,
-        run: impl for<'a> FnMut(&'a mut T, CancellationToken) -> Work<'a> + Send + 'static,
+        name: &'static str,
+        state: T,
+        run: impl for<'a> FnMut(&'a mut T, CancellationToken) -> TaskFuture<'a> + Send + 'static,
     ) {
-        self.spawn(what, Box::new((own, run)), true);
+        self.spawn(name, Box::new((state, run)), true);
     }
 
-    fn spawn(&self, what: &'static str, task: Box<dyn Task>, may_end: bool) {
-        self.tasks.spawn(self.clone().run(what, task, may_end));
+    fn spawn(&self, name: &'static str, task: Box<dyn Task>, may_end: bool) {
+        self.tasks.spawn(self.clone().run(name, task, may_end));
     }
 
-    async fn run(self, what: &'static str, mut task: Box<dyn Task>, may_end: bool) {
-        let mut backoff = Backoff::new(AGAIN.0, AGAIN.1);
+    async fn run(self, name: &'static str, mut task: Box<dyn Task>, may_end: bool) {
+        let mut backoff = Backoff::new(RESTART_DELAY.0, RESTART_DELAY.1);
         loop {
             let began = Instant::now();
-            let work = async { task.begin(self.stop.clone()).await };
+            let work = async { task.start(self.stop.clone()).await };
             // A panic can leave only the task's own state half updated, and each run re-reads the node's state.
             let ended = AssertUnwindSafe(work).catch_unwind().await;
             if self.stop.is_cancelled() || (may_end && ended.is_ok()) {
                 return;
             }
-            self.broken.inc();
+            self.restarts.inc();
             let how = if ended.is_ok() { "ended" } else { "panicked" };
-            tracing::error!("{what} has {how}, which is a bug; restarting it");
-            if began.elapsed() > AGAIN.1 {
+            tracing::error!("{name} has {how}, which is a bug; restarting it");
+            if began.elapsed() > RESTART_DELAY.1 {
                 backoff.reset();
             }
-            if self.stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
+            if self.stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await.is_none() {
                 return;
             }
         }
@@ -109,52 +109,50 @@ impl Lasting {
 mod tests {
     use super::*;
 
-    fn lasting() -> Lasting {
-        Lasting::new(TaskTracker::new(), CancellationToken::new(), Counter::default())
+    fn supervisor() -> Supervisor {
+        Supervisor::new(TaskTracker::new(), CancellationToken::new(), Counter::default())
     }
 
-    async fn all_ended(lasting: &Lasting) {
-        lasting.tasks.close();
-        tokio::time::timeout(Duration::from_secs(10), lasting.tasks.wait()).await.expect("the tasks end in time");
+    async fn all_ended(supervisor: &Supervisor) {
+        supervisor.tasks.close();
+        tokio::time::timeout(Duration::from_secs(10), supervisor.tasks.wait()).await.expect("the tasks end in time");
     }
 
     /// Without restarts, a failed task could leave sources unclaimed or a port closed until the node was restarted.
     #[tokio::test]
-    async fn what_panics_or_ends_is_begun_anew_with_what_it_had() {
-        let lasting = lasting();
-        let (sender, mut lives) = tokio::sync::mpsc::unbounded_channel();
-        lasting.keep("a task", (0, sender), |(life, sender), stop| {
+    async fn task_that_panics_or_returns_is_restarted_with_its_state() {
+        let supervisor = supervisor();
+        let (sender, mut attempts) = tokio::sync::mpsc::unbounded_channel();
+        supervisor.supervise("a task", (0, sender), |(attempt, sender), stop| {
             Box::pin(async move {
-                *life += 1;
-                sender.send(*life).expect("the receiver is alive");
-                match life {
+                *attempt += 1;
+                sender.send(*attempt).expect("the receiver is alive");
+                match attempt {
                     1 => panic!("on purpose"),
                     2 => {}
                     _ => stop.cancelled().await,
                 }
             })
         });
-        for life in 1..=3 {
-            assert_eq!(lives.recv().await, Some(life));
+        for attempt in 1..=3 {
+            assert_eq!(attempts.recv().await, Some(attempt));
         }
-        assert_eq!(lasting.broken.get(), 2);
-        lasting.stop.cancel();
-        all_ended(&lasting).await;
-        assert_eq!(lives.recv().await, None, "the task is not restarted after shutdown");
+        assert_eq!(supervisor.restarts.get(), 2);
+        supervisor.stop.cancel();
+        all_ended(&supervisor).await;
+        assert_eq!(attempts.recv().await, None, "the task is not restarted after shutdown");
     }
 
     #[tokio::test]
-    async fn what_may_end_does_when_it_is_done_and_not_by_a_panic() {
-        let lasting = lasting();
-        lasting.finish("a task", 0, |life, _| {
+    async fn finite_task_is_restarted_only_after_a_panic() {
+        let supervisor = supervisor();
+        supervisor.supervise_to_completion("a task", 0, |attempt, _| {
             Box::pin(async move {
-                *life += 1;
-                assert!(*life > 1, "on purpose");
+                *attempt += 1;
+                assert!(*attempt > 1, "on purpose");
             })
         });
-        all_ended(&lasting).await;
-        assert_eq!(lasting.broken.get(), 1);
+        all_ended(&supervisor).await;
+        assert_eq!(supervisor.restarts.get(), 1);
     }
 }
-
-//~ AGAIN>RESTART_DELAY Work>TaskFuture Lasting>Supervisor lasting>supervisor broken>restarts keep>supervise finish>supervise_to_completion own>state what>name begin>start life>attempt lives>attempts what_panics_or_ends_is_begun_anew_with_what_it_had>task_that_panics_or_returns_is_restarted_with_its_state what_may_end_does_when_it_is_done_and_not_by_a_panic>finite_task_is_restarted_only_after_a_panic

@@ -12,20 +12,20 @@ use jiff::{SignedDuration, Timestamp};
 
 /// A node's start time and readiness. Clones are cheap and share the same state.
 #[derive(Clone, Debug)]
-pub struct Life {
+pub struct Lifecycle {
     started: Instant,
     started_at: Timestamp,
     ready: Arc<AtomicBool>,
 }
 
-impl Default for Life {
+impl Default for Lifecycle {
     /// Starts counting now, in the not-ready state.
     fn default() -> Self {
         Self { started: Instant::now(), started_at: Timestamp::now(), ready: Arc::default() }
     }
 }
 
-impl Life {
+impl Lifecycle {
     /// Records whether the node has bound its ports and caught up with the cluster.
     pub fn set_ready(&self, ready: bool) {
         self.ready.store(ready, Ordering::Relaxed);
@@ -46,17 +46,17 @@ impl Life {
     /// When the node started.
     #[must_use]
     pub fn started_at(&self) -> Timestamp {
-        start(self.started_at, Timestamp::now(), self.uptime())
+        start_time(self.started_at, Timestamp::now(), self.uptime())
     }
 }
 
 /// Returns the recorded start time, unless it differs from `now - uptime` by a week or more, which means the clock was
 /// wrong. The recorded time is preferred because restart monitors need a stable value, and `uptime` excludes time in
 /// suspend.
-fn start(said: Timestamp, now: Timestamp, uptime: Duration) -> Timestamp {
-    const CLOCK_WRONG: SignedDuration = SignedDuration::from_hours(7 * 24);
-    let counted = now - uptime;
-    if counted.duration_since(said).abs() < CLOCK_WRONG { said } else { counted }
+fn start_time(recorded: Timestamp, now: Timestamp, uptime: Duration) -> Timestamp {
+    const CLOCK_ERROR_MAX: SignedDuration = SignedDuration::from_hours(7 * 24);
+    let computed = now - uptime;
+    if computed.duration_since(recorded).abs() < CLOCK_ERROR_MAX { recorded } else { computed }
 }
 
 #[cfg(test)]
@@ -64,15 +64,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_that_started_with_a_wrong_clock_does_not_say_so_for_ever() {
+    fn start_time_from_a_wrong_clock_is_corrected() {
         let at = |text: &str| text.parse::<Timestamp>().unwrap();
         let (now, hour) = (at("2026-12-10T12:00:00Z"), Duration::from_secs(3_600));
-        assert_eq!(start(at("2026-12-10T11:00:02Z"), now, hour), at("2026-12-10T11:00:02Z"));
-        assert_eq!(start(at("2026-12-09T11:00:00Z"), now, hour), at("2026-12-09T11:00:00Z"), "suspended for a day");
+        assert_eq!(start_time(at("2026-12-10T11:00:02Z"), now, hour), at("2026-12-10T11:00:02Z"));
+        assert_eq!(
+            start_time(at("2026-12-09T11:00:00Z"), now, hour),
+            at("2026-12-09T11:00:00Z"),
+            "suspended for a day"
+        );
         for wrong in ["2099-01-01T00:00:00Z", "1970-01-01T00:00:05Z"] {
-            assert_eq!(start(at(wrong), now, hour), at("2026-12-10T11:00:00Z"));
+            assert_eq!(start_time(at(wrong), now, hour), at("2026-12-10T11:00:00Z"));
         }
     }
 }
-
-//~ Life>Lifecycle start>start_time said>recorded counted>computed CLOCK_WRONG>CLOCK_ERROR_MAX a_node_that_started_with_a_wrong_clock_does_not_say_so_for_ever>start_time_from_a_wrong_clock_is_corrected

@@ -19,8 +19,8 @@ use crate::{
     Options, SendError,
     http::{connect, is_node, request},
     link::Link,
-    paced_input::Station,
-    probe::{Probes, Reached},
+    paced_input::StreamInfo,
+    probe::{ProbeResult, Probes},
     timeouts::RoundTrip,
 };
 
@@ -29,22 +29,22 @@ const REASON_BYTES_MAX: u64 = 512;
 
 /// Why a node did not accept the stream, from least to most informative.
 #[derive(Debug)]
-pub(crate) enum Failure {
+pub(crate) enum DialError {
     /// No node responds at the address.
-    Nobody(String),
+    Unreachable(String),
     /// The node rejects the stream, and retrying will not help.
-    Final(SendError),
+    Fatal(SendError),
     /// The node cannot accept the stream right now.
     Busy(String),
     /// Another source has the mount.
     InUse,
 }
 
-impl Failure {
+impl DialError {
     fn rank(&self) -> u8 {
         match self {
-            Self::Nobody(_) => 0,
-            Self::Final(_) => 1,
+            Self::Unreachable(_) => 0,
+            Self::Fatal(_) => 1,
             Self::Busy(_) => 2,
             Self::InUse => 3,
         }
@@ -94,28 +94,30 @@ impl Dialer {
     pub(crate) async fn dial(
         self,
         nodes: Vec<Address>,
-        station: Station,
+        station: StreamInfo,
         is_link_silent: bool,
-    ) -> Result<(Link, Report), Failure> {
+    ) -> Result<(Link, Report), DialError> {
         let linked = nodes.first().filter(|_| is_link_silent).map(|node| node.at);
-        let (mut probes, mut worst) = (Probes::new(self.options.clone(), nodes, self.round_trip), None::<Failure>);
+        let (mut probes, mut worst) = (Probes::new(self.options.clone(), nodes, self.round_trip), None::<DialError>);
         while let Some((node, reached)) = probes.next().await {
             if Some(node.at) == linked {
                 probes.during(sleep(self.round_trip.silent_after())).await;
             }
             let (host, limit) = (node.host.clone(), reached.round_trip.admission_timeout());
-            let failure = match probes.during(timeout(limit, self.ask(node, reached, &station))).await {
+            let failure = match probes.during(timeout(limit, self.request_stream(node, reached, &station))).await {
                 Ok(Ok(Ok(linked))) => return Ok(linked),
                 Ok(Ok(Err(failure))) => failure,
-                Ok(Err(error)) => Failure::Nobody(format!("{host}: {error}")),
-                Err(_) => Failure::Busy(format!("{host}: no response within {} s", limit.as_secs())),
+                Ok(Err(error)) => DialError::Unreachable(format!("{host}: {error}")),
+                Err(_) => DialError::Busy(format!("{host}: no response within {} s", limit.as_secs())),
             };
-            worst = worst.into_iter().chain([failure]).max_by_key(Failure::rank);
+            worst = worst.into_iter().chain([failure]).max_by_key(DialError::rank);
             if self.is_outdated.load(Ordering::Relaxed) {
                 break;
             }
         }
-        Err(worst.unwrap_or_else(|| Failure::Nobody(probes.problem.unwrap_or_else(|| "no node has an address".into()))))
+        Err(worst.unwrap_or_else(|| {
+            DialError::Unreachable(probes.problem.unwrap_or_else(|| "no node has an address".into()))
+        }))
     }
 
     /// Checks the mount and the credentials without claiming the mount, by sending a metadata update with no song.
@@ -126,9 +128,9 @@ impl Dialer {
             let head = login_check(mount, &node.authority(), (user, password));
             let exchange = async { request(&mut connect(&self.options, &node).await?.0, &head).await };
             match timeout(self.round_trip.admission_timeout(), exchange).await {
-                Ok(Ok((answer, ..))) if is_node(&answer) => {
-                    return match answer.status {
-                        401 => Err(SendError::NotAllowed(node.host)),
+                Ok(Ok((response, ..))) if is_node(&response) => {
+                    return match response.status {
+                        401 => Err(SendError::Unauthorized(node.host)),
                         400 => Err(SendError::NoMount(node.host)),
                         _ => Ok(()),
                     };
@@ -139,15 +141,15 @@ impl Dialer {
         Ok(())
     }
 
-    async fn ask(
+    async fn request_stream(
         &self,
         node: Address,
-        Reached { mut connection, is_node, round_trip }: Reached,
-        Station { content_type, ice }: &Station,
-    ) -> io::Result<Result<(Link, Report), Failure>> {
+        ProbeResult { mut connection, is_node, round_trip }: ProbeResult,
+        StreamInfo { content_type, ice }: &StreamInfo,
+    ) -> io::Result<Result<(Link, Report), DialError>> {
         let Options { mount, user, password, .. } = &*self.options;
         let sender = SenderTurn { id: self.id, turn: self.turn.fetch_add(1, Ordering::Relaxed) };
-        let asked = Request {
+        let source_request = Request {
             mount,
             host: &node.authority(),
             login: (user, password),
@@ -156,32 +158,30 @@ impl Dialer {
             content_type,
             ice,
         };
-        let (answer, rest) = request(&mut connection, &asked.head()).await?;
-        if answer.status == 101 {
+        let (response, rest) = request(&mut connection, &source_request.head()).await?;
+        if response.status == 101 {
             let mut link = Link::new(node, connection, round_trip, rest);
             return link.report().await.map(|first| Ok((link, first)));
         }
         let mut reason = Vec::new();
-        let length = answer.content_length().unwrap_or(0).min(REASON_BYTES_MAX);
+        let length = response.content_length().unwrap_or(0).min(REASON_BYTES_MAX);
         (&rest[..]).chain(connection).take(length).read_to_end(&mut reason).await?;
-        Ok(Err(refusal(node.host, is_node, answer.status, String::from_utf8_lossy(&reason).trim())))
+        Ok(Err(refusal(node.host, is_node, response.status, String::from_utf8_lossy(&reason).trim())))
     }
 }
 
-fn refusal(host: String, is_node: bool, status: u16, reason: &str) -> Failure {
+fn refusal(host: String, is_node: bool, status: u16, reason: &str) -> DialError {
     match status {
         // Not final: the address may have been reassigned, or a router that lost its uplink may respond for every
         // address.
-        _ if !is_node => Failure::Nobody(format!("{host}: not an autoradio node (HTTP status {status})")),
-        200 => Failure::Final(SendError::TooOld(host)),
-        401 => Failure::Final(SendError::NotAllowed(host)),
-        403 => Failure::InUse,
-        404 => Failure::Final(SendError::NoMount(host)),
-        _ => Failure::Busy(format!("{host}: {reason}")),
+        _ if !is_node => DialError::Unreachable(format!("{host}: not an autoradio node (HTTP status {status})")),
+        200 => DialError::Fatal(SendError::TooOld(host)),
+        401 => DialError::Fatal(SendError::Unauthorized(host)),
+        403 => DialError::InUse,
+        404 => DialError::Fatal(SendError::NoMount(host)),
+        _ => DialError::Busy(format!("{host}: {reason}")),
     }
 }
 
 #[cfg(test)]
 mod tests;
-
-//~ Failure>DialError Nobody>Unreachable Final>Fatal ask>request_stream asked>source_request answer>response

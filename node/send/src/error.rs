@@ -2,7 +2,7 @@
 
 use std::io;
 
-use autoradio_media::Unplayable;
+use autoradio_media::UnplayableError;
 
 /// An error that stops sending before the end of the input.
 #[derive(Debug, thiserror::Error)]
@@ -15,12 +15,12 @@ pub enum SendError {
     Input(#[from] io::Error),
     /// The input is not in a supported audio format.
     #[error("the input cannot be sent: {0}")]
-    Unplayable(#[from] Unplayable),
+    Unplayable(#[from] UnplayableError),
     /// The node rejected the credentials.
     #[error(
         "{0} rejected the user name or password; reset the password with radioctl reset-password, or name a DJ with --user"
     )]
-    NotAllowed(String),
+    Unauthorized(String),
     /// The mount does not exist.
     #[error("{0} has no such mount; create it with radioctl create-mount")]
     NoMount(String),
@@ -47,5 +47,3 @@ pub enum SendError {
         why: String,
     },
 }
-
-//~ NotAllowed>Unauthorized

@@ -3,7 +3,7 @@
 use std::{io, time::Duration};
 
 use autoradio_icy::{
-    response::{AnswerHead, ForeignAnswer, parse_answer},
+    response::{ResponseHead, ResponseHeadResult, parse_response},
     sender_messages::Address,
 };
 use bytes::BytesMut;
@@ -28,7 +28,7 @@ pub(crate) async fn connect(options: &Options, node: &Address) -> io::Result<(Bo
 }
 
 /// Returns the head of the response, and the bytes that came after it.
-pub(crate) async fn request(connection: &mut Box<dyn Connection>, head: &str) -> io::Result<(ForeignAnswer, BytesMut)> {
+pub(crate) async fn request(connection: &mut Box<dyn Connection>, head: &str) -> io::Result<(ResponseHead, BytesMut)> {
     connection.write_all(head.as_bytes()).await?;
     connection.flush().await?;
     let mut read = BytesMut::new();
@@ -36,15 +36,17 @@ pub(crate) async fn request(connection: &mut Box<dyn Connection>, head: &str) ->
         if connection.read_buf(&mut read).await? == 0 {
             return Err(io::Error::other("the server closed the connection"));
         }
-        match parse_answer(&read) {
-            AnswerHead::Incomplete => {}
-            AnswerHead::Whole { answer, body_offset } => return Ok((answer, read.split_off(body_offset))),
-            AnswerHead::Bad => return Err(io::Error::other("the response is not HTTP; try https://")),
+        match parse_response(&read) {
+            ResponseHeadResult::Incomplete => {}
+            ResponseHeadResult::Complete { response: answer, body_offset } => {
+                return Ok((answer, read.split_off(body_offset)));
+            }
+            ResponseHeadResult::Bad => return Err(io::Error::other("the response is not HTTP; try https://")),
         }
     }
 }
 
 /// Whether a response comes from autoradio.
-pub(crate) fn is_node(response: &ForeignAnswer) -> bool {
+pub(crate) fn is_node(response: &ResponseHead) -> bool {
     response.header("server") == Some("autoradio")
 }

@@ -6,12 +6,14 @@ use std::{io, time::Duration};
 use autoradio_icy::{
     framing::Framing,
     head::{HeadResult, RequestHead, parse_head},
-    response::title_of,
-    response_heads::{METADATA_TAKEN, Refuse, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal},
+    response::parse_title,
+    response_heads::{
+        METADATA_UPDATED, RefusalReason, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal,
+    },
     route::{Route, route_among},
 };
 use autoradio_media::{
-    Piece,
+    StreamItem,
     icy::{IcyExtractor, Part},
 };
 use autoradio_placement::takeover::SOURCE_STALLED_MS;
@@ -29,27 +31,27 @@ use tokio::{
 use crate::{
     Options, SendError,
     input::READ_BYTES,
-    paced_input::{Event, Feed, Station, tell},
+    paced_input::{Event, Feed, StreamInfo, emit},
 };
 
 /// Enough for one encoder and its title updates. Further connections wait in the listen backlog.
 const CONNECTIONS_MAX: usize = 32;
 /// For reading a request head, and for writing a response. The encoder is on this machine or nearby.
-const LIMIT: Duration = Duration::from_secs(5);
+const IO_TIMEOUT: Duration = Duration::from_secs(5);
 /// An encoder that sends nothing for this long is replaced by a waiting one.
-const STALLED: Duration = Duration::from_millis(SOURCE_STALLED_MS);
+const STALL_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS);
 /// How long a new encoder waits for the current one to stall. Encoders do not retry after a rejection.
-const PLACE_LIMIT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 500);
+const SLOT_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 500);
 /// Delay after `accept` fails, usually because file descriptors have run out.
-const ACCEPT_AGAIN: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 struct Inlet<'a> {
     options: &'a Options,
     events: &'a mpsc::Sender<Event>,
     /// Held by the encoder that is sending.
-    place: Semaphore,
+    slot: Semaphore,
     /// Held by the one encoder that may wait for the slot.
-    next: Semaphore,
+    waiter: Semaphore,
 }
 
 /// Serves encoders until it is dropped.
@@ -58,13 +60,13 @@ pub(crate) async fn serve(
     options: &Options,
     events: &mpsc::Sender<Event>,
 ) -> Result<(), SendError> {
-    let inlet = Inlet { options, events, place: Semaphore::new(1), next: Semaphore::new(1) };
+    let inlet = Inlet { options, events, slot: Semaphore::new(1), waiter: Semaphore::new(1) };
     let mut connections = FuturesUnordered::new();
     loop {
         tokio::select! {
             accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
                 Ok((stream, _)) => connections.push(inlet.serve(stream)),
-                Err(_) => sleep(ACCEPT_AGAIN).await,
+                Err(_) => sleep(RETRY_INTERVAL).await,
             },
             Some(()) = connections.next() => {}
         }
@@ -73,22 +75,22 @@ pub(crate) async fn serve(
 
 impl Inlet<'_> {
     async fn serve(&self, mut stream: TcpStream) {
-        let answer = match timeout(LIMIT, read_head(&mut stream)).await {
-            Ok(Ok(Some((head, rest)))) => self.answer(&mut stream, &head, rest).await,
+        let response = match timeout(IO_TIMEOUT, read_head(&mut stream)).await {
+            Ok(Ok(Some((head, rest)))) => self.respond(&mut stream, &head, rest).await,
             Ok(Err(refuse)) => Err(refuse),
             Ok(Ok(None)) | Err(_) => return,
         };
-        let answer = answer.unwrap_or_else(|refuse| refusal(&refuse, &date::now(), true).to_bytes());
+        let response = response.unwrap_or_else(|refuse| refusal(&refuse, &date::now(), true).to_bytes());
         let written = async {
-            stream.write_all(&answer).await?;
+            stream.write_all(&response).await?;
             stream.shutdown().await?;
             // Closing with unread bytes resets the connection, and the client might miss the response.
             tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
         };
-        let _is_gone = timeout(LIMIT, written).await;
+        let _is_gone = timeout(IO_TIMEOUT, written).await;
     }
 
-    async fn answer(&self, stream: &mut TcpStream, head: &RequestHead, rest: Bytes) -> Result<Vec<u8>, Refuse> {
+    async fn respond(&self, stream: &mut TcpStream, head: &RequestHead, rest: Bytes) -> Result<Vec<u8>, RefusalReason> {
         let own = &self.options.mount;
         match route_among(head, &|mount| mount == own) {
             Route::Options => Ok(allowed(&date::now()).to_bytes()),
@@ -100,62 +102,64 @@ impl Inlet<'_> {
             Route::Metadata { mount, title: new, password } if mount == *own => {
                 self.check(head, password).await?;
                 if let Some(new) = new {
-                    tell(self.events, Event::Piece(Piece::Title(new))).await;
+                    emit(self.events, Event::Piece(StreamItem::Title(new))).await;
                 }
-                Ok(metadata(METADATA_TAKEN, &date::now()).to_bytes())
+                Ok(metadata(METADATA_UPDATED, &date::now()).to_bytes())
             }
-            Route::Bad { status, reason } => Err(Refuse::Other(status, reason)),
-            _ => {
-                Err(Refuse::Other(404, format!("This is radioctl send: it only accepts a source and titles for {own}")))
-            }
+            Route::Bad { status, reason } => Err(RefusalReason::Other(status, reason)),
+            _ => Err(RefusalReason::Other(
+                404,
+                format!("This is radioctl send: it only accepts a source and titles for {own}"),
+            )),
         }
     }
 
     /// Checks the password. The user name is ignored, because anyone with the password could send to the cluster
     /// directly.
-    async fn check(&self, head: &RequestHead, password: Option<String>) -> Result<(), Refuse> {
+    async fn check(&self, head: &RequestHead, password: Option<String>) -> Result<(), RefusalReason> {
         // libshout first tries without a password.
-        let said = password.or_else(|| Some(head.basic_auth()?.1)).ok_or(Refuse::Unauthorized)?;
-        if said.as_bytes().ct_eq(self.options.password.as_bytes()).into() {
+        let given = password.or_else(|| Some(head.basic_auth()?.1)).ok_or(RefusalReason::Unauthorized)?;
+        if given.as_bytes().ct_eq(self.options.password.as_bytes()).into() {
             return Ok(());
         }
-        tell(self.events, Event::Problem("an encoder connected with a wrong password".into())).await;
-        Err(Refuse::Unauthorized)
+        emit(self.events, Event::Problem("an encoder connected with a wrong password".into())).await;
+        Err(RefusalReason::Unauthorized)
     }
 
-    async fn source(&self, stream: &mut TcpStream, head: &RequestHead, rest: Bytes) -> Result<(), Refuse> {
-        let waits = self.next.try_acquire().map_err(|_| Refuse::MountInUse)?;
-        let place = timeout(PLACE_LIMIT, self.place.acquire()).await;
-        let _place = place.ok().and_then(Result::ok).ok_or(Refuse::MountInUse)?;
-        drop(waits);
+    async fn source(&self, stream: &mut TcpStream, head: &RequestHead, rest: Bytes) -> Result<(), RefusalReason> {
+        let waiting = self.waiter.try_acquire().map_err(|_| RefusalReason::MountInUse)?;
+        let slot = timeout(SLOT_TIMEOUT, self.slot.acquire()).await;
+        let _slot = slot.ok().and_then(Result::ok).ok_or(RefusalReason::MountInUse)?;
+        drop(waiting);
         let pumped = self.pump(stream, head, rest).await;
-        tell(self.events, Event::End).await;
+        emit(self.events, Event::End).await;
         let Err(error) = pumped else { return Ok(()) };
         let (status, why) = match error {
             SendError::Input(error) => (400, error.to_string()),
             other => (415, other.to_string()),
         };
-        tell(self.events, Event::Problem(format!("the last encoder failed: {why}"))).await;
-        Err(Refuse::Other(status, why))
+        emit(self.events, Event::Problem(format!("the last encoder failed: {why}"))).await;
+        Err(RefusalReason::Other(status, why))
     }
 
     async fn pump(&self, stream: &mut TcpStream, head: &RequestHead, mut read: Bytes) -> Result<(), SendError> {
         // This write cannot block: the response fits into any socket buffer.
         stream.write_all(if head.expects_continue() { SOURCE_CONTINUE } else { SOURCE_OK }).await?;
-        let station = Station { content_type: head.content_type().unwrap_or_default(), ice: head.ice() };
+        let station = StreamInfo { content_type: head.content_type().unwrap_or_default(), ice: head.ice() };
         let mut feed = Feed::new(station, self.events.clone());
-        let (mut body, mut icy, mut said) =
-            (Framing::of(head.is_chunked(), head.content_length()), head.metaint_bytes().map(IcyExtractor::new), None);
+        let (mut body, mut icy, mut last_title) =
+            (Framing::new(head.is_chunked(), head.content_length()), head.metaint_bytes().map(IcyExtractor::new), None);
         loop {
-            for piece in body.undo(&read).map_err(io::Error::other)? {
+            for piece in body.decode(&read).map_err(io::Error::other)? {
                 let data = read.slice(piece);
-                for part in icy.as_mut().map_or_else(|| vec![Part::Sound(data.clone())], |icy| icy.push(&data)) {
+                for part in icy.as_mut().map_or_else(|| vec![Part::Audio(data.clone())], |icy| icy.push(&data)) {
                     match part {
-                        Part::Sound(sound) => feed.push(&sound).await?,
+                        Part::Audio(sound) => feed.push(&sound).await?,
                         Part::Block(block) => {
-                            if let Some(new) = title_of(&block, None).filter(|new| said.as_ref() != Some(new)) {
-                                said = Some(new.clone());
-                                tell(self.events, Event::Piece(Piece::Title(new))).await;
+                            if let Some(new) = parse_title(&block, None).filter(|new| last_title.as_ref() != Some(new))
+                            {
+                                last_title = Some(new.clone());
+                                emit(self.events, Event::Piece(StreamItem::Title(new))).await;
                             }
                         }
                     }
@@ -172,9 +176,9 @@ impl Inlet<'_> {
     async fn read(&self, stream: &mut TcpStream) -> Bytes {
         let mut read = BytesMut::with_capacity(READ_BYTES);
         let stalled = async {
-            sleep(STALLED).await;
-            while self.next.available_permits() > 0 {
-                sleep(ACCEPT_AGAIN).await;
+            sleep(STALL_TIMEOUT).await;
+            while self.waiter.available_permits() > 0 {
+                sleep(RETRY_INTERVAL).await;
             }
         };
         tokio::select! {
@@ -186,16 +190,14 @@ impl Inlet<'_> {
 }
 
 /// Returns the request head and the bytes after it, or `None` if the client has disconnected.
-async fn read_head(stream: &mut TcpStream) -> Result<Option<(RequestHead, Bytes)>, Refuse> {
+async fn read_head(stream: &mut TcpStream) -> Result<Option<(RequestHead, Bytes)>, RefusalReason> {
     let mut read = BytesMut::with_capacity(READ_BYTES);
     while stream.read_buf(&mut read).await.is_ok_and(|bytes| bytes > 0) {
         match parse_head(&read) {
             HeadResult::Incomplete => {}
-            HeadResult::Bad { status, reason } => return Err(Refuse::Other(status, reason.into())),
+            HeadResult::Bad { status, reason } => return Err(RefusalReason::Other(status, reason.into())),
             HeadResult::Head { head, body_offset } => return Ok(Some((head, read.split_off(body_offset).freeze()))),
         }
     }
     Ok(None)
 }
-
-//~ LIMIT>IO_TIMEOUT STALLED>STALL_TIMEOUT PLACE_LIMIT>SLOT_TIMEOUT ACCEPT_AGAIN>RETRY_INTERVAL place>slot _place>_slot next#0>waiter waits>waiting said#0>given said#2>last_title answer#5>respond answer#0>response answer#2>response

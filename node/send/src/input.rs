@@ -7,7 +7,7 @@ use tokio::{fs::File, io::AsyncReadExt, net::TcpListener, sync::mpsc};
 
 use crate::{
     Options, SendError, inlet,
-    paced_input::{Event, Feed, Station},
+    paced_input::{Event, Feed, StreamInfo},
 };
 
 /// Maximum size of one read. Pacing sleeps after each read, and this is one second of the slowest streams.
@@ -24,7 +24,7 @@ pub enum Input {
 
 /// How an input behaves while the cluster is not accepting audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum InputKind {
     /// Reading can pause until a node accepts the stream.
     File,
     /// Live audio, which cannot pause.
@@ -34,11 +34,11 @@ pub(crate) enum Kind {
 }
 
 impl Input {
-    pub(crate) fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> InputKind {
         match self {
-            Self::File(file) if file.metadata().is_ok_and(|it| it.is_file()) => Kind::File,
-            Self::File(_) => Kind::Pipe,
-            Self::Listen(_) => Kind::Encoders,
+            Self::File(file) if file.metadata().is_ok_and(|it| it.is_file()) => InputKind::File,
+            Self::File(_) => InputKind::Pipe,
+            Self::Listen(_) => InputKind::Encoders,
         }
     }
 
@@ -49,7 +49,8 @@ impl Input {
             Self::File(file) => File::from_std(file),
             Self::Listen(listener) => return inlet::serve(listener, &options, &events).await,
         };
-        let mut feed = if kind == Kind::File { Feed::of_file(events) } else { Feed::new(Station::default(), events) };
+        let mut feed =
+            if kind == InputKind::File { Feed::of_file(events) } else { Feed::new(StreamInfo::default(), events) };
         loop {
             let mut read = BytesMut::with_capacity(READ_BYTES);
             if file.read_buf(&mut read).await? == 0 {
@@ -59,5 +60,3 @@ impl Input {
         }
     }
 }
-
-//~ Kind>InputKind

@@ -43,8 +43,8 @@ pub async fn send(
     stop: &CancellationToken,
 ) -> Result<(), SendError> {
     let (options, (events, fed)) = (Arc::new(options), mpsc::channel(EVENTS_MAX));
-    let sending = sending::Sending::new(options.clone(), input.kind()).run(fed, status, stop);
-    let (waits_for_encoders, dialer) = (input.kind() == input::Kind::Encoders, dial::Dialer::new(options.clone()));
+    let sending = sending::SendLoop::new(options.clone(), input.kind()).run(fed, status, stop);
+    let (waits_for_encoders, dialer) = (input.kind() == input::InputKind::Encoders, dial::Dialer::new(options.clone()));
     // Report a wrong password now, not when the show begins.
     let checking = async {
         if waits_for_encoders {

@@ -3,7 +3,7 @@
 use std::{io, time::Duration};
 
 use autoradio_icy::sender_messages::{Address, REPORT_BYTES_MAX, Report};
-use autoradio_media::{Backlog, Numbered, Piece};
+use autoradio_media::{Backlog, NumberedItem, StreamItem};
 use bytes::BytesMut;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf},
@@ -13,7 +13,7 @@ use tokio::{
 use crate::timeouts::RoundTrip;
 
 /// If a connection breaks this soon after a stall, the stall is taken to be the cause.
-const AFTER_SILENCE: Duration = Duration::from_secs(2);
+const STALL_WINDOW: Duration = Duration::from_secs(2);
 /// How many bytes are encoded ahead of the socket.
 const OUT_BYTES: usize = 64 * 1024;
 
@@ -25,18 +25,18 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 pub(crate) struct Link {
     pub(crate) address: Address,
     pub(crate) round_trip: RoundTrip,
-    from: ReadHalf<Box<dyn Connection>>,
-    to: WriteHalf<Box<dyn Connection>>,
+    reader: ReadHalf<Box<dyn Connection>>,
+    writer: WriteHalf<Box<dyn Connection>>,
     read: BytesMut,
     out: BytesMut,
     is_flushed: bool,
     /// The sequence number of the next item to send.
     next: u64,
-    heard: Instant,
+    last_report: Instant,
     has_reported: bool,
     /// When reports last resumed after a stall.
     recovered: Option<Instant>,
-    alone_since: Option<Instant>,
+    isolated_since: Option<Instant>,
     /// When the end marker was queued.
     pub(crate) ended: Option<Instant>,
 }
@@ -49,29 +49,29 @@ impl Link {
         round_trip: RoundTrip,
         read: BytesMut,
     ) -> Self {
-        let ((from, to), out, heard) = (tokio::io::split(connection), BytesMut::new(), Instant::now());
-        let (recovered, alone_since, ended) = (None, None, None);
+        let ((reader, writer), out, last_report) = (tokio::io::split(connection), BytesMut::new(), Instant::now());
+        let (recovered, isolated_since, ended) = (None, None, None);
         Self {
             address,
             round_trip,
-            from,
-            to,
+            reader,
+            writer,
             read,
             out,
             is_flushed: true,
             next: 0,
-            heard,
+            last_report,
             has_reported: false,
             recovered,
-            alone_since,
+            isolated_since,
             ended,
         }
     }
 
     /// Resumes sending at the first item that the node's log lacks.
-    pub(crate) fn resume(&mut self, backlog: &mut Backlog, lacks: Option<u64>) {
-        let (again, next) = backlog.resume(lacks);
-        again.iter().for_each(|piece| piece.encode(&mut self.out));
+    pub(crate) fn resume(&mut self, backlog: &mut Backlog, first_missing: Option<u64>) {
+        let (resent, next) = backlog.resume(first_missing);
+        resent.iter().for_each(|piece| piece.encode(&mut self.out));
         self.next = next;
     }
 
@@ -90,28 +90,28 @@ impl Link {
 
     /// Queues the end marker.
     pub(crate) fn end(&mut self) {
-        Numbered { next: self.next, piece: Piece::End }.encode(&mut self.out);
+        NumberedItem { next: self.next, item: StreamItem::End }.encode(&mut self.out);
         self.ended = Some(Instant::now());
     }
 
     /// When the last report came.
-    pub(crate) fn heard(&self) -> Instant {
-        self.heard
+    pub(crate) fn last_report(&self) -> Instant {
+        self.last_report
     }
 
     /// Whether the node has stopped reporting.
     pub(crate) fn is_silent(&self) -> bool {
-        self.heard.elapsed() >= self.round_trip.silent_after()
+        self.last_report.elapsed() >= self.round_trip.silent_after()
     }
 
     /// Whether the node has stopped reporting, or resumed only a moment ago.
     pub(crate) fn has_stalled(&self) -> bool {
-        self.is_silent() || self.recovered.is_some_and(|at| at.elapsed() < AFTER_SILENCE)
+        self.is_silent() || self.recovered.is_some_and(|at| at.elapsed() < STALL_WINDOW)
     }
 
     /// Whether the node plays the stream, but the other nodes may not receive it.
     pub(crate) fn is_cut_off(&self) -> bool {
-        self.alone_since.is_some_and(|since| since.elapsed() >= self.round_trip.cut_off_after())
+        self.isolated_since.is_some_and(|since| since.elapsed() >= self.round_trip.cut_off_after())
     }
 
     /// Sends buffered data until the next report arrives. Cancel-safe.
@@ -119,13 +119,13 @@ impl Link {
         loop {
             while let Some(end) = self.read.iter().position(|byte| *byte == b'\n') {
                 // The node's final report follows an empty or incomplete line.
-                let Some(report) = Report::of_line(&self.read.split_to(end + 1)) else { continue };
+                let Some(report) = Report::from_line(&self.read.split_to(end + 1)) else { continue };
                 // The wait for the first report is the node's claim, not a stall.
                 if self.is_silent() && self.has_reported {
                     self.recovered = Some(Instant::now());
                 }
-                (self.heard, self.has_reported) = (Instant::now(), true);
-                self.alone_since = self.alone_since.or(Some(self.heard)).filter(|_| report.alone);
+                (self.last_report, self.has_reported) = (Instant::now(), true);
+                self.isolated_since = self.isolated_since.or(Some(self.last_report)).filter(|_| report.alone);
                 return Ok(report);
             }
             if self.read.len() > REPORT_BYTES_MAX {
@@ -134,13 +134,13 @@ impl Link {
             let has_work = !self.out.is_empty() || !self.is_flushed;
             let write = async {
                 if self.out.is_empty() {
-                    return self.to.flush().await.map(|()| true);
+                    return self.writer.flush().await.map(|()| true);
                 }
-                self.to.write_buf(&mut self.out).await.map(|_| false)
+                self.writer.write_buf(&mut self.out).await.map(|_| false)
             };
             tokio::select! {
                 biased;
-                read = self.from.read_buf(&mut self.read) => if read? == 0 {
+                read = self.reader.read_buf(&mut self.read) => if read? == 0 {
                     return Err(io::Error::other("the node closed the connection"));
                 },
                 is_flushed = write, if has_work => self.is_flushed = is_flushed?,
@@ -148,5 +148,3 @@ impl Link {
         }
     }
 }
-
-//~ AFTER_SILENCE>STALL_WINDOW heard>last_report from>reader to>writer lacks>first_missing again>resent alone_since>isolated_since

@@ -12,13 +12,13 @@ use crate::Options;
 #[derive(Debug, Default)]
 pub(crate) struct Nodes {
     /// Addresses from the last node's report.
-    pub(crate) told: Vec<Address>,
+    pub(crate) reported: Vec<Address>,
     /// Addresses from DNS.
-    pub(crate) found: Vec<Address>,
+    pub(crate) resolved: Vec<Address>,
     /// The address of the previous connection.
-    pub(crate) left: Option<SocketAddr>,
+    pub(crate) previous: Option<SocketAddr>,
     /// The address to try first, because the fault may be in the sender's own uplink.
-    pub(crate) kept: Option<Address>,
+    pub(crate) preferred: Option<Address>,
 }
 
 impl Nodes {
@@ -26,16 +26,16 @@ impl Nodes {
     /// the previous node come last.
     pub(crate) fn in_order(&self) -> Vec<Address> {
         let mut all: Vec<Address> = Vec::new();
-        for node in self.told.iter().take(ADDRESSES_MAX).chain(&self.found) {
+        for node in self.reported.iter().take(ADDRESSES_MAX).chain(&self.resolved) {
             if all.iter().all(|known| known.at != node.at) {
                 all.push(node.clone());
             }
         }
-        let left = self.told.iter().find(|node| Some(node.at) == self.left).map(|node| &node.host);
-        all.sort_by_key(|node| Some(node.at) == self.left || Some(&node.host) == left);
-        if let Some(kept) = &self.kept {
-            all.retain(|node| node.at != kept.at);
-            all.insert(0, kept.clone());
+        let previous = self.reported.iter().find(|node| Some(node.at) == self.previous).map(|node| &node.host);
+        all.sort_by_key(|node| Some(node.at) == self.previous || Some(&node.host) == previous);
+        if let Some(preferred) = &self.preferred {
+            all.retain(|node| node.at != preferred.at);
+            all.insert(0, preferred.clone());
         }
         all
     }
@@ -45,14 +45,16 @@ impl Nodes {
 /// so callers with known addresses do not wait for this.
 pub(crate) async fn look_up(options: Arc<Options>) -> Result<Vec<Address>, String> {
     let looked = join_all(options.servers.iter().map(|(host, port)| lookup_host((host.as_str(), *port)))).await;
-    let (mut found, mut why) = (Vec::new(), "no node has an address".to_owned());
+    let (mut resolved, mut why) = (Vec::new(), "no node has an address".to_owned());
     for ((host, _), addresses) in options.servers.iter().zip(looked) {
         match addresses {
-            Ok(addresses) => found.extend(addresses.take(ADDRESSES_MAX).map(|at| Address { host: host.clone(), at })),
+            Ok(addresses) => {
+                resolved.extend(addresses.take(ADDRESSES_MAX).map(|at| Address { host: host.clone(), at }))
+            }
             Err(error) => why = format!("{host}: {error}"),
         }
     }
-    if found.is_empty() { Err(why) } else { Ok(found) }
+    if resolved.is_empty() { Err(why) } else { Ok(resolved) }
 }
 
 #[cfg(test)]
@@ -60,18 +62,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_address_is_tried_once_and_the_machine_that_was_left_last() {
+    fn addresses_are_deduplicated_and_the_previous_node_is_last() {
         let node = |host: &str, n: u8| Address { host: host.into(), at: ([192, 0, 2, n], 80).into() };
         let mut nodes = Nodes {
-            told: vec![node("one", 1), node("one", 11), node("two", 2)],
-            found: vec![node("radio", 1), node("radio", 2), node("radio", 3)],
-            left: Some(node("one", 1).at),
-            kept: None,
+            reported: vec![node("one", 1), node("one", 11), node("two", 2)],
+            resolved: vec![node("radio", 1), node("radio", 2), node("radio", 3)],
+            previous: Some(node("one", 1).at),
+            preferred: None,
         };
         assert_eq!(nodes.in_order(), [node("two", 2), node("radio", 3), node("one", 1), node("one", 11)]);
-        nodes.kept = Some(node("one", 1));
+        nodes.preferred = Some(node("one", 1));
         assert_eq!(nodes.in_order(), [node("one", 1), node("two", 2), node("radio", 3), node("one", 11)]);
     }
 }
-
-//~ told>reported found>resolved left>previous kept>preferred each_address_is_tried_once_and_the_machine_that_was_left_last>addresses_are_deduplicated_and_the_previous_node_is_last

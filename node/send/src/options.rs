@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_are_named_without_secrets_and_all_in_one_way() {
+    fn servers_with_credentials_paths_or_mixed_schemes_are_rejected() {
         let servers = |text| Options::new("/a", text, Default::default(), Vec::new()).map(|options| options.servers);
         let named = [("radio.test".to_owned(), 80), ("::1".to_owned(), 8080)];
         assert_eq!(servers("radio.test, http://[::1]:8080/").unwrap(), named);
@@ -85,5 +85,3 @@ mod tests {
         }
     }
 }
-
-//~ nodes_are_named_without_secrets_and_all_in_one_way>servers_with_credentials_paths_or_mixed_schemes_are_rejected

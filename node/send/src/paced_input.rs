@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_media::{Cut, Detected, Detector, FrameKind, Parser, Piece, PlayTime, Unplayable};
-use autoradio_runtime::pace::Pace;
+use autoradio_media::{Cut, Detection, Detector, FrameKind, Parser, PlayTime, StreamItem, UnplayableError};
+use autoradio_runtime::pace::Pacer;
 use bytes::Bytes;
 use tokio::{
     sync::mpsc,
@@ -15,7 +15,7 @@ const FILE_AHEAD: Duration = Duration::from_millis(500);
 
 /// The metadata that an encoder sends with its stream.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Station {
+pub(crate) struct StreamInfo {
     pub(crate) content_type: String,
     /// Name, genre and the like.
     pub(crate) ice: BTreeMap<String, String>,
@@ -25,9 +25,9 @@ pub(crate) struct Station {
 #[derive(Debug)]
 pub(crate) enum Event {
     /// A stream begins.
-    Begin(Station),
+    Begin(StreamInfo),
     /// The next frame or title. A title may also arrive before its stream begins.
-    Piece(Piece),
+    Piece(StreamItem),
     /// The stream has ended.
     End,
     /// An encoder was rejected or failed, for this reason.
@@ -36,27 +36,27 @@ pub(crate) enum Event {
 
 /// Parses and paces one stream.
 pub(crate) struct Feed {
-    station: Station,
+    station: StreamInfo,
     detector: Detector,
     parser: Option<Parser>,
-    pace: Pace,
+    pace: Pacer,
     play_time: PlayTime,
     events: mpsc::Sender<Event>,
 }
 
 impl Feed {
-    pub(crate) fn new(station: Station, events: mpsc::Sender<Event>) -> Self {
-        let (detector, pace) = (Detector::new(&station.content_type), Pace::new(Instant::now().into_std()));
+    pub(crate) fn new(station: StreamInfo, events: mpsc::Sender<Event>) -> Self {
+        let (detector, pace) = (Detector::new(&station.content_type), Pacer::new(Instant::now().into_std()));
         Self { station, detector, parser: None, pace, play_time: PlayTime::default(), events }
     }
 
     /// Creates a feed for a file. Its lead is kept small, because the leads of consecutive files add up.
     pub(crate) fn of_file(events: mpsc::Sender<Event>) -> Self {
-        Self { pace: Pace::even(Instant::now().into_std(), FILE_AHEAD), ..Self::new(Station::default(), events) }
+        Self { pace: Pacer::even(Instant::now().into_std(), FILE_AHEAD), ..Self::new(StreamInfo::default(), events) }
     }
 
     /// Parses the next bytes, and sleeps if they are ahead of real time.
-    pub(crate) async fn push(&mut self, bytes: &Bytes) -> Result<(), Unplayable> {
+    pub(crate) async fn push(&mut self, bytes: &Bytes) -> Result<(), UnplayableError> {
         let cuts = match &mut self.parser {
             Some(parser) => parser.push(bytes),
             None => match self.detector.push(bytes) {
@@ -64,8 +64,8 @@ impl Feed {
                 None => return self.detector.unplayable().map_or(Ok(()), Err),
             },
         };
-        let ahead = self.pace.take(Instant::now().into_std(), cuts.iter().map(|cut| self.play_time.of(cut)));
-        self.pass(cuts).await;
+        let ahead = self.pace.record(Instant::now().into_std(), cuts.iter().map(|cut| self.play_time.of(cut)));
+        self.forward(cuts).await;
         if !ahead.is_zero() {
             sleep(ahead).await;
         }
@@ -73,40 +73,38 @@ impl Feed {
     }
 
     /// Flushes the parser at the end of the input.
-    pub(crate) async fn finish(mut self) -> Result<(), Unplayable> {
+    pub(crate) async fn finish(mut self) -> Result<(), UnplayableError> {
         let cuts = match &mut self.parser {
             Some(parser) => parser.finish(),
             None => match self.detector.finish() {
-                detected if detected.cuts.is_empty() => return Err(Unplayable::NoFrames),
+                detected if detected.cuts.is_empty() => return Err(UnplayableError::NoFrames),
                 detected => self.begin(detected).await,
             },
         };
-        self.pass(cuts).await;
+        self.forward(cuts).await;
         Ok(())
     }
 
-    async fn begin(&mut self, Detected { content_type, parser, cuts }: Detected) -> Vec<Cut> {
+    async fn begin(&mut self, Detection { content_type, parser, cuts }: Detection) -> Vec<Cut> {
         self.parser = Some(parser);
-        tell(&self.events, Event::Begin(Station { content_type, ice: self.station.ice.clone() })).await;
+        emit(&self.events, Event::Begin(StreamInfo { content_type, ice: self.station.ice.clone() })).await;
         cuts
     }
 
-    async fn pass(&mut self, cuts: Vec<Cut>) {
+    async fn forward(&mut self, cuts: Vec<Cut>) {
         // An in-stream title applies from the last header frame on.
         let title = self.parser.as_mut().and_then(Parser::take_title);
         let from = cuts.iter().rposition(|cut| cut.kind == FrameKind::Header).unwrap_or(0);
-        let mut pieces: Vec<_> = cuts.into_iter().map(Piece::Cut).collect();
-        pieces.splice(from..from, title.map(Piece::Title));
+        let mut pieces: Vec<_> = cuts.into_iter().map(StreamItem::Cut).collect();
+        pieces.splice(from..from, title.map(StreamItem::Title));
         for piece in pieces {
-            tell(&self.events, Event::Piece(piece)).await;
+            emit(&self.events, Event::Piece(piece)).await;
         }
     }
 }
 
 /// Passes an event to the sender.
-pub(crate) async fn tell(events: &mpsc::Sender<Event>, event: Event) {
+pub(crate) async fn emit(events: &mpsc::Sender<Event>, event: Event) {
     // This fails only if the sender has stopped, which also stops the input.
     let _is_over = events.send(event).await;
 }
-
-//~ tell>emit pass>forward Station>StreamInfo

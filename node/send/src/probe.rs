@@ -18,10 +18,10 @@ const PER_ROUND: usize = 4;
 /// Probes of an address that has not responded. TCP would repeat a lost first packet only after a second.
 const ATTEMPTS: u32 = 3;
 /// The shortest time between two rounds.
-const ROUND_EVERY: Duration = Duration::from_millis(250);
+const ROUND_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A node that has responded, with a connection on which nothing has been sent.
-pub(crate) struct Reached {
+pub(crate) struct ProbeResult {
     pub(crate) connection: Box<dyn Connection>,
     /// False for any other HTTP server.
     pub(crate) is_node: bool,
@@ -30,7 +30,7 @@ pub(crate) struct Reached {
 
 enum State {
     Unknown,
-    Reached(Reached, Instant),
+    Reached(ProbeResult, Instant),
     /// It has failed, or was returned by [`Probes::next`].
     Done,
 }
@@ -49,7 +49,7 @@ pub(crate) struct Probes {
     round_trip: RoundTrip,
     /// In order of preference.
     candidates: Vec<Candidate>,
-    running: FuturesUnordered<BoxFuture<'static, (usize, io::Result<Reached>)>>,
+    running: FuturesUnordered<BoxFuture<'static, (usize, io::Result<ProbeResult>)>>,
     next_round: Instant,
     /// The error of the address that failed last.
     pub(crate) problem: Option<String>,
@@ -66,7 +66,7 @@ impl Probes {
     ///
     /// An address is skipped only if it does not respond while a later one does. When the sender's own uplink stalls,
     /// all addresses respond together afterwards, and the first is returned.
-    pub(crate) async fn next(&mut self) -> Option<(Address, Reached)> {
+    pub(crate) async fn next(&mut self) -> Option<(Address, ProbeResult)> {
         loop {
             let preferred = self.candidates.iter().position(|it| !matches!(it.state, State::Done))?;
             let due = |candidate: &Candidate| match &candidate.state {
@@ -110,7 +110,7 @@ impl Probes {
         }
     }
 
-    fn record(&mut self, index: usize, result: io::Result<Reached>) {
+    fn record(&mut self, index: usize, result: io::Result<ProbeResult>) {
         let Some(candidate) = self.candidates.get_mut(index).filter(|it| matches!(it.state, State::Unknown)) else {
             return;
         };
@@ -129,7 +129,7 @@ impl Probes {
     /// Starts a round of probes. Every round includes the first address, so that it sees the same network conditions as
     /// the others.
     fn start_round(&mut self) {
-        self.next_round = Instant::now() + ROUND_EVERY.max(self.round_trip.0);
+        self.next_round = Instant::now() + ROUND_INTERVAL.max(self.round_trip.0);
         let is_open = |candidate: &Candidate| matches!(candidate.state, State::Unknown);
         let mut round: Vec<_> = self.candidates.iter_mut().enumerate().filter(|(_, it)| is_open(it)).collect();
         if round.iter().all(|(_, it)| it.started >= ATTEMPTS) {
@@ -147,16 +147,15 @@ impl Probes {
 }
 
 /// The kernel accepts connections for a frozen process too, so a request is made on a second connection.
-async fn probe(options: Arc<Options>, address: Address) -> io::Result<Reached> {
-    let ask = async {
+async fn probe(options: Arc<Options>, address: Address) -> io::Result<ProbeResult> {
+    let exchange_options = async {
         let (mut connection, handshake) = connect(&options, &address).await?;
         let began = Instant::now();
         let (response, _) = request(&mut connection, "OPTIONS * HTTP/1.0\r\n\r\n").await?;
         Ok((is_node(&response), handshake.min(began.elapsed())))
     };
-    let ((connection, handshake), (is_node, exchange)) = tokio::try_join!(connect(&options, &address), ask)?;
+    let ((connection, handshake), (is_node, exchange)) =
+        tokio::try_join!(connect(&options, &address), exchange_options)?;
     // The shortest of three samples, because a lost packet or a stall lengthens any one of them.
-    Ok(Reached { connection, is_node, round_trip: RoundTrip(handshake.min(exchange)) })
+    Ok(ProbeResult { connection, is_node, round_trip: RoundTrip(handshake.min(exchange)) })
 }
-
-//~ Reached#0>ProbeResult ROUND_EVERY>ROUND_INTERVAL ask>exchange_options

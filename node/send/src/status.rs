@@ -67,21 +67,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_says_only_what_there_is_to_say() {
-        let well = Status {
+    fn status_line_omits_empty_fields() {
+        let healthy = Status {
             state: State::OnAir,
             node: "host2".into(),
             sent_ms: 3_725_900,
             behind_ms: 130,
             ..Status::default()
         };
-        assert_eq!(well.to_string(), "on air at host2, sent 1:02:05, behind by 0.1 s");
-        let ill = Status { state: State::Connecting, left_out_ms: 2_000, reconnects: 3, problem: "why".into(), ..well };
+        assert_eq!(healthy.to_string(), "on air at host2, sent 1:02:05, behind by 0.1 s");
+        let failing =
+            Status { state: State::Connecting, left_out_ms: 2_000, reconnects: 3, problem: "why".into(), ..healthy };
         assert_eq!(
-            ill.to_string(),
+            failing.to_string(),
             "looking for a node, sent 1:02:05, behind by 0.1 s, left out 2.0 s, reconnects 3 (why)"
         );
     }
 }
-
-//~ the_line_says_only_what_there_is_to_say>status_line_omits_empty_fields well>healthy ill>failing

@@ -3,12 +3,12 @@
 
 use std::collections::VecDeque;
 
-use autoradio_media::{Backlog, Piece};
+use autoradio_media::{Backlog, StreamItem};
 use tokio::time::Instant;
 
 use crate::{
     Status,
-    paced_input::{Event, Station},
+    paced_input::{Event, StreamInfo},
 };
 
 /// Beyond this number, the oldest stream is dropped.
@@ -16,10 +16,10 @@ const STREAMS_MAX: usize = 4;
 
 /// One encoder's stream.
 pub(crate) struct Stream {
-    pub(crate) station: Station,
+    pub(crate) station: StreamInfo,
     pub(crate) backlog: Backlog,
     /// When the last frame, title or end marker arrived.
-    pub(crate) fed: Instant,
+    pub(crate) last_input: Instant,
     pub(crate) has_ended: bool,
 }
 
@@ -28,7 +28,7 @@ pub(crate) struct Stream {
 pub(crate) struct Streams {
     all: VecDeque<Stream>,
     /// A title that arrived before its stream.
-    title: Option<Piece>,
+    title: Option<StreamItem>,
     /// The last encoder's error.
     pub(crate) problem: String,
     /// The sequence number after the last closed stream.
@@ -44,21 +44,21 @@ impl Streams {
         self.all.front_mut()
     }
 
-    pub(crate) fn take(&mut self, event: Event) {
-        let (open, fed) = (self.all.back_mut().filter(|stream| !stream.has_ended), Instant::now());
+    pub(crate) fn handle_event(&mut self, event: Event) {
+        let (open, last_input) = (self.all.back_mut().filter(|stream| !stream.has_ended), Instant::now());
         match (event, open) {
             (Event::Begin(station), _) => {
                 let mut backlog = Backlog::new(self.all.back().map_or(self.next, |last| last.backlog.end()));
                 self.title.take().into_iter().for_each(|title| backlog.push(title));
-                self.all.push_back(Stream { station, backlog, fed, has_ended: false });
+                self.all.push_back(Stream { station, backlog, last_input, has_ended: false });
                 self.problem.clear();
             }
             (Event::Piece(piece), Some(stream)) => {
                 stream.backlog.push(piece);
-                stream.fed = fed;
+                stream.last_input = last_input;
             }
             (Event::Piece(title), None) => self.title = Some(title),
-            (Event::End, Some(stream)) => (stream.has_ended, stream.fed) = (true, fed),
+            (Event::End, Some(stream)) => (stream.has_ended, stream.last_input) = (true, last_input),
             (Event::End, None) => {}
             (Event::Problem(problem), _) => self.problem = problem,
         }
@@ -88,5 +88,3 @@ impl Streams {
         }
     }
 }
-
-//~ fed>last_input take#0>handle_event

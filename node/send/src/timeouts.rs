@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use autoradio_icy::sender_messages::REPORT_EVERY_MS;
+use autoradio_icy::sender_messages::REPORT_INTERVAL_MS;
 
 /// Three and a half report intervals.
-const SILENT: Duration = Duration::from_millis(REPORT_EVERY_MS * 7 / 2);
+const SILENT: Duration = Duration::from_millis(REPORT_INTERVAL_MS * 7 / 2);
 /// During an election, a node may briefly report that it has no majority.
-const ALONE: Duration = Duration::from_millis(300);
+const ISOLATION: Duration = Duration::from_millis(300);
 /// How long to wait for a preferred node. It covers jitter and a busy machine.
 const PREFERENCE: Duration = Duration::from_millis(150);
 /// The first packet, its retransmission after a second, and a short request.
@@ -32,7 +32,7 @@ impl RoundTrip {
 
     /// The sender moves to another node if its own has reported no majority for this long.
     pub(crate) fn cut_off_after(self) -> Duration {
-        ALONE + self.0 * 2
+        ISOLATION + self.0 * 2
     }
 
     /// How long a preferred node is waited for after `other` has responded. A probe takes two round trips.
@@ -80,5 +80,3 @@ mod tests {
         assert_eq!(waits, [730, 150, 150]);
     }
 }
-
-//~ ALONE>ISOLATION

@@ -94,7 +94,7 @@ pub fn to_wire(mount: &Mount) -> MountSettings {
 pub fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), String> {
     let mut changed = mount.clone();
     table::update(&mut changed, settings)?;
-    changed.check_programme()?;
+    changed.check_settings()?;
     *mount = changed;
     Ok(())
 }

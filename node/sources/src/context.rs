@@ -3,8 +3,8 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
-use autoradio_runtime::{child::ProgramMode, supervisor::Lasting};
-use autoradio_stream::{logs::OnAir, problems::Problems};
+use autoradio_runtime::{child::ProgramMode, supervisor::Supervisor};
+use autoradio_stream::{logs::MountLogs, problems::Problems};
 use tokio_util::task::TaskTracker;
 
 use crate::{Metrics, RenditionFormats, Transcoders};
@@ -34,7 +34,7 @@ pub struct Context {
     /// Connections to the other nodes.
     pub peers: Peers,
     /// This node's mount logs.
-    pub on_air: OnAir,
+    pub on_air: MountLogs,
     /// The transcoders that this node runs.
     pub transcoders: Transcoders,
     /// The formats of the files that fallbacks play.
@@ -46,5 +46,5 @@ pub struct Context {
     /// Tracks short-lived tasks.
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
-    pub lasting: Lasting,
+    pub lasting: Supervisor,
 }

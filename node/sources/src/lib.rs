@@ -12,7 +12,7 @@ mod transcode;
 pub use context::{Config, Context};
 pub use fallback::{FallbackFiller, RenditionFormats};
 pub use metrics::Metrics;
-pub use transcode::transcoders::{Sending, Transcoders};
+pub use transcode::transcoders::{TranscoderOutput, Transcoders};
 
 /// Starts the reconcilers. They run until the node stops.
 pub fn start(ctx: &Context, claims: &autoradio_stream::origin::Claims) {

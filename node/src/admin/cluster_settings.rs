@@ -1,6 +1,6 @@
 //! The RPCs that list and change cluster settings.
 
-use autoradio_cluster::{caller::Asker, raft::RaftHandle};
+use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Command, PutRequest, Setting, Settings};
 use autoradio_placement::settings::{default_of, in_force};
 use autoradio_proto::admin::{ListSettingsReply, SettingInfo};
@@ -10,34 +10,34 @@ use tonic::Status;
 use super::error::from_raft;
 
 /// A setting's effective value: the stored one, else the one from this node's options, else the default.
-fn info(setting: Setting, kept: &Settings, given: &Settings) -> SettingInfo {
-    let decided = kept.get(&setting).or_else(|| given.get(&setting));
+fn info(setting: Setting, stored: &Settings, options: &Settings) -> SettingInfo {
+    let configured = stored.get(&setting).or_else(|| options.get(&setting));
     SettingInfo {
         name: setting.name().into(),
-        value: redact::urls_in(in_force(setting, decided)),
+        value: redact::urls_in(in_force(setting, configured)),
         default: default_of(setting).into(),
-        is_default: decided.is_none_or(String::is_empty),
+        is_default: configured.is_none_or(String::is_empty),
     }
 }
 
 /// Lists every setting with its effective value.
 pub(super) fn list(raft: &RaftHandle) -> ListSettingsReply {
-    let kept = raft.catalog().settings;
-    ListSettingsReply { settings: Setting::ALL.into_iter().map(|it| info(it, &kept, raft.given())).collect() }
+    let stored = raft.catalog().settings;
+    ListSettingsReply {
+        settings: Setting::ALL.into_iter().map(|it| info(it, &stored, raft.configured_settings())).collect(),
+    }
 }
 
 /// Changes a setting for all nodes. An empty value selects the default.
-pub(super) async fn set(raft: &RaftHandle, asker: &Asker, name: &str, value: &str) -> Result<SettingInfo, Status> {
-    let setting = Setting::named(name).map_err(Status::invalid_argument)?;
-    let shown = redact::urls_in(value);
+pub(super) async fn set(raft: &RaftHandle, caller: &Requester, name: &str, value: &str) -> Result<SettingInfo, Status> {
+    let setting = Setting::from_name(name).map_err(Status::invalid_argument)?;
+    let redacted = redact::urls_in(value);
     if redact::is_redacted(value) {
-        return Err(Status::invalid_argument(format!("{name} {shown:?} is redacted: give the complete URL")));
+        return Err(Status::invalid_argument(format!("{name} {redacted:?} is redacted: give the complete URL")));
     }
     let value =
-        setting.parse(value).map_err(|reason| Status::invalid_argument(format!("{name} {shown:?}: {reason}")))?;
+        setting.parse(value).map_err(|reason| Status::invalid_argument(format!("{name} {redacted:?}: {reason}")))?;
     let put = PutRequest { key: setting.key(), value: value.clone().into(), ..PutRequest::default() };
-    raft.propose_as(asker, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
+    raft.propose_as(caller, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
     Ok(info(setting, &Settings::from([(setting, value)]), &Settings::new()))
 }
-
-//~ kept>stored given#0>options decided>configured shown>redacted asker>caller

@@ -1,6 +1,6 @@
 //! DJ accounts of a mount, and the commands that disconnect or replace its source.
 
-use autoradio_cluster::{caller::Asker, password, raft::RaftHandle};
+use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
 use autoradio_machine::{Dj, Mount, MountName, Takeover};
 use autoradio_placement::ClusterView;
 use autoradio_proto::admin::DjInfo;
@@ -12,12 +12,12 @@ use super::{mounts, settings::check_username};
 /// Adds a DJ. Returns the DJ, the updated mount and the generated password.
 pub(super) async fn create(
     raft: &RaftHandle,
-    asker: &Asker,
+    asker: &Requester,
     name: &MountName,
     info: DjInfo,
 ) -> Result<(DjInfo, Mount, String), Status> {
     check_username(&info.name).map_err(Status::invalid_argument)?;
-    let (password, password_hash) = password::make()?;
+    let (password, password_hash) = password::generate()?;
     let DjInfo { priority, from_ms, until_ms, .. } = info;
     let dj = Dj { password_hash, priority, from_ms, until_ms };
     dj.check().map_err(Status::invalid_argument)?;
@@ -26,7 +26,7 @@ pub(super) async fn create(
             return Err(format!("{name} already has a user named {}", info.name));
         }
         mount.djs.insert(info.name.clone(), dj.clone());
-        mount.check_programme()
+        mount.check_settings()
     });
     let mount = mount.await?;
     Ok((DjInfo { on_air: false, ..info }, mount, password))
@@ -46,7 +46,7 @@ pub(super) fn list(view: &ClusterView, name: &MountName, mount: &Mount) -> Vec<D
 }
 
 /// Deletes a DJ. The node that the DJ is connected to closes the connection when it applies the change.
-pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &MountName, dj: &str) -> Result<(), Status> {
+pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &MountName, dj: &str) -> Result<(), Status> {
     let deleted = mounts::change(raft, asker, name, |mount| {
         let there = mount.djs.remove(dj).is_some();
         there
@@ -57,7 +57,7 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &MountName, d
 }
 
 /// Disconnects the current source, on whichever node it is. Returns a description of that source.
-pub(super) async fn kick(raft: &RaftHandle, asker: &Asker, name: &MountName) -> Result<String, Status> {
+pub(super) async fn kick(raft: &RaftHandle, asker: &Requester, name: &MountName) -> Result<String, Status> {
     raft.barrier().await.map_err(|error| super::error::from_raft(&error))?;
     let claim = raft.catalog().origins.get(name).cloned().filter(|claim| !claim.origin.is_fallback());
     let claim = claim.ok_or_else(|| Status::failed_precondition(format!("{name} has no source")))?;
@@ -71,7 +71,12 @@ pub(super) async fn kick(raft: &RaftHandle, asker: &Asker, name: &MountName) -> 
 }
 
 /// Gives the mount to a DJ or to the mount's own user. A waiting source takes over at once, any other when it connects.
-pub(super) async fn take_over(raft: &RaftHandle, asker: &Asker, name: &MountName, user: &str) -> Result<(), Status> {
+pub(super) async fn take_over(
+    raft: &RaftHandle,
+    asker: &Requester,
+    name: &MountName,
+    user: &str,
+) -> Result<(), Status> {
     let now_ms = raft.peers().keyring().time().now_ms();
     let given = mounts::change(raft, asker, name, |mount| {
         let dj = match mount.djs.get(user) {

@@ -1,9 +1,9 @@
 //! Uploads, lists and deletes the audio files used as fallbacks.
 
-use autoradio_cluster::{caller::Asker, raft::RaftHandle};
+use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
-    Command, DeleteRequest, FILE_BYTES_MAX, FILE_PIECE_BYTES, FileName, Machine, Mount, MountName, Op, StoredFile,
-    TxnRequest, put_file_piece,
+    Command, DeleteRequest, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, Machine, Mount, MountName, Op, StoredFile,
+    TxnRequest, put_file_chunk,
 };
 use autoradio_proto::admin::{FileInfo, PutFileRequest};
 use autoradio_text::shell;
@@ -15,32 +15,32 @@ use super::error::from_raft;
 const DELETES_PER_COMMAND: usize = 100;
 
 /// Stores one chunk of an upload. The last chunk also creates the file. Returns the upload id.
-pub(super) async fn put(raft: &RaftHandle, asker: &Asker, request: PutFileRequest) -> Result<u64, Status> {
+pub(super) async fn put(raft: &RaftHandle, asker: &Requester, request: PutFileRequest) -> Result<u64, Status> {
     let PutFileRequest { name, upload, offset_bytes, total_bytes, data } = request;
     let name: FileName = name.parse().map_err(Status::invalid_argument)?;
     let [offset, bytes] = [offset_bytes, total_bytes].map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
     if bytes > FILE_BYTES_MAX {
-        let most = FILE_BYTES_MAX >> 20;
+        let max_mib = FILE_BYTES_MAX >> 20;
         return Err(Status::invalid_argument(format!(
-            "the file is larger than the limit of {most} MiB; shorten it, or encode it as MP3 or Opus"
+            "the file is larger than the limit of {max_mib} MiB; shorten it, or encode it as MP3 or Opus"
         )));
     }
-    if offset == 0 && !is_sound(&data) {
+    if offset == 0 && !is_audio(&data) {
         return Err(Status::invalid_argument(
             "not an audio file; supported formats are MP3, AAC, M4A, Ogg, FLAC, WebM, WAV and AIFF",
         ));
     }
     let end = offset.saturating_add(data.len());
-    if data.is_empty() || data.len() > FILE_PIECE_BYTES || end > bytes {
+    if data.is_empty() || data.len() > FILE_CHUNK_BYTES || end > bytes {
         return Err(Status::invalid_argument("invalid chunk size or offset; did the file change during the upload?"));
     }
     raft.read(|machine| machine.check_room_for_files(bytes - offset)).map_err(Status::resource_exhausted)?;
     let content =
         if offset == 0 { getrandom::u64().map_err(|error| Status::internal(error.to_string()))? } else { upload };
-    propose(raft, asker, put_file_piece(content, offset, data)).await?;
+    propose(raft, asker, put_file_chunk(content, offset, data)).await?;
     if end == bytes {
         let file = StoredFile { content, bytes };
-        raft.read(|machine| machine.file_pieces(file))
+        raft.read(|machine| machine.file_chunks(file))
             .ok_or_else(|| Status::aborted("the upload stalled for too long; try again"))?;
         let replaced = raft.read(|machine| machine.file(&name));
         propose(raft, asker, name.put(file)).await?;
@@ -53,14 +53,14 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Asker, request: PutFileReques
 
 /// Checks only the first bytes. A file that merely looks like audio fails when it is transcoded, and the status reports
 /// that.
-fn is_sound(start: &[u8]) -> bool {
-    let marks: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
+fn is_audio(start: &[u8]) -> bool {
+    let signatures: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
     // A recording of a stream begins in the middle of a frame.
     let has_sync = || start.windows(2).take(8_192).any(|pair| matches!(pair, [0xff, 0xe2 | 0xe3 | 0xf0..=0xfd]));
-    marks.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp") || has_sync()
+    signatures.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp") || has_sync()
 }
 
-async fn propose(raft: &RaftHandle, asker: &Asker, command: Command) -> Result<(), Status> {
+async fn propose(raft: &RaftHandle, asker: &Requester, command: Command) -> Result<(), Status> {
     raft.propose_as(asker, command).await.map(drop).map_err(|error| from_raft(&error))
 }
 
@@ -93,7 +93,7 @@ pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
 }
 
 /// Deletes a file and its content, unless a mount uses it as a fallback.
-pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &str) -> Result<(), Status> {
+pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> Result<(), Status> {
     let name: FileName = name.parse().map_err(Status::invalid_argument)?;
     raft.barrier().await.map_err(|error| from_raft(&error))?;
     let file = raft.read(|machine| machine.file(&name)).ok_or_else(|| Status::not_found(no_file(&name)))?;
@@ -120,5 +120,3 @@ pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
 fn no_file(name: &FileName) -> String {
     format!("there is no file {name}; list files with radioctl list-files, or add one with radioctl put-file")
 }
-
-//~ is_sound>is_audio most>max_mib marks>signatures

@@ -18,7 +18,7 @@ mod trust;
 
 pub(crate) use error::from_raft;
 pub(crate) use no_node::ready;
-pub use no_node::{Absent, Presence};
+pub use no_node::{NoNode, NodeState};
 pub(crate) use ops::authorize_apply;
 pub(crate) use panel::panels;
 
@@ -31,18 +31,18 @@ pub use trust::trust_service;
 
 /// The Admin service: mounts, DJs, files and settings. Calls fail while the daemon has no running node.
 #[must_use]
-pub fn service(context: watch::Receiver<Presence>) -> AdminServer<service::AdminService> {
+pub fn service(context: watch::Receiver<NodeState>) -> AdminServer<service::AdminService> {
     AdminServer::new(service::AdminService::new(context))
 }
 
 /// The Ops service: doctor, events, webhooks and `apply`. Calls fail while the daemon has no running node.
 #[must_use]
-pub fn ops(context: watch::Receiver<Presence>) -> OpsServer<service::AdminService> {
+pub fn ops(context: watch::Receiver<NodeState>) -> OpsServer<service::AdminService> {
     OpsServer::new(service::AdminService::new(context)).max_decoding_message_size(APPLY_BYTES_MAX)
 }
 
 /// The People service: users and the audit log. Calls fail while the daemon has no running node.
 #[must_use]
-pub fn people(context: watch::Receiver<Presence>) -> PeopleServer<people::PeopleService> {
+pub fn people(context: watch::Receiver<NodeState>) -> PeopleServer<people::PeopleService> {
     PeopleServer::new(people::PeopleService { context })
 }

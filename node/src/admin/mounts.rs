@@ -1,6 +1,6 @@
 //! Changes mounts with transactions on their keys, so that concurrent changes never overwrite each other.
 
-use autoradio_cluster::{caller::Asker, raft::RaftHandle};
+use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
     Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, PutRequest,
     RangeRequest, Response, Revision, TxnRequest,
@@ -12,7 +12,7 @@ use tonic::Status;
 use super::error::{from_raft, from_refusal, no_mount};
 
 /// How many times a change is attempted when it conflicts with a concurrent one.
-pub(super) const TRIES: usize = 5;
+pub(super) const ATTEMPTS_MAX: usize = 5;
 
 pub(super) fn compare(key: Bytes, result: CompareResult, target: CompareTarget) -> Compare {
     Compare { key, range_end: Bytes::new(), result, target }
@@ -35,13 +35,13 @@ pub(super) fn put(name: &MountName, mount: &Mount) -> Op {
 
 /// Proposes a transaction and returns whether its comparisons succeeded. The comparisons must fail if an edited key has
 /// changed since it was read. Stored fields that a later version wrote are preserved.
-pub(super) async fn transact(raft: &RaftHandle, asker: &Asker, mut txn: TxnRequest) -> Result<bool, Status> {
+pub(super) async fn transact(raft: &RaftHandle, caller: &Requester, mut txn: TxnRequest) -> Result<bool, Status> {
     for op in &mut txn.success {
         if let Op::Put(put) = op {
             raft.read(|machine| machine.keep_unknown_fields(put)).map_err(|refusal| from_refusal(&refusal))?;
         }
     }
-    let proposed = raft.propose_as(asker, Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
+    let proposed = raft.propose_as(caller, Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
     match proposed.response {
         Response::Txn { succeeded, .. } => Ok(succeeded),
         other => Err(Status::internal(format!("unexpected response to a transaction: {other:?}"))),
@@ -49,27 +49,32 @@ pub(super) async fn transact(raft: &RaftHandle, asker: &Asker, mut txn: TxnReque
 }
 
 /// Creates a mount. Fails if it already exists.
-pub(super) async fn create(raft: &RaftHandle, asker: &Asker, name: &MountName, mount: &Mount) -> Result<(), Status> {
+pub(super) async fn create(
+    raft: &RaftHandle,
+    caller: &Requester,
+    name: &MountName,
+    mount: &Mount,
+) -> Result<(), Status> {
     let txn = TxnRequest {
         compare: vec![compare(name.key(), CompareResult::Equal, CompareTarget::Create(0))],
         success: vec![put(name, mount)],
         failure: vec![],
     };
-    if transact(raft, asker, txn).await? {
+    if transact(raft, caller, txn).await? {
         return Ok(());
     }
     Err(Status::already_exists(format!("{name} already exists; see radioctl show-mount {}", shell::quote(name))))
 }
 
 /// Deletes a mount, and with it the claim of its source.
-pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &MountName) -> Result<(), Status> {
+pub(super) async fn delete(raft: &RaftHandle, caller: &Requester, name: &MountName) -> Result<(), Status> {
     let delete = Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() });
     let txn = TxnRequest {
         compare: vec![compare(name.key(), CompareResult::Greater, CompareTarget::Create(0))],
         success: vec![delete],
         failure: vec![],
     };
-    if transact(raft, asker, txn).await? { Ok(()) } else { Err(no_mount(name.as_str())) }
+    if transact(raft, caller, txn).await? { Ok(()) } else { Err(no_mount(name.as_str())) }
 }
 
 /// Reads a mount linearizably, with the revision of its last change.
@@ -87,11 +92,11 @@ pub(super) async fn get(raft: &RaftHandle, name: &MountName) -> Result<(Mount, R
 /// Reads a mount, applies `change` and writes it back. Retries after a concurrent change.
 pub(super) async fn change(
     raft: &RaftHandle,
-    asker: &Asker,
+    caller: &Requester,
     name: &MountName,
     change: impl Fn(&mut Mount) -> Result<(), String>,
 ) -> Result<Mount, Status> {
-    for _ in 0..TRIES {
+    for _ in 0..ATTEMPTS_MAX {
         let (mut mount, revision) = get(raft, name).await?;
         change(&mut mount).map_err(Status::invalid_argument)?;
         let txn = TxnRequest {
@@ -99,13 +104,11 @@ pub(super) async fn change(
             success: vec![put(name, &mount)],
             failure: vec![],
         };
-        if transact(raft, asker, txn).await? {
+        if transact(raft, caller, txn).await? {
             return Ok(mount);
         }
     }
     Err(Status::aborted(format!(
-        "cannot change {name}: {TRIES} attempts conflicted with concurrent changes; try again"
+        "cannot change {name}: {ATTEMPTS_MAX} attempts conflicted with concurrent changes; try again"
     )))
 }
-
-//~ TRIES>ATTEMPTS_MAX asker>caller

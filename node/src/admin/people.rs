@@ -1,6 +1,6 @@
 //! The calls of the People service: users with roles, and the audit log. Owners only.
 
-use autoradio_cluster::{caller::Asker, password};
+use autoradio_cluster::{caller::Requester, password};
 use autoradio_machine::{Access, AuthCommand, AuthRefusal, Command, Machine, ROOT, Refusal, User};
 use autoradio_proto::admin::{
     AddUserRequest, AuditEntry, AuditReply, AuditRequest, DeleteUserReply, DeleteUserRequest, ListUsersReply,
@@ -12,7 +12,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     error::{from_raft, from_refusal},
-    no_node::{Presence, ready},
+    no_node::{NodeState, ready},
     roles::{self, Role},
 };
 use crate::context::Context;
@@ -25,12 +25,12 @@ const NAME_BYTES_MAX: usize = 64;
 
 /// Users and the audit log.
 pub struct PeopleService {
-    pub(super) context: watch::Receiver<Presence>,
+    pub(super) context: watch::Receiver<NodeState>,
 }
 
 impl PeopleService {
     /// Waits for a linearizable read, checks that the caller is an owner, and returns the node's context.
-    async fn for_owner(&self, asker: &Asker) -> Result<Context, Status> {
+    async fn for_owner(&self, asker: &Requester) -> Result<Context, Status> {
         let context = ready(&self.context)?;
         context.raft.barrier().await.map_err(|error| from_raft(&error))?;
         let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Root)).await;
@@ -59,7 +59,7 @@ fn user_now(context: &Context, name: &str) -> Option<UserInfo> {
     context.raft.read(|machine| machine.auth_user(name).map(|user| info(name, user)))
 }
 
-async fn change(context: &Context, asker: &Asker, command: AuthCommand) -> Result<(), Status> {
+async fn change(context: &Context, asker: &Requester, command: AuthCommand) -> Result<(), Status> {
     context.raft.propose_as(asker, Command::Auth(command)).await.map(drop).map_err(|error| from_raft(&error))
 }
 
@@ -80,15 +80,15 @@ fn enable(machine: &Machine) -> AuthCommand {
 #[tonic::async_trait]
 impl People for PeopleService {
     async fn add_user(&self, request: Request<AddUserRequest>) -> Result<Response<UserReply>, Status> {
-        let asker = Asker::of(&request);
+        let asker = Requester::of(&request);
         let AddUserRequest { name, role, prefix } = request.into_inner();
         let context = self.for_owner(&asker).await?;
         check_name(&name)?;
         let role = Role::parse(&role, &prefix).map_err(Status::invalid_argument)?;
-        let (password, hash) = password::make()?;
+        let (password, hash) = password::generate()?;
         for _ in 0..TRIES {
             let mut all = vec![AuthCommand::UserAdd { name: name.clone(), password_hash: Some(hash.clone()) }];
-            all.extend(context.raft.read(|machine| role.give(machine, &name)));
+            all.extend(context.raft.read(|machine| role.grant_commands(machine, &name)));
             match context.raft.propose_as(&asker, Command::Auth(AuthCommand::All(all))).await {
                 Ok(_) => return Ok(Response::new(UserReply { user: user_now(&context, &name), password })),
                 // Another client just created or deleted the role.
@@ -104,7 +104,7 @@ impl People for PeopleService {
     }
 
     async fn list_users(&self, request: Request<ListUsersRequest>) -> Result<Response<ListUsersReply>, Status> {
-        let context = self.for_owner(&Asker::of(&request)).await?;
+        let context = self.for_owner(&Requester::of(&request)).await?;
         let (users, enabled) = context.raft.read(|machine| {
             let users = machine.auth_users().map(|(name, user)| info(name, user)).collect();
             (users, machine.auth_enabled())
@@ -113,7 +113,7 @@ impl People for PeopleService {
     }
 
     async fn delete_user(&self, request: Request<DeleteUserRequest>) -> Result<Response<DeleteUserReply>, Status> {
-        let (asker, name) = (Asker::of(&request), request.into_inner().name);
+        let (asker, name) = (Requester::of(&request), request.into_inner().name);
         let context = self.for_owner(&asker).await?;
         change(&context, &asker, AuthCommand::UserDelete { name }).await?;
         Ok(Response::new(DeleteUserReply {}))
@@ -123,7 +123,7 @@ impl People for PeopleService {
         &self,
         request: Request<ResetUserPasswordRequest>,
     ) -> Result<Response<UserReply>, Status> {
-        let (asker, name) = (Asker::of(&request), request.into_inner().name);
+        let (asker, name) = (Requester::of(&request), request.into_inner().name);
         let context = self.for_owner(&asker).await?;
         let user = user_now(&context, &name);
         if user.as_ref().is_some_and(|user| !user.password) {
@@ -131,13 +131,13 @@ impl People for PeopleService {
                 format!("{name} logs in by certificate only; to set a password, delete the user and add it again");
             return Err(Status::failed_precondition(text));
         }
-        let (password, password_hash) = password::make()?;
+        let (password, password_hash) = password::generate()?;
         change(&context, &asker, AuthCommand::UserPassword { name, password_hash }).await?;
         Ok(Response::new(UserReply { user, password }))
     }
 
     async fn set_auth(&self, request: Request<SetAuthRequest>) -> Result<Response<SetAuthReply>, Status> {
-        let (asker, enabled) = (Asker::of(&request), request.into_inner().enabled);
+        let (asker, enabled) = (Requester::of(&request), request.into_inner().enabled);
         let context = self.for_owner(&asker).await?;
         let command = if enabled { context.raft.read(enable) } else { AuthCommand::Disable };
         change(&context, &asker, command).await?;
@@ -145,7 +145,7 @@ impl People for PeopleService {
     }
 
     async fn audit(&self, request: Request<AuditRequest>) -> Result<Response<AuditReply>, Status> {
-        let (asker, limit) = (Asker::of(&request), request.into_inner().limit);
+        let (asker, limit) = (Requester::of(&request), request.into_inner().limit);
         let context = self.for_owner(&asker).await?;
         let limit = if limit == 0 { usize::MAX } else { usize::try_from(limit).unwrap_or(usize::MAX) };
         let shown = |entry: &autoradio_machine::AuditEntry| {
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_plain() {
+    fn names_with_spaces_or_colons_are_rejected() {
         assert!(check_name("anna@example.org").is_ok());
         for bad in ["", "a b", "a:b", "a\n", &"x".repeat(65)] {
             assert!(check_name(bad).is_err(), "{bad:?}");
@@ -179,5 +179,3 @@ mod tests {
         machine.apply(2, &Command::Auth(again)).result.unwrap();
     }
 }
-
-//~ names_are_plain>names_with_spaces_or_colons_are_rejected

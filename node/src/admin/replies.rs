@@ -6,14 +6,14 @@ use autoradio_http::status_json::unreached_by;
 use autoradio_machine::{Member, Mount, MountName, hex_id};
 use autoradio_placement::{
     ClusterView,
-    balance::{Explained, explain},
+    balance::{NodeRating, explain},
     fitness::is_alive,
     health::{health, without_majority},
     label::{compare_names, node_label, sorted_labels},
     link::{self, peer_status},
-    log_holders::{Held, Logs},
+    log_holders::{LogHolders, NodeLog},
     playing::{Playing, playing},
-    reach::{Closed, closed},
+    reach::{BlockedPort, find_blocked},
 };
 use autoradio_proto::admin::{self as wire, ExplainRouteReply, MountInfo, NodeInfo, RouteInfo, StatusReply};
 
@@ -21,7 +21,7 @@ use super::settings;
 
 /// The status of the whole cluster.
 pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
-    let (health, closed) = (health(view), closed(view));
+    let (health, closed) = (health(view), find_blocked(view));
     let link_problems = link::problems(view, &closed);
     let mut members: Vec<_> = view.catalog.members.values().collect();
     // The store orders members by id, which is meaningless to a reader.
@@ -31,9 +31,9 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
         domain: view.settings.domain.clone(),
         nodes: members.into_iter().map(|member| node(view, &closed, &link_problems, member)).collect(),
         mounts: mounts(view),
-        health: health.word.to_string(),
+        health: health.status.to_string(),
         quorum: view.quorum,
-        can_lose: u32::try_from(health.survival.can_lose).unwrap_or(u32::MAX),
+        can_lose: u32::try_from(health.fault_tolerance.can_lose).unwrap_or(u32::MAX),
         voters: u32::try_from(view.voters.len()).unwrap_or(u32::MAX),
         answered_by: node_label(view, view.me),
         revision: view.catalog.revision,
@@ -44,13 +44,13 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
 
 /// All mounts, sorted by name.
 pub(super) fn mounts(view: &ClusterView) -> Vec<MountInfo> {
-    let logs = Logs::of(view);
+    let logs = LogHolders::of(view);
     view.catalog.mounts.iter().map(|(name, mount)| self::mount(view, &logs, name, mount)).collect()
 }
 
-fn node(view: &ClusterView, closed: &[Closed], link_problems: &[link::Problem], member: &Member) -> NodeInfo {
-    let heard = view.loads.get(&member.id);
-    let load = heard.map(|heard| heard.load.clone()).unwrap_or_default();
+fn node(view: &ClusterView, closed: &[BlockedPort], link_problems: &[link::Problem], member: &Member) -> NodeInfo {
+    let report = view.loads.get(&member.id);
+    let load = report.map(|report| report.load.clone()).unwrap_or_default();
     let state = match (is_alive(view, member.id), member.drained) {
         (false, _) => "silent",
         (true, true) => "drained",
@@ -84,7 +84,7 @@ fn node(view: &ClusterView, closed: &[Closed], link_problems: &[link::Problem], 
         uptime_s: load.uptime_s,
         peer_urls: member.peer_urls.clone(),
         public_ips: member.public.ips.iter().map(ToString::to_string).collect(),
-        heard_ms: heard.map(|heard| heard.age_ms),
+        heard_ms: report.map(|report| report.age_ms),
         url: base_url(member),
         unreached_by: unreached_by(view, closed, member.id),
         rtt_ms: link.map(|link| link.rtt_ms),
@@ -96,36 +96,40 @@ fn node(view: &ClusterView, closed: &[Closed], link_problems: &[link::Problem], 
 }
 
 /// The state and settings of one mount.
-pub(super) fn mount(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount: &Mount) -> MountInfo {
+pub(super) fn mount(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mount: &Mount) -> MountInfo {
     let claim = view.catalog.origins.get(name);
     let (fallback, source) = match claim.map(|claim| &claim.origin) {
         Some(origin) if origin.is_fallback() => (Some(origin), None),
         source => (None, source),
     };
-    let held = || logs.of_mount(name).iter();
-    let at_origin = claim.and_then(|claim| logs.on(name, claim.origin.node)).cloned().unwrap_or_default();
-    let is_copy = |(id, log): &&Held<'_>| log.live && claim.is_none_or(|claim| claim.origin.node != *id);
+    let holders = || logs.of_mount(name).iter();
+    let origin_log = claim.and_then(|claim| logs.on(name, claim.origin.node)).cloned().unwrap_or_default();
+    let is_copy = |(id, log): &&NodeLog<'_>| log.live && claim.is_none_or(|claim| claim.origin.node != *id);
     let urls = urls(view, name);
-    let comes_in = |epoch| held().any(|(_, log)| log.live && log.epoch >= epoch);
+    let receives_audio = |epoch| holders().any(|(_, log)| log.live && log.epoch >= epoch);
     MountInfo {
-        waiting: claim.is_some_and(|claim| !comes_in(claim.epoch)),
+        waiting: claim.is_some_and(|claim| !receives_audio(claim.epoch)),
         name: name.to_string(),
         username: mount.username.clone(),
         origin: claim.map(|claim| node_label(view, claim.origin.node)).unwrap_or_default(),
         epoch: claim.map_or(0, |claim| claim.epoch),
-        codec: at_origin.codec,
+        codec: origin_log.codec,
         content_type: claim.map(|claim| logs.content_type(name, claim).to_owned()).unwrap_or_default(),
-        bitrate_bits_per_s: at_origin.bitrate_bits_per_s,
-        listeners: held().map(|(_, log)| log.listeners).fold(0, u32::saturating_add),
-        title: at_origin.title.text().to_owned(),
+        bitrate_bits_per_s: origin_log.bitrate_bits_per_s,
+        listeners: holders().map(|(_, log)| log.listeners).fold(0, u32::saturating_add),
+        title: origin_log.title.text().to_owned(),
         source: source.map(|origin| origin.source.clone()).unwrap_or_default(),
         user_agent: source.map(|origin| origin.user_agent.clone()).unwrap_or_default(),
         dj: source.map(|origin| origin.dj.clone()).unwrap_or_default(),
         fallback: fallback.map(|origin| origin.user_agent.clone()).unwrap_or_default(),
         settings: Some(settings::to_wire(mount)),
-        followers: sorted_labels(view, held().filter(is_copy).map(|(id, _)| *id)),
+        followers: sorted_labels(view, holders().filter(is_copy).map(|(id, _)| *id)),
         source_url: urls.first().cloned().unwrap_or_default(),
-        node_url: view.settings.domain().and_then(|_| fronts(view).next()).map_or_else(String::new, at_node(name)),
+        node_url: view
+            .settings
+            .domain()
+            .and_then(|_| http_members(view).next())
+            .map_or_else(String::new, url_at_node(name)),
         listen_urls: urls,
         playing: Some(playing_to_wire(playing(view, logs, name, mount))),
     }
@@ -147,14 +151,14 @@ fn playing_to_wire(playing: Playing) -> wire::Playing {
 /// Explains to which nodes a listener at `ip` would be sent.
 pub(super) fn route(view: &ClusterView, ip: IpAddr, mount: &MountName) -> ExplainRouteReply {
     let policy = &view.settings.lb_policy;
-    let is_alike = |member: &Arc<Member>| member.public.ips.iter().any(|own| own.is_ipv4() == ip.is_ipv4());
-    let info = |node: Explained| RouteInfo {
+    let has_same_ip_family = |member: &Arc<Member>| member.public.ips.iter().any(|own| own.is_ipv4() == ip.is_ipv4());
+    let info = |node: NodeRating| RouteInfo {
         node: node_label(view, node.node),
-        unfit: node.unfit.map(|unfit| unfit.to_string()).unwrap_or_default(),
+        unfit: node.ineligible.map(|unfit| unfit.to_string()).unwrap_or_default(),
         has_log: node.has_log,
         score: u32::try_from(node.score_percent).unwrap_or(u32::MAX),
         share: node.share_percent,
-        reachable: view.catalog.members.get(&node.node).is_some_and(is_alike),
+        reachable: view.catalog.members.get(&node.node).is_some_and(has_same_ip_family),
     };
     let mut nodes: Vec<_> = explain(view, policy, mount).into_iter().map(info).collect();
     nodes.sort_by(|a, b| compare_names(&a.node, &b.node));
@@ -162,11 +166,11 @@ pub(super) fn route(view: &ClusterView, ip: IpAddr, mount: &MountName) -> Explai
 }
 
 /// The members that have published an HTTP port.
-fn fronts(view: &ClusterView) -> impl Iterator<Item = &Arc<Member>> {
+fn http_members(view: &ClusterView) -> impl Iterator<Item = &Arc<Member>> {
     view.catalog.members.values().filter(|member| member.public.http_port != 0)
 }
 
-fn at_node(name: &MountName) -> impl Fn(&Arc<Member>) -> String {
+fn url_at_node(name: &MountName) -> impl Fn(&Arc<Member>) -> String {
     move |member| format!("{}{name}", base_url(member))
 }
 
@@ -175,10 +179,10 @@ fn urls(view: &ClusterView, name: &MountName) -> Vec<String> {
     match view.settings.domain() {
         Some(domain) => {
             // The domain only works if all nodes use the same port, so any node's port will do.
-            let port = fronts(view).map(|member| member.public.http_port).next().unwrap_or(80);
+            let port = http_members(view).map(|member| member.public.http_port).next().unwrap_or(80);
             vec![format!("{}{name}", http_url(domain, port))]
         }
-        None => fronts(view).map(at_node(name)).collect(),
+        None => http_members(view).map(url_at_node(name)).collect(),
     }
 }
 
@@ -202,5 +206,3 @@ fn http_url(host: &str, port: u16) -> String {
 #[cfg(test)]
 #[path = "replies_tests.rs"]
 mod tests;
-
-//~ heard>report held>holders comes_in>receives_audio is_alike>has_same_ip_family fronts>http_members at_node>url_at_node at_origin>origin_log

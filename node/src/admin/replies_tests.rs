@@ -1,7 +1,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_machine::{Catalog, Claim, Origin, PublicFace, SharedMap};
-use autoradio_placement::{Heard, Load, MountLoad, settings::ClusterSettings};
+use autoradio_placement::{Load, LoadReport, MountLoad, settings::ClusterSettings};
 
 use super::*;
 
@@ -19,9 +19,9 @@ fn view() -> (ClusterView, MountName, Mount) {
         (id, Arc::new(Member { id, name: format!("host{id}"), client_urls, public, ..Member::default() }))
     };
     let log = |listeners| MountLoad { live: true, epoch: 7, listeners, title: "Song".into(), ..MountLoad::default() };
-    let heard = |id: u64, age_ms, listeners| {
+    let report = |id: u64, age_ms, listeners| {
         let mounts = BTreeMap::from([(name.clone(), log(listeners))]);
-        (id, Heard { age_ms, load: Arc::new(Load { ready: true, mounts, ..Load::default() }) })
+        (id, LoadReport { age_ms, load: Arc::new(Load { ready: true, mounts, ..Load::default() }) })
     };
     let origin = Origin {
         node: 1,
@@ -42,41 +42,41 @@ fn view() -> (ClusterView, MountName, Mount) {
         settings: Arc::default(),
         acme_challenge: None,
     };
-    let loads = [heard(1, 0, 2), heard(2, 100, 3), heard(3, 60_000, 50)].into();
+    let loads = [report(1, 0, 2), report(2, 100, 3), report(3, 60_000, 50)].into();
     let voters = vec![1, 2, 3];
     let view = ClusterView { me: 2, catalog, leader: Some(1), voters, quorum: true, loads, ..ClusterView::default() };
     (view, name, mount)
 }
 
 #[test]
-fn a_mount_is_shown_with_where_it_is_and_who_hears_it() {
+fn mount_info_has_origin_followers_listeners_and_urls() {
     let (mut view, name, mount) = view();
-    let info = super::mount(&view, &Logs::of(&view), &name, &mount);
+    let info = super::mount(&view, &LogHolders::of(&view), &name, &mount);
     assert_eq!((info.origin.as_str(), info.epoch, info.title.as_str()), ("host1", 7, "Song"));
     assert_eq!(info.listeners, 5, "listeners of an unreachable node must not be counted");
     assert_eq!(info.followers, ["host2"]);
     assert_eq!((info.listen_urls[0].as_str(), info.node_url.as_str()), ("http://192.0.2.1:8080/live.ogg", ""));
     view.settings = Arc::new(ClusterSettings { domain: "radio.example".into(), ..ClusterSettings::default() });
-    let info = super::mount(&view, &Logs::of(&view), &name, &mount);
+    let info = super::mount(&view, &LogHolders::of(&view), &name, &mount);
     assert_eq!(info.listen_urls, ["http://radio.example:8080/live.ogg"]);
     assert_eq!(info.node_url, "http://192.0.2.1:8080/live.ogg", "a domain may not be delegated yet");
 }
 
 /// Regression test: a mount was shown as on air for ten seconds after its encoder's node had died.
 #[test]
-fn a_mount_to_which_nobody_sends_is_not_on_air() {
+fn mount_without_incoming_audio_is_waiting() {
     let (mut view, name, mount) = view();
     let mut waiting = |live| {
-        for heard in view.loads.values_mut() {
-            Arc::make_mut(&mut heard.load).mounts.get_mut(&name).unwrap().live = live;
+        for report in view.loads.values_mut() {
+            Arc::make_mut(&mut report.load).mounts.get_mut(&name).unwrap().live = live;
         }
-        super::mount(&view, &Logs::of(&view), &name, &mount).waiting
+        super::mount(&view, &LogHolders::of(&view), &name, &mount).waiting
     };
     assert!(waiting(false) && !waiting(true));
 }
 
 #[test]
-fn the_status_names_roles_and_what_is_wrong_and_no_secret() {
+fn status_has_roles_and_problems_but_no_secrets() {
     let (view, ..) = view();
     let reply = status(&view, 0xc1);
     let shown: Vec<_> = reply.nodes.iter().map(|n| (n.name.as_str(), n.role.as_str(), n.state.as_str())).collect();
@@ -86,5 +86,3 @@ fn the_status_names_roles_and_what_is_wrong_and_no_secret() {
     assert_eq!((reply.cluster_id.as_str(), reply.answered_by.as_str(), reply.revision), ("c1", "host2", 9));
     assert!(!format!("{reply:?}").contains("secret-hash"));
 }
-
-//~ heard>report a_mount_is_shown_with_where_it_is_and_who_hears_it>mount_info_has_origin_followers_listeners_and_urls a_mount_to_which_nobody_sends_is_not_on_air>mount_without_incoming_audio_is_waiting the_status_names_roles_and_what_is_wrong_and_no_secret>status_has_roles_and_problems_but_no_secrets

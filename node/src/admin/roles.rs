@@ -5,8 +5,8 @@
 //! password hashes. The admin service never shows the hashes.
 
 use autoradio_machine::{
-    Access, AuthCommand, MEMBERS_PREFIX, MOUNTS_PREFIX, Machine, MountName, ORIGINS_PREFIX, Permission, PermissionKind,
-    ROOT, Refusal, User, Who,
+    Access, AuthCommand, CallerIdentity, MEMBERS_PREFIX, MOUNTS_PREFIX, Machine, MountName, ORIGINS_PREFIX, Permission,
+    PermissionKind, ROOT, Refusal, User,
 };
 use bytes::Bytes;
 
@@ -27,7 +27,7 @@ pub(super) enum Role {
 }
 
 /// The range end for a prefix: the first key after all keys that start with it.
-fn end_of(prefix: &[u8]) -> Bytes {
+fn prefix_end(prefix: &[u8]) -> Bytes {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {
         if last < u8::MAX {
@@ -40,11 +40,11 @@ fn end_of(prefix: &[u8]) -> Bytes {
 }
 
 fn below(kind: PermissionKind, prefix: &str) -> Permission {
-    Permission { kind, key: Bytes::copy_from_slice(prefix.as_bytes()), range_end: end_of(prefix.as_bytes()) }
+    Permission { kind, key: Bytes::copy_from_slice(prefix.as_bytes()), range_end: prefix_end(prefix.as_bytes()) }
 }
 
 /// The key prefixes that a viewer may read: members and origins.
-fn seen() -> [String; 2] {
+fn viewer_prefixes() -> [String; 2] {
     [MEMBERS_PREFIX.trim_end_matches('/').to_owned() + "/", ORIGINS_PREFIX.to_owned() + "/"]
 }
 
@@ -71,7 +71,7 @@ impl Role {
     }
 
     fn permissions(&self) -> Vec<Permission> {
-        let mut all: Vec<_> = seen().iter().map(|prefix| below(PermissionKind::Read, prefix)).collect();
+        let mut all: Vec<_> = viewer_prefixes().iter().map(|prefix| below(PermissionKind::Read, prefix)).collect();
         match self {
             // The root role needs no permissions.
             Self::Owner => all.clear(),
@@ -84,7 +84,7 @@ impl Role {
     }
 
     /// The commands that grant this role to a new user. They create the role if it is missing.
-    pub(super) fn give(&self, machine: &Machine, user: &str) -> Vec<AuthCommand> {
+    pub(super) fn grant_commands(&self, machine: &Machine, user: &str) -> Vec<AuthCommand> {
         let role = self.name();
         let mut commands = Vec::new();
         if *self != Self::Owner {
@@ -128,10 +128,10 @@ fn check_prefix(prefix: &str) -> Result<(), String> {
 }
 
 /// Rejects a caller who may not view the cluster.
-pub(super) fn permit_view(machine: &Machine, who: &Who) -> Result<(), Refusal> {
-    let prefixes = seen();
+pub(super) fn permit_view(machine: &Machine, who: &CallerIdentity) -> Result<(), Refusal> {
+    let prefixes = viewer_prefixes();
     prefixes.iter().try_for_each(|prefix| {
-        let end = end_of(prefix.as_bytes());
+        let end = prefix_end(prefix.as_bytes());
         machine.permit(who, Access::Read(prefix.as_bytes(), &end))
     })
 }
@@ -142,21 +142,21 @@ mod tests {
 
     use super::*;
 
-    fn machine(role: &Role) -> (Machine, Who) {
+    fn machine(role: &Role) -> (Machine, CallerIdentity) {
         let mut machine = Machine::default();
         let add = |name: &str| AuthCommand::UserAdd { name: name.into(), password_hash: None };
         let mut commands =
             vec![add("root"), AuthCommand::UserGrant { user: "root".into(), role: ROOT.into() }, add("u")];
-        commands.extend(role.give(&machine, "u"));
+        commands.extend(role.grant_commands(&machine, "u"));
         commands.push(AuthCommand::Enable);
         for command in commands {
             machine.apply(1, &Command::Auth(command)).result.expect("the command is accepted");
         }
-        let who = Who::User { name: "u".into(), auth_revision: machine.auth_revision() };
+        let who = CallerIdentity::User { name: "u".into(), auth_revision: machine.auth_revision() };
         (machine, who)
     }
 
-    fn writes(machine: &Machine, who: &Who, key: &str) -> bool {
+    fn writes(machine: &Machine, who: &CallerIdentity, key: &str) -> bool {
         machine.permit(who, Access::Write(key.as_bytes(), b"")).is_ok()
     }
 
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_viewer_sees_and_changes_nothing_and_an_owner_may_everything() {
+    fn viewer_is_read_only_and_owner_may_do_everything() {
         let (viewer, who) = machine(&Role::Viewer);
         assert!(permit_view(&viewer, &who).is_ok() && !writes(&viewer, &who, "autoradio/mounts/a"));
         assert!(
@@ -186,11 +186,11 @@ mod tests {
         let (owner, who) = machine(&Role::Owner);
         assert!(permit_view(&owner, &who).is_ok() && writes(&owner, &who, "x"));
         assert!(owner.permit(&who, Access::Root).is_ok());
-        assert!(permit_view(&owner, &Who::Nobody).is_err());
+        assert!(permit_view(&owner, &CallerIdentity::Nobody).is_err());
     }
 
     #[test]
-    fn roles_are_read_and_nonsense_is_refused() {
+    fn roles_are_parsed_and_invalid_ones_rejected() {
         assert_eq!(Role::parse("owner", ""), Ok(Role::Owner));
         assert_eq!(Role::parse("operator", "/"), Ok(Role::Operator("/".into())));
         assert_eq!(Role::parse("operator", "/dj"), Ok(Role::Operator("/dj".into())));
@@ -203,10 +203,8 @@ mod tests {
 
     #[test]
     fn a_prefix_ends_where_the_next_one_begins() {
-        assert_eq!(end_of(b"a/"), "a0");
-        assert_eq!(end_of(b"a\xff"), "b");
-        assert_eq!(end_of(b"\xff"), "\0");
+        assert_eq!(prefix_end(b"a/"), "a0");
+        assert_eq!(prefix_end(b"a\xff"), "b");
+        assert_eq!(prefix_end(b"\xff"), "\0");
     }
 }
-
-//~ seen>viewer_prefixes give>grant_commands end_of>prefix_end a_viewer_sees_and_changes_nothing_and_an_owner_may_everything>viewer_is_read_only_and_owner_may_do_everything roles_are_read_and_nonsense_is_refused>roles_are_parsed_and_invalid_ones_rejected

@@ -1,10 +1,10 @@
 //! The calls of the Admin service.
 
-use autoradio_cluster::{caller::Asker, password};
+use autoradio_cluster::{caller::Requester, password};
 use autoradio_http::hls::rules as hls;
 use autoradio_icy::alias;
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
-use autoradio_placement::{ClusterView, fallback, log_holders::Logs, transcode};
+use autoradio_placement::{ClusterView, fallback, log_holders::LogHolders, transcode};
 use autoradio_proto::admin::{
     CreateDjRequest, CreateMountReply, CreateMountRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply,
     DeleteFileRequest, DeleteMountReply, DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply,
@@ -21,18 +21,18 @@ use super::{
     cluster_settings, djs,
     error::{from_raft, from_refusal},
     files, mounts,
-    no_node::{Presence, ready},
+    no_node::{NodeState, ready},
     replies, roles, settings,
 };
 use crate::context::Context;
 
 /// radioctl's service.
 pub struct AdminService {
-    context: watch::Receiver<Presence>,
+    context: watch::Receiver<NodeState>,
 }
 
 impl AdminService {
-    pub(super) fn new(context: watch::Receiver<Presence>) -> Self {
+    pub(super) fn new(context: watch::Receiver<NodeState>) -> Self {
         Self { context }
     }
 
@@ -42,7 +42,7 @@ impl AdminService {
 
     /// Returns the node's context if the caller may view the cluster. Uses local state, so it also works without a
     /// majority.
-    pub(super) async fn for_viewer(&self, asker: &Asker) -> Result<Context, Status> {
+    pub(super) async fn for_viewer(&self, asker: &Requester) -> Result<Context, Status> {
         let context = self.context()?;
         context.raft.read_as(asker, roles::permit_view).await.map_err(|refusal| from_refusal(&refusal))?;
         Ok(context)
@@ -50,7 +50,7 @@ impl AdminService {
 
     /// Returns the node's context if the caller may change this mount. This rejects other callers before any work is
     /// done.
-    async fn for_mount(&self, asker: &Asker, name: &MountName) -> Result<Context, Status> {
+    async fn for_mount(&self, asker: &Requester, name: &MountName) -> Result<Context, Status> {
         let (context, key) = (self.context()?, name.key());
         let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Write(&key, b""))).await;
         permitted.map_err(|refusal| from_refusal(&refusal))?;
@@ -58,7 +58,7 @@ impl AdminService {
     }
 
     /// Returns the node's context if the caller is an owner.
-    pub(super) async fn for_owner(&self, asker: &Asker) -> Result<Context, Status> {
+    pub(super) async fn for_owner(&self, asker: &Requester) -> Result<Context, Status> {
         let context = self.context()?;
         let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Root)).await;
         permitted.map_err(|refusal| from_refusal(&refusal))?;
@@ -79,7 +79,7 @@ pub(super) fn parse(name: &str) -> Result<MountName, Status> {
 
 fn info(context: &Context, name: &MountName, mount: &Mount) -> MountInfo {
     let view = view_now(context);
-    replies::mount(&view, &Logs::of(&view), name, mount)
+    replies::mount(&view, &LogHolders::of(&view), name, mount)
 }
 
 /// Finds a node by name or id.
@@ -92,19 +92,19 @@ fn find_node(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
 #[tonic::async_trait]
 impl Admin for AdminService {
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusReply>, Status> {
-        let context = self.for_viewer(&Asker::of(&request)).await?;
+        let context = self.for_viewer(&Requester::of(&request)).await?;
         let view = view_now(&context);
         Ok(Response::new(replies::status(&view, context.raft.cluster_id())))
     }
 
     async fn list_mounts(&self, request: Request<ListMountsRequest>) -> Result<Response<ListMountsReply>, Status> {
-        let context = self.for_viewer(&Asker::of(&request)).await?;
+        let context = self.for_viewer(&Requester::of(&request)).await?;
         let mounts = replies::mounts(&view_now(&context));
         Ok(Response::new(ListMountsReply { mounts }))
     }
 
     async fn get_mount(&self, request: Request<GetMountRequest>) -> Result<Response<MountInfo>, Status> {
-        let context = self.for_viewer(&Asker::of(&request)).await?;
+        let context = self.for_viewer(&Requester::of(&request)).await?;
         let name = parse(&request.into_inner().name)?;
         // It is a status view, so a node without a majority answers from its last known configuration.
         let known = context.raft.catalog().mounts.get(&name).cloned();
@@ -116,10 +116,10 @@ impl Admin for AdminService {
     }
 
     async fn create_mount(&self, request: Request<CreateMountRequest>) -> Result<Response<CreateMountReply>, Status> {
-        let (asker, request) = (Asker::of(&request), request.into_inner());
+        let (asker, request) = (Requester::of(&request), request.into_inner());
         let name = parse(&request.name)?;
         let context = self.for_mount(&asker, &name).await?;
-        let username = if request.username.is_empty() { settings::USERNAME.into() } else { request.username };
+        let username = if request.username.is_empty() { settings::DEFAULT_USERNAME.into() } else { request.username };
         settings::check_username(&username).map_err(Status::invalid_argument)?;
         let mut mount = settings::new_mount(username, String::new());
         settings::apply(&mut mount, request.settings.unwrap_or_default()).map_err(Status::invalid_argument)?;
@@ -129,14 +129,14 @@ impl Admin for AdminService {
         transcode::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         hls::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
-        let (password, password_hash) = password::make()?;
+        let (password, password_hash) = password::generate()?;
         mount.password_hash = password_hash;
         mounts::create(&context.raft, &asker, &name, &mount).await?;
         Ok(Response::new(CreateMountReply { mount: Some(info(&context, &name, &mount)), password }))
     }
 
     async fn edit_mount(&self, request: Request<EditMountRequest>) -> Result<Response<MountInfo>, Status> {
-        let asker = Asker::of(&request);
+        let asker = Requester::of(&request);
         let EditMountRequest { name, settings, username, clear } = request.into_inner();
         let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
@@ -148,7 +148,7 @@ impl Admin for AdminService {
             if let Some(username) = &username {
                 settings::check_username(username)?;
                 mount.username.clone_from(username);
-                mount.check_programme()?;
+                mount.check_settings()?;
             }
             settings::apply(mount, settings.clone())?;
             alias::check_sid(&context.raft.catalog(), &name, mount)?;
@@ -169,7 +169,7 @@ impl Admin for AdminService {
     }
 
     async fn delete_mount(&self, request: Request<DeleteMountRequest>) -> Result<Response<DeleteMountReply>, Status> {
-        let (asker, name) = (Asker::of(&request), parse(&request.into_inner().name)?);
+        let (asker, name) = (Requester::of(&request), parse(&request.into_inner().name)?);
         let context = self.for_mount(&asker, &name).await?;
         mounts::delete(&context.raft, &asker, &name).await?;
         Ok(Response::new(DeleteMountReply {}))
@@ -179,9 +179,9 @@ impl Admin for AdminService {
         &self,
         request: Request<ResetPasswordRequest>,
     ) -> Result<Response<CreateMountReply>, Status> {
-        let (asker, name) = (Asker::of(&request), parse(&request.into_inner().name)?);
+        let (asker, name) = (Requester::of(&request), parse(&request.into_inner().name)?);
         let context = self.for_mount(&asker, &name).await?;
-        let (password, hash) = password::make()?;
+        let (password, hash) = password::generate()?;
         let mount = mounts::change(&context.raft, &asker, &name, |mount| {
             mount.password_hash.clone_from(&hash);
             // Also disconnects sources that logged in with the old password.
@@ -193,7 +193,7 @@ impl Admin for AdminService {
     }
 
     async fn set_drained(&self, request: Request<SetDrainedRequest>) -> Result<Response<SetDrainedReply>, Status> {
-        let (asker, request) = (Asker::of(&request), request.into_inner());
+        let (asker, request) = (Requester::of(&request), request.into_inner());
         let context = self.for_viewer(&asker).await?;
         let id = find_node(&view_now(&context), &request.node)?;
         let update = MemberUpdate { id, drained: Some(request.drained), ..MemberUpdate::default() };
@@ -202,7 +202,7 @@ impl Admin for AdminService {
     }
 
     async fn create_dj(&self, request: Request<CreateDjRequest>) -> Result<Response<DjReply>, Status> {
-        let (asker, CreateDjRequest { mount: name, dj }) = (Asker::of(&request), request.into_inner());
+        let (asker, CreateDjRequest { mount: name, dj }) = (Requester::of(&request), request.into_inner());
         let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
         let (dj, mount, password) = djs::create(&context.raft, &asker, &name, dj.unwrap_or_default()).await?;
@@ -210,14 +210,14 @@ impl Admin for AdminService {
     }
 
     async fn list_djs(&self, request: Request<ListDjsRequest>) -> Result<Response<ListDjsReply>, Status> {
-        let context = self.for_viewer(&Asker::of(&request)).await?;
+        let context = self.for_viewer(&Requester::of(&request)).await?;
         let name = parse(&request.into_inner().mount)?;
         let (mount, _) = mounts::get(&context.raft, &name).await?;
         Ok(Response::new(ListDjsReply { djs: djs::list(&view_now(&context), &name, &mount) }))
     }
 
     async fn delete_dj(&self, request: Request<DeleteDjRequest>) -> Result<Response<DeleteDjReply>, Status> {
-        let (asker, DeleteDjRequest { mount, name: dj }) = (Asker::of(&request), request.into_inner());
+        let (asker, DeleteDjRequest { mount, name: dj }) = (Requester::of(&request), request.into_inner());
         let name = parse(&mount)?;
         let context = self.for_mount(&asker, &name).await?;
         djs::delete(&context.raft, &asker, &name, &dj).await?;
@@ -225,32 +225,32 @@ impl Admin for AdminService {
     }
 
     async fn kick_source(&self, request: Request<KickSourceRequest>) -> Result<Response<KickSourceReply>, Status> {
-        let (asker, name) = (Asker::of(&request), parse(&request.into_inner().mount)?);
+        let (asker, name) = (Requester::of(&request), parse(&request.into_inner().mount)?);
         let context = self.for_mount(&asker, &name).await?;
         let source = djs::kick(&context.raft, &asker, &name).await?;
         Ok(Response::new(KickSourceReply { source }))
     }
 
     async fn take_over(&self, request: Request<TakeOverRequest>) -> Result<Response<TakeOverReply>, Status> {
-        let (asker, TakeOverRequest { mount, user }) = (Asker::of(&request), request.into_inner());
+        let (asker, TakeOverRequest { mount, user }) = (Requester::of(&request), request.into_inner());
         let name = parse(&mount)?;
         djs::take_over(&self.for_mount(&asker, &name).await?.raft, &asker, &name, &user).await?;
         Ok(Response::new(TakeOverReply { open_ms: Takeover::OPEN_MS }))
     }
 
     async fn put_file(&self, request: Request<PutFileRequest>) -> Result<Response<PutFileReply>, Status> {
-        let asker = Asker::of(&request);
+        let asker = Requester::of(&request);
         let upload = files::put(&self.for_owner(&asker).await?.raft, &asker, request.into_inner()).await?;
         Ok(Response::new(PutFileReply { upload }))
     }
 
     async fn list_files(&self, request: Request<ListFilesRequest>) -> Result<Response<ListFilesReply>, Status> {
-        let context = self.for_viewer(&Asker::of(&request)).await?;
+        let context = self.for_viewer(&Requester::of(&request)).await?;
         Ok(Response::new(ListFilesReply { files: context.raft.read(files::list) }))
     }
 
     async fn delete_file(&self, request: Request<DeleteFileRequest>) -> Result<Response<DeleteFileReply>, Status> {
-        let asker = Asker::of(&request);
+        let asker = Requester::of(&request);
         files::delete(&self.for_owner(&asker).await?.raft, &asker, &request.into_inner().name).await?;
         Ok(Response::new(DeleteFileReply {}))
     }
@@ -259,7 +259,7 @@ impl Admin for AdminService {
         &self,
         request: Request<ExplainRouteRequest>,
     ) -> Result<Response<ExplainRouteReply>, Status> {
-        let context = self.for_viewer(&Asker::of(&request)).await?;
+        let context = self.for_viewer(&Requester::of(&request)).await?;
         let ExplainRouteRequest { ip, mount } = request.into_inner();
         let name = parse(&mount)?;
         let ip = ip
@@ -273,12 +273,12 @@ impl Admin for AdminService {
         &self,
         request: Request<ListSettingsRequest>,
     ) -> Result<Response<ListSettingsReply>, Status> {
-        let context = self.for_viewer(&Asker::of(&request)).await?;
+        let context = self.for_viewer(&Requester::of(&request)).await?;
         Ok(Response::new(cluster_settings::list(&context.raft)))
     }
 
     async fn set_setting(&self, request: Request<SetSettingRequest>) -> Result<Response<SettingInfo>, Status> {
-        let (asker, SetSettingRequest { name, value }) = (Asker::of(&request), request.into_inner());
+        let (asker, SetSettingRequest { name, value }) = (Requester::of(&request), request.into_inner());
         let context = self.for_viewer(&asker).await?;
         Ok(Response::new(cluster_settings::set(&context.raft, &asker, &name, &value).await?))
     }

@@ -9,7 +9,7 @@ use serde::{Serialize, de::DeserializeOwned};
 const USERNAME_MAX: usize = 64;
 
 /// The default username, which is also the default in most encoders.
-pub(super) const USERNAME: &str = "source";
+pub(super) const DEFAULT_USERNAME: &str = "source";
 
 /// Stores the settings that are present, after restoring redacted relay URLs and normalizing the charset name.
 pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<(), String> {
@@ -34,8 +34,8 @@ pub(super) fn word(value: &impl Serialize) -> String {
 }
 
 /// Parses a unit enum variant from its serialized name.
-pub(super) fn of_word<T: DeserializeOwned>(word: &str) -> Result<T, String> {
-    serde_json::from_value(word.into()).map_err(|error| error.to_string())
+pub(super) fn parse_variant<T: DeserializeOwned>(variant_name: &str) -> Result<T, String> {
+    serde_json::from_value(variant_name.into()).map_err(|error| error.to_string())
 }
 
 /// A mount with default settings.
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_present_is_changed_and_cleared_is_default() {
+    fn apply_changes_only_given_settings_and_clear_resets_them() {
         let mut mount = new_mount("source".into(), "hash".into());
         let first = MountSettings { burst_ms: Some(2_000), title: Some("One".into()), ..MountSettings::default() };
         apply(&mut mount, first).unwrap();
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_hold_and_nothing_is_changed_then() {
+    fn invalid_settings_leave_the_mount_unchanged() {
         let mut mount = new_mount("source".into(), "hash".into());
         let before = mount.clone();
         for bad in [
@@ -82,5 +82,3 @@ mod tests {
         }
     }
 }
-
-//~ USERNAME>DEFAULT_USERNAME of_word>parse_variant word#1>variant_name only_what_is_present_is_changed_and_cleared_is_default>apply_changes_only_given_settings_and_clear_resets_them bounds_hold_and_nothing_is_changed_then>invalid_settings_leave_the_mount_unchanged

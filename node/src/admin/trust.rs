@@ -2,9 +2,9 @@
 //! gives full control of the cluster.
 
 use autoradio_cluster::{
-    caller::Asker,
+    caller::Requester,
     membership,
-    trust::{JoinToken, TrustError, Wire},
+    trust::{JoinToken, TlsMode, TrustError},
 };
 use autoradio_machine::{Catalog, Command, Member, Token, TokenState, TrustCommand, hex_id};
 use autoradio_proto::admin::{
@@ -18,7 +18,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     error::from_raft,
-    no_node::{Presence, ready},
+    no_node::{NodeState, ready},
 };
 use crate::context::Context;
 
@@ -27,12 +27,12 @@ const TTL_DEFAULT_MS: u64 = 60 * 60 * 1_000;
 
 /// The Trust service. Calls fail while the daemon has no running node.
 #[must_use]
-pub fn trust_service(context: watch::Receiver<Presence>) -> TrustServer<impl Trust> {
+pub fn trust_service(context: watch::Receiver<NodeState>) -> TrustServer<impl Trust> {
     TrustServer::new(Service { context })
 }
 
 struct Service {
-    context: watch::Receiver<Presence>,
+    context: watch::Receiver<NodeState>,
 }
 
 impl Service {
@@ -49,9 +49,10 @@ fn failed(error: &TrustError) -> Status {
 impl Trust for Service {
     async fn create_token(&self, request: Request<CreateTokenRequest>) -> Result<Response<CreateTokenReply>, Status> {
         let context = self.context()?;
-        let asker = Asker::of(&request);
+        let asker = Requester::of(&request);
         let CreateTokenRequest { ttl_ms, learner } = request.into_inner();
-        let credentials = context.peers.keyring().credentials().filter(|_| context.peers.keyring().wire() == Wire::Tls);
+        let credentials =
+            context.peers.keyring().credentials().filter(|_| context.peers.keyring().tls_mode() == TlsMode::Tls);
         let credentials = credentials.ok_or_else(|| {
             let text = "this cluster was created without TLS, so any node can join without a token; to use tokens, first \
             switch to TLS: radioctl cluster secure";
@@ -86,7 +87,7 @@ impl Trust for Service {
 
     async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> Result<Response<RevokeTokenReply>, Status> {
         let context = self.context()?;
-        let (asker, id) = (Asker::of(&request), request.into_inner().id);
+        let (asker, id) = (Requester::of(&request), request.into_inner().id);
         // The full token is accepted too, so that users need not look up its id.
         let number = u64::from_str_radix(id.trim(), 16).ok();
         let number = number.or_else(|| id.parse::<JoinToken>().ok().map(|token| token.id()));
@@ -100,14 +101,14 @@ impl Trust for Service {
     async fn secure(&self, request: Request<SecureRequest>) -> Result<Response<SecureReply>, Status> {
         let context = self.context()?;
         context.raft.barrier().await.map_err(|error| from_raft(&error))?;
-        membership::begin_tls(&context.raft, &Asker::of(&request)).await?;
+        membership::begin_tls(&context.raft, &Requester::of(&request)).await?;
         let catalog = context.raft.catalog();
         let waits = |urls: &[String]| !urls.iter().all(|url| url.starts_with("https://"));
         let waiting: Vec<_> = catalog.members.values().filter(|member| waits(&member.peer_urls)).collect();
-        let unreached = context.peers.doors().unreached();
+        let unreached = context.peers.reachability().unreached();
         let advice = waiting.iter().filter_map(|member| advice(&catalog, member, unreached.contains_key(&member.id)));
         Ok(Response::new(SecureReply {
-            done: context.peers.keyring().wire() == Wire::Tls,
+            done: context.peers.keyring().tls_mode() == TlsMode::Tls,
             advice: advice.collect(),
             waiting_for: waiting.iter().map(|member| membership::label(&catalog, member.id)).collect(),
             members: u32::try_from(catalog.members.len()).unwrap_or(u32::MAX),
@@ -116,14 +117,14 @@ impl Trust for Service {
 }
 
 /// Advice for a member that cannot switch to TLS without an operator's help.
-fn advice(catalog: &Catalog, member: &Member, is_silent: bool) -> Option<String> {
+fn advice(catalog: &Catalog, member: &Member, is_unreachable: bool) -> Option<String> {
     let (who, id) = (membership::label(catalog, member.id), hex_id(member.id));
     if member.client_urls.is_empty() {
         return Some(format!(
             "{who} was added and has never started: start autoradio-node there, or remove it: radioctl node remove {id}"
         ));
     }
-    is_silent.then(|| {
+    is_unreachable.then(|| {
         format!("{who} does not answer: start autoradio-node there, or remove it if it is permanently lost: radioctl node remove {}", shell::quote(&who))
     })
 }
@@ -146,5 +147,3 @@ fn info(id: u64, token: &Token, now_ms: u64) -> TokenInfo {
         left_ms: token.ends_ms.saturating_sub(now_ms),
     }
 }
-
-//~ is_silent>is_unreachable

@@ -215,7 +215,7 @@ pub struct Options {
     pub enable_icecast_proxy: bool,
     /// Storage and membership options.
     #[command(flatten)]
-    pub keeping: KeepingOptions,
+    pub keeping: StorageOptions,
     /// Metrics and access log options.
     #[command(flatten)]
     pub reporting: super::Reporting,
@@ -229,7 +229,7 @@ pub struct Options {
 
 /// Options for the storage quota, compaction, snapshots and membership.
 #[derive(Clone, Debug, Default, Args)]
-pub struct KeepingOptions {
+pub struct StorageOptions {
     /// Store size at which the NOSPACE alarm is raised; 0 means 2 GiB.
     #[arg(long, value_name = "BYTES", default_value_t = 0, allow_negative_numbers = true)]
     pub quota_backend_bytes: i64,
@@ -250,5 +250,3 @@ pub struct KeepingOptions {
     #[arg(long, value_name = "NUMBER", default_value_t = super::retention::NIGHTLY_DEFAULT)]
     pub nightly_snapshots: u32,
 }
-
-//~ KeepingOptions>StorageOptions

@@ -2,7 +2,7 @@
 
 use autoradio_runtime::{
     hardware,
-    open_files::{self, DEFAULT_MAX_CLIENTS, Places},
+    open_files::{self, ConnectionLimits, DEFAULT_MAX_CLIENTS},
 };
 
 use super::args::Options;
@@ -41,7 +41,7 @@ impl Limit {
 
 impl Capacity {
     /// Reads the resources from the system.
-    pub(super) fn look(options: &Options) -> Self {
+    pub(super) fn detect(options: &Options) -> Self {
         let device = options.interface.clone().or_else(hardware::default_device);
         if let Some(missing) = device.as_ref().filter(|device| hardware::sent_bytes(device).is_none()) {
             tracing::warn!("--interface {missing}: no such device; list devices with: ip link");
@@ -69,7 +69,7 @@ impl Capacity {
     pub(super) fn clients(&self, options: &Options) -> Limit {
         let mbit_per_s = u64::from(self.bandwidth(options).value);
         // With very few file descriptors, the other ports get fewer connections, and `ConnectionLimits` reports that.
-        let by_files = self.files.saturating_sub(Places::files_wanted(0)).max(DEFAULT_MAX_CLIENTS.into());
+        let by_files = self.files.saturating_sub(ConnectionLimits::files_wanted(0)).max(DEFAULT_MAX_CLIENTS.into());
         let by_memory =
             |bytes| (bytes / 2 / LISTENER_BYTES, format!("limited by half of {} MiB of memory", bytes >> 20));
         let by_speed = format!("limited by {mbit_per_s} Mbit/s, at {LISTENER_KBIT_PER_S} kbit/s per listener");
@@ -94,15 +94,15 @@ mod tests {
     }
 
     #[test]
-    fn the_scarcest_decides_and_is_named() {
+    fn scarcest_resource_sets_the_limit_and_is_named() {
         for (machine, note) in [
             (machine(Some(100), 8, 1 << 20), "3100: limited by 100 Mbit/s"),
             (machine(None, 1, 1 << 20), "4000: limited by half of 1024 MiB"),
             (machine(None, 8, 4_096), "1000: limited by 4096 open files"),
             (machine(Some(40_000), 64, u64::MAX), "100000: the largest default"),
         ] {
-            let said = machine.clients(&Options::default()).note.unwrap();
-            assert!(said.starts_with(&format!("using --max-clients {note}")), "{said}");
+            let message = machine.clients(&Options::default()).note.unwrap();
+            assert!(message.starts_with(&format!("using --max-clients {note}")), "{message}");
         }
     }
 
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_counts() {
+    fn options_override_the_defaults() {
         let machine = machine(Some(1_000), 1, 1 << 20);
         let with = |max_clients, bwlimit| machine.clients(&Options { max_clients, bwlimit, ..Options::default() });
         assert_eq!((with(Some(50_000), None).value, with(Some(50_000), None).note), (50_000, None));
@@ -122,5 +122,3 @@ mod tests {
         assert_eq!(with(None, Some(0)).value, 4_000, "0 is no limit");
     }
 }
-
-//~ look>detect said>message the_scarcest_decides_and_is_named>scarcest_resource_sets_the_limit_and_is_named what_is_given_counts>options_override_the_defaults

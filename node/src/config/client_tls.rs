@@ -8,9 +8,9 @@ use std::{
 use autoradio_cluster::tls::TlsFiles;
 
 use super::{
-    ConfigError, Facts,
+    ConfigError, HostFacts,
     args::Options,
-    resolve::wrong,
+    resolve::invalid_option,
     urls::{Scheme, listen_urls, urls},
 };
 
@@ -42,7 +42,7 @@ pub struct OwnFiles {
 
 impl OwnFiles {
     /// Checks which of the files exist.
-    pub(super) fn look() -> Self {
+    pub(super) fn detect() -> Self {
         let [ca, cert, key] = OWN_FILES.map(|path| Some(PathBuf::from(path)).filter(|path| path.exists()));
         if cert.is_some() != key.is_some() {
             tracing::warn!("only one of {} and {} exists; ignoring it", OWN_FILES[1], OWN_FILES[2]);
@@ -59,7 +59,7 @@ pub(super) struct Clients {
     pub(super) advertised: Vec<String>,
 }
 
-pub(super) fn resolve(options: &Options, facts: &Facts, peer_ip: IpAddr) -> Result<Clients, ConfigError> {
+pub(super) fn resolve(options: &Options, facts: &HostFacts, peer_ip: IpAddr) -> Result<Clients, ConfigError> {
     let files = files(options, &facts.own_files)?;
     let mut listen = listen_urls(LISTEN, &options.listen_client_urls, &BOTH)?;
     if listen.is_empty() {
@@ -76,7 +76,7 @@ pub(super) fn resolve(options: &Options, facts: &Facts, peer_ip: IpAddr) -> Resu
     }
     let advertised = match urls("advertise-client-urls", &options.advertise_client_urls, &BOTH)? {
         none if none.is_empty() => {
-            listen.iter().map(|(scheme, at)| scheme.of(&told(*at, peer_ip).to_string())).collect()
+            listen.iter().map(|(scheme, at)| scheme.of(&advertised_address(*at, peer_ip).to_string())).collect()
         }
         given => given,
     };
@@ -85,7 +85,7 @@ pub(super) fn resolve(options: &Options, facts: &Facts, peer_ip: IpAddr) -> Resu
 }
 
 /// Replaces a wildcard address, which clients cannot connect to, with the peer address.
-fn told(at: SocketAddr, peer_ip: IpAddr) -> SocketAddr {
+fn advertised_address(at: SocketAddr, peer_ip: IpAddr) -> SocketAddr {
     if at.ip().is_unspecified() { SocketAddr::new(peer_ip, at.port()) } else { at }
 }
 
@@ -95,20 +95,20 @@ fn files(options: &Options, own: &OwnFiles) -> Result<Option<TlsFiles>, ConfigEr
     let given = |path: &Option<PathBuf>| path.clone().filter(|path| !path.as_os_str().is_empty());
     let pair = match (given(&options.cert_file), given(&options.key_file)) {
         (Some(cert), Some(key)) => Some((cert, key)),
-        (Some(cert), None) => return Err(wrong("cert-file", &shown(&cert), "--key-file is also required")),
+        (Some(cert), None) => return Err(invalid_option("cert-file", &shown(&cert), "--key-file is also required")),
         (None, Some(key)) => {
-            return Err(wrong("key-file", &shown(&key), "--cert-file is also required"));
+            return Err(invalid_option("key-file", &shown(&key), "--cert-file is also required"));
         }
         (None, None) => own.pair.clone(),
     };
     let trusted_ca = given(&options.trusted_ca_file).or_else(|| own.ca.clone());
     if options.client_cert_auth && trusted_ca.is_none() {
         let reason = "--trusted-ca-file is required to verify client certificates";
-        return Err(wrong("client-cert-auth", "true", reason));
+        return Err(invalid_option("client-cert-auth", "true", reason));
     }
     if let (Some(ca), None) = (&options.trusted_ca_file, &pair) {
         let reason = "client certificates need TLS: also set --cert-file and --key-file";
-        return Err(wrong("trusted-ca-file", &shown(ca), reason));
+        return Err(invalid_option("trusted-ca-file", &shown(ca), reason));
     }
     Ok(pair.map(|(cert, key)| TlsFiles { cert, key, trusted_ca }))
 }
@@ -116,5 +116,3 @@ fn files(options: &Options, own: &OwnFiles) -> Result<Option<TlsFiles>, ConfigEr
 #[cfg(test)]
 #[path = "client_tls_tests.rs"]
 mod tests;
-
-//~ look>detect told>advertised_address

@@ -5,7 +5,7 @@ const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 1));
 fn resolved(change: impl FnOnce(&mut Options), own: OwnFiles) -> Result<Clients, String> {
     let mut options = Options::default();
     change(&mut options);
-    let facts = Facts { own_files: own, ..Facts::default() };
+    let facts = HostFacts { own_files: own, ..HostFacts::default() };
     resolve(&options, &facts, PEER).map_err(|error| error.to_string())
 }
 
@@ -30,7 +30,7 @@ fn plain_on_loopback_by_default() {
 }
 
 #[test]
-fn schemes_are_told_apart_and_all_addresses_are_told_as_one() {
+fn urls_are_split_by_scheme_and_wildcards_advertise_the_peer_ip() {
     let clients = resolved(
         |options| {
             listen(options, &["http://127.0.0.1:2379", "https://0.0.0.0:2400/"]);
@@ -48,7 +48,7 @@ fn schemes_are_told_apart_and_all_addresses_are_told_as_one() {
 }
 
 #[test]
-fn files_that_are_at_hand_are_used_and_nobody_is_let_in_without_a_certificate() {
+fn detected_files_are_used_and_require_client_certificates() {
     let clients = resolved(|_| {}, own()).unwrap();
     assert_eq!((clients.plain.len(), clients.tls.listen.len()), (0, 1));
     assert_eq!(clients.advertised, ["https://127.0.0.1:2379"]);
@@ -68,13 +68,13 @@ fn files_that_are_at_hand_are_used_and_nobody_is_let_in_without_a_certificate() 
 }
 
 #[test]
-fn without_files_it_is_the_clusters_ca() {
+fn cluster_ca_is_used_without_files() {
     let clients = resolved(|options| listen(options, &["https://192.0.2.1:2379"]), OwnFiles::default()).unwrap();
     assert_eq!(clients.tls, ClientTls { listen: vec!["192.0.2.1:2379".parse().unwrap()], files: None });
 }
 
 #[test]
-fn what_does_not_go_together_is_refused_in_clear_words() {
+fn inconsistent_options_are_rejected() {
     let none = OwnFiles::default;
     let error = |change: &dyn Fn(&mut Options)| resolved(change, none()).unwrap_err();
     insta::assert_snapshot!(
@@ -98,5 +98,3 @@ fn what_does_not_go_together_is_refused_in_clear_words() {
         @r#"--listen-client-urls "https://host:2379": give https://ADDR:PORT with an address of this machine"#
     );
 }
-
-//~ schemes_are_told_apart_and_all_addresses_are_told_as_one>urls_are_split_by_scheme_and_wildcards_advertise_the_peer_ip files_that_are_at_hand_are_used_and_nobody_is_let_in_without_a_certificate>detected_files_are_used_and_require_client_certificates without_files_it_is_the_clusters_ca>cluster_ca_is_used_without_files what_does_not_go_together_is_refused_in_clear_words>inconsistent_options_are_rejected

@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flag_beats_ours_beats_etcds() {
+    fn flag_overrides_autoradio_variable_overrides_etcd_variable() {
         let both = [("AUTORADIO_NAME", "ours"), ("ETCD_NAME", "theirs")];
         assert_eq!(with(&["x", "run", "--name=mine"], &both), ["x", "run", "--name=mine"]);
         assert_eq!(with(&["x", "run", "--name", "mine"], &both), ["x", "run", "--name", "mine"]);
@@ -95,23 +95,21 @@ mod tests {
     }
 
     #[test]
-    fn only_etcds_own_are_read_as_etcds() {
+    fn only_etcd_options_have_etcd_variables() {
         assert_eq!(with(&["x", "run"], &[("ETCD_DOMAIN", "a.example"), ("ETCD_HOLD", "1s")]), ["x", "run"]);
         assert_eq!(with(&["x", "join", "h"], &[("ETCD_DATA_DIR", "/d")]), ["x", "join", "h", "--data-dir=/d"]);
     }
 
     #[test]
-    fn empty_is_none_and_other_commands_take_nothing() {
+    fn empty_variables_and_other_commands_add_nothing() {
         assert_eq!(with(&["x", "run"], &[("AUTORADIO_NAME", " ")]), ["x", "run"]);
         assert_eq!(with(&["x", "version"], &[("AUTORADIO_NAME", "a")]), ["x", "version"]);
     }
 
     #[test]
-    fn the_earlier_systems_domain_variable_is_understood() {
+    fn legacy_domain_variable_is_accepted() {
         for value in ["--domain=radio.example", "--domain radio.example", "radio.example"] {
             assert_eq!(with(&["x", "run"], &[("DOMAIN", value)]), ["x", "run", "--domain=radio.example"]);
         }
     }
 }
-
-//~ a_flag_beats_ours_beats_etcds>flag_overrides_autoradio_variable_overrides_etcd_variable only_etcds_own_are_read_as_etcds>only_etcd_options_have_etcd_variables empty_is_none_and_other_commands_take_nothing>empty_variables_and_other_commands_add_nothing the_earlier_systems_domain_variable_is_understood>legacy_domain_variable_is_accepted

@@ -19,7 +19,7 @@ pub(super) const FILE_BYTES_MAX: u64 = 64 << 10;
 pub struct EnvironmentFiles {
     values: BTreeMap<String, String>,
     /// Warnings about unreadable files and invalid lines.
-    pub complaints: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 impl EnvironmentFiles {
@@ -43,7 +43,7 @@ impl EnvironmentFiles {
     fn add(&mut self, path: &std::path::Path) {
         let text = match input::read_text(path, FILE_BYTES_MAX) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return,
-            Err(error) => return self.complaints.push(format!("cannot read {}: {error}", path.display())),
+            Err(error) => return self.warnings.push(format!("cannot read {}: {error}", path.display())),
             Ok(text) => text,
         };
         let mut own = BTreeMap::new();
@@ -52,7 +52,7 @@ impl EnvironmentFiles {
                 // Within a file the last assignment wins, as in systemd.
                 Ok(Some((name, value))) => drop(own.insert(name, value)),
                 Ok(None) => {}
-                Err(reason) => self.complaints.push(format!("{}:{number}: {reason}", path.display())),
+                Err(reason) => self.warnings.push(format!("{}:{number}: {reason}", path.display())),
             }
         }
         for (name, value) in own {
@@ -67,7 +67,7 @@ fn lines(text: &str) -> Vec<(usize, String)> {
     let mut open = false;
     for (index, line) in text.lines().enumerate() {
         let is_comment = !open && line.trim_start().starts_with(['#', ';']);
-        let (line, goes_on) = match line.strip_suffix('\\') {
+        let (line, continues) = match line.strip_suffix('\\') {
             Some(rest) if !is_comment && !rest.ends_with('\\') => (rest, true),
             _ => (line, false),
         };
@@ -75,7 +75,7 @@ fn lines(text: &str) -> Vec<(usize, String)> {
             Some((_, last)) => last.push_str(line),
             None => whole.push((index + 1, line.to_owned())),
         }
-        open = goes_on;
+        open = continues;
     }
     whole
 }
@@ -89,8 +89,8 @@ fn assignment(line: &str) -> Result<Option<(String, String)>, String> {
     let Some((name, value)) = line.split_once('=') else { return Err("expected NAME=value".into()) };
     // People copy these files from shells and from etcdctl's output.
     let name = name.trim_end().strip_prefix("export ").unwrap_or(name).trim();
-    let fit = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) || !name.chars().all(fit) {
+    let is_name_char = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) || !name.chars().all(is_name_char) {
         return Err(format!("{name:?} is not a valid variable name"));
     }
     Ok(Some((name.to_owned(), unquoted(value.trim())?)))
@@ -108,7 +108,7 @@ fn unquoted(value: &str) -> Result<String, String> {
             (Some('\''), _) => out.push(c),
             // Within double quotes, a backslash escapes only special characters, as in a shell.
             (Some(_), '\\') => match chars.next() {
-                Some(hidden @ ('"' | '\\' | '$' | '`')) => out.push(hidden),
+                Some(escaped @ ('"' | '\\' | '$' | '`')) => out.push(escaped),
                 Some(other) => out.extend(['\\', other]),
                 None => out.push('\\'),
             },
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_assignment_is_left_out_or_complained_of() {
+    fn comments_are_skipped_and_invalid_lines_rejected() {
         assert_eq!((assignment(""), assignment("# A=b"), assignment("; A=b")), (Ok(None), Ok(None), Ok(None)));
         assert!(assignment("A").is_err());
         assert!(assignment("1A=b").is_err());
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_file_and_in_it_the_last_line_is_believed() {
+    fn first_file_and_last_assignment_win() {
         let dir = tempfile::tempdir().unwrap();
         let (first, second) = (dir.path().join("autoradio"), dir.path().join("etcd"));
         std::fs::write(&first, "A=1\nA=2\nnonsense\n").unwrap();
@@ -171,20 +171,18 @@ mod tests {
             (files.get("A").as_deref(), files.get("B").as_deref(), files.get("C")),
             (Some("2"), Some("4"), None)
         );
-        assert_eq!(files.complaints, [format!("{}:3: expected NAME=value", first.display())]);
+        assert_eq!(files.warnings, [format!("{}:3: expected NAME=value", first.display())]);
         let none = EnvironmentFiles::read(|_| Some("none".into()));
         assert_eq!(none, EnvironmentFiles::default());
     }
 
     #[test]
-    fn a_file_that_is_too_large_or_a_folder_is_complained_of() {
+    fn oversized_file_or_directory_causes_a_warning() {
         let dir = tempfile::tempdir().unwrap();
         let large = dir.path().join("large");
         std::fs::write(&large, "#".repeat(usize::try_from(FILE_BYTES_MAX).unwrap() + 1)).unwrap();
         let list = format!("{}:{}", large.display(), dir.path().display());
         let files = EnvironmentFiles::read(|_| Some(list.clone()));
-        assert_eq!(files.complaints.len(), 2, "{:?}", files.complaints);
+        assert_eq!(files.warnings.len(), 2, "{:?}", files.warnings);
     }
 }
-
-//~ complaints>warnings goes_on>continues fit>is_name_char hidden>escaped what_is_no_assignment_is_left_out_or_complained_of>comments_are_skipped_and_invalid_lines_rejected the_first_file_and_in_it_the_last_line_is_believed>first_file_and_last_assignment_win a_file_that_is_too_large_or_a_folder_is_complained_of>oversized_file_or_directory_causes_a_warning

@@ -35,7 +35,7 @@ pub(crate) fn config() -> Config {
         detected: Default::default(),
         heartbeat: Duration::from_millis(250),
         election: (Duration::from_secs(1), Duration::from_secs(2)),
-        level: autoradio_machine::Level::KNOWN,
+        level: autoradio_machine::Level::LATEST,
         keeping: Default::default(),
         reporting: Default::default(),
         client_tls: Default::default(),

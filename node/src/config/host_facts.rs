@@ -8,7 +8,7 @@ use std::{
 
 use autoradio_placement::own_address::is_private;
 use autoradio_runtime::{
-    open_files::{self, Places},
+    open_files::{self, ConnectionLimits},
     socket_unit,
 };
 use socket2::{Domain, Socket, Type};
@@ -21,17 +21,17 @@ use super::{
 };
 
 /// Documentation addresses (RFC 5737, RFC 3849) used to look up the default route. Nothing is sent to them.
-const ELSEWHERE: [IpAddr; 2] =
+const ROUTE_PROBES: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))];
 
 /// How long to wait for an address at boot. DHCP takes a few seconds.
-const NETWORK_PATIENCE: Duration = Duration::from_secs(30);
+const NETWORK_TIMEOUT: Duration = Duration::from_secs(30);
 
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The detected properties of the host.
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
+pub struct HostFacts {
     /// The host name.
     pub host_name: String,
     /// Addresses that the host name resolves to, except loopback addresses.
@@ -52,23 +52,23 @@ pub struct Facts {
     pub activated: Vec<SocketAddr>,
 }
 
-impl Facts {
+impl HostFacts {
     /// Like [`Facts::gather`], but waits for the network. At boot it may come up late, and the node chooses its
     /// advertised and listen addresses only once.
     #[must_use]
     pub fn gather_at_boot(options: &Options) -> Self {
-        let deadline = Instant::now() + NETWORK_PATIENCE;
-        let mut told = false;
+        let deadline = Instant::now() + NETWORK_TIMEOUT;
+        let mut logged = false;
         loop {
             let facts = Self::gather(options);
             if !facts.local_ips.is_empty() || Instant::now() >= deadline {
                 return facts;
             }
-            if !told {
-                told = true;
-                tracing::info!("this machine has no address yet; waiting up to {NETWORK_PATIENCE:?} for the network");
+            if !logged {
+                logged = true;
+                tracing::info!("this machine has no address yet; waiting up to {NETWORK_TIMEOUT:?} for the network");
             }
-            thread::sleep(LOOK_EVERY);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -79,7 +79,7 @@ impl Facts {
         // With `--public-ip`, no DNS lookup is needed.
         let mut host_ips = if options.public_ip.is_empty() { look_up(&host_name) } else { Vec::new() };
         let route_ips: Vec<IpAddr> =
-            ELSEWHERE.into_iter().filter_map(|to| route_to(to, options.interface.as_deref())).collect();
+            ROUTE_PROBES.into_iter().filter_map(|to| route_to(to, options.interface.as_deref())).collect();
         if options.public_ip.is_empty() && route_ips.iter().any(|ip| is_private(*ip)) {
             // The host may be behind NAT.
             let public = public_addresses(&host_name, &host_ips, &options.data_dir);
@@ -87,24 +87,24 @@ impl Facts {
             host_ips.extend(public);
         }
         let candidates = options.public_ip.iter().chain(&options.peer_ip).chain(&host_ips).chain(&route_ips);
-        let is_here = |ip: &IpAddr| UdpSocket::bind((*ip, 0)).is_ok();
-        let mut local_ips: Vec<IpAddr> = candidates.copied().filter(is_here).collect();
+        let is_local = |ip: &IpAddr| UdpSocket::bind((*ip, 0)).is_ok();
+        let mut local_ips: Vec<IpAddr> = candidates.copied().filter(is_local).collect();
         if local_ips.is_empty() && !options.public_ip.is_empty() {
             // The host is behind NAT, on a network without a default route.
-            local_ips = look_up(&host_name).into_iter().filter(is_here).collect();
+            local_ips = look_up(&host_name).into_iter().filter(is_local).collect();
         }
         local_ips.sort();
         local_ips.dedup();
         let ipv6 = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).is_ok();
-        let (capacity, activated) = (Capacity::look(options), socket_unit::addresses());
-        let open_files = open_files::raise(Places::files_useful(capacity.clients(options).value));
+        let (capacity, activated) = (Capacity::detect(options), socket_unit::addresses());
+        let open_files = open_files::raise(ConnectionLimits::files_useful(capacity.clients(options).value));
         Self {
             host_name,
             host_ips,
             route_ips,
             local_ips,
             ipv6,
-            own_files: OwnFiles::look(),
+            own_files: OwnFiles::detect(),
             open_files,
             capacity,
             activated,
@@ -125,5 +125,3 @@ fn route_to(to: IpAddr, interface: Option<&str>) -> Option<IpAddr> {
     let usable = !from.is_loopback() && !from.is_unspecified();
     usable.then_some(from)
 }
-
-//~ Facts>HostFacts ELSEWHERE>ROUTE_PROBES NETWORK_PATIENCE>NETWORK_TIMEOUT LOOK_EVERY>POLL_INTERVAL told>logged is_here>is_local

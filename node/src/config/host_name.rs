@@ -15,28 +15,30 @@ use std::{
 use autoradio_placement::own_address::is_private;
 
 /// Timeout for a lookup. An unresponsive name server would otherwise take 30 seconds.
-const RESOLVER_LIMIT: Duration = Duration::from_secs(5);
+const RESOLVER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// File in the data directory that caches the host name and its last known public addresses.
-const REMEMBERED: &str = "public-addresses";
+const CACHE_FILE: &str = "public-addresses";
 
 /// The addresses of a name, without loopback ones.
 pub(super) fn look_up(name: &str) -> Vec<IpAddr> {
-    ask(name, |name| (name, 0).to_socket_addrs().into_iter().flatten().map(|address| address.ip()).collect())
+    resolve_with_timeout(name, |name| {
+        (name, 0).to_socket_addrs().into_iter().flatten().map(|address| address.ip()).collect()
+    })
 }
 
 /// The machine's public addresses according to DNS. `/etc/hosts` is bypassed, because Debian puts 127.0.1.1 there and
 /// clouds put the private address. If DNS returns nothing, as can happen during boot, the cached addresses are used.
 pub(super) fn public_addresses(name: &str, known: &[IpAddr], data_dir: &Path) -> Vec<IpAddr> {
     let public = |ips: &[IpAddr]| ips.iter().copied().filter(|ip| !is_private(*ip)).collect::<Vec<_>>();
-    let found = if public(known).is_empty() { ask(name, in_dns) } else { known.to_vec() };
-    let before = recall(name, data_dir);
+    let found = if public(known).is_empty() { resolve_with_timeout(name, in_dns) } else { known.to_vec() };
+    let before = read_cache(name, data_dir);
     if found.is_empty() {
         return before;
     }
     let found = public(&found);
     if found != before
-        && let Err(error) = remember(name, &found, data_dir)
+        && let Err(error) = write_cache(name, &found, data_dir)
     {
         tracing::debug!(%error, "cannot cache the host name's addresses");
     }
@@ -58,12 +60,12 @@ fn in_dns(name: &str) -> Vec<IpAddr> {
     getent(&["--service=dns", "ahosts", "--", full]).split_whitespace().filter_map(|word| word.parse().ok()).collect()
 }
 
-fn ask(name: &str, resolver: fn(&str) -> Vec<IpAddr>) -> Vec<IpAddr> {
-    let (tell, told) = mpsc::channel();
+fn resolve_with_timeout(name: &str, resolver: fn(&str) -> Vec<IpAddr>) -> Vec<IpAddr> {
+    let (sender, receiver) = mpsc::channel();
     let asked = name.to_owned();
     // A lookup cannot be cancelled. The thread exits when the resolver returns.
-    thread::spawn(move || tell.send(resolver(&asked)));
-    let mut ips = told.recv_timeout(RESOLVER_LIMIT).unwrap_or_else(|_| {
+    thread::spawn(move || sender.send(resolver(&asked)));
+    let mut ips = receiver.recv_timeout(RESOLVER_TIMEOUT).unwrap_or_else(|_| {
         tracing::warn!("the DNS lookup of {name} timed out; set --public-ip to skip it");
         Vec::new()
     });
@@ -72,19 +74,19 @@ fn ask(name: &str, resolver: fn(&str) -> Vec<IpAddr>) -> Vec<IpAddr> {
     ips
 }
 
-fn recall(name: &str, data_dir: &Path) -> Vec<IpAddr> {
-    let text = fs::read_to_string(data_dir.join(REMEMBERED)).unwrap_or_default();
+fn read_cache(name: &str, data_dir: &Path) -> Vec<IpAddr> {
+    let text = fs::read_to_string(data_dir.join(CACHE_FILE)).unwrap_or_default();
     let mut lines = text.lines();
     if lines.next() == Some(name) { lines.filter_map(|line| line.parse().ok()).collect() } else { Vec::new() }
 }
 
-fn remember(name: &str, ips: &[IpAddr], data_dir: &Path) -> io::Result<()> {
+fn write_cache(name: &str, ips: &[IpAddr], data_dir: &Path) -> io::Result<()> {
     let mut file = tempfile::NamedTempFile::new_in(data_dir)?;
     // Root may write the file during `init`, and the service user must be able to read it.
     file.as_file().set_permissions(fs::Permissions::from_mode(0o644))?;
     writeln!(file, "{name}")?;
     ips.iter().try_for_each(|ip| writeln!(file, "{ip}"))?;
-    file.persist(data_dir.join(REMEMBERED)).map(drop).map_err(io::Error::from)
+    file.persist(data_dir.join(CACHE_FILE)).map(drop).map_err(io::Error::from)
 }
 
 #[cfg(test)]
@@ -100,5 +102,3 @@ mod tests {
         assert!(public_addresses("b.invalid", &[], dir.path()).is_empty());
     }
 }
-
-//~ RESOLVER_LIMIT>RESOLVER_TIMEOUT REMEMBERED>CACHE_FILE ask>resolve_with_timeout tell>sender told>receiver recall>read_cache remember>write_cache

@@ -5,9 +5,9 @@ use std::{collections::BTreeSet, net::SocketAddr, path::PathBuf};
 use autoradio_cluster::tls::TlsFiles;
 
 use super::{
-    ConfigError, Facts,
+    ConfigError, HostFacts,
     args::Options,
-    resolve::{activated, addresses, wrong},
+    resolve::{activated, addresses, invalid_option},
 };
 
 const PORT: u16 = 443;
@@ -21,7 +21,7 @@ pub struct Https {
     pub files: Option<TlsFiles>,
 }
 
-pub(super) fn resolve(options: &Options, facts: &Facts, http: &[SocketAddr]) -> Result<Https, ConfigError> {
+pub(super) fn resolve(options: &Options, facts: &HostFacts, http: &[SocketAddr]) -> Result<Https, ConfigError> {
     let listen = match options.https_listen.as_slice() {
         [] => http.iter().map(|http| SocketAddr::new(http.ip(), PORT)).collect::<BTreeSet<_>>().into_iter().collect(),
         [none] if none == "none" => Vec::new(),
@@ -30,9 +30,9 @@ pub(super) fn resolve(options: &Options, facts: &Facts, http: &[SocketAddr]) -> 
     let given = |path: &Option<PathBuf>| path.clone().filter(|path| !path.as_os_str().is_empty());
     let files = match (given(&options.https_cert_file), given(&options.https_key_file)) {
         (Some(cert), Some(key)) => Some(TlsFiles { cert, key, trusted_ca: None }),
-        (Some(_), None) => return Err(wrong("https-cert-file", "", "--https-key-file is also required")),
+        (Some(_), None) => return Err(invalid_option("https-cert-file", "", "--https-key-file is also required")),
         (None, Some(_)) => {
-            return Err(wrong("https-key-file", "", "--https-cert-file is also required"));
+            return Err(invalid_option("https-key-file", "", "--https-cert-file is also required"));
         }
         (None, None) => None,
     };

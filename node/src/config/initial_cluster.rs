@@ -2,9 +2,9 @@
 //! `etcdserver/config.go`), followed by a hint.
 
 use super::{
-    ConfigError, Facts,
+    ConfigError, HostFacts,
     args::Options,
-    resolve::wrong,
+    resolve::invalid_option,
     urls::{Scheme, url},
 };
 
@@ -15,10 +15,11 @@ const OPTION: &str = "initial-cluster";
 pub(super) fn initial_cluster(text: &str) -> Result<Vec<(String, String)>, ConfigError> {
     let mut list: Vec<(String, String)> = Vec::new();
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
-        let (name, at) = part.split_once('=').ok_or_else(|| wrong(OPTION, part, "give name=http://host:2380"))?;
+        let (name, at) =
+            part.split_once('=').ok_or_else(|| invalid_option(OPTION, part, "give name=http://host:2380"))?;
         let at = url(OPTION, at, &[Scheme::Https, Scheme::Http])?;
         if list.iter().any(|(known, known_at)| (known == name && !name.is_empty()) || *known_at == at) {
-            return Err(wrong(OPTION, part, "each name and each URL may be given once"));
+            return Err(invalid_option(OPTION, part, "each name and each URL may be given once"));
         }
         list.push((name.into(), at));
     }
@@ -27,9 +28,9 @@ pub(super) fn initial_cluster(text: &str) -> Result<Vec<(String, String)>, Confi
 
 /// Determines this node's name and peer URLs: from the options, else from the list, else from the host name and the
 /// default URL. etcd environment files often lack `ETCD_NAME`, so the peer URL identifies the entry.
-pub(super) fn own(
+pub(super) fn find_self(
     options: &Options,
-    facts: &Facts,
+    facts: &HostFacts,
     list: &[(String, String)],
     given_urls: Vec<String>,
     default_urls: Vec<String>,
@@ -41,7 +42,11 @@ pub(super) fn own(
     let name = options.name.clone().filter(|name| !name.is_empty()).or(by_url_name).unwrap_or_else(short);
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     if name.is_empty() || name.len() > 63 || !name.chars().all(plain) {
-        return Err(wrong("name", &name, "use 1 to 63 letters, digits, dashes, dots; it is also a name in DNS"));
+        return Err(invalid_option(
+            "name",
+            &name,
+            "use 1 to 63 letters, digits, dashes, dots; it is also a name in DNS",
+        ));
     }
     let by_name = list.iter().find(|(known, _)| *known == name);
     let urls = match (by_name, by_url) {
@@ -53,7 +58,7 @@ pub(super) fn own(
         (Some((_, url)), _) => {
             let given = given_urls.join(",");
             let reason = format!("--initial-cluster has {url} but missing from --initial-advertise-peer-urls={given}");
-            return Err(wrong(OPTION, &format!("{name}={url}"), reason));
+            return Err(invalid_option(OPTION, &format!("{name}={url}"), reason));
         }
         (None, _) => {
             let reason = format!(
@@ -61,7 +66,7 @@ pub(super) fn own(
                  --initial-cluster, nor is {} without another name",
                 known_urls.join(", ")
             );
-            return Err(wrong("name", &name, reason));
+            return Err(invalid_option("name", &name, reason));
         }
     };
     Ok((name, urls))
@@ -70,5 +75,3 @@ pub(super) fn own(
 #[cfg(test)]
 #[path = "initial_cluster_tests.rs"]
 mod tests;
-
-//~ own>find_self

@@ -5,10 +5,10 @@ const LIST: &str = "node1=http://host1:2380,=http://host2:2380,host3=http://host
 /// Name and URLs of a node with this `--name`, these `--initial-advertise-peer-urls` and this list.
 fn find(name: &str, urls: &[&str], list: &str) -> Result<(String, Vec<String>), String> {
     let options = Options { name: Some(name.into()), ..Options::default() };
-    let facts = Facts { host_name: "thishost.example".into(), ..Facts::default() };
+    let facts = HostFacts { host_name: "thishost.example".into(), ..HostFacts::default() };
     let list = initial_cluster(list).map_err(|error| error.to_string())?;
     let urls = urls.iter().map(|url| (*url).to_owned()).collect();
-    own(&options, &facts, &list, urls, vec!["http://192.0.2.1:2380".into()]).map_err(|error| error.to_string())
+    find_self(&options, &facts, &list, urls, vec!["http://192.0.2.1:2380".into()]).map_err(|error| error.to_string())
 }
 
 fn name(name: &str, urls: &[&str], list: &str) -> Result<String, String> {
@@ -16,7 +16,7 @@ fn name(name: &str, urls: &[&str], list: &str) -> Result<String, String> {
 }
 
 #[test]
-fn the_peer_url_tells_the_name() {
+fn peer_url_determines_the_name() {
     assert_eq!(name("", &["http://host1:2380"], LIST).unwrap(), "node1");
     assert_eq!(name("", &["http://host3:2380"], LIST).unwrap(), "host3");
     assert_eq!(name("", &["http://other:2380", "http://host3:2380"], LIST).unwrap(), "host3");
@@ -39,11 +39,11 @@ fn a_name_in_the_list_gives_the_url_where_none_is_given() {
 }
 
 #[test]
-fn what_does_not_fit_is_refused_in_etcds_words() {
-    let stranger = name("", &["http://host9:2380"], LIST).unwrap_err();
+fn mismatches_are_rejected_in_etcd_wording() {
+    let unlisted = name("", &["http://host9:2380"], LIST).unwrap_err();
     assert!(
-        stranger.contains("couldn't find local name \"thishost\" in the initial cluster configuration"),
-        "{stranger}"
+        unlisted.contains("couldn't find local name \"thishost\" in the initial cluster configuration"),
+        "{unlisted}"
     );
     let renamed = name("x", &["http://host1:2380"], LIST).unwrap_err();
     assert!(renamed.contains("couldn't find local name \"x\""), "{renamed}");
@@ -52,5 +52,3 @@ fn what_does_not_fit_is_refused_in_etcds_words() {
         "--initial-cluster has http://host1:2380 but missing from --initial-advertise-peer-urls=http://host9:2380";
     assert!(moved.contains(etcds), "{moved}");
 }
-
-//~ the_peer_url_tells_the_name>peer_url_determines_the_name what_does_not_fit_is_refused_in_etcds_words>mismatches_are_rejected_in_etcd_wording stranger>unlisted

@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Parser;
 
 use super::{
-    Config, EnvironmentFiles, Facts,
+    Config, EnvironmentFiles, HostFacts,
     args::{Cli, CliCommand},
     environment::takes_options,
     raft_timing, resolve, toml_file, with_environment,
@@ -23,7 +23,7 @@ pub struct Layers {
     /// How many of `words` came from the real command line.
     typed: usize,
     /// Warnings about ignored lines in the files.
-    pub complaints: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 impl Layers {
@@ -39,7 +39,7 @@ impl Layers {
     fn of(typed: Vec<String>, variable: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
         let count = typed.len();
         if !takes_options(&typed) {
-            return Ok(Self { words: typed, typed: count, complaints: Vec::new() });
+            return Ok(Self { words: typed, typed: count, warnings: Vec::new() });
         }
         let files = EnvironmentFiles::read(&variable);
         // The directory named in /etc/default/etcd belongs to etcd. A service with its own state directory cannot
@@ -54,7 +54,7 @@ impl Layers {
         Ok(Self {
             words: with_environment(words, |name| file.get(name).cloned()),
             typed: count,
-            complaints: files.complaints.into_iter().chain(timing_complaint).collect(),
+            warnings: files.warnings.into_iter().chain(timing_complaint).collect(),
         })
     }
 
@@ -70,10 +70,10 @@ impl Layers {
 ///
 /// # Errors
 /// The configuration is invalid.
-pub fn read_again() -> Result<Config, String> {
+pub fn reload() -> Result<Config, String> {
     let cli = Cli::try_parse_from(Layers::read()?.words);
     match cli.map_err(|error| error.to_string().lines().next().unwrap_or_default().to_owned())?.command {
-        CliCommand::Run(options) => resolve(&options, &Facts::gather(&options)).map_err(|error| error.to_string()),
+        CliCommand::Run(options) => resolve(&options, &HostFacts::gather(&options)).map_err(|error| error.to_string()),
         _ => Err("only autoradio-node run can reload its configuration".into()),
     }
 }
@@ -96,12 +96,12 @@ mod tests {
         };
         assert_eq!(layers("250", "2500").words[2..], ["--heartbeat-interval=250", "--election-timeout=2500"]);
         for invalid in [layers("250", "1000"), layers("100", "1s"), layers("0", "")] {
-            assert_eq!((invalid.words.len(), invalid.complaints.len()), (2, 1), "{invalid:?}");
+            assert_eq!((invalid.words.len(), invalid.warnings.len()), (2, 1), "{invalid:?}");
         }
     }
 
     #[test]
-    fn flags_beat_the_environment_and_that_the_file() {
+    fn flags_override_environment_which_overrides_the_file() {
         let dir = tempfile::tempdir().unwrap();
         let (defaults, toml) = (dir.path().join("default"), dir.path().join("toml"));
         std::fs::write(&toml, "icecast-port = 1\nname = 'n1'\nmax-clients = 1\nbwlimit = 1").unwrap();
@@ -120,5 +120,3 @@ mod tests {
         assert!(words("x run").is_err() && words("x run --help").is_ok() && words("x version").is_ok());
     }
 }
-
-//~ read_again>reload complaints>warnings flags_beat_the_environment_and_that_the_file>flags_override_environment_which_overrides_the_file

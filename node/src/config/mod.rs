@@ -25,12 +25,12 @@ pub use autoradio_runtime::child::ProgramMode;
 pub use client_tls::ClientTls;
 pub use environment::with_environment;
 pub use files::EnvironmentFiles;
-pub use host_facts::Facts;
+pub use host_facts::HostFacts;
 pub use https::Https;
-pub use layers::{Layers, read_again};
+pub use layers::{Layers, reload};
 pub use reporting::{Addresses, Reporting, Statsd};
 pub use resolve::{ConfigError, resolve};
-pub use retention::Keeping;
+pub use retention::StorageConfig;
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -38,9 +38,9 @@ use std::{
     time::Duration,
 };
 
-use autoradio_cluster::membership::Entry;
+use autoradio_cluster::membership::MemberEntry;
 use autoradio_machine::{Level, PublicFace, Settings};
-use autoradio_runtime::open_files::Places;
+use autoradio_runtime::open_files::ConnectionLimits;
 
 /// etcd's `--initial-cluster-state`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,7 +54,7 @@ pub enum ClusterState {
 
 /// Values that the node detected itself.
 #[derive(Clone, Debug, Default)]
-pub struct Detected {
+pub struct DetectedValues {
     /// The network device whose bandwidth is measured.
     pub device: Option<String>,
     /// Whether neither `--bwlimit` nor the device gave the bandwidth.
@@ -113,11 +113,11 @@ pub struct Config {
     /// Proxies whose forwarding headers are trusted.
     pub trusted_proxies: Vec<autoradio_icy::forwarded::TrustedProxy>,
     /// Connection limits for each kind of connection.
-    pub places: Places,
+    pub places: ConnectionLimits,
     /// Bandwidth in Mbit/s.
     pub bwlimit_mbit_per_s: u32,
     /// Values that the node detected itself.
-    pub detected: Detected,
+    pub detected: DetectedValues,
     /// The interval of the leader's heartbeat (100 ms).
     pub heartbeat: Duration,
     /// Minimum and maximum election timeout on a LAN (500 to 800 ms).
@@ -125,7 +125,7 @@ pub struct Config {
     /// The newest feature level that this node supports. Only tests lower it.
     pub level: Level,
     /// Storage quota, compaction and nightly snapshots.
-    pub keeping: Keeping,
+    pub keeping: StorageConfig,
     /// statsd and the access log.
     pub reporting: Reporting,
     /// TLS settings of the client port.
@@ -144,7 +144,7 @@ impl Config {
             icecast_proxy: self.icecast_proxy,
             max_clients: self.max_clients,
             trusted_proxies: self.trusted_proxies.clone(),
-            places: self.places,
+            connection_limits: self.places,
         }
     }
 
@@ -187,9 +187,9 @@ impl Config {
 
     /// This node's entry in the member list.
     #[must_use]
-    pub fn entry(&self) -> Entry {
+    pub fn entry(&self) -> MemberEntry {
         let icecast_port = if self.icecast == ProgramMode::Off { 0 } else { self.icecast_listen.port() };
-        Entry {
+        MemberEntry {
             name: self.name.clone(),
             peer_urls: self.peer_urls.clone(),
             client_urls: self.client_urls.clone(),
@@ -204,5 +204,3 @@ impl Config {
         }
     }
 }
-
-//~ Detected>DetectedValues

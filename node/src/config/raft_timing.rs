@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_store::Options;
 
-use super::resolve::{ConfigError, wrong};
+use super::resolve::{ConfigError, invalid_option};
 
 /// As in etcd: an election timeout spans at least this many heartbeats.
 const HEARTBEATS_PER_TIMEOUT: u32 = 5;
@@ -34,14 +34,14 @@ pub(super) fn resolve(heartbeat_ms: Option<u32>, election_ms: Option<u32>) -> Re
     let needed = heartbeat * HEARTBEATS_PER_TIMEOUT;
     if heartbeat.is_zero() || needed > ELECTION_MAX {
         let reason = format!("give 1 to {} ms", (ELECTION_MAX / HEARTBEATS_PER_TIMEOUT).as_millis());
-        return Err(wrong("heartbeat-interval", &heartbeat.as_millis().to_string(), reason));
+        return Err(invalid_option("heartbeat-interval", &heartbeat.as_millis().to_string(), reason));
     }
     let election = election_ms.map_or(needed, millis);
     if election < needed || election > ELECTION_MAX {
         let (needed, most) = (needed.as_millis(), ELECTION_MAX.as_millis());
         let reason =
             format!("give {needed} to {most} ms: at least {HEARTBEATS_PER_TIMEOUT} times --heartbeat-interval");
-        return Err(wrong("election-timeout", &election.as_millis().to_string(), reason));
+        return Err(invalid_option("election-timeout", &election.as_millis().to_string(), reason));
     }
     // Leaders of every release rely on voters waiting this long.
     let (heartbeat, election) = (heartbeat.max(HEARTBEAT_MIN), election.max(shortest));

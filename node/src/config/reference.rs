@@ -67,7 +67,7 @@ fn variables(long: &str) -> String {
 
 fn option_row(arg: &Arg) -> Option<String> {
     let long = arg.get_long().filter(|_| !arg.is_hide_set())?;
-    let key = if Setting::named(long).is_ok() { String::new() } else { format!("`{long}`") };
+    let key = if Setting::from_name(long).is_ok() { String::new() } else { format!("`{long}`") };
     let (default, help) = default_and_help(arg);
     Some(format!("| `--{long}` | {} | {key} | {default} | {help} |\n", variables(long)))
 }

@@ -8,13 +8,13 @@ use std::{
 
 use autoradio_machine::{Setting, Settings};
 use autoradio_placement::own_address;
-use autoradio_runtime::open_files::Places;
+use autoradio_runtime::open_files::ConnectionLimits;
 
 use super::{
-    ClusterState, Config, Detected, ProgramMode,
+    ClusterState, Config, DetectedValues, ProgramMode,
     args::{Options, StateArg},
     client_tls,
-    host_facts::Facts,
+    host_facts::HostFacts,
     urls::{Scheme, listen_urls, urls},
 };
 
@@ -33,7 +33,7 @@ pub struct ConfigError {
     pub reason: String,
 }
 
-pub(super) fn wrong(option: &'static str, value: &str, reason: impl Into<String>) -> ConfigError {
+pub(super) fn invalid_option(option: &'static str, value: &str, reason: impl Into<String>) -> ConfigError {
     ConfigError { option, value: value.into(), reason: reason.into() }
 }
 
@@ -41,8 +41,8 @@ pub(super) fn wrong(option: &'static str, value: &str, reason: impl Into<String>
 ///
 /// # Errors
 /// [`ConfigError`], for the first option that cannot be used.
-pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> {
-    refuse_what_is_not_there(options)?;
+pub fn resolve(options: &Options, facts: &HostFacts) -> Result<Config, ConfigError> {
+    check_icecast_options(options)?;
     let (public_ips, address_note) = public_ips(options, facts);
     let (listeners, bandwidth) = (facts.capacity.clients(options), facts.capacity.bandwidth(options));
     let timing = super::raft_timing::resolve(options.heartbeat_interval, options.election_timeout)?;
@@ -58,7 +58,7 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
     let clients = client_tls::resolve(options, facts, peer_ip)?;
     let initial_cluster = super::initial_cluster::initial_cluster(list)?;
     let (name, peer_urls) =
-        super::initial_cluster::own(options, facts, &initial_cluster, given_peer_urls, default_peer_urls)?;
+        super::initial_cluster::find_self(options, facts, &initial_cluster, given_peer_urls, default_peer_urls)?;
     let places = places(listeners.value, facts.open_files)?;
     Ok(Config {
         name,
@@ -89,14 +89,14 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         trusted_proxies: options.trusted_proxies.clone(),
         places,
         bwlimit_mbit_per_s: bandwidth.value,
-        detected: Detected {
+        detected: DetectedValues {
             device: facts.capacity.device.clone(),
             bwlimit_is_guess: facts.capacity.is_bandwidth_guessed(options),
             notes,
         },
         heartbeat: timing.heartbeat,
         election: timing.election,
-        level: autoradio_machine::Level::KNOWN,
+        level: autoradio_machine::Level::LATEST,
         keeping: super::retention::resolve(&options.keeping)?,
         reporting: options.reporting.clone(),
         client_tls: clients.tls,
@@ -108,31 +108,31 @@ fn program(option: &'static str, value: &str) -> Result<ProgramMode, ConfigError
         "auto" => Ok(ProgramMode::Auto),
         "off" => Ok(ProgramMode::Off),
         path if path.starts_with('/') => Ok(ProgramMode::Path(path.into())),
-        other => Err(wrong(option, other, "give auto, off, or the program's absolute path")),
+        other => Err(invalid_option(option, other, "give auto, off, or the program's absolute path")),
     }
 }
 
-fn refuse_what_is_not_there(options: &Options) -> Result<(), ConfigError> {
+fn check_icecast_options(options: &Options) -> Result<(), ConfigError> {
     if !options.enable_icecast_proxy && options.icecast == "off" {
         let reason = "this redirects all clients to Icecast, but --icecast is off; remove one of the two options";
-        return Err(wrong("enable-icecast-proxy", "false", reason));
+        return Err(invalid_option("enable-icecast-proxy", "false", reason));
     }
     Ok(())
 }
 
-fn places(asked: u32, granted: u64) -> Result<Places, ConfigError> {
-    Places::new(asked, granted).ok_or_else(|| {
-        let (needed, wanted) = (Places::files_needed(), Places::files_wanted(asked));
+fn places(asked: u32, granted: u64) -> Result<ConnectionLimits, ConfigError> {
+    ConnectionLimits::new(asked, granted).ok_or_else(|| {
+        let (needed, wanted) = (ConnectionLimits::files_needed(), ConnectionLimits::files_wanted(asked));
         let reason = format!(
             "this process may open only {granted} files but needs at least {needed}; set LimitNOFILE={wanted} in its \
             unit, or run ulimit -n {wanted}"
         );
-        wrong("max-clients", &asked.to_string(), reason)
+        invalid_option("max-clients", &asked.to_string(), reason)
     })
 }
 
 /// The addresses to publish, with a log note if they were detected.
-fn public_ips(options: &Options, facts: &Facts) -> (Vec<IpAddr>, Option<String>) {
+fn public_ips(options: &Options, facts: &HostFacts) -> (Vec<IpAddr>, Option<String>) {
     if !options.public_ip.is_empty() {
         return (options.public_ip.clone(), None);
     }
@@ -156,7 +156,7 @@ fn public_ips(options: &Options, facts: &Facts) -> (Vec<IpAddr>, Option<String>)
 }
 
 /// Substitutes systemd's addresses for every socket-activated port, because the service could not bind others.
-pub(super) fn activated(facts: &Facts, wanted: Vec<SocketAddr>) -> Vec<SocketAddr> {
+pub(super) fn activated(facts: &HostFacts, wanted: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut all = Vec::new();
     for address in wanted {
         let given: Vec<_> = facts.activated.iter().filter(|given| given.port() == address.port()).collect();
@@ -169,32 +169,32 @@ pub(super) fn activated(facts: &Facts, wanted: Vec<SocketAddr>) -> Vec<SocketAdd
     all
 }
 
-fn peer_listen(options: &Options, facts: &Facts) -> Result<Vec<SocketAddr>, ConfigError> {
+fn peer_listen(options: &Options, facts: &HostFacts) -> Result<Vec<SocketAddr>, ConfigError> {
     if options.listen_peer_urls.is_empty() {
         return Ok(match options.peer_ip {
             Some(ip) => vec![SocketAddr::new(ip, 2380)],
-            None => everywhere(facts, 2380),
+            None => wildcard_addresses(facts, 2380),
         });
     }
     let listen = listen_urls("listen-peer-urls", &options.listen_peer_urls, &PEERS)?;
     Ok(listen.into_iter().map(|(_, at)| at).collect())
 }
 
-fn http_listen(options: &Options, facts: &Facts) -> Result<Vec<SocketAddr>, ConfigError> {
+fn http_listen(options: &Options, facts: &HostFacts) -> Result<Vec<SocketAddr>, ConfigError> {
     if options.http_listen.is_empty() {
-        return Ok(everywhere(facts, 80));
+        return Ok(wildcard_addresses(facts, 80));
     }
     addresses("http-listen", &options.http_listen).map(|given| activated(facts, given))
 }
 
 /// The IPv4 and IPv6 wildcard addresses for a port. A machine may have only IPv6.
-fn everywhere(facts: &Facts, port: u16) -> Vec<SocketAddr> {
+fn wildcard_addresses(facts: &HostFacts, port: u16) -> Vec<SocketAddr> {
     let four = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
     let six = SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port);
     activated(facts, if facts.ipv6 { vec![four, six] } else { vec![four] })
 }
 
-fn dns_listen(options: &Options, facts: &Facts, public_ips: &[IpAddr]) -> Result<Vec<SocketAddr>, ConfigError> {
+fn dns_listen(options: &Options, facts: &HostFacts, public_ips: &[IpAddr]) -> Result<Vec<SocketAddr>, ConfigError> {
     if options.dns_listen == ["none"] {
         return Ok(Vec::new());
     }
@@ -212,8 +212,9 @@ fn dns_listen(options: &Options, facts: &Facts, public_ips: &[IpAddr]) -> Result
 }
 
 pub(super) fn addresses(option: &'static str, given: &[String]) -> Result<Vec<SocketAddr>, ConfigError> {
-    let parse =
-        |text: &String| text.parse().map_err(|_| wrong(option, text, "give ADDR:PORT, as 0.0.0.0:80 or [::]:80"));
+    let parse = |text: &String| {
+        text.parse().map_err(|_| invalid_option(option, text, "give ADDR:PORT, as 0.0.0.0:80 or [::]:80"))
+    };
     given.iter().filter(|text| !text.is_empty()).map(parse).collect()
 }
 
@@ -230,17 +231,16 @@ fn given(options: &Options) -> Result<Settings, ConfigError> {
         (Setting::Autopilot, options.keeping.autopilot.clone()),
         (Setting::SourcesNeedMajority, options.keeping.sources_need_majority.clone()),
     ];
-    let said =
+    let present =
         all.into_iter().filter_map(|(setting, text)| Some((setting, text?))).filter(|(_, text)| !text.is_empty());
-    said.map(|(setting, text)| {
-        let parsed = setting.parse(&text).map_err(|reason| wrong(setting.name(), &text, reason))?;
-        Ok((setting, parsed))
-    })
-    .collect()
+    present
+        .map(|(setting, text)| {
+            let parsed = setting.parse(&text).map_err(|reason| invalid_option(setting.name(), &text, reason))?;
+            Ok((setting, parsed))
+        })
+        .collect()
 }
 
 #[cfg(test)]
 #[path = "resolve_tests.rs"]
 mod tests;
-
-//~ wrong>invalid_option refuse_what_is_not_there>check_icecast_options everywhere>wildcard_addresses said>present

@@ -6,8 +6,8 @@ use crate::config::{
     environment::with_environment,
 };
 
-fn facts() -> Facts {
-    Facts {
+fn facts() -> HostFacts {
+    HostFacts {
         host_name: "host1.example".into(),
         host_ips: vec!["203.0.113.1".parse().unwrap()],
         route_ips: vec!["203.0.113.9".parse().unwrap()],
@@ -15,7 +15,7 @@ fn facts() -> Facts {
         ipv6: true,
         own_files: Default::default(),
         open_files: 20_000,
-        ..Facts::default()
+        ..HostFacts::default()
     }
 }
 
@@ -40,7 +40,7 @@ fn config(arguments: &[&str]) -> Result<Config, String> {
 }
 
 #[test]
-fn nothing_given_is_enough() {
+fn defaults_are_sufficient() {
     let config = config(&[]).unwrap();
     assert_eq!(config.name, "host1");
     assert_eq!(config.peer_urls, ["https://203.0.113.1:2380"]);
@@ -55,9 +55,10 @@ fn nothing_given_is_enough() {
 }
 
 #[test]
-fn systemds_addresses_count_for_its_ports() {
+fn activated_sockets_override_addresses_of_their_ports() {
     let activated = ["[::]:53", "[::]:80"].map(|at| at.parse().unwrap());
-    let with = |words: &[&str]| resolve(&options(words), &Facts { activated: activated.into(), ..facts() }).unwrap();
+    let with =
+        |words: &[&str]| resolve(&options(words), &HostFacts { activated: activated.into(), ..facts() }).unwrap();
     assert_eq!([with(&[]).dns_listen, with(&[]).http_listen].concat(), activated);
     let config = with(&["--http-listen=0.0.0.0:80,0.0.0.0:8080", "--dns-listen=none"]);
     assert_eq!(config.http_listen, [activated[1], "0.0.0.0:8080".parse().unwrap()]);
@@ -75,7 +76,7 @@ fn dns_listens_on_real_addresses() {
 }
 
 #[test]
-fn the_instructions_environment_finds_the_own_name() {
+fn etcd_environment_determines_the_name() {
     let variables = [
         ("ETCD_LISTEN_PEER_URLS", "http://0.0.0.0:2380"),
         ("ETCD_INITIAL_ADVERTISE_PEER_URLS", "http://host1:2380"),
@@ -91,7 +92,7 @@ fn the_instructions_environment_finds_the_own_name() {
 }
 
 #[test]
-fn the_instructions_file_starts_a_cluster_of_one() {
+fn etcd_file_configures_a_single_node_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("etcd");
     let text = "# See etcd --help\n\
@@ -130,20 +131,20 @@ fn each_wrong_option_says_what_would_be_right() {
 }
 
 #[test]
-fn a_system_that_grants_few_files_gets_fewer_listeners_and_one_that_grants_none_is_told_so() {
+fn low_file_limit_reduces_listeners_or_fails() {
     let with = |open_files| {
         let options = Options { max_clients: Some(5_000), ..options(&[]) };
-        resolve(&options, &Facts { open_files, ..facts() })
+        resolve(&options, &HostFacts { open_files, ..facts() })
     };
     let config = with(1_024).unwrap();
-    assert!(config.max_clients < 5_000 && config.places.complaint().is_some());
+    assert!(config.max_clients < 5_000 && config.places.shortage_warning().is_some());
     assert_eq!(with(20_000).unwrap().max_clients, 5_000);
     let error = with(256).unwrap_err().to_string();
     assert!(error.contains("--max-clients") && error.contains("256") && error.contains("LimitNOFILE"), "{error}");
 }
 
 #[test]
-fn options_of_what_all_nodes_share_are_kept_as_the_cluster_keeps_them() {
+fn cluster_wide_options_are_normalized() {
     let given = |arguments: &[&str]| config(arguments).unwrap().given;
     let all = given(&["--domain=Radio.Example.", "--nameservers=host1,HOST2", "--hold=60", "--autopilot"]);
     let texts: Vec<_> = all.iter().map(|(setting, text)| format!("{setting}={text}")).collect();
@@ -153,5 +154,3 @@ fn options_of_what_all_nodes_share_are_kept_as_the_cluster_keeps_them() {
     let by_environment = config_with(&[], &[("DOMAIN", "--domain=radio.example")]).unwrap().given;
     assert_eq!(by_environment, given(&["--domain=radio.example"]));
 }
-
-//~ nothing_given_is_enough>defaults_are_sufficient systemds_addresses_count_for_its_ports>activated_sockets_override_addresses_of_their_ports the_instructions_environment_finds_the_own_name>etcd_environment_determines_the_name the_instructions_file_starts_a_cluster_of_one>etcd_file_configures_a_single_node_cluster a_system_that_grants_few_files_gets_fewer_listeners_and_one_that_grants_none_is_told_so>low_file_limit_reduces_listeners_or_fails options_of_what_all_nodes_share_are_kept_as_the_cluster_keeps_them>cluster_wide_options_are_normalized

@@ -4,8 +4,8 @@ use autoradio_cluster::raft::retention::Retention;
 use autoradio_machine::QUOTA_DEFAULT_BYTES;
 
 use super::{
-    args::KeepingOptions,
-    resolve::{ConfigError, wrong},
+    args::StorageOptions,
+    resolve::{ConfigError, invalid_option},
 };
 
 /// One week of nightly snapshots.
@@ -13,7 +13,7 @@ pub(super) const NIGHTLY_DEFAULT: u32 = 7;
 
 /// Storage quota, compaction and nightly snapshots.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Keeping {
+pub struct StorageConfig {
     /// etcd's `--quota-backend-bytes`; `u64::MAX` for none.
     pub quota_bytes: u64,
     /// etcd's `--auto-compaction-mode` and `--auto-compaction-retention`.
@@ -22,21 +22,21 @@ pub struct Keeping {
     pub nightly_snapshots: u32,
 }
 
-impl Default for Keeping {
+impl Default for StorageConfig {
     fn default() -> Self {
         Self { quota_bytes: QUOTA_DEFAULT_BYTES, retention: Retention::default(), nightly_snapshots: NIGHTLY_DEFAULT }
     }
 }
 
 /// Checks the options.
-pub(super) fn resolve(options: &KeepingOptions) -> Result<Keeping, ConfigError> {
+pub(super) fn resolve(options: &StorageOptions) -> Result<StorageConfig, ConfigError> {
     let quota_bytes = match options.quota_backend_bytes {
         0 => QUOTA_DEFAULT_BYTES,
         // As in etcd, a negative value disables the quota.
         bytes => u64::try_from(bytes).unwrap_or(u64::MAX),
     };
     let retention = retention(&options.auto_compaction_mode, options.auto_compaction_retention.as_deref())?;
-    Ok(Keeping { quota_bytes, retention, nightly_snapshots: options.nightly_snapshots })
+    Ok(StorageConfig { quota_bytes, retention, nightly_snapshots: options.nightly_snapshots })
 }
 
 fn retention(mode: &str, kept: Option<&str>) -> Result<Retention, ConfigError> {
@@ -44,20 +44,23 @@ fn retention(mode: &str, kept: Option<&str>) -> Result<Retention, ConfigError> {
     match (mode, kept.map(str::trim)) {
         ("periodic", None) => Ok(Retention::default()),
         // A number of revisions cannot be guessed.
-        ("revision", None) => {
-            Err(wrong(OPTION, "", "with --auto-compaction-mode=revision, give the number of revisions to keep"))
-        }
+        ("revision", None) => Err(invalid_option(
+            OPTION,
+            "",
+            "with --auto-compaction-mode=revision, give the number of revisions to keep",
+        )),
         ("revision", Some(kept)) => match kept.parse() {
             Ok(0) => Ok(Retention::Forever),
             Ok(keep) if keep > 0 => Ok(Retention::Revisions { keep }),
-            _ => Err(wrong(OPTION, kept, "give a number of revisions, such as 10000; 0 keeps all")),
+            _ => Err(invalid_option(OPTION, kept, "give a number of revisions, such as 10000; 0 keeps all")),
         },
         ("periodic", Some(kept)) => {
-            let keep_ms = age_ms(kept)
-                .ok_or_else(|| wrong(OPTION, kept, "give hours or a duration, such as 24, 24h or 30m; 0 keeps all"))?;
+            let keep_ms = age_ms(kept).ok_or_else(|| {
+                invalid_option(OPTION, kept, "give hours or a duration, such as 24, 24h or 30m; 0 keeps all")
+            })?;
             Ok(if keep_ms == 0 { Retention::Forever } else { Retention::Periodic { keep_ms } })
         }
-        (other, _) => Err(wrong("auto-compaction-mode", other, "give periodic or revision")),
+        (other, _) => Err(invalid_option("auto-compaction-mode", other, "give periodic or revision")),
     }
 }
 
@@ -122,15 +125,13 @@ mod tests {
     #[test]
     fn a_quota_of_zero_is_etcds_default_and_below_is_none() {
         let quota = |bytes| {
-            let options = KeepingOptions {
+            let options = StorageOptions {
                 quota_backend_bytes: bytes,
                 auto_compaction_mode: "periodic".into(),
-                ..KeepingOptions::default()
+                ..StorageOptions::default()
             };
             resolve(&options).unwrap().quota_bytes
         };
         assert_eq!((quota(0), quota(-1), quota(1_000)), (2 << 30, u64::MAX, 1_000));
     }
 }
-
-//~ Keeping>StorageConfig

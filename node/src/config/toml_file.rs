@@ -57,7 +57,7 @@ fn word(value: &Value) -> Result<String, String> {
 
 /// Validates one value now. After merging with the command line, an error could no longer name this file.
 fn check(name: &str, word: String) -> Result<String, String> {
-    if Setting::named(name).is_ok() {
+    if Setting::from_name(name).is_ok() {
         return Err(format!(
             "this setting is cluster-wide; remove it here and run: radioctl cluster set {name} {}",
             shell::quote(&word)
@@ -78,7 +78,7 @@ fn check(name: &str, word: String) -> Result<String, String> {
 #[must_use]
 pub fn template() -> String {
     let setting = |option: &Arg| {
-        let name = option.get_long().filter(|name| !option.is_hide_set() && Setting::named(name).is_err())?;
+        let name = option.get_long().filter(|name| !option.is_hide_set() && Setting::from_name(name).is_err())?;
         let default = match option.get_default_values().first().map(|value| value.to_string_lossy()) {
             Some(bare) if bare.parse::<i64>().is_ok() || bare.parse::<bool>().is_ok() => bare.into_owned(),
             None if option.get_value_delimiter().is_some() => "[]".into(),
@@ -99,22 +99,25 @@ mod tests {
     #[test]
     fn the_template_without_its_comment_signs_changes_nothing() {
         assert_eq!(parse(&template()), Ok(Variables::new()));
-        let said = parse(&template().replace("\n# ", "\n## ").replace("\n#", "\n")).unwrap();
-        assert!(said.contains_key("AUTORADIO_BWLIMIT") && !said.contains_key("AUTORADIO_DOMAIN"), "{said:?}");
+        let parsed_file = parse(&template().replace("\n# ", "\n## ").replace("\n#", "\n")).unwrap();
+        assert!(
+            parsed_file.contains_key("AUTORADIO_BWLIMIT") && !parsed_file.contains_key("AUTORADIO_DOMAIN"),
+            "{parsed_file:?}"
+        );
         let bare = vec!["x".to_owned(), "run".to_owned()];
-        let full = with_environment(bare.clone(), |name| said.get(name).cloned());
+        let full = with_environment(bare.clone(), |name| parsed_file.get(name).cloned());
         let parsed = |words| format!("{:?}", Cli::try_parse_from(words).unwrap());
         assert_eq!(parsed(full), parsed(bare));
     }
 
     #[test]
     fn lists_and_both_spellings_are_taken() {
-        let said = parse("public_ip = ['192.0.2.1', '2001:db8::1']\nmax-clients = 5_000").unwrap();
-        assert_eq!(said.values().collect::<Vec<_>>(), ["5000", "192.0.2.1,2001:db8::1"]);
+        let parsed_file = parse("public_ip = ['192.0.2.1', '2001:db8::1']\nmax-clients = 5_000").unwrap();
+        assert_eq!(parsed_file.values().collect::<Vec<_>>(), ["5000", "192.0.2.1,2001:db8::1"]);
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn errors_name_the_problem() {
         for (text, reason) in [
             ("max-client = 5", "max-client: there is no such setting"),
             ("max-clients = 'many'", "max-clients: invalid value 'many'"),
@@ -122,10 +125,8 @@ mod tests {
             ("[node]\nname = 'a'", "no sections"),
             ("\nname = a b", "line 2"),
         ] {
-            let said = parse(text).unwrap_err();
-            assert!(said.contains(reason), "{said}");
+            let parsed_file = parse(text).unwrap_err();
+            assert!(parsed_file.contains(reason), "{parsed_file}");
         }
     }
 }
-
-//~ said>parsed_file what_is_wrong_is_named>errors_name_the_problem

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::{ConfigError, resolve::wrong};
+use super::{ConfigError, resolve::invalid_option};
 
 /// A URL's scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub(super) fn listen_urls(
         let (scheme, rest) = split(option, url, schemes)?;
         let rest = rest.strip_prefix("localhost").map_or(rest.to_owned(), |port| format!("127.0.0.1{port}"));
         let at = rest.parse().map_err(|_| {
-            wrong(option, url, format!("give {} with an address of this machine", scheme.of("ADDR:PORT")))
+            invalid_option(option, url, format!("give {} with an address of this machine", scheme.of("ADDR:PORT")))
         })?;
         Ok((scheme, at))
     };
@@ -46,8 +46,10 @@ fn split<'a>(option: &'static str, url: &'a str, schemes: &[Scheme]) -> Result<(
     };
     match found {
         Some((scheme, rest)) if schemes.contains(&scheme) => Ok((scheme, rest.trim_end_matches('/'))),
-        Some((Scheme::Https, _)) => Err(wrong(option, url, "TLS is not supported by this version; use http://")),
-        _ => Err(wrong(option, url, "give http://HOST:PORT")),
+        Some((Scheme::Https, _)) => {
+            Err(invalid_option(option, url, "TLS is not supported by this version; use http://"))
+        }
+        _ => Err(invalid_option(option, url, "give http://HOST:PORT")),
     }
 }
 
@@ -56,7 +58,7 @@ pub(super) fn url(option: &'static str, url: &str, schemes: &[Scheme]) -> Result
     let port = rest.rsplit_once(':').map(|(host, port)| (host, port.parse::<u16>()));
     match port {
         Some((host, Ok(port))) if !host.is_empty() && port != 0 && !rest.contains('/') => Ok(scheme.of(rest)),
-        _ => Err(wrong(option, url, format!("give {}", scheme.of("HOST:PORT")))),
+        _ => Err(invalid_option(option, url, format!("give {}", scheme.of("HOST:PORT")))),
     }
 }
 

@@ -11,14 +11,14 @@ use super::StartError;
 use crate::config::Config;
 
 /// Initial and maximum delay between attempts.
-const AGAIN: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(3));
+const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(3));
 
 /// Tries each URL until a member accepts or permanently rejects this node. Otherwise returns the last error.
-pub(super) async fn ask_all(urls: &[String], applicant: &Applicant) -> Result<JoinReply, JoinError> {
+pub(super) async fn request_join(urls: &[String], applicant: &Applicant) -> Result<JoinReply, JoinError> {
     let mut last = JoinError::Unreachable { url: "any member".into(), reason: "the list has no other members".into() };
     for url in urls {
-        match membership::ask_to_join(url, applicant).await {
-            Err(error) if error.is_for_now() => last = error,
+        match membership::request_join(url, applicant).await {
+            Err(error) if error.is_retryable() => last = error,
             asked => return asked,
         }
     }
@@ -30,39 +30,37 @@ pub(super) fn applicant(config: &Config, must_be_added: bool) -> Applicant {
 }
 
 /// Retry state of a join: the deadline, the backoff and the last error. An error is logged only when it changes.
-pub(super) struct Waiting {
+pub(super) struct JoinRetry {
     limit: Duration,
     deadline: Instant,
     backoff: Backoff,
     last: String,
 }
 
-impl Waiting {
+impl JoinRetry {
     pub(super) fn new(limit: Duration) -> Self {
-        let backoff = Backoff::new(AGAIN.0, AGAIN.1);
+        let backoff = Backoff::new(RETRY.0, RETRY.1);
         Self { limit, deadline: Instant::now() + limit, backoff, last: String::new() }
     }
 
-    pub(super) fn heard(&self) -> bool {
+    pub(super) fn has_failed(&self) -> bool {
         !self.last.is_empty()
     }
 
-    pub(super) fn hear(&mut self, error: &JoinError) {
-        let said = error.to_string();
-        if said != self.last {
-            tracing::info!("cannot join yet: {said}; retrying for up to {:?}", self.limit);
-            self.last = said;
+    pub(super) fn record_error(&mut self, error: &JoinError) {
+        let message = error.to_string();
+        if message != self.last {
+            tracing::info!("cannot join yet: {message}; retrying for up to {:?}", self.limit);
+            self.last = message;
         }
     }
 
     pub(super) async fn wait(&mut self, urls: &[String]) -> Result<(), StartError> {
         if urls.is_empty() || Instant::now() >= self.deadline {
             let last = std::mem::take(&mut self.last);
-            return Err(StartError::NobodyAnswered { urls: urls.join(", "), limit: self.limit, last });
+            return Err(StartError::JoinTimedOut { urls: urls.join(", "), limit: self.limit, last });
         }
-        tokio::time::sleep(self.backoff.step()).await;
+        tokio::time::sleep(self.backoff.next_delay()).await;
         Ok(())
     }
 }
-
-//~ AGAIN>RETRY ask_all>request_join Waiting>JoinRetry heard>has_failed hear>record_error said>message

@@ -10,30 +10,30 @@ use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
 /// How long a client may take to send one chunk.
-const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The largest accepted backup: the default quota plus the state's overhead, with a margin.
 const BACKUP_BYTES_MAX: u64 = 4 << 30;
 
 /// An upload with a valid backup header.
 pub(super) struct Upload {
-    pieces: Streaming<Piece>,
+    chunks: Streaming<Piece>,
     file: Vec<u8>,
     declared_bytes: u64,
 }
 
 impl Upload {
     /// Receives and checks the header.
-    pub(super) async fn begin(mut pieces: Streaming<Piece>) -> Result<Self, Status> {
+    pub(super) async fn begin(mut chunks: Streaming<Piece>) -> Result<Self, Status> {
         let mut file = Vec::new();
         while file.len() < HEADER_BYTES
-            && let Some(data) = next(&mut pieces).await?
+            && let Some(data) = next(&mut chunks).await?
         {
             file.extend_from_slice(&data);
         }
         let declared_bytes = backup::declared_bytes(&file).map_err(|error| invalid(&error))?;
         check_size(declared_bytes)?;
-        Ok(Self { pieces, file, declared_bytes })
+        Ok(Self { chunks, file, declared_bytes })
     }
 
     /// Receives the rest, and returns the whole file.
@@ -45,9 +45,9 @@ impl Upload {
         };
         let declared = usize::try_from(self.declared_bytes).unwrap_or(usize::MAX);
         self.file.try_reserve_exact(declared.saturating_sub(self.file.len())).map_err(no_memory)?;
-        while let Some(data) = next(&mut self.pieces).await? {
+        while let Some(data) = next(&mut self.chunks).await? {
             if self.file.len() + data.len() > declared {
-                return Err(invalid(&FileError::Copy));
+                return Err(invalid(&FileError::RawDatabase));
             }
             self.file.extend_from_slice(&data);
         }
@@ -55,9 +55,9 @@ impl Upload {
     }
 }
 
-async fn next(pieces: &mut Streaming<Piece>) -> Result<Option<Bytes>, Status> {
-    let stalled = |_| Status::deadline_exceeded(format!("no more of the file arrived for {PIECE_TIMEOUT:?}"));
-    Ok(timeout(PIECE_TIMEOUT, pieces.message()).await.map_err(stalled)??.map(|piece| piece.data))
+async fn next(chunks: &mut Streaming<Piece>) -> Result<Option<Bytes>, Status> {
+    let stalled = |_| Status::deadline_exceeded(format!("no more of the file arrived for {CHUNK_TIMEOUT:?}"));
+    Ok(timeout(CHUNK_TIMEOUT, chunks.message()).await.map_err(stalled)??.map(|chunk| chunk.data))
 }
 
 fn check_size(bytes: u64) -> Result<(), Status> {
@@ -73,5 +73,3 @@ fn check_size(bytes: u64) -> Result<(), Status> {
 fn invalid(error: &FileError) -> Status {
     Status::invalid_argument(error.to_string())
 }
-
-//~ PIECE_TIMEOUT>CHUNK_TIMEOUT pieces>chunks piece>chunk

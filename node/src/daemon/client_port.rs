@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use autoradio_cluster::tls::{Follower, LiveServer};
+use autoradio_cluster::tls::{ReloadableTls, TlsFileWatcher};
 use autoradio_etcd as etcd;
 use axum::{
     Json, Router,
@@ -31,12 +31,16 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
         .add_service(admin::people(ready.clone()));
     let grpc = etcd::add_services(ours, &context.etcd).prepare().into_axum_router();
     let grpc = grpc.layer(from_fn_with_state(ready, admin::authorize_apply));
-    let calls = Arc::new(etcd::Calls::new());
+    let calls = Arc::new(etcd::CallMetrics::new());
     let plain = Router::new()
         .route("/health", get(health::health))
         .route("/version", get(version))
         .route("/metrics", get(metrics))
-        .with_state(Paged { context: context.clone(), calls: calls.clone(), by_label: status::ByLabel::of(context) });
+        .with_state(PageState {
+            context: context.clone(),
+            calls: calls.clone(),
+            by_label: status::ByLabel::of(context),
+        });
     let v2 = etcd::v2::router(context.etcd.clone());
     let grpc = grpc.reset_fallback().layer(from_fn_with_state(calls.clone(), etcd::count));
     let gateway = etcd::gateway::router(&grpc.clone().fallback(unknown));
@@ -44,36 +48,36 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     let names = Names { own: cluster_tls::hosts(&context.config, None).into(), view: context.view.clone() };
     let router = plain.merge(gateway).merge(grpc).merge(v2).fallback(unknown);
     let router = router.layer(from_fn_with_state(names, request_filter::refuse_pages));
-    let lasting = &context.lasting;
-    lasting.keep("leader change counter", context.etcd.clone(), |context, _| {
+    let lasting = &context.supervisor;
+    lasting.supervise("leader change counter", context.etcd.clone(), |context, _| {
         Box::pin(etcd::metrics::count_leaders(context.clone()))
     });
-    lasting
-        .keep("watch notifier", context.etcd.watch_hub.clone(), |hub, stop| Box::pin(hub.clone().keep_telling(stop)));
+    lasting.supervise("watch notifier", context.etcd.watch_hub.clone(), |hub, stop| Box::pin(hub.clone().run(stop)));
     let serve = |port: &Port, listener| {
-        lasting.keep("client server", (port.clone(), listener), |(port, listener), _| Box::pin(port.serve(listener)));
+        lasting
+            .supervise("client server", (port.clone(), listener), |(port, listener), _| Box::pin(port.serve(listener)));
     };
-    let port = Port::new(router, Limits::with_places(context.config.places.clients), context.stop.clone());
+    let port = Port::new(router, Limits::with_connections(context.config.places.clients), context.stop.clone());
     for listener in listeners.plain {
         warn_if_open(&listener);
         serve(&port, Listener::Tcp(listener));
     }
     let Some(follower) = listeners.follower else {
-        let waiting = cluster_tls::Waiting::new(context.clone(), port, listeners.tls);
-        lasting.finish("client port certificate", waiting, |waiting, _| Box::pin(waiting.serve()));
+        let waiting = cluster_tls::ClusterTlsServer::new(context.clone(), port, listeners.tls);
+        lasting.supervise_to_completion("client port certificate", waiting, |waiting, _| Box::pin(waiting.serve()));
         return;
     };
     for listener in listeners.tls {
         serve(&port, Listener::Tls(listener, follower.live().clone()));
     }
-    lasting.keep("TLS file reloader", follower, |follower, stop| Box::pin(follower.follow(stop)));
+    lasting.supervise("TLS file reloader", follower, |follower, stop| Box::pin(follower.watch(stop)));
 }
 
 /// The client port's bound listeners and loaded certificate.
 pub(super) struct Listeners {
     plain: Vec<TcpListener>,
     tls: Vec<TcpListener>,
-    follower: Option<Follower>,
+    follower: Option<TlsFileWatcher>,
 }
 
 impl Listeners {
@@ -84,7 +88,7 @@ impl Listeners {
             None => None,
             // Disks may be slow.
             Some(files) => {
-                let opened = tokio::task::spawn_blocking(|| LiveServer::open(files)).await;
+                let opened = tokio::task::spawn_blocking(|| ReloadableTls::open(files)).await;
                 Some(opened.map_err(|_| StartError::Stopped)??)
             }
         };
@@ -106,20 +110,20 @@ fn warn_if_open(listener: &TcpListener) {
 
 /// State of the HTTP handlers.
 #[derive(Clone)]
-struct Paged {
+struct PageState {
     context: Context,
-    calls: Arc<etcd::Calls>,
+    calls: Arc<etcd::CallMetrics>,
     by_label: status::ByLabel,
 }
 
-impl FromRef<Paged> for Context {
-    fn from_ref(paged: &Paged) -> Self {
-        paged.context.clone()
+impl FromRef<PageState> for Context {
+    fn from_ref(state: &PageState) -> Self {
+        state.context.clone()
     }
 }
 
 /// Serves the HTTP server's `/metrics`, plus etcd's well-known metrics.
-async fn metrics(State(Paged { context, calls, by_label }): State<Paged>) -> Response {
+async fn metrics(State(PageState { context, calls, by_label }): State<PageState>) -> Response {
     let (view, raft) = (context.view.now(), &context.raft);
     let mut etcds = etcd::metrics::registry(&context.etcd);
     calls.register(&mut etcds);
@@ -145,5 +149,3 @@ pub(super) async fn unknown(uri: Uri, headers: HeaderMap) -> Response {
     }
     (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
 }
-
-//~ Paged>PageState paged>state

@@ -8,8 +8,8 @@ use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 use autoradio_cluster::{
     membership::{ServerCertificateError, certify_server},
     raft::RaftHandle,
-    tls::{self, LiveServer},
-    trust::{CERTIFICATE_LIFE, TrustError, Validity},
+    tls::{self, ReloadableTls},
+    trust::{CERTIFICATE_LIFETIME, TrustError, Validity},
 };
 use autoradio_placement::host::url_host;
 use autoradio_runtime::backoff::Backoff;
@@ -24,13 +24,13 @@ use super::http::{Listener, Port};
 use crate::{config::Config, context::Context};
 
 /// How often to check whether a CA has appeared or changed.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Initial and maximum delay after a failure.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
 /// Renews a certificate after two thirds of its lifetime. It is issued locally, so renewals need no random spread.
-const DICE: u8 = 128;
+const RENEWAL_JITTER: u8 = 128;
 
 /// Why a certificate could not be obtained.
 #[derive(Debug, thiserror::Error)]
@@ -38,28 +38,28 @@ enum CertificateError {
     #[error(transparent)]
     Trust(#[from] TrustError),
     #[error(transparent)]
-    Asked(#[from] ServerCertificateError),
+    Request(#[from] ServerCertificateError),
     #[error(transparent)]
     Tls(#[from] rustls::Error),
 }
 
 /// The current certificate's CA, host names and validity.
-struct InUse {
+struct ActiveCertificate {
     ca: CertificateDer<'static>,
     hosts: Vec<String>,
     validity: Validity,
-    live: Arc<LiveServer>,
+    live: Arc<ReloadableTls>,
 }
 
 /// Serves TLS listeners once a certificate exists, and renews the certificate.
-pub(super) struct Waiting {
+pub(super) struct ClusterTlsServer {
     context: Context,
     port: Port,
     listeners: Vec<TcpListener>,
-    in_use: Option<InUse>,
+    in_use: Option<ActiveCertificate>,
 }
 
-impl Waiting {
+impl ClusterTlsServer {
     pub(super) fn new(context: Context, port: Port, listeners: Vec<TcpListener>) -> Self {
         Self { context, port, listeners, in_use: None }
     }
@@ -70,13 +70,13 @@ impl Waiting {
             return;
         }
         let context = self.context.clone();
-        let (mut backoff, mut told) = (Backoff::new(RETRY.0, RETRY.1), false);
+        let (mut backoff, mut warned) = (Backoff::new(RETRY.0, RETRY.1), false);
         loop {
-            let mut wait = LOOK_EVERY;
+            let mut wait = POLL_INTERVAL;
             let hosts = hosts(&context.config, context.view.now().settings.domain());
             let ca = context.raft.peers().keyring().credentials().map(|now| now.ca().clone());
-            if ca.is_none() && !told {
-                told = true;
+            if ca.is_none() && !warned {
+                warned = true;
                 tracing::warn!(
                     "cannot serve https:// clients yet: --cert-file is not set and the cluster has no CA (create one with: \
                      radioctl cluster secure)"
@@ -84,17 +84,17 @@ impl Waiting {
             }
             let now_ms = context.raft.peers().keyring().time().now_ms();
             if ca.is_some_and(|ca| is_due(self.in_use.as_ref(), &ca, &hosts, now_ms / 1_000)) {
-                let made = context.stop.run_until_cancelled(certified(&context.raft, &hosts)).await;
+                let made = context.stop.run_until_cancelled(obtain_certificate(&context.raft, &hosts)).await;
                 match made {
                     None => return,
                     Some(Ok(certified)) => {
                         tracing::info!(?hosts, "serving clients over TLS with a certificate from the cluster's CA");
-                        self.take(certified, hosts);
+                        self.install(certified, hosts);
                         backoff.reset();
                     }
                     Some(Err(error)) => {
                         tracing::warn!(%error, "cannot obtain a certificate for the client port; retrying");
-                        wait = backoff.step();
+                        wait = backoff.next_delay();
                     }
                 }
             }
@@ -105,29 +105,31 @@ impl Waiting {
     }
 
     /// Installs a certificate. The first one also starts the listeners.
-    fn take(&mut self, Certified { mut config, ca, validity }: Certified, hosts: Vec<String>) {
-        self.context.https.certificate.lend_to(&mut config);
+    fn install(&mut self, NewCertificate { mut config, ca, validity }: NewCertificate, hosts: Vec<String>) {
+        self.context.https.certificate.serve_by_sni(&mut config);
         let live = match self.in_use.take() {
             Some(before) => {
                 before.live.replace(config);
                 before.live
             }
-            None => LiveServer::new(config),
+            None => ReloadableTls::new(config),
         };
         for listener in self.listeners.drain(..) {
             let own = (self.port.clone(), Listener::Tls(listener, live.clone()));
-            self.context.lasting.keep("TLS client server", own, |(port, listener), _| Box::pin(port.serve(listener)));
+            self.context
+                .supervisor
+                .supervise("TLS client server", own, |(port, listener), _| Box::pin(port.serve(listener)));
         }
-        self.in_use = Some(InUse { ca, hosts, validity, live });
+        self.in_use = Some(ActiveCertificate { ca, hosts, validity, live });
     }
 }
 
 /// Whether a new certificate is needed, because the CA or the node's names changed or renewal is due.
-fn is_due(in_use: Option<&InUse>, ca: &CertificateDer<'static>, hosts: &[String], now_s: u64) -> bool {
-    in_use.is_none_or(|now| now.ca != *ca || now.hosts != hosts || now.validity.is_due(now_s, DICE))
+fn is_due(in_use: Option<&ActiveCertificate>, ca: &CertificateDer<'static>, hosts: &[String], now_s: u64) -> bool {
+    in_use.is_none_or(|now| now.ca != *ca || now.hosts != hosts || now.validity.is_due(now_s, RENEWAL_JITTER))
 }
 
-struct Certified {
+struct NewCertificate {
     config: ServerConfig,
     ca: CertificateDer<'static>,
     validity: Validity,
@@ -135,7 +137,7 @@ struct Certified {
 
 /// Creates a key and a certificate. An isolated node uses its own clock. If that clock turns out to be wrong, the
 /// certificate is renewed.
-async fn certified(raft: &RaftHandle, hosts: &[String]) -> Result<Certified, CertificateError> {
+async fn obtain_certificate(raft: &RaftHandle, hosts: &[String]) -> Result<NewCertificate, CertificateError> {
     let failed = |error: rcgen::Error| TrustError::Crypto {
         what: "generating the client port's key",
         reason: error.to_string(),
@@ -144,15 +146,15 @@ async fn certified(raft: &RaftHandle, hosts: &[String]) -> Result<Certified, Cer
     let (issued, ca) = match keyring.authority() {
         Some(authority) => {
             let now_s = keyring.time().now_ms() / 1_000;
-            let issued = authority.issue_server(hosts, key.public_key_raw(), now_s, CERTIFICATE_LIFE)?;
+            let issued = authority.issue_server(hosts, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME)?;
             (issued, authority.certificate().clone())
         }
         None => certify_server(raft, &key, hosts).await?,
     };
     let secret = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
     let validity = issued.validity;
-    let config = tls::for_clients(vec![issued.certificate, ca.clone()], secret, ca.clone())?;
-    Ok(Certified { config, ca, validity })
+    let config = tls::mutual_tls_config(vec![issued.certificate, ca.clone()], secret, ca.clone())?;
+    Ok(NewCertificate { config, ca, validity })
 }
 
 /// The host names and addresses that clients may use for this node.
@@ -182,5 +184,3 @@ mod tests {
         );
     }
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL DICE>RENEWAL_JITTER InUse>ActiveCertificate Waiting>ClusterTlsServer told>warned take>install Certified>NewCertificate certified#3>obtain_certificate Asked>Request

@@ -14,9 +14,9 @@ use tokio::time::timeout;
 const FILE: &str = "two-nodes-with-one-id";
 
 /// Timeout for writing the marker.
-const MARK_LIMIT: Duration = Duration::from_secs(5);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
-fn words(data_dir: &Path) -> String {
+fn message(data_dir: &Path) -> String {
     let dir = data_dir.display();
     format!(
         "two nodes ran with this node's id at the same time: {dir} was copied. Both have stopped. Neither may keep this \
@@ -27,29 +27,27 @@ fn words(data_dir: &Path) -> String {
 }
 
 /// Writes the marker and returns the error message.
-pub(super) async fn condemn(data_dir: PathBuf) -> Option<String> {
-    let words = words(&data_dir);
-    let mark = words.clone();
+pub(super) async fn write_marker(data_dir: PathBuf) -> Option<String> {
+    let message = message(&data_dir);
+    let mark = message.clone();
     let write = move || {
         let mut file = std::fs::File::create(data_dir.join(FILE))?;
         file.write_all(mark.as_bytes())?;
         file.sync_all()
     };
     // A hung disk must not keep the process from exiting.
-    let written = timeout(MARK_LIMIT, tokio::task::spawn_blocking(write)).await;
+    let written = timeout(WRITE_TIMEOUT, tokio::task::spawn_blocking(write)).await;
     if !matches!(written, Ok(Ok(Ok(())))) {
         tracing::error!(?written, "cannot mark the data directory as copied; do not start this node again");
     }
-    Some(words)
+    Some(message)
 }
 
 /// Returns the marker's content, if it exists.
-pub(super) fn condemned(data_dir: &Path) -> std::io::Result<Option<String>> {
+pub(super) fn read_marker(data_dir: &Path) -> std::io::Result<Option<String>> {
     match std::fs::read_to_string(data_dir.join(FILE)) {
-        Ok(words) => Ok(Some(words)),
+        Ok(message) => Ok(Some(message)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
 }
-
-//~ MARK_LIMIT>WRITE_TIMEOUT words>message condemn>write_marker condemned>read_marker

@@ -73,7 +73,7 @@ pub enum StartError {
     Consensus(#[from] ConsensusError),
     /// Two nodes ran with the same id.
     #[error("{0}")]
-    Twin(String),
+    DuplicateNodeId(String),
     /// Peers still run a release that this version cannot share a cluster with.
     #[error(
         "not starting, because the old version is running at {urls}: {FIRST_RELEASE_UPGRADE}. This node's data is \
@@ -99,7 +99,7 @@ pub enum StartError {
     #[error(
         "cannot fetch cluster info from peer urls: none of [{urls}] accepted this node within {limit:?}; last error: {last}"
     )]
-    NobodyAnswered {
+    JoinTimedOut {
         /// The peer URLs that were tried.
         urls: String,
         /// How long they were tried.
@@ -128,5 +128,3 @@ pub enum StartError {
         reason: String,
     },
 }
-
-//~ Twin>DuplicateNodeId NobodyAnswered>JoinTimedOut

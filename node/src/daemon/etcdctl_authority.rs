@@ -30,14 +30,14 @@ const HTTP_DASHES: [u8; 5] = [0x9d, 0x29, 0xae, 0xea, 0xcb];
 const PATTERN_BYTES: usize = 2 + HTTP_SLASHES.len() + 1;
 
 /// A stream that rewrites malformed `:authority` headers as they are read.
-pub(super) struct Mended<S> {
+pub(super) struct AuthorityRewriter<S> {
     stream: S,
-    place: Place,
+    cursor: Position,
 }
 
 /// The position of the next byte in the HTTP/2 framing.
 #[derive(Debug, PartialEq, Eq)]
-enum Place {
+enum Position {
     /// In the preface.
     Preface(usize),
     /// In a frame header.
@@ -48,16 +48,16 @@ enum Place {
     Other,
 }
 
-impl<S> Mended<S> {
+impl<S> AuthorityRewriter<S> {
     pub(super) fn new(stream: S) -> Self {
-        Self { stream, place: Place::Preface(0) }
+        Self { stream, cursor: Position::Preface(0) }
     }
 }
 
-impl Place {
+impl Position {
     /// Advances over received bytes and rewrites any match. A pattern split across two reads is left alone, because
     /// request headers arrive in one read.
-    fn follow(&mut self, mut bytes: &mut [u8]) {
+    fn advance(&mut self, mut bytes: &mut [u8]) {
         while !bytes.is_empty() {
             let taken = match self {
                 Self::Preface(seen) => {
@@ -85,7 +85,7 @@ impl Place {
                 Self::Payload(kind, left) => {
                     let part = bytes.len().min(*left);
                     if *kind == HEADERS {
-                        mend(&mut bytes[..part]);
+                        rewrite(&mut bytes[..part]);
                     }
                     *self = Self::after(*kind, *left - part);
                     part
@@ -101,27 +101,27 @@ impl Place {
     }
 }
 
-fn mend(headers: &mut [u8]) {
+fn rewrite(headers: &mut [u8]) {
     let found = headers.windows(PATTERN_BYTES).position(|bytes| {
         bytes[0] == AUTHORITY && bytes[1] & HUFFMAN != 0 && bytes[2..7] == HTTP_SLASHES && bytes[7] & 0x80 == 0
     });
-    if let Some(place) = found {
-        headers[place + 2..place + 2 + HTTP_DASHES.len()].copy_from_slice(&HTTP_DASHES);
+    if let Some(cursor) = found {
+        headers[cursor + 2..cursor + 2 + HTTP_DASHES.len()].copy_from_slice(&HTTP_DASHES);
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Mended<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for AuthorityRewriter<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let before = buf.filled().len();
         let polled = Pin::new(&mut self.stream).poll_read(cx, buf);
         if matches!(polled, Poll::Ready(Ok(()))) {
-            self.place.follow(&mut buf.filled_mut()[before..]);
+            self.cursor.advance(&mut buf.filled_mut()[before..]);
         }
         polled
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Mended<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for AuthorityRewriter<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, buf)
     }
@@ -167,14 +167,14 @@ mod tests {
         let sent = [PREFACE, &frame(4, &[]), &frame(0, &authority(HTTP_SLASHES)), &frame(1, &authority(HTTP_SLASHES))];
         let wanted = [PREFACE, &frame(4, &[]), &frame(0, &authority(HTTP_SLASHES)), &frame(1, &authority(HTTP_DASHES))];
         let mut bytes = sent.concat();
-        Place::Preface(0).follow(&mut bytes);
+        Position::Preface(0).advance(&mut bytes);
         assert_eq!(bytes, wanted.concat());
         // Reads may split the frames anywhere except inside the pattern.
         let mut bytes = sent.concat();
-        let (mut place, at) = (Place::Preface(0), bytes.len() - authority(HTTP_SLASHES).len());
+        let (mut cursor, at) = (Position::Preface(0), bytes.len() - authority(HTTP_SLASHES).len());
         let (first, last) = bytes.split_at_mut(at);
-        first.chunks_mut(5).for_each(|piece| place.follow(piece));
-        place.follow(last);
+        first.chunks_mut(5).for_each(|chunk| cursor.advance(chunk));
+        cursor.advance(last);
         assert_eq!(bytes, wanted.concat());
     }
 
@@ -182,10 +182,8 @@ mod tests {
     fn other_protocols_pass_as_they_are() {
         let mut bytes = [b"GET / HTTP/1.1\r\n".as_slice(), &authority(HTTP_SLASHES)].concat();
         let before = bytes.clone();
-        let mut place = Place::Preface(0);
-        place.follow(&mut bytes);
-        assert_eq!((bytes, place), (before, Place::Other));
+        let mut cursor = Position::Preface(0);
+        cursor.advance(&mut bytes);
+        assert_eq!((bytes, cursor), (before, Position::Other));
     }
 }
-
-//~ Mended>AuthorityRewriter Place>Position place>cursor follow>advance mend>rewrite piece>chunk

@@ -7,8 +7,8 @@ use std::{
     time::Duration,
 };
 
-use autoradio_http::handover::{Role, Saved, decode, encode};
-use autoradio_runtime::{fd_bundle::Parcel, inherited};
+use autoradio_http::handover::{HandoverState, Role, decode, encode};
+use autoradio_runtime::{fd_bundle::FdBundle, inherited};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -19,34 +19,35 @@ use tokio::{
 use crate::{context::Context, notify};
 
 /// The name of the descriptor bundle in systemd's store.
-const PARCEL: &str = "handover";
+const BUNDLE_NAME: &str = "handover";
 /// The name under which listening sockets from the bundle are registered.
 const LISTENING: &str = "handed-over";
 /// Older connections are closed. By then, players' buffers are empty and the other nodes' mount logs have moved on.
 const AGE_MAX_S: i64 = 40;
 /// How long to wait for the store to reach the previous process's revision. The entries are on disk, but a leader must
 /// confirm that they are committed.
-const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The serialized state in a bundle. The bundle's descriptors are the listening sockets, then the connections.
 #[derive(Serialize, Deserialize)]
 struct Manifest {
     since_boot_s: i64,
     listening: Vec<SocketAddr>,
-    air: Saved,
+    air: HandoverState,
 }
 
 /// Saves the node's listener and source connections in systemd's store.
-pub(super) async fn leave(context: &Context) -> io::Result<()> {
-    let mut air = context.http.handover.collect(context.http.on_air.clone(), || context.raft.catalog()).await?;
+pub(super) async fn save(context: &Context) -> io::Result<()> {
+    let mut air = context.http.handover.collect(context.http.logs.clone(), || context.raft.catalog()).await?;
     let (listeners, sources) = (air.count(Role::Listener), air.count(Role::Source));
     // Sockets of a socket unit stay open anyway.
     let own = air.listening.drain(..).filter(|(address, _)| matches!(inherited::tcp_listener(*address), Ok(None)));
     let (listening, mut descriptors): (_, Vec<_>) = own.unzip();
     descriptors.append(&mut air.sockets);
     let manifest = Manifest { since_boot_s: since_boot_s(), listening, air };
-    let store = move || notify::store(PARCEL, Parcel { state: encode(&manifest)?.into(), descriptors }.pack()?.as_fd());
+    let store =
+        move || notify::store(BUNDLE_NAME, FdBundle { state: encode(&manifest)?.into(), descriptors }.pack()?.as_fd());
     spawn_blocking(store).await??;
     if sources > 0 {
         context.raft.abandon_node_lease();
@@ -57,18 +58,18 @@ pub(super) async fn leave(context: &Context) -> io::Result<()> {
 
 /// Loads the previous process's state, if any. Its listening sockets on `wanted` are added to the [`inherited`]
 /// sockets.
-pub(super) async fn receive(wanted: Vec<SocketAddr>) -> Saved {
-    let Some(parcel) = inherited::take(PARCEL).pop() else { return Saved::default() };
+pub(super) async fn receive(wanted: Vec<SocketAddr>) -> HandoverState {
+    let Some(parcel) = inherited::take(BUNDLE_NAME).pop() else { return HandoverState::default() };
     let opened = spawn_blocking(move || open(&parcel, &wanted)).await;
-    notify::forget(PARCEL);
+    notify::forget(BUNDLE_NAME);
     opened.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|error| {
         tracing::warn!(%error, "cannot take over listeners and sources from the previous process; they must reconnect");
-        Saved::default()
+        HandoverState::default()
     })
 }
 
-fn open(parcel: &OwnedFd, wanted: &[SocketAddr]) -> io::Result<Saved> {
-    let Some(Parcel { state, descriptors }) = Parcel::open(parcel)? else { return Ok(Saved::default()) };
+fn open(parcel: &OwnedFd, wanted: &[SocketAddr]) -> io::Result<HandoverState> {
+    let Some(FdBundle { state, descriptors }) = FdBundle::unpack(parcel)? else { return Ok(HandoverState::default()) };
     let (mut manifest, mut descriptors) = (decode::<Manifest>(&state)?, descriptors.into_iter());
     for (address, socket) in manifest.listening.iter().zip(&mut descriptors) {
         if wanted.contains(address) {
@@ -89,14 +90,14 @@ pub(super) fn finish() {
 }
 
 /// Waits until this node knows all mounts and passwords that the previous process knew.
-pub(super) async fn catch_up(context: &Context, saved: &Saved) {
+pub(super) async fn catch_up(context: &Context, saved: &HandoverState) {
     // Poll, because a revision change alone sends no notification.
     let caught_up = async {
         while context.raft.catalog().revision < saved.revision {
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
-    if timeout(CATCH_UP_LIMIT, caught_up).await.is_err() {
+    if timeout(CATCH_UP_TIMEOUT, caught_up).await.is_err() {
         tracing::warn!(
             "the store has not reached the previous process's revision; connections to recently created mounts may be closed"
         );
@@ -106,5 +107,3 @@ pub(super) async fn catch_up(context: &Context, saved: &Saved) {
 fn since_boot_s() -> i64 {
     clock_gettime(ClockId::Boottime).tv_sec
 }
-
-//~ PARCEL>BUNDLE_NAME CATCH_UP_LIMIT>CATCH_UP_TIMEOUT LOOK_EVERY>POLL_INTERVAL leave>save

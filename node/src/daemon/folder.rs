@@ -21,9 +21,9 @@ use super::StartError;
 const FILE: &str = "lock";
 
 /// How long to wait for the previous daemon. Its shutdown takes at most 15 seconds (see `watchdog`).
-const PATIENCE: Duration = Duration::from_secs(17);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(17);
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Owner only. Any user who can open the file could lock it and keep the daemon from starting.
 const MODE: u32 = 0o600;
@@ -33,17 +33,17 @@ const NUMBER_BYTES_MAX: u64 = 16;
 
 /// The lock is released on drop, or when the process exits for any reason.
 #[derive(Debug)]
-pub(super) struct FolderLock {
+pub(super) struct DataDirLock {
     _file: File,
 }
 
-impl FolderLock {
+impl DataDirLock {
     /// Takes the lock, waiting for its current holder. Creates the directory if it is missing.
     pub(super) async fn take(data_dir: &Path) -> Result<Self, StartError> {
-        Self::take_within(data_dir, PATIENCE).await
+        Self::take_within(data_dir, LOCK_TIMEOUT).await
     }
 
-    async fn take_within(data_dir: &Path, patience: Duration) -> Result<Self, StartError> {
+    async fn take_within(data_dir: &Path, max_wait: Duration) -> Result<Self, StartError> {
         let failed = |source| StartError::DataDir { dir: data_dir.into(), source };
         std::fs::create_dir_all(data_dir).map_err(failed)?;
         let mut open = OpenOptions::new();
@@ -51,8 +51,8 @@ impl FolderLock {
         let mut file = open.open(data_dir.join(FILE)).map_err(failed)?;
         // Earlier versions created the file readable by everyone.
         file.set_permissions(Permissions::from_mode(MODE)).map_err(failed)?;
-        let deadline = Instant::now() + patience;
-        let mut told = false;
+        let deadline = Instant::now() + max_wait;
+        let mut logged = false;
         loop {
             match flock(&file, FlockOperation::NonBlockingLockExclusive) {
                 Ok(()) => break,
@@ -66,13 +66,13 @@ impl FolderLock {
             }
             let holder = holder(&mut file);
             if Instant::now() >= deadline {
-                return Err(StartError::FolderInUse { dir: data_dir.into(), holder, waited: patience });
+                return Err(StartError::FolderInUse { dir: data_dir.into(), holder, waited: max_wait });
             }
-            if !told {
+            if !logged {
                 tracing::info!("{holder} still uses {}; waiting for it to exit", data_dir.display());
-                told = true;
+                logged = true;
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         // The process id only improves a waiting daemon's message. The lock works without it.
         let written =
@@ -99,14 +99,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_successor_waits_and_says_for_whom() {
+    async fn second_daemon_waits_and_names_the_holder() {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().join("data");
-        let first = FolderLock::take(&data).await.unwrap();
-        let late = FolderLock::take_within(&data, LOOK_EVERY).await.unwrap_err().to_string();
+        let first = DataDirLock::take(&data).await.unwrap();
+        let late = DataDirLock::take_within(&data, POLL_INTERVAL).await.unwrap_err().to_string();
         assert!(late.contains(&format!("(process {})", std::process::id())) && late.contains("--data-dir"), "{late}");
-        let successor = tokio::spawn(async move { FolderLock::take(&data).await });
-        tokio::time::sleep(LOOK_EVERY * 2).await;
+        let successor = tokio::spawn(async move { DataDirLock::take(&data).await });
+        tokio::time::sleep(POLL_INTERVAL * 2).await;
         assert!(!successor.is_finished());
         drop(first);
         successor.await.unwrap().unwrap();
@@ -119,9 +119,7 @@ mod tests {
         let file = dir.path().join(FILE);
         std::fs::write(&file, "").unwrap();
         std::fs::set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
-        let _lock = FolderLock::take(dir.path()).await.unwrap();
+        let _lock = DataDirLock::take(dir.path()).await.unwrap();
         assert_eq!(std::fs::metadata(&file).unwrap().permissions().mode() & 0o777, MODE);
     }
 }
-
-//~ FolderLock>DataDirLock PATIENCE>LOCK_TIMEOUT patience>max_wait LOOK_EVERY>POLL_INTERVAL told>logged a_successor_waits_and_says_for_whom>second_daemon_waits_and_names_the_holder

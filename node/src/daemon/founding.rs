@@ -27,7 +27,7 @@ pub struct FirstMember {
 
 /// The bootstrap record: how a node created or joined its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Founding {
+pub struct Bootstrap {
     /// The node's cluster id and node id.
     pub identity: Identity,
     /// True if `members` are creating a new cluster, false if this node joined them.
@@ -36,11 +36,11 @@ pub struct Founding {
     pub members: Vec<FirstMember>,
 }
 
-impl Founding {
+impl Bootstrap {
     /// A new cluster of one, with an id from `random`.
     #[must_use]
     pub fn alone(random: [u8; 16], name: &str, peer_url: &str) -> Self {
-        let cluster_id = number(&[b"cluster", &random]);
+        let cluster_id = derive_id(&[b"cluster", &random]);
         Self::of_list(cluster_id, &random, &[(name.into(), peer_url.into())], name)
             .expect("the list has the node's own name")
     }
@@ -52,7 +52,7 @@ impl Founding {
         let mut sorted = list.to_vec();
         sorted.sort();
         let text = sorted.iter().map(|(name, url)| format!("{name}={url}")).collect::<Vec<_>>().join(",");
-        let cluster_id = number(&[b"cluster", token.as_bytes(), text.as_bytes()]);
+        let cluster_id = derive_id(&[b"cluster", token.as_bytes(), text.as_bytes()]);
         Self::of_list(cluster_id, text.as_bytes(), &sorted, name)
     }
 
@@ -60,7 +60,7 @@ impl Founding {
         let members: Vec<FirstMember> = list
             .iter()
             .map(|(name, url)| {
-                let id = number(&[b"node", &cluster_id.to_be_bytes(), salt, name.as_bytes(), url.as_bytes()]);
+                let id = derive_id(&[b"node", &cluster_id.to_be_bytes(), salt, name.as_bytes(), url.as_bytes()]);
                 FirstMember { id, name: name.clone(), peer_url: url.clone() }
             })
             .collect();
@@ -129,7 +129,7 @@ fn path(data_dir: &Path) -> PathBuf {
 
 /// Derives a nonzero id from the first eight bytes of a hash. Each part is length-prefixed, so different lists hash
 /// differently.
-fn number(parts: &[&[u8]]) -> u64 {
+fn derive_id(parts: &[&[u8]]) -> u64 {
     let mut hash = Sha256::new();
     for part in parts {
         hash.update((part.len() as u64).to_be_bytes());
@@ -149,34 +149,32 @@ mod tests {
     }
 
     #[test]
-    fn all_of_a_list_compute_the_same_cluster_in_any_order() {
-        let a = Founding::listed("t", &list(&["a", "b", "c"]), "a").unwrap();
-        let b = Founding::listed("t", &list(&["c", "b", "a"]), "b").unwrap();
+    fn listed_members_compute_the_same_ids_in_any_order() {
+        let a = Bootstrap::listed("t", &list(&["a", "b", "c"]), "a").unwrap();
+        let b = Bootstrap::listed("t", &list(&["c", "b", "a"]), "b").unwrap();
         assert_eq!(a.identity.cluster_id, b.identity.cluster_id);
         assert_ne!(a.identity.node_id, b.identity.node_id);
         assert_eq!((a.urls(), a.init_request()), (b.urls(), b.init_request()));
-        assert_eq!(Founding::listed("t", &list(&["a"]), "x"), None);
+        assert_eq!(Bootstrap::listed("t", &list(&["a"]), "x"), None);
     }
 
     #[test]
     fn token_and_list_tell_clusters_apart() {
-        let id = |token, names: &[&str]| Founding::listed(token, &list(names), "a").unwrap().identity.cluster_id;
+        let id = |token, names: &[&str]| Bootstrap::listed(token, &list(names), "a").unwrap().identity.cluster_id;
         assert_ne!(id("t", &["a", "b"]), id("u", &["a", "b"]));
         assert_ne!(id("t", &["a", "b"]), id("t", &["a"]));
     }
 
     #[test]
-    fn it_comes_back_from_its_file_and_is_forgotten() {
+    fn record_is_stored_loaded_and_deleted() {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().join("new");
-        assert_eq!(Founding::load(&data).unwrap(), None);
-        let birth = Founding::alone([7; 16], "a", "http://a:2380");
-        birth.store(&data).unwrap();
-        assert_eq!(Founding::load(&data).unwrap(), Some(birth));
-        Founding::forget(&data).unwrap();
-        Founding::forget(&data).unwrap();
-        assert_eq!(Founding::load(&data).unwrap(), None);
+        assert_eq!(Bootstrap::load(&data).unwrap(), None);
+        let record = Bootstrap::alone([7; 16], "a", "http://a:2380");
+        record.store(&data).unwrap();
+        assert_eq!(Bootstrap::load(&data).unwrap(), Some(record));
+        Bootstrap::forget(&data).unwrap();
+        Bootstrap::forget(&data).unwrap();
+        assert_eq!(Bootstrap::load(&data).unwrap(), None);
     }
 }
-
-//~ Founding>Bootstrap number>derive_id birth>record all_of_a_list_compute_the_same_cluster_in_any_order>listed_members_compute_the_same_ids_in_any_order it_comes_back_from_its_file_and_is_forgotten>record_is_stored_loaded_and_deleted

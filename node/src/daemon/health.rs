@@ -14,13 +14,13 @@ use crate::context::Context;
 
 /// The query parameters of `/health`.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Asked {
+struct HealthQuery {
     serializable: bool,
     /// etcd's names of the alarms to ignore.
     exclude: Vec<String>,
 }
 
-impl Asked {
+impl HealthQuery {
     /// Parses the query. Unknown parameters are ignored, as in etcd.
     fn of(query: &str) -> Self {
         let words = || query.split('&');
@@ -30,8 +30,8 @@ impl Asked {
 }
 
 pub(super) async fn health(State(context): State<Context>, RawQuery(query): RawQuery) -> Response {
-    let asked = Asked::of(&query.unwrap_or_default());
-    let reason = reason(&context, &asked).await;
+    let params = HealthQuery::of(&query.unwrap_or_default());
+    let reason = reason(&context, &params).await;
     let (code, healthy) = if reason.is_empty() {
         (StatusCode::OK, "true")
     } else {
@@ -42,7 +42,7 @@ pub(super) async fn health(State(context): State<Context>, RawQuery(query): RawQ
 }
 
 /// The failure reason in etcd's wording, or an empty string if healthy.
-async fn reason(context: &Context, asked: &Asked) -> String {
+async fn reason(context: &Context, params: &HealthQuery) -> String {
     const NO_LEADER: &str = "RAFT NO LEADER";
     let status = context.raft.status();
     if let Some(fatal) = status.fatal {
@@ -51,11 +51,11 @@ async fn reason(context: &Context, asked: &Asked) -> String {
     let alarms = context.raft.read(autoradio_machine::Machine::alarms);
     // A full local disk is reported as NOSPACE while it lasts. Unlike a real alarm, it needs no disarming.
     let full = context.raft.space().full.then(|| alarm_name(autoradio_machine::AlarmKind::NoSpace));
-    let mut standing = full.into_iter().chain(alarms.iter().map(|alarm| alarm_name(alarm.kind)));
-    if let Some(name) = standing.find(|name| !asked.exclude.iter().any(|excluded| excluded == name)) {
+    let mut active = full.into_iter().chain(alarms.iter().map(|alarm| alarm_name(alarm.kind)));
+    if let Some(name) = active.find(|name| !params.exclude.iter().any(|excluded| excluded == name)) {
         return format!("ALARM {name}");
     }
-    if asked.serializable {
+    if params.serializable {
         return String::new();
     }
     if status.leader.is_none() {
@@ -74,13 +74,11 @@ mod tests {
 
     #[test]
     fn only_true_is_true() {
-        let two = Asked::of("exclude=NOSPACE&x&exclude=CORRUPT");
+        let two = HealthQuery::of("exclude=NOSPACE&x&exclude=CORRUPT");
         assert_eq!((two.serializable, two.exclude), (false, vec!["NOSPACE".into(), "CORRUPT".into()]));
-        assert!(Asked::of("exclude=NOSPACE&serializable=true").serializable);
+        assert!(HealthQuery::of("exclude=NOSPACE&serializable=true").serializable);
         for other in ["", "serializable=1", "serializable=", "serializable", "x=serializable=true"] {
-            assert!(!Asked::of(other).serializable, "{other}");
+            assert!(!HealthQuery::of(other).serializable, "{other}");
         }
     }
 }
-
-//~ Asked>HealthQuery asked>params standing>active

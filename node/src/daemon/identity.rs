@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_cluster::{
-    membership::{self, JoinError, Joined},
-    trust::{self, Authority, CERTIFICATE_LIFE, Credentials, JoinToken, Keyring, PeerName, TrustError},
+    membership::{self, JoinError, JoinOutcome},
+    trust::{self, Authority, CERTIFICATE_LIFETIME, Credentials, JoinToken, Keyring, PeerName, TrustError},
 };
 use autoradio_proto::peer::JoinReply;
 use autoradio_store::{Consensus, Identity, StoreError};
@@ -12,13 +12,13 @@ use rcgen::KeyPair;
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{
-    FirstMember, Founding, Start, StartError,
-    ask_to_join::{Waiting, applicant, ask_all},
+    Bootstrap, FirstMember, Start, StartError,
+    ask_to_join::{JoinRetry, applicant, request_join},
 };
 use crate::config::{ClusterState, Config};
 
 /// How long a join is retried.
-const JOIN_LIMIT: Duration = Duration::from_secs(60);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Rounds of probes while a listed member does not respond. That happens when founders start together. It also happens
 /// on a busy host, whose cluster must not be created a second time.
@@ -26,7 +26,7 @@ const PROBE_ROUNDS: u32 = 2;
 
 /// How long to retry when the cluster still lists this node although its data directory is empty. An operator may be
 /// stopping, wiping and restarting all listed nodes in turn, and a node needs up to 15 seconds to stop.
-const FORMER_LIMIT: Duration = Duration::from_secs(20);
+const FORMER_MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long a cluster that just responded must stay away before this node creates a new one. It may be restarting.
 const QUIET: Duration = Duration::from_secs(3);
@@ -35,10 +35,10 @@ const QUIET: Duration = Duration::from_secs(3);
 const RAFT_DIR: &str = "raft";
 
 /// The node's identity and its bootstrap record.
-pub(crate) struct Found {
+pub(crate) struct NodeIdentity {
     pub(crate) identity: Identity,
     /// Present until the Raft log holds the same facts.
-    pub(super) birth: Option<Founding>,
+    pub(super) bootstrap: Option<Bootstrap>,
 }
 
 /// The path of the Raft directory.
@@ -47,72 +47,75 @@ pub(super) fn raft_dir(config: &Config) -> std::path::PathBuf {
 }
 
 /// The identity on disk, if there is one.
-pub(super) fn on_disk(config: &Config) -> Result<Option<Found>, StartError> {
+pub(super) fn on_disk(config: &Config) -> Result<Option<NodeIdentity>, StartError> {
     let io = |source| StartError::DataDir { dir: config.data_dir.clone(), source };
-    if let Some(words) = super::copied_folder_mark::condemned(&config.data_dir).map_err(io)? {
-        return Err(StartError::Twin(words));
+    if let Some(message) = super::copied_folder_mark::read_marker(&config.data_dir).map_err(io)? {
+        return Err(StartError::DuplicateNodeId(message));
     }
-    let birth = Founding::load(&config.data_dir).map_err(io)?;
+    let bootstrap = Bootstrap::load(&config.data_dir).map_err(io)?;
     // The bootstrap record is written before the identity, so after a crash only the record may exist.
-    let lives = match Consensus::identity(&raft_dir(config)) {
+    let stored = match Consensus::identity(&raft_dir(config)) {
         // The node rejoined after its directory was moved aside, and crashed before it created the new one.
         Err(StoreError::MovedAside { node_id, .. })
-            if birth.as_ref().is_some_and(|birth| birth.identity.node_id != node_id) =>
+            if bootstrap.as_ref().is_some_and(|bootstrap| bootstrap.identity.node_id != node_id) =>
         {
             None
         }
-        lives => lives?,
+        stored => stored?,
     };
-    let identity = lives.or(birth.as_ref().map(|birth| birth.identity.clone()));
-    Ok(identity.map(|identity| Found { birth: birth.filter(|birth| birth.identity == identity), identity }))
+    let identity = stored.or(bootstrap.as_ref().map(|bootstrap| bootstrap.identity.clone()));
+    Ok(identity.map(|identity| NodeIdentity {
+        bootstrap: bootstrap.filter(|bootstrap| bootstrap.identity == identity),
+        identity,
+    }))
 }
 
 /// Like [`on_disk`], but `init` and `join` ignore a damaged directory that was moved aside, because they create a new
 /// id.
-pub(crate) fn on_disk_for(config: &Config, start: &Start) -> Result<Option<Found>, StartError> {
+pub(crate) fn on_disk_for(config: &Config, start: &Start) -> Result<Option<NodeIdentity>, StartError> {
     match on_disk(config) {
-        Err(StartError::Store(StoreError::MovedAside { .. })) if *start != Start::Found => Ok(None),
+        Err(StartError::Store(StoreError::MovedAside { .. })) if *start != Start::Existing => Ok(None),
         found => found,
     }
 }
 
 /// Loads the node's identity, or creates one.
-pub(super) async fn find(config: &Config, start: &Start) -> Result<Found, StartError> {
+pub(super) async fn find(config: &Config, start: &Start) -> Result<NodeIdentity, StartError> {
     let found = on_disk_for(config, start)?;
-    let birth = match (start, found) {
-        (Start::Found, Some(found)) => return Ok(found),
+    let bootstrap = match (start, found) {
+        (Start::Existing, Some(found)) => return Ok(found),
         (_, Some(found)) => return Err(StartError::AlreadyMember { cluster_id: found.identity.cluster_id }),
         (start, None) => {
             // Keys left by an earlier node in this directory do not belong to the new node.
-            Keyring::forget(&config.data_dir)?;
+            Keyring::clear(&config.data_dir)?;
             make(config, start).await?
         }
     };
-    birth.store(&config.data_dir).map_err(|source| StartError::DataDir { dir: config.data_dir.clone(), source })?;
-    Ok(Found { identity: birth.identity.clone(), birth: Some(birth) })
+    bootstrap.store(&config.data_dir).map_err(|source| StartError::DataDir { dir: config.data_dir.clone(), source })?;
+    Ok(NodeIdentity { identity: bootstrap.identity.clone(), bootstrap: Some(bootstrap) })
 }
 
-async fn make(config: &Config, start: &Start) -> Result<Founding, StartError> {
+async fn make(config: &Config, start: &Start) -> Result<Bootstrap, StartError> {
     match start {
         Start::Init => alone(config),
         Start::Join(host) => join(config, vec![peer_url(host)], false).await,
         Start::JoinByToken(host, token) => join_by_token(config, &peer_url(host), token).await,
-        Start::Found => listed(config).await,
+        Start::Existing => listed(config).await,
     }
 }
 
-pub(super) fn alone(config: &Config) -> Result<Founding, StartError> {
-    let birth = Founding::alone(trust::random()?, &config.name, &own_url(config));
+pub(super) fn alone(config: &Config) -> Result<Bootstrap, StartError> {
+    let bootstrap = Bootstrap::alone(trust::random()?, &config.name, &own_url(config));
     if own_url(config).starts_with("https://") {
         let now_s = trust::now_ms() / 1_000;
-        let authority = Authority::create(birth.identity.cluster_id)?;
+        let authority = Authority::create(bootstrap.identity.cluster_id)?;
         let key = new_key()?;
-        let name = PeerName::from(&birth.identity);
-        let issued = authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFE)?;
+        let name = PeerName::from(&bootstrap.identity);
+        let issued = authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME)?;
         let credentials = Credentials::new(&key, issued, authority.certificate().clone())?;
-        Keyring::found(&config.data_dir, &credentials, Some(&authority))?;
+        Keyring::initialise(&config.data_dir, &credentials, Some(&authority))?;
     }
-    Ok(birth)
+    Ok(bootstrap)
 }
 
 fn new_key() -> Result<KeyPair, TrustError> {
@@ -128,7 +131,7 @@ fn own_url(config: &Config) -> String {
 /// Bootstraps from `--initial-cluster`. If no listed member belongs to a running cluster, this node creates one.
 /// Otherwise it joins as an added member (see etcd's runtime reconfiguration guide). etcd rejects that join when the
 /// state is `new`, but operators often leave that value in the file.
-async fn listed(config: &Config) -> Result<Founding, StartError> {
+async fn listed(config: &Config) -> Result<Bootstrap, StartError> {
     if config.initial_cluster.is_empty() {
         return Err(StartError::NotInitialised);
     }
@@ -140,41 +143,43 @@ async fn listed(config: &Config) -> Result<Founding, StartError> {
     if existing {
         return join(config, others, true).await;
     }
-    if let Some(birth) = join_while_any_lives(config, &others).await? {
-        return Ok(birth);
+    if let Some(bootstrap) = join_running_cluster(config, &others).await? {
+        return Ok(bootstrap);
     }
     if config.initial_cluster.iter().any(|(_, url)| url.starts_with("https://")) {
         return Err(StartError::ListedTls);
     }
-    Founding::listed(&config.initial_cluster_token, &config.initial_cluster, &config.name)
+    Bootstrap::listed(&config.initial_cluster_token, &config.initial_cluster, &config.name)
         .ok_or_else(|| StartError::NotListed { name: config.name.clone() })
 }
 
 /// Joins the cluster of the other listed members while it is running. Returns `None` if this node must create the
 /// cluster. Every attempt probes again: the others may be wiped at any time, and would then wait for this node to
 /// create the cluster with them.
-async fn join_while_any_lives(config: &Config, others: &[String]) -> Result<Option<Founding>, StartError> {
+async fn join_running_cluster(config: &Config, others: &[String]) -> Result<Option<Bootstrap>, StartError> {
     let applicant = applicant(config, true);
     let began = Instant::now();
-    let (mut waiting, mut quiet_since) = (Waiting::new(JOIN_LIMIT), None);
+    let (mut retry, mut quiet_since) = (JoinRetry::new(JOIN_TIMEOUT), None);
     loop {
-        if any_lives(others).await {
+        if any_is_running(others).await {
             quiet_since = None;
-            match ask_all(others, &applicant).await {
+            match request_join(others, &applicant).await {
                 Ok(reply) => return Ok(Some(from_reply(reply))),
-                Err(error) if error.is_for_now() => waiting.hear(&error),
-                Err(error @ JoinError::Taken { .. }) if began.elapsed() < FORMER_LIMIT => waiting.hear(&error),
+                Err(error) if error.is_retryable() => retry.record_error(&error),
+                Err(error @ JoinError::Conflict { .. }) if began.elapsed() < FORMER_MEMBER_TIMEOUT => {
+                    retry.record_error(&error)
+                }
                 Err(error) => return Err(error.into()),
             }
-        } else if !waiting.heard() || quiet_since.get_or_insert_with(Instant::now).elapsed() >= QUIET {
+        } else if !retry.has_failed() || quiet_since.get_or_insert_with(Instant::now).elapsed() >= QUIET {
             return Ok(None);
         }
-        waiting.wait(others).await?;
+        retry.wait(others).await?;
     }
 }
 
 /// Whether any of `urls` belongs to a running cluster. If so, the remaining listed members must join it.
-async fn any_lives(urls: &[String]) -> bool {
+async fn any_is_running(urls: &[String]) -> bool {
     for _ in 0..PROBE_ROUNDS {
         let mut probes = JoinSet::new();
         for url in urls {
@@ -193,47 +198,47 @@ async fn any_lives(urls: &[String]) -> bool {
 }
 
 /// Retries the members at `urls` until one accepts or permanently rejects this node.
-async fn join(config: &Config, urls: Vec<String>, must_be_added: bool) -> Result<Founding, StartError> {
+async fn join(config: &Config, urls: Vec<String>, must_be_added: bool) -> Result<Bootstrap, StartError> {
     let applicant = applicant(config, must_be_added);
-    let mut waiting = Waiting::new(JOIN_LIMIT);
+    let mut retry = JoinRetry::new(JOIN_TIMEOUT);
     loop {
-        match ask_all(&urls, &applicant).await {
+        match request_join(&urls, &applicant).await {
             Ok(reply) => return Ok(from_reply(reply)),
-            Err(error) if error.is_for_now() => waiting.hear(&error),
+            Err(error) if error.is_retryable() => retry.record_error(&error),
             Err(error) => return Err(error.into()),
         }
-        waiting.wait(&urls).await?;
+        retry.wait(&urls).await?;
     }
 }
 
 /// Joins with a token, retrying until the member at `url` accepts or permanently rejects this node.
-async fn join_by_token(config: &Config, url: &str, token: &JoinToken) -> Result<Founding, StartError> {
+async fn join_by_token(config: &Config, url: &str, token: &JoinToken) -> Result<Bootstrap, StartError> {
     let applicant = applicant(config, false);
     // All attempts use one key: the first consumes the token, and only the same key gets the same response again.
     let key = Keyring::joining_key(&config.data_dir)?;
-    let mut waiting = Waiting::new(JOIN_LIMIT);
+    let mut retry = JoinRetry::new(JOIN_TIMEOUT);
     loop {
         match membership::join_by_token(url, &applicant, token, &key).await {
-            Ok(Joined { reply, issued, ca }) => {
-                let birth = from_reply(reply);
-                Keyring::found(&config.data_dir, &Credentials::new(&key, issued, ca)?, None)?;
-                return Ok(birth);
+            Ok(JoinOutcome { reply, issued, ca }) => {
+                let bootstrap = from_reply(reply);
+                Keyring::initialise(&config.data_dir, &Credentials::new(&key, issued, ca)?, None)?;
+                return Ok(bootstrap);
             }
-            Err(error) if error.is_for_now() => waiting.hear(&error),
+            Err(error) if error.is_retryable() => retry.record_error(&error),
             Err(error) => return Err(error.into()),
         }
-        waiting.wait(std::slice::from_ref(&url.to_owned())).await?;
+        retry.wait(std::slice::from_ref(&url.to_owned())).await?;
     }
 }
 
-fn from_reply(reply: JoinReply) -> Founding {
+fn from_reply(reply: JoinReply) -> Bootstrap {
     let members = reply.members.into_iter().map(|member| FirstMember {
         id: member.node_id,
         name: member.name,
         peer_url: member.peer_url,
     });
     let identity = Identity { cluster_id: reply.cluster_id, node_id: reply.node_id };
-    Founding { identity, founder: false, members: members.collect() }
+    Bootstrap { identity, founder: false, members: members.collect() }
 }
 
 /// Turns `host`, `host:port` or a URL into a peer URL. The defaults are `https` and port 2380.
@@ -249,8 +254,8 @@ pub(super) fn peer_url(host: &str) -> String {
 }
 
 /// The peer URLs known at bootstrap.
-pub(super) fn first_urls(birth: Option<&Founding>) -> BTreeMap<u64, String> {
-    birth.map(Founding::urls).unwrap_or_default()
+pub(super) fn first_urls(bootstrap: Option<&Bootstrap>) -> BTreeMap<u64, String> {
+    bootstrap.map(Bootstrap::urls).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -273,5 +278,3 @@ mod tests {
         }
     }
 }
-
-//~ JOIN_LIMIT>JOIN_TIMEOUT FORMER_LIMIT>FORMER_MEMBER_TIMEOUT Found>NodeIdentity birth>bootstrap lives>stored any_lives>any_is_running join_while_any_lives>join_running_cluster words>message waiting>retry

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::caller::Asker;
+use autoradio_cluster::caller::Requester;
 use autoradio_etcd::backup;
 use autoradio_machine::{Command, Machine, Member, MemberUpdate, NodeId, Response as Answer, hex_id};
 use autoradio_placement::{ClusterView, fitness, label::node_label, membership};
@@ -18,7 +18,7 @@ use super::{Daemon, SetupError, StartError, backup_upload::Upload};
 use crate::{admin, context::Context};
 
 /// How long a leaving node waits for the leadership transfer.
-const HAND_OVER_LIMIT: Duration = Duration::from_secs(2);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The service of one daemon.
 pub(super) struct KeepService {
@@ -31,7 +31,7 @@ impl KeepService {
     }
 
     /// Removes a member if that is safe. The reply has the number of remaining voters.
-    async fn remove(&self, context: &Context, asker: &Asker, id: NodeId) -> Result<RemoveNodeReply, Status> {
+    async fn remove(&self, context: &Context, asker: &Requester, id: NodeId) -> Result<RemoveNodeReply, Status> {
         let view = context.view.with_current_voters(&context.raft);
         membership::check_removal(&view, id).map_err(|refused| Status::failed_precondition(refused.to_string()))?;
         let remove = Command::MemberRemove { id };
@@ -55,7 +55,7 @@ impl Keep for KeepService {
     type BackupStream = ReceiverStream<Result<Piece, Status>>;
 
     async fn remove_node(&self, request: Request<RemoveNodeRequest>) -> Result<Response<RemoveNodeReply>, Status> {
-        let (asker, context) = (Asker::of(&request), self.context()?);
+        let (asker, context) = (Requester::of(&request), self.context()?);
         let id = find(&context.view.now(), &request.into_inner().node)?;
         if id == context.raft.node_id() {
             let reason = "a node cannot remove itself with this command; use: radioctl node leave";
@@ -67,14 +67,14 @@ impl Keep for KeepService {
     /// Drains this node, transfers leadership, then removes the node. It stops once the others have dropped it. That
     /// disconnects its sources, whose encoders reconnect to another node.
     async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<RemoveNodeReply>, Status> {
-        let (asker, context) = (Asker::of(&request), self.context()?);
+        let (asker, context) = (Requester::of(&request), self.context()?);
         let (raft, id) = (&context.raft, context.raft.node_id());
         let refused = |refused: membership::UnsafeRemoval| Status::failed_precondition(refused.to_string());
         membership::check_removal(&context.view.with_current_voters(raft), id).map_err(refused)?;
         let drained = MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() };
         raft.propose_as(&asker, Command::MemberUpdate(drained)).await.map_err(|error| admin::from_raft(&error))?;
-        if raft.leads()
-            && let Err(error) = raft.hand_over(None, HAND_OVER_LIMIT).await
+        if raft.is_leader()
+            && let Err(error) = raft.transfer_leadership(None, TRANSFER_TIMEOUT).await
         {
             tracing::warn!(%error, "cannot transfer leadership before leaving");
         }
@@ -82,7 +82,7 @@ impl Keep for KeepService {
     }
 
     async fn backup(&self, _request: Request<BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
-        let to = |backup::Piece { data, remaining_bytes }| Piece { data, remaining_bytes };
+        let to = |backup::BackupChunk { data, remaining_bytes }| Piece { data, remaining_bytes };
         Ok(Response::new(backup::stream(&self.context()?.etcd, (), to).await?))
     }
 
@@ -90,7 +90,7 @@ impl Keep for KeepService {
         let upload = Upload::begin(request.into_inner()).await?;
         // A running node must not spend its memory on a state that it will not use.
         if let Ok(context) = self.context() {
-            return Err(not_set_up(&StartError::AlreadyMember { cluster_id: context.raft.cluster_id() }.into()));
+            return Err(setup_status(&StartError::AlreadyMember { cluster_id: context.raft.cluster_id() }.into()));
         }
         let file = upload.finish().await?;
         let read = tokio::task::spawn_blocking(move || backup::read(&file));
@@ -98,9 +98,9 @@ impl Keep for KeepService {
         let state = state.map_err(|error| Status::invalid_argument(error.to_string()))?;
         let made = self
             .daemon
-            .own(move |daemon| async move { daemon.restore(state).await })
+            .run_detached(move |daemon| async move { daemon.restore(state).await })
             .await
-            .map_err(|error| not_set_up(&error))?;
+            .map_err(|error| setup_status(&error))?;
         Ok(Response::new(RestoreReply {
             cluster_id: hex_id(made.identity.cluster_id),
             node_id: hex_id(made.identity.node_id),
@@ -121,16 +121,16 @@ impl Keep for KeepService {
                           radioctl node remove NAME";
             return Err(Status::failed_precondition(reason));
         }
-        let mut reply = picture(&context);
+        let mut reply = recovery_preview(&context);
         if confirm.is_empty() {
             return Ok(Response::new(reply));
         }
         drop(context);
         let (made, kept) = self
             .daemon
-            .own(|daemon| async move { daemon.recover().await })
+            .run_detached(|daemon| async move { daemon.recover().await })
             .await
-            .map_err(|error| not_set_up(&error))?;
+            .map_err(|error| setup_status(&error))?;
         reply.done = true;
         reply.new_cluster_id = hex_id(made.identity.cluster_id);
         reply.new_node_id = hex_id(made.identity.node_id);
@@ -141,12 +141,12 @@ impl Keep for KeepService {
 }
 
 /// Describes the voters that a recovery would drop, and this node's log position.
-fn picture(context: &Context) -> RecoverReply {
+fn recovery_preview(context: &Context) -> RecoverReply {
     let (view, status) = (context.view.now(), context.raft.status());
     let voter = |id: &NodeId| Voter {
         name: node_label(&view, *id),
         answers: fitness::is_alive(&view, *id),
-        heard_ms: view.loads.get(id).map(|heard| heard.age_ms),
+        heard_ms: view.loads.get(id).map(|report| report.age_ms),
     };
     RecoverReply {
         cluster_id: hex_id(context.raft.cluster_id()),
@@ -158,11 +158,9 @@ fn picture(context: &Context) -> RecoverReply {
     }
 }
 
-fn not_set_up(error: &SetupError) -> Status {
+fn setup_status(error: &SetupError) -> Status {
     match error {
         SetupError::NotSettled { .. } => Status::deadline_exceeded(error.to_string()),
         SetupError::Start(_) => Status::failed_precondition(error.to_string()),
     }
 }
-
-//~ HAND_OVER_LIMIT>TRANSFER_TIMEOUT picture>recovery_preview not_set_up>setup_status heard>report

@@ -30,6 +30,6 @@ mod startup;
 mod wrong_cluster;
 
 pub use error::StartError;
-pub use founding::{FirstMember, Founding};
+pub use founding::{Bootstrap, FirstMember};
 pub use node::{Node, Start};
 pub use setup::{Daemon, SetupError};

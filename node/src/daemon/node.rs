@@ -3,21 +3,21 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::{
-    membership::Process,
+    membership::ProcessInstance,
     peer::{Loads, Peers},
     raft::{self, CatalogObserver, ClaimTable, PeerTransport, RaftHandle},
-    trust::{JoinToken, Keyring, Wire},
+    trust::{JoinToken, Keyring, TlsMode},
     view::{self, ViewHandle},
 };
 use autoradio_etcd::WatchHub;
 use autoradio_machine::{Command, Refusal, Setting};
 use autoradio_placement::{
     reach::successor,
-    settings::{founding, undecided},
+    settings::{initial_settings, not_stored},
 };
-use autoradio_runtime::{backoff::Backoff, supervisor::Lasting};
+use autoradio_runtime::{backoff::Backoff, supervisor::Supervisor};
 use autoradio_store::{Consensus, Options, Role};
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio::{
     net::TcpListener,
     sync::watch,
@@ -26,8 +26,8 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    Founding, StartError, client_port, core_tasks::CoreTasks, fd_store, first_release, identity, ports, ready, recover,
-    startup, wrong_cluster,
+    Bootstrap, StartError, client_port, core_tasks::CoreTasks, fd_store, first_release, identity, ports, ready,
+    recover, startup, wrong_cluster,
 };
 use crate::{config::Config, context::Context};
 
@@ -40,13 +40,13 @@ const SNAPSHOTS_APART_ENTRIES: u64 = 2_500;
 const KEEP_ENTRIES: u64 = 2_000;
 
 /// The warning that a node without TLS logs at every start.
-const PLAIN: &str = "connections between the nodes of this cluster are not encrypted or authenticated: anyone who can \
+const NO_TLS_WARNING: &str = "connections between the nodes of this cluster are not encrypted or authenticated: anyone who can \
 reach port 2380 controls the cluster. Switch to TLS without downtime: radioctl cluster secure";
 
 // The shutdown timeouts below add up to 10 of the 15 seconds that the watchdog allows.
 
 /// Timeout for a leadership transfer, about ten times its usual duration. Shutdown tries at most twice.
-const HAND_OVER_LIMIT: Duration = Duration::from_secs(1);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long the subsystems get to disconnect sources and listeners and to revoke leases.
 const PARTS_STOP: Duration = Duration::from_secs(4);
@@ -66,7 +66,7 @@ const CONSENSUS_STOP: Duration = Duration::from_secs(3);
 pub enum Start {
     /// Use the identity on disk, or bootstrap from `--initial-cluster`.
     #[default]
-    Found,
+    Existing,
     /// Create a new cluster.
     Init,
     /// Join this host's cluster, without TLS.
@@ -90,7 +90,7 @@ impl Node {
     /// # Errors
     /// [`StartError`]; `NotInitialised` if neither exists.
     pub async fn start(config: Config) -> Result<Self, StartError> {
-        Self::start_as(config, Start::Found).await
+        Self::start_as(config, Start::Existing).await
     }
 
     /// Starts a node, first creating its identity if there is none on disk.
@@ -100,14 +100,14 @@ impl Node {
     pub async fn start_as(config: Config, start: Start) -> Result<Self, StartError> {
         recover::finish(&config).await?;
         // A daemon that only waits for `init` or `join` needs no ports, so a port conflict must not stop it.
-        if start == Start::Found && config.initial_cluster.is_empty() && identity::on_disk(&config)?.is_none() {
+        if start == Start::Existing && config.initial_cluster.is_empty() && identity::on_disk(&config)?.is_none() {
             return Err(StartError::NotInitialised);
         }
         // Ports first: a node must not become a member and then find that it cannot be reached.
         let peer_listeners = ports::bind_all(&config.peer_listen, "peers", "--listen-peer-urls").await?;
         let client_listeners = client_port::Listeners::open(&config).await?;
         let saved = fd_store::receive([&config.http_listen[..], &config.https.listen].concat()).await;
-        let front_listeners = ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?;
+        let http_listeners = ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?;
         let found = identity::find(&config, &start).await?;
         // Handed-over listeners must not wait for a probe, and the first release hands nothing over.
         if saved.revision == 0 {
@@ -119,14 +119,14 @@ impl Node {
         let started = async {
             client_port::start(&node.context, client_listeners);
             fd_store::catch_up(&node.context, &saved).await;
-            startup::start(&node.context, front_listeners, saved).await
+            startup::start(&node.context, http_listeners, saved).await
         };
         if let Err(error) = started.await {
             node.stop().await;
             return Err(error);
         }
         fd_store::finish();
-        node.context.lasting.finish("readiness announcer", node.context.clone(), |context, _| {
+        node.context.supervisor.supervise_to_completion("readiness announcer", node.context.clone(), |context, _| {
             Box::pin(ready::announce(context.clone()))
         });
         Ok(node)
@@ -145,10 +145,10 @@ impl Node {
     }
 
     /// Hands listeners and sources to the next process. The caller must then stop the node.
-    pub(super) async fn leave_connections(&self) {
+    pub(super) async fn hand_over_connections(&self) {
         // Transfer leadership while the connections are still being served.
-        self.hand_over().await;
-        if let Err(error) = fd_store::leave(&self.context).await {
+        self.transfer_leadership().await;
+        if let Err(error) = fd_store::save(&self.context).await {
             tracing::error!(%error, "cannot hand over listeners and sources; they must reconnect");
         }
     }
@@ -156,14 +156,14 @@ impl Node {
     /// Stops the node: listeners and sources first, Raft last. Takes at most ten seconds, even if a task is stuck.
     pub async fn stop(self) {
         self.context.metrics.life.set_ready(false);
-        let hurries = self.context.http.handover.frozen.is_cancelled();
-        if !hurries {
-            self.hand_over().await;
+        let is_handover = self.context.http.handover.frozen.is_cancelled();
+        if !is_handover {
+            self.transfer_leadership().await;
         }
         for (stop, tasks, usual) in
             [(&self.context.stop, &self.context.tasks, PARTS_STOP), (&self.core_stop, &self.core_tasks, CORE_STOP)]
         {
-            let limit = if hurries { HURRIED_STOP } else { usual };
+            let limit = if is_handover { HURRIED_STOP } else { usual };
             stop.cancel();
             tasks.close();
             if timeout(limit, tasks.wait()).await.is_err() {
@@ -171,8 +171,8 @@ impl Node {
             }
         }
         // This node may have been elected again in the meantime.
-        if !hurries {
-            self.hand_over().await;
+        if !is_handover {
+            self.transfer_leadership().await;
         }
         match timeout(CONSENSUS_STOP, self.context.raft.consensus().shutdown()).await {
             Ok(Ok(())) => {}
@@ -184,14 +184,14 @@ impl Node {
 
 impl Node {
     /// Transfers leadership, so that the other nodes need not wait for an election timeout.
-    async fn hand_over(&self) {
+    async fn transfer_leadership(&self) {
         let raft = &self.context.raft;
-        if !raft.leads() || raft.status().voters.len() < 2 {
+        if !raft.is_leader() || raft.status().voters.len() < 2 {
             return;
         }
         // Prefer a node that the others can reach. If that is unknown, choose the one with the longest log.
         let to = successor(&self.context.view.now(), &raft.status().matched);
-        match raft.hand_over(to, HAND_OVER_LIMIT).await {
+        match raft.transfer_leadership(to, TRANSFER_TIMEOUT).await {
             Ok(to) => tracing::info!(to = %format_args!("{to:x}"), "transferred leadership"),
             Err(error) => tracing::warn!(%error, "cannot transfer leadership; the other nodes will elect a leader"),
         }
@@ -204,15 +204,19 @@ struct Core {
 }
 
 impl Core {
-    async fn start(config: Config, found: identity::Found, listeners: Vec<TcpListener>) -> Result<Self, StartError> {
+    async fn start(
+        config: Config,
+        found: identity::NodeIdentity,
+        listeners: Vec<TcpListener>,
+    ) -> Result<Self, StartError> {
         let config = Arc::new(config);
         let watch_hub = Arc::new(WatchHub::default());
         let claims = ClaimTable::new(found.identity.node_id);
         let observer = CatalogObserver::new(claims.clone(), vec![watch_hub.clone()]);
-        let first = identity::first_urls(found.birth.as_ref());
+        let first = identity::first_urls(found.bootstrap.as_ref());
         let keyring = Keyring::open(&config.data_dir, &found.identity)?;
-        if keyring.wire() == Wire::Plain {
-            tracing::warn!("{PLAIN}");
+        if keyring.tls_mode() == TlsMode::Plain {
+            tracing::warn!("{NO_TLS_WARNING}");
         }
         let peers = Peers::new(found.identity.clone(), keyring, first, claims.watch_catalog());
         let transport = Arc::new(PeerTransport::new(peers.clone()));
@@ -231,18 +235,18 @@ impl Core {
         let (identity, quota_bytes) = (found.identity.clone(), config.keeping.quota_bytes);
         let raft = RaftHandle::new(consensus, identity, peers.clone(), claims, quota_bytes, config.given.clone());
         let loads = Loads::new(found.identity.node_id);
-        let process = Process::new()?;
-        let (pictures, view) = ViewHandle::channel(view::picture(&raft, &loads));
+        let process = ProcessInstance::new()?;
+        let (views, view) = ViewHandle::channel(view::build_view(&raft, &loads));
         let context = Context::new(config, raft, view, watch_hub);
         let (core_stop, core_tasks, fatal) = (CancellationToken::new(), TaskTracker::new(), watch::Sender::new(None));
         let node = Node { context, core_stop, core_tasks, fatal: fatal.subscribe() };
         let spawn =
-            CoreTasks { context: &node.context, loads: &loads, process: &process, lasting: node.core_lasting() };
+            CoreTasks { context: &node.context, loads: &loads, process: &process, supervisor: node.core_supervisor() };
         spawn.serve(listeners);
         spawn.consensus_tasks();
-        spawn.tell_and_show(pictures);
+        spawn.reporting_tasks(views);
         spawn.watch_fatal(fatal);
-        if let Err(error) = node.grow_up(found.birth).await {
+        if let Err(error) = node.finish_bootstrap(found.bootstrap).await {
             node.stop().await;
             return Err(error);
         }
@@ -252,50 +256,59 @@ impl Core {
 
 impl Node {
     /// The supervisor of the core tasks, which stop after the subsystems.
-    fn core_lasting(&self) -> Lasting {
+    fn core_supervisor(&self) -> Supervisor {
         let broken = self.context.metrics.broken_tasks_total.clone();
-        Lasting::new(self.core_tasks.clone(), self.core_stop.clone(), broken)
+        Supervisor::new(self.core_tasks.clone(), self.core_stop.clone(), broken)
     }
 
     /// Finishes the node's bootstrap, if it is incomplete.
-    async fn grow_up(&self, birth: Option<Founding>) -> Result<(), StartError> {
-        let Some(birth) = birth else { return Ok(()) };
-        if birth.founder {
-            self.context.raft.consensus().bootstrap(birth.urls()).await?;
+    async fn finish_bootstrap(&self, record: Option<Bootstrap>) -> Result<(), StartError> {
+        let Some(record) = record else { return Ok(()) };
+        if record.founder {
+            self.context.raft.consensus().bootstrap(record.urls()).await?;
         }
-        self.core_lasting().finish("bootstrap", (self.context.clone(), birth), |(context, birth), stop| {
-            Box::pin(async move {
-                let looking = wrong_cluster::watch(context.clone(), birth.clone());
-                stop.run_until_cancelled(async { tokio::join!(settle(context, birth), looking) }).await;
-            })
-        });
+        self.core_supervisor().supervise_to_completion(
+            "bootstrap",
+            (self.context.clone(), record),
+            |(context, record), stop| {
+                Box::pin(async move {
+                    let looking = wrong_cluster::watch(context.clone(), record.clone());
+                    stop.run_until_cancelled(async { tokio::join!(complete_bootstrap(context, record), looking) })
+                        .await;
+                })
+            },
+        );
         Ok(())
     }
 }
 
 /// On a founding leader, proposes the cluster's first command and settings. Deletes the bootstrap record once the log
 /// holds them.
-async fn settle(context: &Context, birth: &Founding) {
+async fn complete_bootstrap(context: &Context, record: &Bootstrap) {
     let raft = &context.raft;
     let mut status = raft.watch_status();
     let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
     loop {
         let is_member = raft.read(|machine| machine.cluster_id().is_some())
-            && raft.catalog().members.contains_key(&birth.identity.node_id);
-        let is_decided = !birth.founder || raft.catalog().settings.len() >= Setting::ALL.len();
+            && raft.catalog().members.contains_key(&record.identity.node_id);
+        let is_decided = !record.founder || raft.catalog().settings.len() >= Setting::ALL.len();
         if is_member && is_decided {
             let config = context.config.clone();
-            let forgotten = tokio::task::spawn_blocking(move || Founding::forget(&config.data_dir)).await;
+            let forgotten = tokio::task::spawn_blocking(move || Bootstrap::forget(&config.data_dir)).await;
             if let Err(error) = forgotten.unwrap_or_else(|error| Err(std::io::Error::other(error))) {
                 tracing::warn!(%error, "cannot delete the bootstrap record; this is harmless");
             }
             return;
         }
-        if birth.founder && status.latest().role == Role::Leader {
+        if record.founder && status.latest().role == Role::Leader {
             let done = if is_member {
-                raft::decide(raft, &undecided(&raft.catalog().settings, &founding(raft.given()))).await
+                raft::init_settings(
+                    raft,
+                    &not_stored(&raft.catalog().settings, &initial_settings(raft.configured_settings())),
+                )
+                .await
             } else {
-                raft.propose(Command::Init(birth.init_request())).await.map(drop)
+                raft.propose(Command::Init(record.init_request())).await.map(drop)
             };
             match done {
                 Ok(()) => continue,
@@ -306,9 +319,7 @@ async fn settle(context: &Context, birth: &Founding) {
         // Also wake on a timer, because becoming a member does not change the Raft status.
         tokio::select! {
             Ok(()) = status.changed() => {}
-            () = sleep(backoff.step()) => {}
+            () = sleep(backoff.next_delay()) => {}
         }
     }
 }
-
-//~ PLAIN>NO_TLS_WARNING HAND_OVER_LIMIT>TRANSFER_TIMEOUT Found#0>Existing leave_connections>hand_over_connections hand_over>transfer_leadership hurries>is_handover core_lasting>core_supervisor grow_up>finish_bootstrap birth>record pictures>views front_listeners>http_listeners settle>complete_bootstrap

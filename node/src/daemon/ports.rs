@@ -9,8 +9,8 @@ use tokio::{net::TcpListener, time::Instant};
 use super::StartError;
 
 /// How long to wait for a port in use. A daemon that was just killed frees its ports when it is gone.
-const PORT_PATIENCE: Duration = Duration::from_secs(2);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const BIND_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Binds all addresses. An error names the failed address and the option that sets it.
 pub(super) async fn bind_all(
@@ -19,13 +19,13 @@ pub(super) async fn bind_all(
     option: &'static str,
 ) -> Result<Vec<TcpListener>, StartError> {
     let mut listeners = Vec::new();
-    let deadline = Instant::now() + PORT_PATIENCE;
+    let deadline = Instant::now() + BIND_TIMEOUT;
     for &addr in addrs {
         listeners.push(loop {
             match bind(addr) {
                 Ok(listener) => break listener,
                 Err(error) if error.kind() == ErrorKind::AddrInUse && Instant::now() < deadline => {
-                    tokio::time::sleep(LOOK_EVERY).await;
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
                 Err(error) => {
                     return Err(StartError::Listen {
@@ -51,11 +51,11 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_port_that_becomes_free_in_a_moment_is_waited_for_and_one_that_does_not_is_named() {
+    async fn busy_port_is_retried_and_then_reported() {
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = taken.local_addr().unwrap();
         let bound = tokio::spawn(async move { bind_all(&[addr], "peers", "--listen-peer-urls").await });
-        tokio::time::sleep(LOOK_EVERY * 2).await;
+        tokio::time::sleep(POLL_INTERVAL * 2).await;
         drop(taken);
         let bound = bound.await.unwrap().unwrap();
         let again = bind_all(&[addr], "peers", "--listen-peer-urls").await.unwrap_err();
@@ -64,5 +64,3 @@ mod tests {
         drop(bound);
     }
 }
-
-//~ PORT_PATIENCE>BIND_TIMEOUT LOOK_EVERY>POLL_INTERVAL a_port_that_becomes_free_in_a_moment_is_waited_for_and_one_that_does_not_is_named>busy_port_is_retried_and_then_reported

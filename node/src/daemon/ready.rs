@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_machine::Catalog;
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio::time::sleep;
 
 use crate::context::Context;
@@ -31,7 +31,7 @@ pub(super) async fn announce(context: Context) {
             catch_up(&context).await;
         }
         // A node that is restarted again right away keeps its restart lock.
-        context.http.handover.until_begun(super::restart_turn::give_back(&context.raft, &context.config.name)).await;
+        context.http.handover.until_begun(super::restart_turn::release(&context.raft, &context.config.name)).await;
     };
     context.stop.run_until_cancelled(announce).await;
 }
@@ -41,14 +41,14 @@ async fn catch_up(context: &Context) {
     let mut backoff = Backoff::new(RETRY.0, RETRY.1);
     while let Err(error) = context.raft.barrier().await {
         tracing::debug!(%error, "not caught up yet");
-        sleep(backoff.step()).await;
+        sleep(backoff.next_delay()).await;
     }
 }
 
 async fn isolated_with_configuration(context: &Context) {
     let is_member =
         |catalog: &Catalog| catalog.members.contains_key(&context.raft.node_id()) && is_published(context, catalog);
-    while !(context.http.on_air.isolation().is_isolated() && context.raft.with_catalog(is_member)) {
+    while !(context.http.logs.isolation().is_isolated() && context.raft.with_catalog(is_member)) {
         sleep(POLL_EVERY).await;
     }
 }

@@ -15,17 +15,17 @@ use autoradio_cluster::trust::Keyring;
 use autoradio_machine::{Machine, Member, hex_id};
 use autoradio_store::{Consensus, Identity};
 
-use super::{Founding, StartError, identity, removed};
+use super::{Bootstrap, StartError, identity, removed};
 use crate::config::Config;
 
 /// The staging directory while the new node is being built.
-const MAKING: &str = "reborn.making";
+const STAGING_DIR: &str = "reborn.making";
 /// The staging directory once the new node is complete.
-const MADE: &str = "reborn";
+const COMMITTED_DIR: &str = "reborn";
 
 /// A cluster created from existing state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Made {
+pub(super) struct NewCluster {
     pub(super) identity: Identity,
     pub(super) revision: i64,
     pub(super) mounts: usize,
@@ -44,31 +44,31 @@ fn clear(dir: &Path) -> io::Result<()> {
 }
 
 /// Creates the data of a single-node cluster from `state`. Also returns where any previous data was moved. Blocks.
-pub(super) fn make(config: &Config, state: Machine) -> Result<(Made, Option<PathBuf>), StartError> {
-    let made = make_beside(config, state)?;
+pub(super) fn make(config: &Config, state: Machine) -> Result<(NewCluster, Option<PathBuf>), StartError> {
+    let made = stage(config, state)?;
     Ok((made, put_in_place(config)?))
 }
 
 /// Builds the new node in the staging directory and commits it.
-fn make_beside(config: &Config, state: Machine) -> Result<Made, StartError> {
-    let (making, io) = (config.data_dir.join(MAKING), failed(&config.data_dir));
-    clear(&making).and_then(|()| clear(&config.data_dir.join(MADE))).map_err(&io)?;
+fn stage(config: &Config, state: Machine) -> Result<NewCluster, StartError> {
+    let (making, io) = (config.data_dir.join(STAGING_DIR), failed(&config.data_dir));
+    clear(&making).and_then(|()| clear(&config.data_dir.join(COMMITTED_DIR))).map_err(&io)?;
     DirBuilder::new().recursive(true).mode(0o700).create(&making).map_err(&io)?;
     let beside = Config { data_dir: making.clone(), ..config.clone() };
-    let Founding { identity, members, .. } = identity::alone(&beside)?;
+    let Bootstrap { identity, members, .. } = identity::alone(&beside)?;
     let first = members.into_iter().next().expect("a single-node cluster has one member");
     let member =
         Member { id: first.id, name: first.name, peer_urls: vec![first.peer_url.clone()], ..Member::default() };
-    let state = state.reborn(identity.cluster_id, &member);
+    let state = state.into_new_cluster(identity.cluster_id, &member);
     Consensus::seed(&identity::raft_dir(&beside), &identity, &first.peer_url, &state)?;
-    fs::rename(&making, config.data_dir.join(MADE)).and_then(|()| sync(&config.data_dir)).map_err(&io)?;
+    fs::rename(&making, config.data_dir.join(COMMITTED_DIR)).and_then(|()| sync(&config.data_dir)).map_err(&io)?;
     tracing::warn!(
         cluster = %hex_id(identity.cluster_id),
         node = %hex_id(identity.node_id),
         revision = state.revision(),
         "created a new cluster from existing state"
     );
-    Ok(Made { identity, revision: state.revision(), mounts: state.catalog().mounts.len() })
+    Ok(NewCluster { identity, revision: state.revision(), mounts: state.catalog().mounts.len() })
 }
 
 fn sync(dir: &Path) -> io::Result<()> {
@@ -78,14 +78,14 @@ fn sync(dir: &Path) -> io::Result<()> {
 /// Moves a committed new node into place, and returns where any previous data was moved. Safe to repeat after a crash.
 /// Does nothing if there is no new node. Blocks.
 pub(super) fn put_in_place(config: &Config) -> Result<Option<PathBuf>, StartError> {
-    let (made, io) = (config.data_dir.join(MADE), failed(&config.data_dir));
+    let (made, io) = (config.data_dir.join(COMMITTED_DIR), failed(&config.data_dir));
     let (new, own) = (made.join("raft"), identity::raft_dir(config));
     let mut kept = None;
     if new.exists() {
         if own.exists() {
             kept = Some(removed::put_aside(config, "lost").map_err(&io)?);
         }
-        Founding::forget(&config.data_dir).map_err(&io)?;
+        Bootstrap::forget(&config.data_dir).map_err(&io)?;
         // The previous cluster's certificates are useless in the new one.
         Keyring::replace(&config.data_dir, &made)?;
         // This rename comes last, so its result proves that the other steps are done.
@@ -106,7 +106,7 @@ pub(super) async fn finish(config: &Config) -> Result<(), StartError> {
 }
 
 /// Creates a new cluster from this node's data and keeps the old directory. The node must be stopped.
-pub(super) async fn recover(config: &Config) -> Result<(Made, PathBuf), StartError> {
+pub(super) async fn recover(config: &Config) -> Result<(NewCluster, PathBuf), StartError> {
     let saved = Consensus::salvage(&identity::raft_dir(config)).await?;
     let config = config.clone();
     let made = tokio::task::spawn_blocking(move || {
@@ -128,40 +128,38 @@ mod tests {
         machine
     }
 
-    fn lives(config: &Config) -> Option<Identity> {
+    fn stored_identity(config: &Config) -> Option<Identity> {
         Consensus::identity(&identity::raft_dir(config)).unwrap()
     }
 
     /// Regression: an interrupted recovery left a node without a Raft directory, or with another cluster's
     /// certificates.
     #[test]
-    fn a_new_node_is_put_in_its_place_from_wherever_it_was_broken_off() {
+    fn recovery_resumes_after_a_crash_at_any_step() {
         let folder = tempfile::tempdir().unwrap();
         let config = Config { data_dir: folder.path().into(), ..crate::config::fixture::config() };
         let (first, kept) = make(&config, state("a")).unwrap();
-        assert_eq!((lives(&config), kept), (Some(first.identity.clone()), None));
+        assert_eq!((stored_identity(&config), kept), (Some(first.identity.clone()), None));
         // Interrupted before the commit point: nothing changes.
-        fs::create_dir_all(folder.path().join(MAKING).join("raft")).unwrap();
+        fs::create_dir_all(folder.path().join(STAGING_DIR).join("raft")).unwrap();
         assert_eq!(put_in_place(&config).unwrap(), None);
-        assert_eq!(lives(&config), Some(first.identity.clone()));
+        assert_eq!(stored_identity(&config), Some(first.identity.clone()));
         // Interrupted at each step after the commit point.
         let mut last = first.identity;
         for step in 0..3 {
-            let made = make_beside(&config, state("b")).unwrap();
+            let made = stage(&config, state("b")).unwrap();
             if step > 0 {
                 removed::put_aside(&config, "lost").unwrap();
             }
             if step > 1 {
-                Keyring::replace(&config.data_dir, &config.data_dir.join(MADE)).unwrap();
+                Keyring::replace(&config.data_dir, &config.data_dir.join(COMMITTED_DIR)).unwrap();
             }
             let kept = put_in_place(&config).unwrap();
             assert_eq!(kept.is_some(), step == 0);
-            assert_eq!(lives(&config), Some(made.identity.clone()));
-            assert!(made.identity != last && !folder.path().join(MADE).exists());
+            assert_eq!(stored_identity(&config), Some(made.identity.clone()));
+            assert!(made.identity != last && !folder.path().join(COMMITTED_DIR).exists());
             last = made.identity;
         }
         assert_eq!(put_in_place(&config).unwrap(), None, "nothing more is to be done");
     }
 }
-
-//~ MAKING>STAGING_DIR MADE>COMMITTED_DIR Made>NewCluster make_beside>stage lives>stored_identity a_new_node_is_put_in_its_place_from_wherever_it_was_broken_off>recovery_resumes_after_a_crash_at_any_step

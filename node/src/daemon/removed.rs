@@ -6,27 +6,27 @@ use std::{
 };
 
 use autoradio_machine::hex_id;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 
-use super::{Founding, identity};
+use super::{Bootstrap, identity};
 use crate::notify;
 use crate::{config::Config, context::Context};
 
 /// How often the local log is checked for the removal.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Delay before stopping, so that a client that requested the removal through this node gets its response.
-const LAST_WORD: Duration = Duration::from_millis(300);
+const RESPONSE_GRACE: Duration = Duration::from_millis(300);
 
 /// Waits until another member or the local log reports this node's removal. The node keeps running while Raft still
 /// needs it.
 pub(super) async fn wait(context: &Context) {
-    let mut told = context.peers.watch_removed();
+    let mut removed = context.peers.watch_removed();
     let raft = &context.raft;
-    while !told.latest() && !raft.is_gone(raft.node_id()) {
-        let _news = tokio::time::timeout(LOOK_EVERY, told.changed()).await;
+    while !removed.latest() && !raft.is_removed(raft.node_id()) {
+        let _news = tokio::time::timeout(POLL_INTERVAL, removed.changed()).await;
     }
-    tokio::time::sleep(LAST_WORD).await;
+    tokio::time::sleep(RESPONSE_GRACE).await;
 }
 
 /// Moves the Raft directory aside and returns its new path. The node must be stopped.
@@ -35,7 +35,7 @@ pub(super) fn put_aside(config: &Config, why: &str) -> std::io::Result<PathBuf> 
     let aside = free_name(&dir, why);
     std::fs::rename(&dir, &aside)?;
     // Abandon any unfinished bootstrap.
-    Founding::forget(&config.data_dir)?;
+    Bootstrap::forget(&config.data_dir)?;
     std::fs::File::open(&config.data_dir)?.sync_all()?;
     Ok(aside)
 }
@@ -48,7 +48,7 @@ fn free_name(dir: &Path, why: &str) -> PathBuf {
 }
 
 /// Logs the removal and how to join again.
-pub(super) fn tell(context: &Context, kept: &std::io::Result<PathBuf>) {
+pub(super) fn report(context: &Context, kept: &std::io::Result<PathBuf>) {
     let (name, raft) = (&context.config.name, &context.raft);
     let (id, cluster) = (hex_id(raft.node_id()), hex_id(raft.cluster_id()));
     let kept = match kept {
@@ -79,5 +79,3 @@ mod tests {
         assert_ne!(free_name(&raft, "removed"), first);
     }
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL LAST_WORD>RESPONSE_GRACE told>removed tell>report

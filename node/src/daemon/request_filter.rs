@@ -33,7 +33,7 @@ pub(super) struct Names {
 
 /// Why a request was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-enum Unfit {
+enum Rejection {
     #[error("autoradio: requests from web pages are refused: do not send an Origin header")]
     Page,
     #[error(
@@ -45,8 +45,8 @@ enum Unfit {
     NoGrpc,
 }
 
-impl Unfit {
-    fn answer(&self, headers: &HeaderMap) -> Response {
+impl Rejection {
+    fn to_response(&self, headers: &HeaderMap) -> Response {
         if is_grpc(headers) && *self == Self::Page {
             return tonic::Status::permission_denied(self.to_string()).into_http::<axum::body::Body>();
         }
@@ -63,10 +63,11 @@ impl Unfit {
 /// Middleware for the whole port that rejects requests made on behalf of a web page.
 pub(super) async fn refuse_pages(State(names): State<Names>, request: Request, next: Next) -> Response {
     let encrypted = request.extensions().get::<Encrypted>().is_some();
-    let asked = Asked { method: request.method(), version: request.version(), headers: request.headers(), encrypted };
-    match asked.check(&names.own, &names.view.now().settings.domain) {
+    let info =
+        RequestInfo { method: request.method(), version: request.version(), headers: request.headers(), encrypted };
+    match info.check(&names.own, &names.view.now().settings.domain) {
         Ok(()) => next.run(request).await,
-        Err(unfit) => unfit.answer(request.headers()),
+        Err(rejection) => rejection.to_response(request.headers()),
     }
 }
 
@@ -75,7 +76,7 @@ pub(super) async fn only_grpc(request: Request, next: Next) -> Response {
     if request.version() == Version::HTTP_2 && is_grpc(request.headers()) {
         return next.run(request).await;
     }
-    Unfit::NoGrpc.answer(request.headers())
+    Rejection::NoGrpc.to_response(request.headers())
 }
 
 /// Whether the content type is gRPC. `application/grpc-web` does not count: it is a different protocol, which browsers
@@ -87,36 +88,38 @@ pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
 }
 
 /// The parts of a request that the checks need.
-struct Asked<'a> {
+struct RequestInfo<'a> {
     method: &'a Method,
     version: Version,
     headers: &'a HeaderMap,
     encrypted: bool,
 }
 
-impl Asked<'_> {
-    fn word(&self, name: &str) -> &str {
+impl RequestInfo<'_> {
+    fn header(&self, name: &str) -> &str {
         self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
     }
 
-    fn check(&self, names: &[String], domain: &str) -> Result<(), Unfit> {
+    fn check(&self, names: &[String], domain: &str) -> Result<(), Rejection> {
         // Browsers add `Origin` to every request that can change state, and scripts cannot remove it.
-        if self.headers.contains_key(ORIGIN) || !self.is_own_wish() {
-            return Err(Unfit::Page);
+        if self.headers.contains_key(ORIGIN) || !self.is_user_initiated() {
+            return Err(Rejection::Page);
         }
         match self.host() {
-            Some(host) if self.may_be_led() && !is_known(host, names, domain) => Err(Unfit::Name(host.to_owned())),
+            Some(host) if self.may_be_rebinding() && !is_known(host, names, domain) => {
+                Err(Rejection::Name(host.to_owned()))
+            }
             _ => Ok(()),
         }
     }
 
     /// Whether the user typed the address or followed a link, according to the browser
     /// (<https://www.w3.org/TR/fetch-metadata/>).
-    fn is_own_wish(&self) -> bool {
-        match self.word("sec-fetch-site") {
+    fn is_user_initiated(&self) -> bool {
+        match self.header("sec-fetch-site") {
             "" | "none" | "same-origin" => true,
             _ => {
-                let (mode, target) = (self.word("sec-fetch-mode"), self.word("sec-fetch-dest"));
+                let (mode, target) = (self.header("sec-fetch-mode"), self.header("sec-fetch-dest"));
                 *self.method == Method::GET && mode == "navigate" && target == "document"
             }
         }
@@ -124,9 +127,9 @@ impl Asked<'_> {
 
     /// Whether the request could be DNS rebinding, which would let a page read the response. With TLS, the certificate
     /// would not match. Without TLS, browsers do not use HTTP/2.
-    fn may_be_led(&self) -> bool {
+    fn may_be_rebinding(&self) -> bool {
         let is_browser =
-            self.headers.contains_key(ACCEPT_LANGUAGE) || self.word(USER_AGENT.as_str()).starts_with("Mozilla/");
+            self.headers.contains_key(ACCEPT_LANGUAGE) || self.header(USER_AGENT.as_str()).starts_with("Mozilla/");
         is_browser && !self.encrypted && self.version != Version::HTTP_2
     }
 
@@ -161,17 +164,17 @@ mod tests {
 
     use super::*;
 
-    fn check(method: &Method, headers: &[(&'static str, &'static str)], encrypted: bool) -> Result<(), Unfit> {
+    fn check(method: &Method, headers: &[(&'static str, &'static str)], encrypted: bool) -> Result<(), Rejection> {
         let headers = headers
             .iter()
             .map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value)))
             .collect();
         let names = ["host1", "studio", "localhost"].map(str::to_owned);
-        Asked { method, version: Version::HTTP_11, headers: &headers, encrypted }.check(&names, "radio.example")
+        RequestInfo { method, version: Version::HTTP_11, headers: &headers, encrypted }.check(&names, "radio.example")
     }
 
     #[test]
-    fn what_a_page_sends_is_refused_whatever_it_is_for() {
+    fn requests_from_web_pages_are_rejected() {
         for headers in [
             &[("origin", "http://evil.example")][..],
             &[("origin", "null")],
@@ -179,19 +182,19 @@ mod tests {
             &[("sec-fetch-site", "same-site"), ("sec-fetch-mode", "cors"), ("sec-fetch-dest", "empty")],
             &[("sec-fetch-site", "cross-site"), ("sec-fetch-mode", "navigate"), ("sec-fetch-dest", "iframe")],
         ] {
-            assert_eq!(check(&Method::GET, headers, false), Err(Unfit::Page), "{headers:?}");
+            assert_eq!(check(&Method::GET, headers, false), Err(Rejection::Page), "{headers:?}");
         }
         let link = [("sec-fetch-site", "cross-site"), ("sec-fetch-mode", "navigate"), ("sec-fetch-dest", "document")];
         assert_eq!(check(&Method::GET, &link, false), Ok(()));
-        assert_eq!(check(&Method::POST, &link, false), Err(Unfit::Page), "a form");
+        assert_eq!(check(&Method::POST, &link, false), Err(Rejection::Page), "a form");
         assert_eq!(check(&Method::GET, &[("sec-fetch-site", "none")], false), Ok(()), "it was typed");
     }
 
     #[test]
-    fn a_browser_that_was_led_here_is_told_from_programs() {
-        let led = [("host", "evil.example:2379"), ("accept-language", "en"), ("user-agent", "x")];
-        assert_eq!(check(&Method::GET, &led, false), Err(Unfit::Name("evil.example".into())));
-        assert_eq!(check(&Method::GET, &led, true), Ok(()), "the certificate was right");
+    fn dns_rebinding_is_rejected_only_for_browsers() {
+        let rebound = [("host", "evil.example:2379"), ("accept-language", "en"), ("user-agent", "x")];
+        assert_eq!(check(&Method::GET, &rebound, false), Err(Rejection::Name("evil.example".into())));
+        assert_eq!(check(&Method::GET, &rebound, true), Ok(()), "the certificate was right");
         let program = [("host", "etcd.lan:2379"), ("user-agent", "Prometheus/3.1")];
         assert_eq!(check(&Method::GET, &program, false), Ok(()), "programs may use any host name");
         let by_agent = [("host", "evil.example"), ("user-agent", "Mozilla/5.0")];
@@ -208,20 +211,15 @@ mod tests {
         ] {
             assert_eq!(check(&Method::GET, &[("host", known), ("accept-language", "en")], false), Ok(()), "{known}");
         }
-        for stranger in ["notradio.example", "radio.example.evil.org", "evil.studio"] {
-            assert!(
-                check(&Method::GET, &[("host", stranger), ("accept-language", "en")], false).is_err(),
-                "{stranger}"
-            );
+        for foreign in ["notradio.example", "radio.example.evil.org", "evil.studio"] {
+            assert!(check(&Method::GET, &[("host", foreign), ("accept-language", "en")], false).is_err(), "{foreign}");
         }
     }
 
     #[test]
-    fn grpcs_type_is_told_from_that_of_browsers() {
+    fn grpc_web_is_not_grpc() {
         let of = |kind: &'static str| is_grpc(&[(CONTENT_TYPE, HeaderValue::from_static(kind))].into_iter().collect());
         assert!(of("application/grpc") && of("application/grpc+proto") && of("application/grpc; charset=utf-8"));
         assert!(!of("application/grpc-web") && !of("application/grpc-web+proto") && !of("application/json") && !of(""));
     }
 }
-
-//~ Unfit>Rejection answer>to_response Asked>RequestInfo asked>info unfit>rejection word>header is_own_wish>is_user_initiated may_be_led>may_be_rebinding led>rebound stranger>foreign what_a_page_sends_is_refused_whatever_it_is_for>requests_from_web_pages_are_rejected a_browser_that_was_led_here_is_told_from_programs>dns_rebinding_is_rejected_only_for_browsers grpcs_type_is_told_from_that_of_browsers>grpc_web_is_not_grpc

@@ -16,24 +16,24 @@ const KEY: Bytes = Bytes::from_static(autoradio_placement::takeover::RESTART_KEY
 /// How long a node that never comes back can block the others.
 const TTL_S: i64 = 120;
 /// How long to wait for the lock. Fifty nodes take a few seconds each.
-const TURN_LIMIT: Duration = Duration::from_secs(600);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long to wait for a majority, which the lock needs. Longer than an election, or the restart of the other voter in
 /// a two-voter cluster.
-const MAJORITY_LIMIT: Duration = Duration::from_secs(20);
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for one attempt.
-const TRY_LIMIT: Duration = Duration::from_secs(5);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay between attempts.
-const TRY_EVERY: Duration = Duration::from_millis(500);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// Delay between readiness and releasing the lock. By then the node's sources hold their claims and the other nodes
 /// have seen it.
 const SETTLING: Duration = Duration::from_secs(2);
 
 /// Returns when this node holds the lock or waiting is pointless. At least every few seconds, `waiting` is called with
 /// what the node is waiting for.
-pub(crate) async fn take(raft: &RaftHandle, name: &str, mut waiting: impl FnMut(&str)) {
+pub(crate) async fn acquire(raft: &RaftHandle, name: &str, mut waiting: impl FnMut(&str)) {
     let (began, mut answered) = (Instant::now(), Instant::now());
-    while began.elapsed() < TURN_LIMIT {
-        match timeout(TRY_LIMIT, ask(raft, name)).await {
+    while began.elapsed() < LOCK_TIMEOUT {
+        match timeout(ATTEMPT_TIMEOUT, try_acquire(raft, name)).await {
             Ok(Ok(Some(holder))) if holder.value == name => return,
             Ok(Ok(holder)) => {
                 answered = Instant::now();
@@ -44,18 +44,18 @@ pub(crate) async fn take(raft: &RaftHandle, name: &str, mut waiting: impl FnMut(
             Ok(Err(error)) if error.refusal().is_some() => {
                 return tracing::warn!(%error, "restarting without the restart lock");
             }
-            _ if answered.elapsed() >= MAJORITY_LIMIT => {
+            _ if answered.elapsed() >= MAJORITY_TIMEOUT => {
                 return tracing::warn!("restarting without the restart lock: no majority");
             }
             _ => waiting("a majority"),
         }
-        sleep(jittered(TRY_EVERY)).await;
+        sleep(jittered(RETRY_INTERVAL)).await;
     }
-    tracing::warn!("restarting without the restart lock: not acquired within {TURN_LIMIT:?}");
+    tracing::warn!("restarting without the restart lock: not acquired within {LOCK_TIMEOUT:?}");
 }
 
 /// Takes the lock if it is free. Returns the current holder.
-async fn ask(raft: &RaftHandle, name: &str) -> Result<Option<KeyValue>, RaftError> {
+async fn try_acquire(raft: &RaftHandle, name: &str) -> Result<Option<KeyValue>, RaftError> {
     raft.barrier().await?;
     if holder(raft).is_none()
         && let Response::Lease { id, .. } = raft.propose(Command::NodeLease { ttl_s: TTL_S }).await?.response
@@ -76,12 +76,10 @@ fn holder(raft: &RaftHandle) -> Option<KeyValue> {
 }
 
 /// Releases the lock if this node holds it. Call this after the node has caught up.
-pub(super) async fn give_back(raft: &RaftHandle, name: &str) {
+pub(super) async fn release(raft: &RaftHandle, name: &str) {
     let Some(turn) = holder(raft).filter(|turn| turn.value == name) else { return };
     sleep(SETTLING).await;
     if let Err(error) = raft.propose(Command::LeaseRevoke { id: turn.lease }).await {
         tracing::info!(%error, "cannot release the restart lock; it will expire");
     }
 }
-
-//~ TURN_LIMIT>LOCK_TIMEOUT MAJORITY_LIMIT>MAJORITY_TIMEOUT TRY_LIMIT>ATTEMPT_TIMEOUT TRY_EVERY>RETRY_INTERVAL take>acquire ask>try_acquire give_back>release

@@ -20,9 +20,9 @@ use autoradio_proto::{
     },
     keep::keep_server::KeepServer,
 };
-use autoradio_runtime::supervisor::Lasting;
+use autoradio_runtime::supervisor::Supervisor;
 use autoradio_store::RaftStatus;
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use prometheus_client::metrics::counter::Counter;
 use tokio::{
     sync::{Mutex, watch},
@@ -33,22 +33,22 @@ use tonic::{Request, Response, Status, service::Routes};
 
 use super::{
     Node, Start, StartError, client_port,
-    folder::FolderLock,
+    folder::DataDirLock,
     http::{self, Limits, Listener},
     identity,
     members_and_backups::KeepService,
-    recover::{self, Made},
+    recover::{self, NewCluster},
     removed,
     socket::{self, OwnSocket},
 };
 use crate::{
-    admin::{self, Absent, Presence},
+    admin::{self, NoNode, NodeState},
     config::Config,
     context::Context,
 };
 
 /// How long a new node gets to be accepted and to catch up.
-const SETTLE_LIMIT: Duration = Duration::from_secs(60);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long the daemon waits for its node to stop. The node needs at most ten seconds.
 const NODE_STOP: Duration = Duration::from_secs(11);
@@ -57,7 +57,7 @@ const NODE_STOP: Duration = Duration::from_secs(11);
 const SOCKET_STOP: Duration = Duration::from_secs(1);
 
 /// How often a new node's progress is checked.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// With this many voters, a new node may stay a learner, because the number of voters is kept odd and bounded.
 const VOTERS_ENOUGH: usize = 3;
@@ -93,12 +93,12 @@ struct Inner {
     config: watch::Sender<Config>,
     read_config: OnceLock<ReadConfig>,
     node: Mutex<Option<Node>>,
-    context: watch::Sender<Presence>,
+    context: watch::Sender<NodeState>,
     stop: CancellationToken,
     tasks: TaskTracker,
     socket: Option<OwnSocket>,
     /// Declared last, so that everything else is dropped before the next daemon gets the lock.
-    _folder: FolderLock,
+    _folder: DataDirLock,
 }
 
 impl Daemon {
@@ -108,7 +108,7 @@ impl Daemon {
     /// # Errors
     /// [`StartError::FolderInUse`], [`StartError::Socket`].
     pub async fn open(config: Config) -> Result<Self, StartError> {
-        let folder = FolderLock::take(&config.data_dir).await?;
+        let folder = DataDirLock::take(&config.data_dir).await?;
         let (listener, socket) = match &config.admin_socket {
             Some(path) => socket::bind(path).await.map(|(listener, own)| (Some(listener), Some(own)))?,
             None => (None, None),
@@ -117,7 +117,7 @@ impl Daemon {
             config: watch::Sender::new(config),
             read_config: OnceLock::new(),
             node: Mutex::default(),
-            context: watch::Sender::new(Err(Absent::Starting)),
+            context: watch::Sender::new(Err(NoNode::Starting)),
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
             socket,
@@ -135,9 +135,9 @@ impl Daemon {
             let services = services.add_service(admin::ops(daemon.inner.context.subscribe()));
             let router = services.prepare().into_axum_router();
             let router = router.reset_fallback().fallback(client_port::unknown);
-            let limits = Limits::with_places(daemon.config().places.admin);
+            let limits = Limits::with_connections(daemon.config().places.admin);
             let own = (Listener::Unix(listener), router, limits);
-            daemon.lasting().keep("admin socket", own, |(listener, router, limits), stop| {
+            daemon.supervisor().supervise("admin socket", own, |(listener, router, limits), stop| {
                 Box::pin(http::serve(listener, router.clone(), *limits, stop))
             });
         }
@@ -151,12 +151,12 @@ impl Daemon {
 
     /// Sets the function that reloads the configuration before the node starts. The package starts the daemon before
     /// the operator can write any configuration.
-    pub(crate) fn read_config_by(&self, read: ReadConfig) {
+    pub(crate) fn set_config_loader(&self, read: ReadConfig) {
         self.inner.read_config.get_or_init(|| read);
     }
 
     /// Reloads the configuration, unless the node is already running.
-    pub(crate) async fn read_config_again(&self) -> Result<(), String> {
+    pub(crate) async fn reload_config(&self) -> Result<(), String> {
         let Some(read) = self.inner.read_config.get().filter(|_| self.inner.context.value().is_err()) else {
             return Ok(());
         };
@@ -174,11 +174,11 @@ impl Daemon {
     /// # Errors
     /// [`SetupError`].
     pub async fn start(&self, start: Start) -> Result<SetupReply, SetupError> {
-        self.start_told(start, Settings::new()).await
+        self.start_with_settings(start, Settings::new()).await
     }
 
     /// Like [`Self::start`], with cluster-wide settings from the client's options.
-    async fn start_told(&self, start: Start, told: Settings) -> Result<SetupReply, SetupError> {
+    async fn start_with_settings(&self, start: Start, overrides: Settings) -> Result<SetupReply, SetupError> {
         let began = Instant::now();
         let mut slot = self.inner.node.lock().await;
         if let Some(node) = &*slot {
@@ -186,77 +186,81 @@ impl Daemon {
         }
         // Joining can take a minute, and shutdown must not wait for it. Progress so far is on disk.
         let mut config = self.config();
-        config.given.extend(told);
-        self.show(Err(Absent::Starting));
+        config.given.extend(overrides);
+        self.publish(Err(NoNode::Starting));
         let starting = Node::start_as(config, start.clone());
         let started = self.inner.stop.run_until_cancelled(starting).await.unwrap_or(Err(StartError::Stopped));
         let node = started.inspect_err(|_| {
-            let absent = if self.inner.stop.is_cancelled() { Absent::Ending } else { Absent::Stranger };
-            self.show(Err(absent));
+            let absent = if self.inner.stop.is_cancelled() { NoNode::Stopping } else { NoNode::NotMember };
+            self.publish(Err(absent));
         })?;
         let context = node.context().clone();
         *slot = Some(node);
         drop(slot);
-        self.show(Ok(context.clone()));
+        self.publish(Ok(context.clone()));
         self.watch_removal(context.clone());
-        if start != Start::Found {
+        if start != Start::Existing {
             settled(&context, start == Start::Init).await?;
         }
         Ok(reply(&context, false, began))
     }
 
     /// Publishes the node's state to the admin services.
-    fn show(&self, presence: Presence) {
+    fn publish(&self, presence: NodeState) {
         drop(self.inner.context.send_replace(presence));
     }
 
     /// Stops the node when it is removed from its cluster. The daemon then waits for `init` or `join`.
     fn watch_removal(&self, context: Context) {
-        self.lasting().finish("removal monitor", (self.clone(), context), |(daemon, context), _| {
-            Box::pin(async move {
-                let stopped = context.stop.clone();
-                let waited = stopped.run_until_cancelled(removed::wait(context)).await;
-                if waited.is_some() && !daemon.inner.stop.is_cancelled() {
-                    daemon.dismiss(context).await;
-                }
-            })
-        });
+        self.supervisor().supervise_to_completion(
+            "removal monitor",
+            (self.clone(), context),
+            |(daemon, context), _| {
+                Box::pin(async move {
+                    let stopped = context.stop.clone();
+                    let waited = stopped.run_until_cancelled(removed::wait(context)).await;
+                    if waited.is_some() && !daemon.inner.stop.is_cancelled() {
+                        daemon.stop_removed_node(context).await;
+                    }
+                })
+            },
+        );
     }
 
     /// The supervisor of the daemon's tasks, which outlive the node.
-    pub(crate) fn lasting(&self) -> Lasting {
-        Lasting::new(self.inner.tasks.clone(), self.inner.stop.clone(), Counter::default())
+    pub(crate) fn supervisor(&self) -> Supervisor {
+        Supervisor::new(self.inner.tasks.clone(), self.inner.stop.clone(), Counter::default())
     }
 
-    async fn dismiss(&self, context: &Context) {
+    async fn stop_removed_node(&self, context: &Context) {
         let mut slot = self.inner.node.lock().await;
         let is_it = |node: &Node| node.context().raft.node_id() == context.raft.node_id();
         let Some(node) = slot.take_if(|node| is_it(node)) else { return };
-        self.show(Err(Absent::Ending));
+        self.publish(Err(NoNode::Stopping));
         node.stop().await;
         let config = self.config();
         let kept = tokio::task::spawn_blocking(move || removed::put_aside(&config, "removed")).await;
-        self.show(Err(Absent::Stranger));
-        removed::tell(context, &kept.unwrap_or_else(|error| Err(std::io::Error::other(error))));
+        self.publish(Err(NoNode::NotMember));
+        removed::report(context, &kept.unwrap_or_else(|error| Err(std::io::Error::other(error))));
     }
 
     /// Runs multi-step work in its own task, so that a client that disconnects cannot leave a half-created node.
     ///
     /// # Errors
     /// The work failed or panicked.
-    pub(crate) async fn own<T: Send + 'static, F>(&self, work: impl FnOnce(Self) -> F) -> Result<T, SetupError>
+    pub(crate) async fn run_detached<T: Send + 'static, F>(&self, work: impl FnOnce(Self) -> F) -> Result<T, SetupError>
     where
         F: Future<Output = Result<T, SetupError>> + Send + 'static,
     {
-        self.inner.tasks.spawn(work(self.clone())).await.map_err(broken)?
+        self.inner.tasks.spawn(work(self.clone())).await.map_err(panicked)?
     }
 
     /// Creates and starts a cluster from a backup. The daemon must not be a cluster member.
     ///
     /// # Errors
     /// [`SetupError`].
-    pub(super) async fn restore(&self, state: Machine) -> Result<Made, SetupError> {
-        self.read_config_again().await.map_err(|reason| StartError::Part { part: "the node", reason })?;
+    pub(super) async fn restore(&self, state: Machine) -> Result<NewCluster, SetupError> {
+        self.reload_config().await.map_err(|reason| StartError::Part { part: "the node", reason })?;
         let slot = self.inner.node.lock().await;
         let found = match &*slot {
             Some(node) => Some(node.context().raft.cluster_id()),
@@ -266,7 +270,7 @@ impl Daemon {
             return Err(StartError::AlreadyMember { cluster_id }.into());
         }
         let config = self.config();
-        let made = tokio::task::spawn_blocking(move || recover::make(&config, state)).await.map_err(broken)??.0;
+        let made = tokio::task::spawn_blocking(move || recover::make(&config, state)).await.map_err(panicked)??.0;
         drop(slot);
         self.start_made().await?;
         Ok(made)
@@ -276,10 +280,10 @@ impl Daemon {
     ///
     /// # Errors
     /// [`SetupError`]. If the recovery fails, the node is restarted with its old data.
-    pub(super) async fn recover(&self) -> Result<(Made, PathBuf), SetupError> {
+    pub(super) async fn recover(&self) -> Result<(NewCluster, PathBuf), SetupError> {
         let mut slot = self.inner.node.lock().await;
         let node = slot.take().ok_or(StartError::NotInitialised)?;
-        self.show(Err(Absent::Starting));
+        self.publish(Err(NoNode::Starting));
         node.stop().await;
         let recovered = recover::recover(&self.config()).await;
         drop(slot);
@@ -289,14 +293,14 @@ impl Daemon {
                 Ok(made)
             }
             Err(error) => {
-                self.start(Start::Found).await?;
+                self.start(Start::Existing).await?;
                 Err(error.into())
             }
         }
     }
 
     async fn start_made(&self) -> Result<(), SetupError> {
-        self.start(Start::Found).await?;
+        self.start(Start::Existing).await?;
         match self.inner.context.value() {
             Ok(context) => settled(&context, false).await,
             Err(_) => Err(StartError::Stopped.into()),
@@ -305,7 +309,7 @@ impl Daemon {
 
     /// The node's context, or why there is none.
     #[must_use]
-    pub fn watch_context(&self) -> watch::Receiver<Presence> {
+    pub fn watch_context(&self) -> watch::Receiver<NodeState> {
         self.inner.context.subscribe()
     }
 
@@ -328,16 +332,16 @@ impl Daemon {
     }
 
     /// Hands listeners and sources to the next process. The caller must then stop the daemon.
-    pub(crate) async fn leave_connections(&self) {
+    pub(crate) async fn hand_over_connections(&self) {
         if let Some(node) = &*self.inner.node.lock().await {
-            node.leave_connections().await;
+            node.hand_over_connections().await;
         }
     }
 
     /// Stops the node and closes the socket. Takes at most twelve seconds, even if a task is stuck.
     pub async fn stop(self) {
         self.inner.stop.cancel();
-        self.show(Err(Absent::Ending));
+        self.publish(Err(NoNode::Stopping));
         let stopped = async {
             // The lock may be held by a task that is starting or stopping the node.
             let node = self.inner.node.lock().await.take();
@@ -359,15 +363,15 @@ impl Daemon {
 }
 
 /// The error for a task that panicked.
-fn broken(error: tokio::task::JoinError) -> StartError {
+fn panicked(error: tokio::task::JoinError) -> StartError {
     StartError::Part { part: "the new cluster", reason: error.to_string() }
 }
 
 /// Waits until the node has caught up as a voter, or as a learner if there are enough voters. A founder also waits for
 /// the cluster's settings to be written.
 async fn settled(context: &Context, founds: bool) -> Result<(), SetupError> {
-    let deadline = Instant::now() + SETTLE_LIMIT;
-    let mut told = String::new();
+    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    let mut logged = String::new();
     loop {
         let what = match missing(&context.raft.status(), context) {
             what if what.is_empty() && founds && context.raft.catalog().settings.is_empty() => {
@@ -378,14 +382,14 @@ async fn settled(context: &Context, founds: bool) -> Result<(), SetupError> {
         if what.is_empty() && context.raft.barrier().await.is_ok() {
             return Ok(());
         }
-        if what != told {
+        if what != logged {
             tracing::info!(node = %context.config.name, "waiting: {what}");
-            told.clone_from(&what);
+            logged.clone_from(&what);
         }
         if Instant::now() >= deadline {
-            return Err(SetupError::NotSettled { what, limit: SETTLE_LIMIT });
+            return Err(SetupError::NotSettled { what, limit: SETTLE_TIMEOUT });
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -393,8 +397,8 @@ async fn settled(context: &Context, founds: bool) -> Result<(), SetupError> {
 fn missing(status: &RaftStatus, context: &Context) -> String {
     let me = status.node_id;
     let members = context.raft.catalog().members;
-    let by_wish = members.get(&me).is_some_and(|member| member.learner);
-    let enough = by_wish || status.voters.len() >= VOTERS_ENOUGH;
+    let requested_learner = members.get(&me).is_some_and(|member| member.learner);
+    let enough = requested_learner || status.voters.len() >= VOTERS_ENOUGH;
     let what = if status.leader.is_none() {
         "no leader is known"
     } else if !members.contains_key(&me) {
@@ -404,17 +408,17 @@ fn missing(status: &RaftStatus, context: &Context) -> String {
     } else {
         "this node has not been promoted to voter"
     };
-    match membership::silent_voters(&context.raft) {
+    match membership::describe_unreachable_voters(&context.raft) {
         None => what.into(),
         Some(silent) => format!("{what} ({silent})"),
     }
 }
 
 /// The progress of a node that is joining or catching up.
-fn catch_up(presence: &Presence) -> Option<CatchUp> {
+fn catch_up(presence: &NodeState) -> Option<CatchUp> {
     let context = match presence {
         Ok(context) => context,
-        Err(Absent::Starting) => return Some(CatchUp { waiting_for: "starting".into(), ..CatchUp::default() }),
+        Err(NoNode::Starting) => return Some(CatchUp { waiting_for: "starting".into(), ..CatchUp::default() }),
         Err(_) => return None,
     };
     let (status, view) = (context.raft.status(), context.view.now());
@@ -423,13 +427,14 @@ fn catch_up(presence: &Presence) -> Option<CatchUp> {
         _ if context.metrics.life.ready() => return None,
         _ => "the log has not caught up".into(),
     };
-    let wanted_index = view.loads.values().map(|heard| heard.load.applied_index).fold(status.last_log_index, u64::max);
+    let wanted_index =
+        view.loads.values().map(|report| report.load.applied_index).fold(status.last_log_index, u64::max);
     Some(CatchUp { waiting_for, applied_index: status.applied_index, wanted_index })
 }
 
 fn reply(context: &Context, already: bool, began: Instant) -> SetupReply {
     let voter = context.raft.status().voters.contains(&context.raft.node_id());
-    let differing = differences(&context.raft.catalog().settings, context.raft.given());
+    let differing = differences(&context.raft.catalog().settings, context.raft.configured_settings());
     SetupReply {
         already,
         cluster_id: hex_id(context.raft.cluster_id()),
@@ -448,15 +453,17 @@ struct SetupService {
 
 impl SetupService {
     /// Runs in its own task, so that a client that disconnects cannot leave a half-created node.
-    async fn set_up(&self, start: Start, told: Vec<SettingValue>) -> Result<Response<SetupReply>, Status> {
+    async fn set_up(&self, start: Start, values: Vec<SettingValue>) -> Result<Response<SetupReply>, Status> {
         let checked = |SettingValue { name, value }| {
-            let setting = Setting::named(&name)?;
+            let setting = Setting::from_name(&name)?;
             Ok((setting, setting.parse(&value)?))
         };
-        let told = told.into_iter().map(checked).collect::<Result<_, String>>().map_err(Status::invalid_argument)?;
-        self.daemon.read_config_again().await.map_err(Status::failed_precondition)?;
+        let overrides =
+            values.into_iter().map(checked).collect::<Result<_, String>>().map_err(Status::invalid_argument)?;
+        self.daemon.reload_config().await.map_err(Status::failed_precondition)?;
         let daemon = self.daemon.clone();
-        let done = self.daemon.inner.tasks.spawn(async move { daemon.start_told(start, told).await }).await;
+        let done =
+            self.daemon.inner.tasks.spawn(async move { daemon.start_with_settings(start, overrides).await }).await;
         match done {
             Ok(Ok(reply)) => Ok(Response::new(reply)),
             Ok(Err(error @ SetupError::NotSettled { .. })) => Err(Status::deadline_exceeded(error.to_string())),
@@ -498,5 +505,3 @@ impl Setup for SetupService {
         self.set_up(Start::JoinByToken(host, token), settings).await
     }
 }
-
-//~ SETTLE_LIMIT>SETTLE_TIMEOUT LOOK_EVERY>POLL_INTERVAL read_config_by>set_config_loader read_config_again>reload_config start_told>start_with_settings told#0>overrides told#2>logged told#5>values told#6>overrides show>publish lasting>supervisor dismiss>stop_removed_node own#4>run_detached leave_connections>hand_over_connections broken>panicked by_wish>requested_learner heard>report

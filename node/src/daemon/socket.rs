@@ -19,14 +19,14 @@ const GROUP: &str = "autoradio-admin";
 /// The owner and the group.
 const MODE: u32 = 0o660;
 /// The owner alone.
-const MODE_ALONE: u32 = 0o600;
+const MODE_OWNER_ONLY: u32 = 0o600;
 
 /// How long to wait for a stale socket. A killed daemon's socket accepts connections until the kernel has closed it.
-const PATIENCE: Duration = Duration::from_secs(2);
+const STALE_TIMEOUT: Duration = Duration::from_secs(2);
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-fn wrong(path: &Path, reason: impl Into<String>) -> StartError {
+fn socket_error(path: &Path, reason: impl Into<String>) -> StartError {
     StartError::Socket { path: path.into(), reason: reason.into() }
 }
 
@@ -59,38 +59,38 @@ fn file(path: &Path) -> Option<(u64, u64)> {
 /// Binds the socket, creating its directory if needed.
 pub(super) async fn bind(path: &Path) -> Result<(UnixListener, OwnSocket), StartError> {
     if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder).map_err(|error| wrong(path, error.to_string()))?;
+        std::fs::create_dir_all(folder).map_err(|error| socket_error(path, error.to_string()))?;
     }
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + STALE_TIMEOUT;
     while UnixStream::connect(path).await.is_ok() {
         if Instant::now() >= deadline {
-            return Err(wrong(path, "another autoradio-node is listening there"));
+            return Err(socket_error(path, "another autoradio-node is listening there"));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     remove(path);
-    let listener = UnixListener::bind(path).map_err(|error| wrong(path, error.to_string()))?;
+    let listener = UnixListener::bind(path).map_err(|error| socket_error(path, error.to_string()))?;
     let own = OwnSocket::new(path);
-    admit(path, group_id())?;
+    set_access(path, group_id())?;
     Ok((listener, own))
 }
 
 /// Grants access to the owner and to `group`. The mode is owner-only during the change, so the previous group never
 /// gains access.
-fn admit(path: &Path, group: Option<u32>) -> Result<(), StartError> {
+fn set_access(path: &Path, group: Option<u32>) -> Result<(), StartError> {
     let set = |mode| std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode));
-    set(MODE_ALONE).map_err(|error| wrong(path, error.to_string()))?;
-    let alone = |why: &str| {
+    set(MODE_OWNER_ONLY).map_err(|error| socket_error(path, error.to_string()))?;
+    let log_owner_only = |why: &str| {
         tracing::info!(path = %path.display(), "only the owner can use the admin socket: {why}");
     };
     let Some(group) = group else {
-        alone("there is no group autoradio-admin");
+        log_owner_only("there is no group autoradio-admin");
         return Ok(());
     };
     match chown(path, None, Some(group)) {
-        Ok(()) => set(MODE).map_err(|error| wrong(path, error.to_string())),
+        Ok(()) => set(MODE).map_err(|error| socket_error(path, error.to_string())),
         Err(error) => {
-            alone(&format!("cannot change its group to autoradio-admin ({error})"));
+            log_owner_only(&format!("cannot change its group to autoradio-admin ({error})"));
             Ok(())
         }
     }
@@ -128,7 +128,10 @@ pub(crate) async fn connect(path: &Path) -> Result<Option<Channel>, StartError> 
     match UnixStream::connect(path).await {
         Ok(_) => {}
         Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {
-            return Err(wrong(path, "permission denied; run this as root, or as a member of the socket's group"));
+            return Err(socket_error(
+                path,
+                "permission denied; run this as root, or as a member of the socket's group",
+            ));
         }
         Err(_) => return Ok(None),
     }
@@ -154,7 +157,7 @@ mod tests {
 
     /// Regression: an exiting daemon removed its successor's socket, so radioctl found no daemon.
     #[tokio::test]
-    async fn only_who_made_a_socket_removes_it() {
+    async fn daemon_removes_only_its_own_socket() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("admin.sock");
         let (listener, first) = bind(&path).await.unwrap();
@@ -170,20 +173,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_socket_is_the_owners_and_the_groups_and_nobody_elses() {
+    async fn only_owner_and_group_can_use_the_socket() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("admin.sock");
         let _listener = bind(&path).await.unwrap();
         let mode = || std::fs::metadata(&path).unwrap().mode() & 0o777;
-        assert!(mode() == MODE || mode() == MODE_ALONE);
+        assert!(mode() == MODE || mode() == MODE_OWNER_ONLY);
         assert_eq!(mode() & 0o007, 0);
-        admit(&path, None).unwrap();
-        assert_eq!(mode(), MODE_ALONE);
+        set_access(&path, None).unwrap();
+        assert_eq!(mode(), MODE_OWNER_ONLY);
         // A process can always assign its own group.
         let own = std::fs::metadata(dir.path()).unwrap().gid();
-        admit(&path, Some(own)).unwrap();
+        set_access(&path, Some(own)).unwrap();
         assert_eq!((mode(), std::fs::metadata(&path).unwrap().gid()), (MODE, own));
     }
 }
-
-//~ PATIENCE>STALE_TIMEOUT LOOK_EVERY>POLL_INTERVAL MODE_ALONE>MODE_OWNER_ONLY wrong>socket_error admit>set_access alone>log_owner_only only_who_made_a_socket_removes_it>daemon_removes_only_its_own_socket the_socket_is_the_owners_and_the_groups_and_nobody_elses>only_owner_and_group_can_use_the_socket

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use autoradio_cluster::server::FabricService;
+use autoradio_cluster::server::ReplicationService;
 use autoradio_etcd::backup;
-use autoradio_http::handover::Saved;
+use autoradio_http::handover::HandoverState;
 use autoradio_icecast::Icecast;
 use autoradio_placement::Load;
 use tokio::net::TcpListener;
@@ -13,7 +13,11 @@ use super::StartError;
 use crate::{context::Context, status};
 
 /// Starts all subsystems, with the HTTP server on the given listeners. Each stops with `context.stop`.
-pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Saved) -> Result<(), StartError> {
+pub(super) async fn start(
+    context: &Context,
+    listeners: Vec<TcpListener>,
+    saved: HandoverState,
+) -> Result<(), StartError> {
     let failed = |part, error: &dyn std::error::Error| StartError::Part { part, reason: error.to_string() };
     let (config, http) = (&context.config, &context.http);
     if let Some(path) = &config.reporting.access_log {
@@ -27,13 +31,15 @@ pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Sav
         rate_limit_per_s: config.dns_rate_limit_per_s,
         metrics: context.metrics.dns.clone(),
     };
-    autoradio_https::start(&context.https, &context.lasting);
-    autoradio_dns::start(dns, &context.lasting);
-    context.lasting.finish("nightly snapshots", context.etcd.clone(), |etcd, _| backup::keep_nightly(etcd.clone()));
+    autoradio_https::start(&context.https, &context.supervisor);
+    autoradio_dns::start(dns, &context.supervisor);
+    context.supervisor.supervise_to_completion("nightly snapshots", context.etcd.clone(), |etcd, _| {
+        backup::run_nightly_backups(etcd.clone())
+    });
     let icecast_context = icecast_context(context);
     let icecast = autoradio_icecast::start(&icecast_context).map_err(|error| failed("Icecast", &error))?;
     let pages = status::router(context.clone()).merge(crate::admin::panels(context.clone()));
-    let addresses = autoradio_http::start(http, front, pages, saved, icecast.as_ref().and_then(Icecast::inlets));
+    let addresses = autoradio_http::start(http, listeners, pages, saved, icecast.as_ref().and_then(Icecast::inlets));
     tracing::info!(?addresses, "accepting sources and listeners");
     autoradio_events::start(&autoradio_events::Context {
         raft: context.raft.clone(),
@@ -41,7 +47,7 @@ pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Sav
         reporter: http.reporter.clone(),
         metrics: context.metrics.events.clone(),
         tasks: context.tasks.clone(),
-        lasting: context.lasting.clone(),
+        lasting: context.supervisor.clone(),
     });
     autoradio_stream::start(http.claims.context());
     autoradio_sources::start(&context.sources, &http.claims);
@@ -55,22 +61,20 @@ fn icecast_context(context: &Context) -> autoradio_icecast::Context {
     autoradio_icecast::Context {
         config: Arc::new(context.config.icecast()),
         view: context.view.clone(),
-        on_air: context.http.on_air.clone(),
+        on_air: context.http.logs.clone(),
         problems: context.metrics.stream.problems.clone(),
         metrics: context.metrics.icecast.clone(),
         stop: context.stop.clone(),
-        lasting: context.lasting.clone(),
+        lasting: context.supervisor.clone(),
     }
 }
 
 /// This node's current load report.
 pub(super) fn load(context: &Context) -> Load {
-    status::load::gather(context, context.http.on_air.loads())
+    status::load::gather(context, context.http.logs.loads())
 }
 
 /// The service that handles other nodes' replication calls.
-pub(super) fn fabric_service(context: &Context) -> Arc<dyn FabricService> {
+pub(super) fn replication_service(context: &Context) -> Arc<dyn ReplicationService> {
     Arc::new(autoradio_http::PeerService::new(context.http.clone()))
 }
-
-//~ front>listeners fabric_service>replication_service

@@ -8,37 +8,37 @@ use autoradio_machine::hex_id;
 use autoradio_proto::peer::ReadIndexRequest;
 use tokio::time::{sleep, timeout};
 
-use super::Founding;
+use super::Bootstrap;
 use crate::context::Context;
 
 /// How often the listed members are probed until the cluster is initialized.
-const EVERY: Duration = Duration::from_secs(5);
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Timeout for one probe.
-const ANSWER_LIMIT: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Probes for nodes of another cluster until this node's cluster is initialized.
-pub(super) async fn watch(context: Context, birth: Founding) {
-    let others: Vec<_> = birth.members.iter().filter(|member| member.id != birth.identity.node_id).collect();
-    if !birth.founder || others.is_empty() {
+pub(super) async fn watch(context: Context, record: Bootstrap) {
+    let others: Vec<_> = record.members.iter().filter(|member| member.id != record.identity.node_id).collect();
+    if !record.founder || others.is_empty() {
         return;
     }
     loop {
-        sleep(EVERY).await;
+        sleep(PROBE_INTERVAL).await;
         if context.raft.read(|machine| machine.cluster_id().is_some()) {
             return;
         }
         for other in &others {
             let Ok(mut client) = context.peers.client_on(other.id, Lane::Control) else { continue };
             let answer = timeout(
-                context.peers.request_timeout(other.id, ANSWER_LIMIT),
+                context.peers.request_timeout(other.id, PROBE_TIMEOUT),
                 client.read_index(ReadIndexRequest { timeout_ms: 0 }),
             )
             .await;
             if let Ok(Err(status)) = answer
                 && status.message().starts_with(CLUSTER_ID_MISMATCH)
             {
-                let (own, data_dir) = (hex_id(birth.identity.cluster_id), context.config.data_dir.display());
+                let (own, data_dir) = (hex_id(record.identity.cluster_id), context.config.data_dir.display());
                 tracing::error!(
                     "{} at {} belongs to another cluster ({}); this node created its own cluster {own} from \
                     --initial-cluster, which has no majority. To join the other: stop this node, empty {data_dir}, add it \
@@ -51,5 +51,3 @@ pub(super) async fn watch(context: Context, birth: Founding) {
         }
     }
 }
-
-//~ EVERY>PROBE_INTERVAL ANSWER_LIMIT>PROBE_TIMEOUT birth>record

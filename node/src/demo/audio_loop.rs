@@ -16,14 +16,14 @@ const PAGE_HEAD: usize = 27;
 
 /// The audio format of the loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum AudioFormat {
     /// MPEG audio layer III.
     Mp3,
     /// Opus in Ogg.
     Opus,
 }
 
-impl Form {
+impl AudioFormat {
     /// The MIME type.
     #[must_use]
     pub fn content_type(self) -> &'static str {
@@ -36,27 +36,27 @@ impl Form {
 
 /// The loop in one format.
 #[derive(Clone, Debug)]
-pub struct Sound {
+pub struct AudioLoop {
     /// The audio format.
-    pub form: Form,
+    pub form: AudioFormat,
     /// The header pages that start an Ogg stream.
     headers: Vec<Bytes>,
     /// Whole frames, or whole pages.
-    pieces: Vec<Bytes>,
+    chunks: Vec<Bytes>,
     /// Duration of each chunk.
-    piece_time: Duration,
+    chunk_duration: Duration,
 }
 
-impl Sound {
+impl AudioLoop {
     /// Loads the loop in the given format.
     #[must_use]
-    pub fn new(form: Form) -> Self {
-        let (headers, pieces, piece_time) = match form {
-            Form::Mp3 => {
+    pub fn new(form: AudioFormat) -> Self {
+        let (headers, chunks, chunk_duration) = match form {
+            AudioFormat::Mp3 => {
                 let frame = |at: usize| Bytes::from_static(MP3.get(at..at + MP3_FRAME).unwrap_or_default());
                 (Vec::new(), (0..MP3.len()).step_by(MP3_FRAME).map(frame).collect(), Duration::from_millis(24))
             }
-            Form::Opus => {
+            AudioFormat::Opus => {
                 let mut pages = Vec::new();
                 let mut rest = Bytes::from_static(OPUS);
                 while let Some(length) = page_length(&rest) {
@@ -66,56 +66,56 @@ impl Sound {
                 (pages, audio, Duration::from_millis(200))
             }
         };
-        Self { form, headers, pieces, piece_time }
+        Self { form, headers, chunks, chunk_duration }
     }
 
     /// The number of chunks in the loop.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.pieces.len()
+        self.chunks.len()
     }
 
     /// Whether the loop has no chunks. Always false.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.pieces.is_empty()
+        self.chunks.is_empty()
     }
 
     /// Duration of each chunk.
     #[must_use]
-    pub fn piece_time(&self) -> Duration {
-        self.piece_time
+    pub fn chunk_duration(&self) -> Duration {
+        self.chunk_duration
     }
 
     /// The bytes that identify a chunk and that no server rewrites: an MP3 frame, or the body of an Ogg page.
     #[must_use]
     pub fn key(&self, index: usize) -> Bytes {
-        let piece = self.pieces.get(index).cloned().unwrap_or_default();
+        let chunk = self.chunks.get(index).cloned().unwrap_or_default();
         match self.form {
-            Form::Mp3 => piece,
-            Form::Opus => piece.slice(page_body(&piece)..),
+            AudioFormat::Mp3 => chunk,
+            AudioFormat::Opus => chunk.slice(page_body(&chunk)..),
         }
     }
 
     /// The stream's header pages, with the given Ogg serial number.
     #[must_use]
     pub fn headers(&self, serial: u32) -> Vec<Bytes> {
-        let place = |(sequence, page): (u32, &Bytes)| numbered(page, serial, sequence, 0);
+        let place = |(sequence, page): (u32, &Bytes)| renumber(page, serial, sequence, 0);
         (0..).zip(&self.headers).map(place).collect()
     }
 
     /// The chunk at `index`, numbered for a stream that has already sent `sent` chunks.
     #[must_use]
-    pub fn piece(&self, index: usize, sent: u64, serial: u32) -> Bytes {
-        let piece = self.pieces.get(index % self.len().max(1)).cloned().unwrap_or_default();
+    pub fn chunk(&self, index: usize, sent: u64, serial: u32) -> Bytes {
+        let chunk = self.chunks.get(index % self.len().max(1)).cloned().unwrap_or_default();
         match self.form {
-            Form::Mp3 => piece,
-            Form::Opus => {
+            AudioFormat::Mp3 => chunk,
+            AudioFormat::Opus => {
                 // Ogg's sequence wraps; the granule position is at the page's end, in samples of 48 kHz.
                 let headers = u64::try_from(self.headers.len()).unwrap_or_default();
                 let sequence = u32::try_from((sent + headers) & u64::from(u32::MAX)).unwrap_or_default();
-                let samples = u64::try_from(self.piece_time.as_millis()).unwrap_or_default() * 48;
-                numbered(&piece, serial, sequence, (sent + 1) * samples)
+                let samples = u64::try_from(self.chunk_duration.as_millis()).unwrap_or_default() * 48;
+                renumber(&chunk, serial, sequence, (sent + 1) * samples)
             }
         }
     }
@@ -142,7 +142,7 @@ pub(super) fn body(page: &Bytes) -> Bytes {
 }
 
 /// Copies a page with a new serial, sequence and granule position, and clears its end-of-stream flag.
-fn numbered(page: &[u8], serial: u32, sequence: u32, granule: u64) -> Bytes {
+fn renumber(page: &[u8], serial: u32, sequence: u32, granule: u64) -> Bytes {
     let mut page = page.to_vec();
     let mut set = |at: usize, bytes: &[u8]| {
         if let Some(field) = page.get_mut(at..at + bytes.len()) {
@@ -179,11 +179,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_piece_is_told_from_each_other_and_a_round_is_twelve_seconds() {
-        for (form, count) in [(Form::Mp3, 500), (Form::Opus, 60)] {
-            let sound = Sound::new(form);
+    fn chunks_are_unique_and_last_twelve_seconds() {
+        for (form, count) in [(AudioFormat::Mp3, 500), (AudioFormat::Opus, 60)] {
+            let sound = AudioLoop::new(form);
             assert_eq!(sound.len(), count);
-            assert_eq!(sound.piece_time() * u32::try_from(count).unwrap(), Duration::from_secs(12));
+            assert_eq!(sound.chunk_duration() * u32::try_from(count).unwrap(), Duration::from_secs(12));
             let keys: BTreeSet<Bytes> = (0..count).map(|index| sound.key(index)).collect();
             assert_eq!(keys.len(), count);
         }
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn frames_need_no_other_frame() {
-        let sound = Sound::new(Form::Mp3);
+        let sound = AudioLoop::new(AudioFormat::Mp3);
         for index in 0..sound.len() {
             let frame = sound.key(index);
             assert_eq!(&frame[..2], &[0xff, 0xfb]);
@@ -202,14 +202,12 @@ mod tests {
     }
 
     #[test]
-    fn numbering_a_page_as_it_was_gives_it_as_it_was() {
-        let sound = Sound::new(Form::Opus);
-        let page = &sound.pieces[0];
+    fn renumbering_with_the_same_values_changes_nothing() {
+        let sound = AudioLoop::new(AudioFormat::Opus);
+        let page = &sound.chunks[0];
         let serial = u32::from_le_bytes(page[14..18].try_into().unwrap());
-        assert_eq!(sound.piece(0, 0, serial), page, "the checksum is the one that ffmpeg wrote");
-        assert_ne!(sound.piece(0, 60, serial), page);
-        assert_eq!(body(&sound.piece(7, 67, 9)), sound.key(7));
+        assert_eq!(sound.chunk(0, 0, serial), page, "the checksum is the one that ffmpeg wrote");
+        assert_ne!(sound.chunk(0, 60, serial), page);
+        assert_eq!(body(&sound.chunk(7, 67, 9)), sound.key(7));
     }
 }
-
-//~ Form>AudioFormat Sound>AudioLoop pieces>chunks piece>chunk piece_time>chunk_duration numbered>renumber each_piece_is_told_from_each_other_and_a_round_is_twelve_seconds>chunks_are_unique_and_last_twelve_seconds numbering_a_page_as_it_was_gives_it_as_it_was>renumbering_with_the_same_values_changes_nothing

@@ -18,10 +18,10 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 
-use super::audio_loop::Sound;
+use super::audio_loop::AudioLoop;
 
 /// Timeout for connecting, reading the response, or one write.
-const IO_LIMIT: Duration = Duration::from_secs(2);
+const IO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay before trying the next node. Real encoders wait a second or more. A short delay shows the cluster's own
 /// failover time.
 const RECONNECT: Duration = Duration::from_millis(200);
@@ -32,7 +32,7 @@ const BATCH: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug)]
 pub struct Encoder {
     /// The audio to send.
-    pub sound: Sound,
+    pub sound: AudioLoop,
     /// The mount.
     pub mount: String,
     /// The source's name and password.
@@ -56,16 +56,16 @@ impl Encoder {
     /// Encodes until the task is dropped.
     pub async fn run(self) {
         let mut index = 0;
-        let mut turn = Turn::new(self.nodes.clone());
+        let mut rotation = NodeRotation::new(self.nodes.clone());
         // Like a real encoder, use a new Ogg serial for each connection.
         for serial in 0x00a0_d100_u32.. {
-            let Some(node) = turn.next() else { return };
+            let Some(node) = rotation.next() else { return };
             let before = self.progress.connections.load(Ordering::Relaxed);
             if let Err(error) = self.send(node, serial, &mut index).await {
                 tracing::debug!(mount = self.mount, %node, %error, "the encoder's connection broke");
             }
             if self.progress.connections.load(Ordering::Relaxed) > before {
-                turn.served(node);
+                rotation.disconnected(node);
             }
             sleep(jittered(RECONNECT)).await;
         }
@@ -73,39 +73,41 @@ impl Encoder {
 
     /// Sends over one connection. `index` is the next chunk that has not been sent yet.
     async fn send(&self, node: SocketAddr, serial: u32, index: &mut usize) -> std::io::Result<()> {
-        let mut stream = limit(TcpStream::connect(node)).await?;
-        limit(stream.write_all(self.head(node).as_bytes())).await?;
-        let mut answer = [0; 256];
-        let length = limit(stream.read(&mut answer)).await?;
-        let answer = String::from_utf8_lossy(answer.get(..length).unwrap_or_default());
-        if answer.split(' ').nth(1) != Some("200") {
-            return Err(std::io::Error::other(format!("answered {:?}", answer.lines().next().unwrap_or_default())));
+        let mut stream = with_timeout(TcpStream::connect(node)).await?;
+        with_timeout(stream.write_all(self.head(node).as_bytes())).await?;
+        let mut response = [0; 256];
+        let length = with_timeout(stream.read(&mut response)).await?;
+        let response = String::from_utf8_lossy(response.get(..length).unwrap_or_default());
+        if response.split(' ').nth(1) != Some("200") {
+            return Err(std::io::Error::other(format!("answered {:?}", response.lines().next().unwrap_or_default())));
         }
         self.progress.connections.fetch_add(1, Ordering::Relaxed);
         for header in self.sound.headers(serial) {
-            limit(stream.write_all(&header)).await?;
+            with_timeout(stream.write_all(&header)).await?;
         }
         let began = Instant::now();
         let mut sent = 0_u64;
         loop {
             let mut batch = Vec::new();
-            let mut pieces = 0;
-            while pieces == 0 || self.sound.piece_time() * (pieces + 1) <= BATCH {
-                batch.extend_from_slice(&self.sound.piece(
-                    *index + usize::try_from(pieces).unwrap_or_default(),
+            let mut chunks = 0;
+            while chunks == 0 || self.sound.chunk_duration() * (chunks + 1) <= BATCH {
+                batch.extend_from_slice(&self.sound.chunk(
+                    *index + usize::try_from(chunks).unwrap_or_default(),
                     sent,
                     serial,
                 ));
-                pieces += 1;
+                chunks += 1;
                 sent += 1;
             }
-            limit(stream.write_all(&batch)).await?;
-            *index = (*index + usize::try_from(pieces).unwrap_or_default()) % self.sound.len().max(1);
+            with_timeout(stream.write_all(&batch)).await?;
+            *index = (*index + usize::try_from(chunks).unwrap_or_default()) % self.sound.len().max(1);
             let size = u64::try_from(batch.len()).unwrap_or_default();
             self.progress.sent_bytes.fetch_add(size, Ordering::Relaxed);
             // Pace by stream time, so that there is no drift. The write timeout detects a hung node.
             let due = began
-                + Duration::from_micros(sent * u64::try_from(self.sound.piece_time().as_micros()).unwrap_or_default());
+                + Duration::from_micros(
+                    sent * u64::try_from(self.sound.chunk_duration().as_micros()).unwrap_or_default(),
+                );
             let mut byte = [0; 1];
             tokio::select! {
                 () = sleep_until(due) => {}
@@ -131,12 +133,12 @@ impl Encoder {
 
 /// Chooses the next node to try: each node once in order of preference, with the node that just failed last.
 #[derive(Debug)]
-pub(super) struct Turn {
+pub(super) struct NodeRotation {
     nodes: Vec<SocketAddr>,
     left: VecDeque<SocketAddr>,
 }
 
-impl Turn {
+impl NodeRotation {
     pub(super) fn new(nodes: Vec<SocketAddr>) -> Self {
         Self { nodes, left: VecDeque::new() }
     }
@@ -150,18 +152,18 @@ impl Turn {
     }
 
     /// Makes `node` the next one to try.
-    pub(super) fn again(&mut self, node: SocketAddr) {
+    pub(super) fn retry(&mut self, node: SocketAddr) {
         self.left.push_front(node);
     }
 
     /// Records that an established connection to `node` has ended.
-    pub(super) fn served(&mut self, node: SocketAddr) {
+    pub(super) fn disconnected(&mut self, node: SocketAddr) {
         self.left = self.nodes.iter().copied().filter(|other| *other != node).chain([node]).collect();
     }
 }
 
-async fn limit<T>(io: impl Future<Output = std::io::Result<T>>) -> std::io::Result<T> {
-    timeout(IO_LIMIT, io).await.map_err(|_| std::io::Error::from(std::io::ErrorKind::TimedOut))?
+async fn with_timeout<T>(io: impl Future<Output = std::io::Result<T>>) -> std::io::Result<T> {
+    timeout(IO_TIMEOUT, io).await.map_err(|_| std::io::Error::from(std::io::ErrorKind::TimedOut))?
 }
 
 #[cfg(test)]
@@ -172,15 +174,13 @@ mod tests {
     #[test]
     fn every_node_is_tried_the_best_first() {
         let [a, b, c] = [1, 2, 3].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
-        let mut turn = Turn::new(vec![a, b, c]);
-        let mut next = |served: Option<SocketAddr>| {
-            served.into_iter().for_each(|node| turn.served(node));
-            turn.next().unwrap()
+        let mut rotation = NodeRotation::new(vec![a, b, c]);
+        let mut next = |disconnected: Option<SocketAddr>| {
+            disconnected.into_iter().for_each(|node| rotation.disconnected(node));
+            rotation.next().unwrap()
         };
         assert_eq!([next(None), next(Some(a)), next(None), next(None)], [a, b, c, a]);
         assert_eq!([next(Some(b)), next(None), next(None), next(None)], [a, c, b, a], "and again from the beginning");
-        assert_eq!(Turn::new(Vec::new()).next(), None);
+        assert_eq!(NodeRotation::new(Vec::new()).next(), None);
     }
 }
-
-//~ IO_LIMIT>IO_TIMEOUT Turn>NodeRotation turn>rotation again>retry served>disconnected pieces>chunks limit>with_timeout answer>response

@@ -15,12 +15,12 @@ use tokio::{
 };
 
 use super::{
-    encoder::Turn,
+    encoder::NodeRotation,
     tally::{Counts, Tally},
 };
 
 /// Timeout for connecting and for the response. The mount may have to go on air first.
-const IO_LIMIT: Duration = Duration::from_secs(10);
+const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay before reconnecting.
 const RECONNECT: Duration = Duration::from_millis(500);
 /// Maximum size of a response head.
@@ -28,28 +28,28 @@ const MAX_HEAD: usize = 16 * 1024;
 
 /// A listener's statistics, shared with the table that displays them. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Ears(Arc<Mutex<Heard>>);
+pub struct ListenerStats(Arc<Mutex<State>>);
 
 #[derive(Debug)]
-struct Heard {
+struct State {
     tally: Tally,
     connections: u64,
     /// The node that the listener is connected to.
     node: Option<SocketAddr>,
 }
 
-impl Ears {
+impl ListenerStats {
     /// Statistics of a listener that has not connected yet.
     #[must_use]
     pub fn new(tally: Tally) -> Self {
-        Self(Arc::new(Mutex::new(Heard { tally, connections: 0, node: None })))
+        Self(Arc::new(Mutex::new(State { tally, connections: 0, node: None })))
     }
 
     /// The audio received, lost and repeated, and the number of connections.
     #[must_use]
     pub fn counts(&self) -> (Counts, u64) {
-        let heard = self.lock();
-        (heard.tally.counts(), heard.connections)
+        let state = self.lock();
+        (state.tally.counts(), state.connections)
     }
 
     /// The node that the listener is connected to.
@@ -59,51 +59,51 @@ impl Ears {
     }
 
     fn connected(&self, node: SocketAddr) {
-        let mut heard = self.lock();
-        heard.tally.reconnected();
-        heard.connections += 1;
-        heard.node = Some(node);
+        let mut state = self.lock();
+        state.tally.reconnected();
+        state.connections += 1;
+        state.node = Some(node);
     }
 
-    fn hear(&self, bytes: &[u8]) {
-        self.lock().tally.hear(bytes);
+    fn receive(&self, bytes: &[u8]) {
+        self.lock().tally.receive(bytes);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Heard> {
+    fn lock(&self) -> MutexGuard<'_, State> {
         self.0.lock().expect("the lock is not poisoned")
     }
 }
 
 /// Listens on the first node that serves the mount, until the task is dropped. If that node dies, tries the next, as a
 /// player does with a playlist.
-pub async fn listen(nodes: Vec<SocketAddr>, mount: String, ears: Ears) {
-    let mut turn = Turn::new(nodes);
-    while let Some(node) = turn.next() {
-        if let Err(error) = listen_once(node, &mount, &ears).await {
+pub async fn listen(nodes: Vec<SocketAddr>, mount: String, stats: ListenerStats) {
+    let mut rotation = NodeRotation::new(nodes);
+    while let Some(node) = rotation.next() {
+        if let Err(error) = listen_once(node, &mount, &stats).await {
             tracing::debug!(mount, %node, %error, "the listener's connection ended");
             // The encoder has not started yet. Stay here, because the next node becomes the origin, which the demo
             // kills.
-            if error.kind() == ErrorKind::NotFound && ears.counts().1 == 0 {
-                turn.again(node);
+            if error.kind() == ErrorKind::NotFound && stats.counts().1 == 0 {
+                rotation.retry(node);
             }
         }
-        if ears.lock().node.take().is_some() {
-            turn.served(node);
+        if stats.lock().node.take().is_some() {
+            rotation.disconnected(node);
         }
         sleep(jittered(RECONNECT)).await;
     }
 }
 
-async fn listen_once(node: SocketAddr, mount: &str, ears: &Ears) -> std::io::Result<()> {
+async fn listen_once(node: SocketAddr, mount: &str, stats: &ListenerStats) -> std::io::Result<()> {
     let timed_out = |_| std::io::Error::from(std::io::ErrorKind::TimedOut);
-    let mut stream = timeout(IO_LIMIT, TcpStream::connect(node)).await.map_err(timed_out)??;
+    let mut stream = timeout(IO_TIMEOUT, TcpStream::connect(node)).await.map_err(timed_out)??;
     // `/_stream` is never redirected, so the listener stays on this node.
     let head = format!("GET /_stream{mount} HTTP/1.0\r\nHost: {node}\r\nUser-Agent: autoradio-demo\r\n\r\n");
-    timeout(IO_LIMIT, stream.write_all(head.as_bytes())).await.map_err(timed_out)??;
+    timeout(IO_TIMEOUT, stream.write_all(head.as_bytes())).await.map_err(timed_out)??;
     let mut head = Vec::new();
     let audio = loop {
         let mut chunk = [0; 4_096];
-        let length = timeout(IO_LIMIT, stream.read(&mut chunk)).await.map_err(timed_out)??;
+        let length = timeout(IO_TIMEOUT, stream.read(&mut chunk)).await.map_err(timed_out)??;
         head.extend_from_slice(chunk.get(..length).unwrap_or_default());
         if let Some(end) = head.windows(4).position(|four| four == b"\r\n\r\n") {
             break head.split_off(end + 4);
@@ -119,16 +119,14 @@ async fn listen_once(node: SocketAddr, mount: &str, ears: &Ears) -> std::io::Res
         Some("404") => return Err(refused(ErrorKind::NotFound)),
         _ => return Err(refused(ErrorKind::Other)),
     }
-    ears.connected(node);
-    ears.hear(&audio);
+    stats.connected(node);
+    stats.receive(&audio);
     let mut chunk = vec![0; 16 * 1024];
     loop {
         // No timeout: the node keeps listeners connected while the mount has no source.
         match stream.read(&mut chunk).await? {
             0 => return Ok(()),
-            length => ears.hear(chunk.get(..length).unwrap_or_default()),
+            length => stats.receive(chunk.get(..length).unwrap_or_default()),
         }
     }
 }
-
-//~ IO_LIMIT>IO_TIMEOUT Ears>ListenerStats ears>stats Heard>State heard>state hear>receive turn>rotation

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::MountName;
-use autoradio_runtime::open_files::{self, DEFAULT_MAX_CLIENTS, Places};
+use autoradio_runtime::open_files::{self, ConnectionLimits, DEFAULT_MAX_CLIENTS};
 use autoradio_text::sanitize;
 use crossterm::{cursor, event, execute, queue, terminal};
 use tokio::{
@@ -18,10 +18,10 @@ use tokio::{
 
 use super::{
     DemoError,
-    audio_loop::{Form, Sound},
+    audio_loop::{AudioFormat, AudioLoop},
     encoder::{Encoder, Progress},
-    listener::{Ears, listen},
-    stage::{NODES, Seat, check_ports, front},
+    listener::{ListenerStats, listen},
+    stage::{DemoNode, NODES, check_ports, http_address},
     table::{Kill, Table},
     tally::Tally,
 };
@@ -35,12 +35,12 @@ const LINE_EVERY: Duration = Duration::from_secs(2);
 /// listener.
 const LISTENERS_NODE: usize = NODES - 1;
 /// Timeout for a change requested by a key press. Without a majority the change never completes.
-const ASKED_LIMIT: Duration = Duration::from_secs(2);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of kills shown in the table.
 const MAX_KILLS: usize = 8;
 
 /// The demo's mounts and their formats.
-const MOUNTS: [(&str, Form); 2] = [("/demo.mp3", Form::Mp3), ("/demo.opus", Form::Opus)];
+const MOUNTS: [(&str, AudioFormat); 2] = [("/demo.mp3", AudioFormat::Mp3), ("/demo.opus", AudioFormat::Opus)];
 
 /// Runs the demo until `q` is pressed or `seconds` have passed. Without a terminal it prints status lines, kills the
 /// origin after a third of the time, and restarts it after two thirds.
@@ -49,22 +49,22 @@ const MOUNTS: [(&str, Form); 2] = [("/demo.mp3", Form::Mp3), ("/demo.opus", Form
 /// [`DemoError`].
 pub async fn run(seconds: Option<u64>) -> Result<(), DemoError> {
     // A lower limit is still enough for a demo.
-    open_files::raise(NODES as u64 * Places::files_wanted(DEFAULT_MAX_CLIENTS));
+    open_files::raise(NODES as u64 * ConnectionLimits::files_wanted(DEFAULT_MAX_CLIENTS));
     let dir = tempfile::tempdir().map_err(DemoError::Folder)?;
     check_ports().await?;
-    let mut show = Show::open(dir.path()).await?;
-    let result = show.play(seconds.map(Duration::from_secs)).await;
-    let sum = show.table().sum(show.deaths);
-    show.close().await;
+    let mut demo = Demo::open(dir.path()).await?;
+    let result = demo.play(seconds.map(Duration::from_secs)).await;
+    let sum = demo.table().summary(demo.deaths);
+    demo.close().await;
     println!("{}", sanitize::line(&sum));
     result
 }
 
-struct Show {
-    seats: Vec<Seat>,
+struct Demo {
+    members: Vec<DemoNode>,
     /// The encoder and listener tasks. Dropping the set aborts them.
     tasks: JoinSet<()>,
-    ears: Vec<(MountName, Ears)>,
+    stats: Vec<(MountName, ListenerStats)>,
     kills: Vec<(Kill, Instant)>,
     /// Total number of kills, including those no longer shown.
     deaths: u32,
@@ -73,18 +73,18 @@ struct Show {
     note: Option<String>,
 }
 
-impl Show {
+impl Demo {
     async fn open(dir: &std::path::Path) -> Result<Self, DemoError> {
-        let mut seats: Vec<Seat> = (0..NODES).map(|index| Seat::new(index, dir)).collect();
-        let first = seats.first().map(Seat::peer_url).unwrap_or_default();
-        for (index, seat) in seats.iter_mut().enumerate() {
+        let mut members: Vec<DemoNode> = (0..NODES).map(|index| DemoNode::new(index, dir)).collect();
+        let first = members.first().map(DemoNode::peer_url).unwrap_or_default();
+        for (index, member) in members.iter_mut().enumerate() {
             let start = if index == 0 { Start::Init } else { Start::Join(first.clone()) };
-            seat.start(start).await?;
+            member.start(start).await?;
         }
-        let mut show = Self {
-            seats,
+        let mut demo = Self {
+            members,
             tasks: JoinSet::new(),
-            ears: Vec::new(),
+            stats: Vec::new(),
             kills: Vec::new(),
             deaths: 0,
             drained: None,
@@ -92,22 +92,22 @@ impl Show {
         };
         for (mount, form) in MOUNTS {
             let name = MountName::parse(mount).map_err(DemoError::Admin)?;
-            show.put_on_air(name, Sound::new(form)).await?;
+            demo.put_on_air(name, AudioLoop::new(form)).await?;
         }
-        Ok(show)
+        Ok(demo)
     }
 
-    async fn put_on_air(&mut self, name: MountName, sound: Sound) -> Result<(), DemoError> {
-        let Some(seat) = self.seats.first() else { return Ok(()) };
-        let login = seat.create_mount(&name).await?;
-        let others = || (0..NODES).filter(|index| *index != LISTENERS_NODE).map(front);
-        let nodes = others().chain([front(LISTENERS_NODE)]).collect();
-        let heard_at = [front(LISTENERS_NODE)].into_iter().chain(others()).collect();
-        let ears = Ears::new(Tally::new(sound.clone()));
+    async fn put_on_air(&mut self, name: MountName, sound: AudioLoop) -> Result<(), DemoError> {
+        let Some(member) = self.members.first() else { return Ok(()) };
+        let login = member.create_mount(&name).await?;
+        let others = || (0..NODES).filter(|index| *index != LISTENERS_NODE).map(http_address);
+        let nodes = others().chain([http_address(LISTENERS_NODE)]).collect();
+        let listener_nodes = [http_address(LISTENERS_NODE)].into_iter().chain(others()).collect();
+        let stats = ListenerStats::new(Tally::new(sound.clone()));
         let encoder = Encoder { sound, mount: name.to_string(), login, nodes, progress: Arc::new(Progress::default()) };
         self.tasks.spawn(encoder.run());
-        self.tasks.spawn(listen(heard_at, name.to_string(), ears.clone()));
-        self.ears.push((name, ears));
+        self.tasks.spawn(listen(listener_nodes, name.to_string(), stats.clone()));
+        self.stats.push((name, stats));
         Ok(())
     }
 
@@ -116,15 +116,15 @@ impl Show {
         let _screen = if on_terminal { Some(Screen::open()?) } else { None };
         let mut keys = if on_terminal { Some(read_keys()) } else { None };
         let began = Instant::now();
-        let (mut said, mut killed, mut restarted) = (None::<Instant>, false, false);
+        let (mut printed, mut killed, mut restarted) = (None::<Instant>, false, false);
         while limit.is_none_or(|limit| began.elapsed() < limit) {
             self.measure_gaps();
             if on_terminal {
                 let mut lines = self.table().lines();
                 lines.extend(self.note.iter().flat_map(|note| [String::new(), note.clone()]));
                 draw(&lines).map_err(DemoError::Terminal)?;
-            } else if said.is_none_or(|at| at.elapsed() >= LINE_EVERY) {
-                said = Some(Instant::now());
+            } else if printed.is_none_or(|at| at.elapsed() >= LINE_EVERY) {
+                printed = Some(Instant::now());
                 println!(
                     "{}",
                     sanitize::line(
@@ -165,25 +165,25 @@ impl Show {
     }
 
     /// Any running node, preferably the listeners' node.
-    fn witness(&self) -> Option<&Seat> {
-        self.seats.iter().rev().find(|seat| seat.context().is_some())
+    fn running_node(&self) -> Option<&DemoNode> {
+        self.members.iter().rev().find(|member| member.context().is_some())
     }
 
     /// The index of the mount's origin node, as seen by a running node.
     fn origin(&self, mount: &MountName) -> Option<usize> {
-        let view = self.witness()?.context()?.view.now();
+        let view = self.running_node()?.context()?.view.now();
         let claim = view.catalog.origins.get(mount)?;
         let name = &view.catalog.members.get(&claim.origin.node)?.name;
-        self.seats.iter().position(|seat| seat.name() == name)
+        self.members.iter().position(|member| member.name() == name)
     }
 
     fn kill_origin(&mut self) {
-        let Some(origin) = self.ears.first().and_then(|(mount, _)| self.origin(mount)) else { return };
-        let before = self.ears.iter().map(|(mount, ears)| (mount.to_string(), ears.counts().0)).collect();
-        let Some(seat) = self.seats.get_mut(origin).filter(|seat| seat.context().is_some()) else { return };
-        seat.kill();
+        let Some(origin) = self.stats.first().and_then(|(mount, _)| self.origin(mount)) else { return };
+        let before = self.stats.iter().map(|(mount, stats)| (mount.to_string(), stats.counts().0)).collect();
+        let Some(member) = self.members.get_mut(origin).filter(|member| member.context().is_some()) else { return };
+        member.kill();
         self.deaths += 1;
-        let kill = Kill { node: seat.name().to_owned(), gap: None, before };
+        let kill = Kill { node: member.name().to_owned(), gap: None, before };
         self.kills.push((kill, Instant::now()));
         if self.kills.len() > MAX_KILLS {
             self.kills.remove(0);
@@ -192,8 +192,8 @@ impl Show {
 
     /// Ends the open gaps once the mount's origin is a running node.
     fn measure_gaps(&mut self) {
-        let holder = self.ears.first().and_then(|(mount, _)| self.origin(mount));
-        let lives = holder.and_then(|index| self.seats.get(index)).is_some_and(|seat| seat.context().is_some());
+        let holder = self.stats.first().and_then(|(mount, _)| self.origin(mount));
+        let lives = holder.and_then(|index| self.members.get(index)).is_some_and(|member| member.context().is_some());
         if lives {
             for (kill, at) in self.kills.iter_mut().filter(|(kill, _)| kill.gap.is_none()) {
                 kill.gap = Some(at.elapsed());
@@ -202,19 +202,19 @@ impl Show {
     }
 
     async fn restart(&mut self) -> Result<(), DemoError> {
-        for seat in &mut self.seats {
-            seat.start(Start::Found).await?;
+        for member in &mut self.members {
+            member.start(Start::Existing).await?;
         }
         Ok(())
     }
 
     /// Drains the origin, or puts the drained node back into service.
     async fn drain(&mut self) -> Result<(), DemoError> {
-        let origin = || self.ears.first().and_then(|(mount, _)| self.origin(mount));
+        let origin = || self.stats.first().and_then(|(mount, _)| self.origin(mount));
         let drains = self.drained.is_none();
         let Some(index) = self.drained.or_else(origin) else { return Ok(()) };
-        let (Some(asked), Some(seat)) = (self.witness(), self.seats.get(index)) else { return Ok(()) };
-        let done = timeout(ASKED_LIMIT, asked.set_drained(seat.name(), drains)).await;
+        let (Some(asked), Some(member)) = (self.running_node(), self.members.get(index)) else { return Ok(()) };
+        let done = timeout(COMMAND_TIMEOUT, asked.set_drained(member.name(), drains)).await;
         done.map_err(|_| DemoError::Admin("there is no majority; r starts the dead nodes again".into()))??;
         self.drained = drains.then_some(index);
         Ok(())
@@ -222,24 +222,24 @@ impl Show {
 
     fn table(&self) -> Table {
         let mut table = Table::default();
-        for (index, seat) in self.seats.iter().enumerate() {
-            let state = match seat.context() {
+        for (index, member) in self.members.iter().enumerate() {
+            let state = match member.context() {
                 None => "dead (r starts it again)".to_owned(),
                 Some(context) => {
                     let view = context.view.now();
                     let role = if view.leader == Some(view.me) { "leader" } else { "running" };
                     let drained = if self.drained == Some(index) { ", drained" } else { "" };
-                    let heard_here = self.ears.iter().any(|(_, ears)| ears.node() == Some(front(index)));
-                    let heard = if heard_here { ", has the listener" } else { "" };
-                    format!("http://{}  {role}{drained}{heard}", front(index))
+                    let has_listener = self.stats.iter().any(|(_, stats)| stats.node() == Some(http_address(index)));
+                    let heard = if has_listener { ", has the listener" } else { "" };
+                    format!("http://{}  {role}{drained}{heard}", http_address(index))
                 }
             };
-            table.nodes.push((seat.name().to_owned(), state));
+            table.nodes.push((member.name().to_owned(), state));
         }
-        for (mount, ears) in &self.ears {
-            let origin = self.origin(mount).and_then(|index| self.seats.get(index)).filter(|s| s.context().is_some());
-            let (counts, connections) = ears.counts();
-            table.mounts.push((mount.to_string(), origin.map(|seat| seat.name().to_owned()), counts, connections));
+        for (mount, stats) in &self.stats {
+            let origin = self.origin(mount).and_then(|index| self.members.get(index)).filter(|s| s.context().is_some());
+            let (counts, connections) = stats.counts();
+            table.mounts.push((mount.to_string(), origin.map(|member| member.name().to_owned()), counts, connections));
         }
         table.kills = self.kills.iter().map(|(kill, _)| kill.clone()).collect();
         table
@@ -247,8 +247,8 @@ impl Show {
 
     async fn close(&mut self) {
         self.tasks.shutdown().await;
-        for seat in &mut self.seats {
-            seat.stop().await;
+        for member in &mut self.members {
+            member.stop().await;
         }
     }
 }
@@ -276,7 +276,7 @@ impl Drop for Screen {
 fn draw(lines: &[String]) -> std::io::Result<()> {
     let mut out = std::io::stdout();
     queue!(out, cursor::MoveTo(0, 0), terminal::Clear(terminal::ClearType::FromCursorDown))?;
-    let play = format!("Play http://{0}/demo.mp3 or http://{0}/demo.opus", front(LISTENERS_NODE));
+    let play = format!("Play http://{0}/demo.mp3 or http://{0}/demo.opus", http_address(LISTENERS_NODE));
     let keys = "k kills the origin, r starts it again, d drains it, q quits";
     for line in [play.as_str(), keys, ""].into_iter().chain(lines.iter().map(String::as_str)) {
         write!(out, "{}\r\n", sanitize::line(line))?;
@@ -308,5 +308,3 @@ fn read_keys() -> mpsc::Receiver<char> {
     });
     receiver
 }
-
-//~ ASKED_LIMIT>COMMAND_TIMEOUT Show>Demo show>demo seats>members seat>member ears>stats said>printed witness>running_node heard_at>listener_nodes heard_here>has_listener

@@ -8,7 +8,7 @@ use std::{
 
 use autoradio_machine::{MountName, Settings};
 use autoradio_proto::admin::{CreateMountRequest, SetDrainedRequest, admin_client::AdminClient};
-use autoradio_runtime::{open_files::Places, port_owner};
+use autoradio_runtime::{open_files::ConnectionLimits, port_owner};
 use tokio::{
     runtime::Runtime,
     time::{sleep, timeout},
@@ -16,7 +16,7 @@ use tokio::{
 
 use super::DemoError;
 use crate::{
-    config::{ClusterState, Config, Keeping, ProgramMode},
+    config::{ClusterState, Config, ProgramMode, StorageConfig},
     context::Context,
     daemon::{Node, Start},
 };
@@ -27,23 +27,23 @@ const FIRST_PORT: u16 = 8_700;
 const PORTS: u16 = 3;
 pub(super) const NODES: usize = 3;
 /// Timeout for starting a node, including the wait for a killed node's files to be released.
-const START_LIMIT: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// Delay between start attempts.
 const START_EVERY: Duration = Duration::from_millis(250);
 
 /// A demo node, running or killed.
-pub(super) struct Seat {
+pub(super) struct DemoNode {
     config: Config,
-    running: Option<Running>,
+    running: Option<RunningNode>,
 }
 
-struct Running {
+struct RunningNode {
     runtime: Runtime,
     node: Node,
 }
 
 /// The address of a node's HTTP server.
-pub(super) fn front(index: usize) -> SocketAddr {
+pub(super) fn http_address(index: usize) -> SocketAddr {
     address(index, 0)
 }
 
@@ -63,13 +63,13 @@ pub(super) async fn check_ports() -> Result<(), DemoError> {
 }
 
 /// A runtime must not be dropped by a task: it would wait for itself.
-impl Drop for Seat {
+impl Drop for DemoNode {
     fn drop(&mut self) {
         self.kill();
     }
 }
 
-impl Seat {
+impl DemoNode {
     pub(super) fn new(index: usize, dir: &Path) -> Self {
         let (client, peer) = (address(index, 1), address(index, 2));
         let config = Config {
@@ -85,7 +85,7 @@ impl Seat {
             initial_cluster_token: "autoradio-demo".into(),
             auth_token_ttl: Duration::from_secs(300),
             https: Default::default(),
-            http_listen: vec![front(index)],
+            http_listen: vec![http_address(index)],
             dns_rate_limit_per_s: autoradio_dns::DEFAULT_RATE_PER_S,
             dns_listen: Vec::new(),
             icecast: ProgramMode::Off,
@@ -96,13 +96,13 @@ impl Seat {
             public_ips: vec![[127, 0, 0, 1].into()],
             max_clients: 1_000,
             trusted_proxies: vec![],
-            places: Places::default(),
+            places: ConnectionLimits::default(),
             bwlimit_mbit_per_s: 100,
             detected: Default::default(),
             heartbeat: autoradio_store::Options::HEARTBEAT,
             election: autoradio_store::Options::ELECTION,
-            level: autoradio_machine::Level::KNOWN,
-            keeping: Keeping::default(),
+            level: autoradio_machine::Level::LATEST,
+            keeping: StorageConfig::default(),
             reporting: Default::default(),
             client_tls: Default::default(),
         };
@@ -132,9 +132,9 @@ impl Seat {
                 .build()
                 .map_err(DemoError::Runtime)?;
             let starting = runtime.spawn(Node::start_as(self.config.clone(), start.clone()));
-            let reason = match timeout(START_LIMIT, starting).await {
+            let reason = match timeout(START_TIMEOUT, starting).await {
                 Ok(Ok(Ok(node))) => {
-                    self.running = Some(Running { runtime, node });
+                    self.running = Some(RunningNode { runtime, node });
                     return Ok(());
                 }
                 Ok(Ok(Err(error))) => error.to_string(),
@@ -142,7 +142,7 @@ impl Seat {
                 Err(_) => "timed out".to_owned(),
             };
             runtime.shutdown_background();
-            if began.elapsed() >= START_LIMIT {
+            if began.elapsed() >= START_TIMEOUT {
                 return Err(DemoError::Start { node: self.config.name.clone(), reason });
             }
             sleep(START_EVERY).await;
@@ -151,7 +151,7 @@ impl Seat {
 
     /// Stops the node abruptly, like `kill -9`: all its tasks stop and no peer is notified.
     pub(super) fn kill(&mut self) {
-        if let Some(Running { runtime, node }) = self.running.take() {
+        if let Some(RunningNode { runtime, node }) = self.running.take() {
             runtime.shutdown_background();
             drop(node);
         }
@@ -159,7 +159,7 @@ impl Seat {
 
     /// Stops the node gracefully.
     pub(super) async fn stop(&mut self) {
-        if let Some(Running { runtime, node }) = self.running.take() {
+        if let Some(RunningNode { runtime, node }) = self.running.take() {
             if let Err(error) = runtime.spawn(node.stop()).await {
                 tracing::warn!(%error, "a node of the demo did not stop cleanly");
             }
@@ -195,5 +195,3 @@ impl Seat {
         self.config.peer_urls.first().cloned().unwrap_or_default()
     }
 }
-
-//~ START_LIMIT>START_TIMEOUT Seat>DemoNode Running>RunningNode front>http_address

@@ -63,7 +63,7 @@ impl Table {
     }
 
     /// A one-line summary, printed when the demo ends.
-    pub(super) fn sum(&self, deaths: u32) -> String {
+    pub(super) fn summary(&self, deaths: u32) -> String {
         let died = match deaths {
             0 => "No node died".to_owned(),
             1 => "1 node died".to_owned(),
@@ -108,8 +108,6 @@ mod tests {
             ]
         );
         let sum = "2 nodes died; /demo.mp3 played 8.0 s, 0.6 s was lost and nothing was heard twice.";
-        assert_eq!(table.sum(2), sum);
+        assert_eq!(table.summary(2), sum);
     }
 }
-
-//~ sum#0>summary

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 
-use super::audio_loop::{Form, MP3_FRAME, Sound, body, page_length};
+use super::audio_loop::{AudioFormat, AudioLoop, MP3_FRAME, body, page_length};
 
 /// Maximum buffered bytes that do not form a chunk yet. An Ogg page has at most 65,307 bytes.
 const MAX_PENDING: usize = 256 * 1024;
@@ -25,8 +25,8 @@ pub struct Counts {
 /// Follows one listener's stream.
 #[derive(Debug)]
 pub struct Tally {
-    sound: Sound,
-    places: BTreeMap<Bytes, usize>,
+    sound: AudioLoop,
+    indices_by_key: BTreeMap<Bytes, usize>,
     pending: BytesMut,
     expected: Option<usize>,
     counts: Counts,
@@ -35,9 +35,9 @@ pub struct Tally {
 impl Tally {
     /// An empty tally for this loop.
     #[must_use]
-    pub fn new(sound: Sound) -> Self {
-        let places = (0..sound.len()).map(|index| (sound.key(index), index)).collect();
-        Self { sound, places, pending: BytesMut::new(), expected: None, counts: Counts::default() }
+    pub fn new(sound: AudioLoop) -> Self {
+        let indices_by_key = (0..sound.len()).map(|index| (sound.key(index), index)).collect();
+        Self { sound, indices_by_key, pending: BytesMut::new(), expected: None, counts: Counts::default() }
     }
 
     /// The counts so far.
@@ -53,10 +53,10 @@ impl Tally {
     }
 
     /// Processes the next bytes of the stream.
-    pub fn hear(&mut self, bytes: &[u8]) {
+    pub fn receive(&mut self, bytes: &[u8]) {
         self.pending.extend_from_slice(bytes);
-        while let Some(key) = self.cut() {
-            self.place(&key);
+        while let Some(key) = self.next_chunk() {
+            self.count_chunk(&key);
         }
         if self.pending.len() > MAX_PENDING {
             self.counts.foreign += u64::try_from(self.pending.len()).unwrap_or_default();
@@ -65,11 +65,11 @@ impl Tally {
     }
 
     /// Splits off the next chunk, skipping any other bytes before it.
-    fn cut(&mut self) -> Option<Bytes> {
+    fn next_chunk(&mut self) -> Option<Bytes> {
         loop {
             let (start, length) = match self.sound.form {
-                Form::Mp3 => (self.find(&[0xff, 0xfb])?, Some(MP3_FRAME)),
-                Form::Opus => {
+                AudioFormat::Mp3 => (self.find(&[0xff, 0xfb])?, Some(MP3_FRAME)),
+                AudioFormat::Opus => {
                     let start = self.find(b"OggS")?;
                     (start, page_length(self.pending.get(start..).unwrap_or_default()))
                 }
@@ -77,11 +77,11 @@ impl Tally {
             let skipped = self.pending.split_to(start);
             self.counts.foreign += u64::try_from(skipped.len()).unwrap_or_default();
             let length = length.filter(|length| *length <= self.pending.len())?;
-            if self.sound.form == Form::Opus {
+            if self.sound.form == AudioFormat::Opus {
                 return Some(body(&self.pending.split_to(length).freeze()));
             }
             // The sync word can appear anywhere, so only a complete known frame counts.
-            let known = self.pending.get(..length).is_some_and(|frame| self.places.contains_key(frame));
+            let known = self.pending.get(..length).is_some_and(|frame| self.indices_by_key.contains_key(frame));
             if known {
                 return Some(self.pending.split_to(length).freeze());
             }
@@ -94,19 +94,19 @@ impl Tally {
         self.pending.windows(start.len()).position(|window| window == start)
     }
 
-    fn place(&mut self, key: &Bytes) {
+    fn count_chunk(&mut self, key: &Bytes) {
         if key.starts_with(b"OpusHead") || key.starts_with(b"OpusTags") {
             return;
         }
         let size = u64::try_from(key.len()).unwrap_or_default();
-        let Some(&index) = self.places.get(key) else {
+        let Some(&index) = self.indices_by_key.get(key) else {
             self.counts.foreign += size;
             return;
         };
         let round = self.sound.len();
         let expected = self.expected.unwrap_or(index);
         let ahead = (index + round - expected) % round;
-        let time = self.sound.piece_time();
+        let time = self.sound.chunk_duration();
         // A jump of more than half the loop counts as a repeat. A listener that lost that much would have been
         // disconnected.
         if ahead > round / 2 {
@@ -128,75 +128,73 @@ mod tests {
     const FRAME: Duration = Duration::from_millis(24);
     const PAGE: Duration = Duration::from_millis(200);
 
-    fn stream(sound: &Sound, indices: impl IntoIterator<Item = usize>) -> Vec<u8> {
+    fn stream(sound: &AudioLoop, indices: impl IntoIterator<Item = usize>) -> Vec<u8> {
         let mut bytes: Vec<u8> = sound.headers(7).concat();
         for (sent, index) in (0..).zip(indices) {
-            bytes.extend_from_slice(&sound.piece(index, sent, 7));
+            bytes.extend_from_slice(&sound.chunk(index, sent, 7));
         }
         bytes
     }
 
-    fn counts(form: Form, indices: impl IntoIterator<Item = usize>) -> Counts {
-        let sound = Sound::new(form);
+    fn counts(form: AudioFormat, indices: impl IntoIterator<Item = usize>) -> Counts {
+        let sound = AudioLoop::new(form);
         let mut tally = Tally::new(sound.clone());
         // Feed chunks that are not aligned to frames or pages.
-        stream(&sound, indices).chunks(1_000).for_each(|chunk| tally.hear(chunk));
+        stream(&sound, indices).chunks(1_000).for_each(|chunk| tally.receive(chunk));
         tally.counts()
     }
 
     #[test]
     fn two_rounds_lose_and_repeat_nothing() {
-        let two = counts(Form::Mp3, (100..500).chain(0..500));
+        let two = counts(AudioFormat::Mp3, (100..500).chain(0..500));
         assert_eq!(two, Counts { heard: FRAME * 900, ..Counts::default() });
-        let two = counts(Form::Opus, (30..60).chain(0..60));
+        let two = counts(AudioFormat::Opus, (30..60).chain(0..60));
         assert_eq!(two, Counts { heard: PAGE * 90, ..Counts::default() });
     }
 
     #[test]
     fn a_gap_is_lost_and_a_step_back_is_repeated() {
-        let gap = counts(Form::Mp3, (490..500).chain(3..10));
+        let gap = counts(AudioFormat::Mp3, (490..500).chain(3..10));
         assert_eq!((gap.lost, gap.repeated), (FRAME * 3, Duration::ZERO));
-        let back = counts(Form::Mp3, (10..20).chain(15..30));
+        let back = counts(AudioFormat::Mp3, (10..20).chain(15..30));
         assert_eq!((back.lost, back.repeated, back.heard), (Duration::ZERO, FRAME * 5, FRAME * 20));
-        assert_eq!(counts(Form::Opus, [1, 2, 5]).lost, PAGE * 2);
+        assert_eq!(counts(AudioFormat::Opus, [1, 2, 5]).lost, PAGE * 2);
     }
 
     #[test]
     fn a_listener_that_connects_again_knows_what_it_missed() {
-        let sound = Sound::new(Form::Mp3);
+        let sound = AudioLoop::new(AudioFormat::Mp3);
         let mut tally = Tally::new(sound.clone());
-        tally.hear(&stream(&sound, 0..10)[..1_800]);
+        tally.receive(&stream(&sound, 0..10)[..1_800]);
         tally.reconnected();
-        tally.hear(&stream(&sound, 12..20));
+        tally.receive(&stream(&sound, 12..20));
         // The tenth frame was incomplete.
         assert_eq!((tally.counts().lost, tally.counts().repeated), (FRAME * 3, Duration::ZERO));
         tally.reconnected();
-        tally.hear(&stream(&sound, 15..30));
+        tally.receive(&stream(&sound, 15..30));
         assert_eq!((tally.counts().lost, tally.counts().repeated), (FRAME * 3, FRAME * 5));
     }
 
     #[test]
     fn what_is_not_the_loop_is_counted_apart() {
-        let sound = Sound::new(Form::Mp3);
+        let sound = AudioLoop::new(AudioFormat::Mp3);
         let mut tally = Tally::new(sound.clone());
         let mut bytes = stream(&sound, 0..2);
         bytes.splice(192..192, [0xff, 0xfb, 1, 2, 3]);
-        tally.hear(&bytes);
+        tally.receive(&bytes);
         assert_eq!(tally.counts(), Counts { heard: FRAME * 2, foreign: 5, ..Counts::default() });
     }
 
     proptest! {
         #[test]
         fn random_bytes_are_counted_and_bounded(bytes in proptest::collection::vec(any::<u8>(), 0..5_000)) {
-            for form in [Form::Mp3, Form::Opus] {
-                let mut tally = Tally::new(Sound::new(form));
-                tally.hear(&bytes);
-                tally.hear(b"OggS");
+            for form in [AudioFormat::Mp3, AudioFormat::Opus] {
+                let mut tally = Tally::new(AudioLoop::new(form));
+                tally.receive(&bytes);
+                tally.receive(b"OggS");
                 prop_assert!(tally.pending.len() <= MAX_PENDING);
                 prop_assert_eq!(tally.counts().heard, Duration::ZERO);
             }
         }
     }
 }
-
-//~ places>indices_by_key hear>receive cut>next_chunk place>count_chunk

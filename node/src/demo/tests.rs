@@ -14,14 +14,14 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    audio_loop::{Form, Sound},
+    audio_loop::{AudioFormat, AudioLoop},
     encoder::{Encoder, Progress},
-    listener::{Ears, listen},
+    listener::{ListenerStats, listen},
     tally::Tally,
 };
 
 /// A fake server. Audio from a source on any server goes to the listeners of all servers.
-async fn front(listener: TcpListener, audio: broadcast::Sender<Vec<u8>>, death: CancellationToken) {
+async fn fake_server(listener: TcpListener, audio: broadcast::Sender<Vec<u8>>, death: CancellationToken) {
     while let Some(Ok((stream, _))) = death.run_until_cancelled(listener.accept()).await {
         let (audio, death) = (audio.clone(), death.clone());
         tokio::spawn(async move { death.run_until_cancelled(connection(stream, audio)).await });
@@ -49,25 +49,25 @@ async fn connection(mut stream: TcpStream, audio: broadcast::Sender<Vec<u8>>) ->
 }
 
 #[tokio::test]
-async fn the_encoder_changes_nodes_and_the_listener_knows_what_that_cost() {
-    for form in [Form::Mp3, Form::Opus] {
+async fn encoder_fails_over_and_listener_measures_the_loss() {
+    for form in [AudioFormat::Mp3, AudioFormat::Opus] {
         let (audio, _) = broadcast::channel(1_000);
         let (mut nodes, mut deaths) = (Vec::new(), Vec::new());
         for _ in 0..3 {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             nodes.push(listener.local_addr().unwrap());
             deaths.push(CancellationToken::new());
-            tokio::spawn(front(listener, audio.clone(), deaths[deaths.len() - 1].clone()));
+            tokio::spawn(fake_server(listener, audio.clone(), deaths[deaths.len() - 1].clone()));
         }
-        let sound = Sound::new(form);
-        let ears = Ears::new(Tally::new(sound.clone()));
-        let listening = tokio::spawn(listen(vec![nodes[2]], "/demo".into(), ears.clone()));
+        let sound = AudioLoop::new(form);
+        let stats = ListenerStats::new(Tally::new(sound.clone()));
+        let listening = tokio::spawn(listen(vec![nodes[2]], "/demo".into(), stats.clone()));
         let began = Instant::now();
         let until = |time: Duration| {
-            let ears = ears.clone();
+            let stats = stats.clone();
             async move {
-                while ears.counts().0.heard < time {
-                    assert!(began.elapsed() < Duration::from_secs(20), "{:?}", ears.counts());
+                while stats.counts().0.heard < time {
+                    assert!(began.elapsed() < Duration::from_secs(20), "{:?}", stats.counts());
                     sleep(Duration::from_millis(20)).await;
                 }
             }
@@ -79,7 +79,7 @@ async fn the_encoder_changes_nodes_and_the_listener_knows_what_that_cost() {
 
         let half = Duration::from_millis(500);
         until(half).await;
-        let (before, connections) = ears.counts();
+        let (before, connections) = stats.counts();
         let none = Duration::ZERO;
         assert_eq!((before.lost, before.repeated, connections), (none, none, 1), "{before:?}");
         // In real time, not faster: a batch ahead at most.
@@ -87,7 +87,7 @@ async fn the_encoder_changes_nodes_and_the_listener_knows_what_that_cost() {
 
         deaths[0].cancel();
         until(before.heard + half).await;
-        let (after, connections) = ears.counts();
+        let (after, connections) = stats.counts();
         assert_eq!((after.repeated, connections), (none, 1), "{after:?}");
         assert!(after.lost <= half, "only audio in transit is lost: {after:?}");
         assert_eq!(progress.connections.load(Ordering::Relaxed), 2);
@@ -95,5 +95,3 @@ async fn the_encoder_changes_nodes_and_the_listener_knows_what_that_cost() {
         listening.abort();
     }
 }
-
-//~ front>fake_server ears>stats the_encoder_changes_nodes_and_the_listener_knows_what_that_cost>encoder_fails_over_and_listener_measures_the_loss

@@ -9,8 +9,8 @@ const QUIET: [&str; 4] = ["h2", "hyper", "tonic", "tower"];
 
 /// openraft reports an unreachable node several times per second, so it logs only when debugging.
 /// `autoradio_placement::cluster_log` reports such changes once.
-fn openraft(asked: &str) -> LevelFilter {
-    match level(asked) {
+fn openraft(spec: &str) -> LevelFilter {
+    match level(spec) {
         Some(LevelFilter::DEBUG) => LevelFilter::WARN,
         Some(LevelFilter::TRACE) => LevelFilter::DEBUG,
         _ => LevelFilter::OFF,
@@ -24,13 +24,13 @@ fn level(word: &str) -> Option<LevelFilter> {
 
 /// Returns the filter and the entries that name no level. The last entry for a module wins. Other modules keep their
 /// defaults, so a typo cannot silence the log.
-pub(super) fn filter(asked: &str) -> (Targets, Vec<&str>) {
+pub(super) fn filter(spec: &str) -> (Targets, Vec<&str>) {
     let mut targets = Targets::new()
         .with_default(LevelFilter::INFO)
         .with_targets(QUIET.map(|module| (module, LevelFilter::WARN)))
-        .with_target("openraft", openraft(asked));
+        .with_target("openraft", openraft(spec));
     let mut no_levels = Vec::new();
-    for word in asked.split(',').map(str::trim).filter(|word| !word.is_empty()) {
+    for word in spec.split(',').map(str::trim).filter(|word| !word.is_empty()) {
         let (module, named) = word.split_once('=').map_or((None, word), |(module, named)| (Some(module.trim()), named));
         match (module, level(named)) {
             // `RUST_LOG` syntax can select spans and fields, but the daemon has no spans.
@@ -55,26 +55,26 @@ mod tests {
     use super::*;
 
     /// The most verbose level enabled for a module.
-    fn heard(asked: &str, module: &str) -> Option<Level> {
+    fn max_level(spec: &str, module: &str) -> Option<Level> {
         let levels = [Level::TRACE, Level::DEBUG, Level::INFO, Level::WARN, Level::ERROR];
-        levels.into_iter().find(|level| filter(asked).0.would_enable(module, level))
+        levels.into_iter().find(|level| filter(spec).0.would_enable(module, level))
     }
 
     #[test]
-    fn openraft_is_heard_by_who_looks_for_a_fault() {
-        assert_eq!((heard("info", "openraft"), heard("autoradio_node=debug", "openraft")), (None, None));
-        assert_eq!(heard("Debug", "openraft::core"), Some(Level::WARN));
-        assert_eq!(heard("info,openraft=info", "openraft"), Some(Level::INFO));
+    fn openraft_logs_only_when_debugging() {
+        assert_eq!((max_level("info", "openraft"), max_level("autoradio_node=debug", "openraft")), (None, None));
+        assert_eq!(max_level("Debug", "openraft::core"), Some(Level::WARN));
+        assert_eq!(max_level("info,openraft=info", "openraft"), Some(Level::INFO));
     }
 
     #[test]
-    fn the_last_word_about_a_module_counts() {
-        let asked = "warn,TRACE,h2=trace, h2 = info,tonic,";
-        assert_eq!(heard(asked, "autoradio_air"), Some(Level::TRACE));
-        assert_eq!(heard(asked, "h2::codec"), Some(Level::INFO));
-        assert_eq!(heard(asked, "tonic"), Some(Level::TRACE));
-        assert_eq!(heard(asked, "hyper"), Some(Level::WARN));
-        assert_eq!(heard("off", "autoradio_air"), None);
+    fn last_entry_for_a_module_wins() {
+        let spec = "warn,TRACE,h2=trace, h2 = info,tonic,";
+        assert_eq!(max_level(spec, "autoradio_air"), Some(Level::TRACE));
+        assert_eq!(max_level(spec, "h2::codec"), Some(Level::INFO));
+        assert_eq!(max_level(spec, "tonic"), Some(Level::TRACE));
+        assert_eq!(max_level(spec, "hyper"), Some(Level::WARN));
+        assert_eq!(max_level("off", "autoradio_air"), None);
     }
 
     #[test]
@@ -100,20 +100,18 @@ mod tests {
             ("autoradio_http::server=debug,autoradio_air=off", "autoradio_http::server", debug),
             ("autoradio_http=debug,autoradio_process=off", "autoradio_http::server", debug),
         ] {
-            assert_eq!(heard(entries, module), level, "{entries}: {module}");
+            assert_eq!(max_level(entries, module), level, "{entries}: {module}");
         }
     }
 
     /// Regression: `AUTORADIO_LOG_LEVEL=warning` disabled all logging, including errors.
     #[test]
-    fn a_word_that_is_no_level_is_told_and_costs_nothing() {
+    fn invalid_level_is_reported_and_keeps_the_defaults() {
         assert_eq!(filter("warning, debug,h2=info,off,h2=loud,tonic=").1, ["warning", "h2=loud", "tonic="]);
         assert_eq!(filter("h2[conn]=debug").1, ["h2[conn]=debug"]);
-        assert_eq!(heard("warn", "autoradio_air"), Some(Level::WARN));
-        for asked in ["warning", "h2=debug", "autoradio_air=loud", "autoradio_air=", ""] {
-            assert_eq!(heard(asked, "autoradio_air"), Some(Level::INFO), "{asked}");
+        assert_eq!(max_level("warn", "autoradio_air"), Some(Level::WARN));
+        for spec in ["warning", "h2=debug", "autoradio_air=loud", "autoradio_air=", ""] {
+            assert_eq!(max_level(spec, "autoradio_air"), Some(Level::INFO), "{spec}");
         }
     }
 }
-
-//~ heard>max_level asked>spec openraft_is_heard_by_who_looks_for_a_fault>openraft_logs_only_when_debugging the_last_word_about_a_module_counts>last_entry_for_a_module_wins a_word_that_is_no_level_is_told_and_costs_nothing>invalid_level_is_reported_and_keeps_the_defaults

@@ -17,11 +17,11 @@ use tracing_subscriber::{
 };
 
 /// The keys of every line. An event field with one of these names gets a `_` suffix.
-const OWN: [&str; 3] = ["timestamp", "level", "target"];
+const RESERVED_KEYS: [&str; 3] = ["timestamp", "level", "target"];
 
 /// Writes one object per line: `timestamp`, `level`, `target`, `message` and the event's other fields.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Objects;
+pub(super) struct JsonFormat;
 
 /// Renders one line, with secrets in URLs redacted and unsafe characters escaped.
 pub(super) fn line(level: &str, target: &str, mut fields: Map<String, Value>) -> String {
@@ -31,11 +31,13 @@ pub(super) fn line(level: &str, target: &str, mut fields: Map<String, Value>) ->
         }
     }
     let now = jiff::Timestamp::now().to_string();
-    fields.extend(OWN.into_iter().zip([now.as_str(), level, target]).map(|(name, value)| (name.into(), value.into())));
+    fields.extend(
+        RESERVED_KEYS.into_iter().zip([now.as_str(), level, target]).map(|(name, value)| (name.into(), value.into())),
+    );
     sanitize::json(&Value::Object(fields).to_string()) + "\n"
 }
 
-impl<S, N> FormatEvent<S, N> for Objects
+impl<S, N> FormatEvent<S, N> for JsonFormat
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -53,7 +55,7 @@ struct Fields(Map<String, Value>);
 impl Fields {
     fn put(&mut self, field: &Field, value: Value) {
         let name = field.name();
-        let name = if OWN.contains(&name) { format!("{name}_") } else { name.to_owned() };
+        let name = if RESERVED_KEYS.contains(&name) { format!("{name}_") } else { name.to_owned() };
         self.0.insert(name, value);
     }
 }
@@ -91,9 +93,9 @@ mod tests {
     use super::*;
 
     #[derive(Clone, Default)]
-    struct Written(Arc<Mutex<Vec<u8>>>);
+    struct Buffer(Arc<Mutex<Vec<u8>>>);
 
-    impl std::io::Write for Written {
+    impl std::io::Write for Buffer {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
             self.0.lock().unwrap().extend_from_slice(bytes);
             Ok(bytes.len())
@@ -105,21 +107,19 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_an_object_with_all_that_was_said() {
-        let written = Written::default();
+    fn event_becomes_one_object_with_all_fields() {
+        let written = Buffer::default();
         let to = written.clone();
-        let subscriber = tracing_subscriber::fmt().event_format(Objects).with_writer(move || to.clone()).finish();
+        let subscriber = tracing_subscriber::fmt().event_format(JsonFormat).with_writer(move || to.clone()).finish();
         tracing::subscriber::with_default(subscriber, || {
             tracing::warn!(node = "host2", waited_ms = 7, level = true, error = %"no \"route\"", "it is {}", "gone\n");
         });
         let text = String::from_utf8(written.0.lock().unwrap().clone()).unwrap();
         assert_eq!(text.lines().count(), 1);
         let line: Value = serde_json::from_str(&text).unwrap();
-        let said = ["level", "message", "node", "error"].map(|name| line[name].as_str().unwrap());
-        assert_eq!(said, ["WARN", "it is gone\n", "host2", "no \"route\""]);
+        let values = ["level", "message", "node", "error"].map(|name| line[name].as_str().unwrap());
+        assert_eq!(values, ["WARN", "it is gone\n", "host2", "no \"route\""]);
         assert_eq!((&line["waited_ms"], &line["level_"]), (&7.into(), &true.into()));
         assert!(line["timestamp"].as_str().unwrap().ends_with('Z') && line["target"].is_string());
     }
 }
-
-//~ OWN>RESERVED_KEYS Objects>JsonFormat Written>Buffer said>values a_line_is_an_object_with_all_that_was_said>event_becomes_one_object_with_all_fields

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use autoradio_machine::{Command, Compare, CompareResult, CompareTarget, Op, PutRequest, Setting, TxnRequest};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use bytes::Bytes;
 use tokio::{task::spawn_blocking, time::Instant};
 
@@ -19,20 +19,20 @@ use crate::{
 
 /// Polling three small files is cheap. A change applies only after two identical reads, because a script may write line
 /// by line.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum delay between retries.
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
 /// Applies the files now and after every change.
 pub(super) async fn follow(daemon: &Daemon) {
     let (mut seen, mut due) = (None, None);
-    let mut backoff = Backoff::new(LOOK_EVERY, RETRY_MAX);
+    let mut backoff = Backoff::new(POLL_INTERVAL, RETRY_MAX);
     loop {
         let now = spawn_blocking(Layers::read).await.unwrap_or_else(|error| Err(error.to_string()));
         if seen.as_ref() != Some(&now) {
             if seen.is_some() {
                 tracing::info!("the configuration has changed; a cluster member applies it at its next start");
-                now.iter().flat_map(|layers| &layers.complaints).for_each(|complaint| tracing::warn!("{complaint}"));
+                now.iter().flat_map(|layers| &layers.warnings).for_each(|complaint| tracing::warn!("{complaint}"));
             }
             (seen, due) = (Some(now), Some(Instant::now()));
             backoff.reset();
@@ -42,10 +42,10 @@ pub(super) async fn follow(daemon: &Daemon) {
                 if daemon.watch_context().value().is_err() {
                     notify::status(&reason);
                 }
-                Instant::now() + backoff.step()
+                Instant::now() + backoff.next_delay()
             });
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -58,8 +58,8 @@ async fn act(daemon: &Daemon, layers: Result<Layers, String>) -> Result<(), Stri
         };
     }
     if layers.added("initial-cluster").is_some() {
-        daemon.read_config_again().await?;
-        match daemon.own(|daemon| async move { daemon.start(Start::Found).await }).await {
+        daemon.reload_config().await?;
+        match daemon.run_detached(|daemon| async move { daemon.start(Start::Existing).await }).await {
             Err(SetupError::Start(StartError::NotInitialised)) => {}
             started => return started.map(drop).map_err(|error| error.to_string()),
         }
@@ -87,5 +87,3 @@ async fn first_domain(context: &Context, domain: String) -> Result<(), String> {
         .then_some(())
         .ok_or_else(|| "cannot set the cluster's domain yet: the cluster is still being created".into())
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL

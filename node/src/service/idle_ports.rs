@@ -3,18 +3,18 @@
 
 use std::net::SocketAddr;
 
-use autoradio_runtime::{accept_errors::Accepting, inherited, socket_unit};
-use autoradio_watched::News;
+use autoradio_runtime::{accept_errors::AcceptErrorHandler, inherited, socket_unit};
+use autoradio_watched::WatchReceiverExt;
 use tokio::{net::TcpListener, task::JoinSet};
 
 use crate::{
-    admin::{Absent, Presence},
+    admin::{NoNode, NodeState},
     daemon::Daemon,
 };
 
 /// Closes incoming connections while the daemon is not a cluster member.
 pub(super) async fn refuse(daemon: &Daemon) {
-    let is_idle = |presence: &Presence| matches!(presence, Err(Absent::Stranger));
+    let is_idle = |presence: &NodeState| matches!(presence, Err(NoNode::NotMember));
     let mut presence = daemon.watch_context();
     while presence.until(is_idle).await.is_ok() {
         let _closing: JoinSet<()> = socket_unit::addresses().into_iter().map(close_all).collect();
@@ -32,10 +32,10 @@ async fn close_all(address: SocketAddr) {
             return tracing::warn!(%address, %error, "cannot use this socket; its connections will hang until the node starts");
         }
     };
-    let mut accepting = Accepting::new("clients before the node has started");
+    let mut accepting = AcceptErrorHandler::new("clients before the node has started");
     loop {
         if let Err(error) = listener.accept().await {
-            accepting.failed(&error).await;
+            accepting.on_error(&error).await;
         }
     }
 }

@@ -15,7 +15,7 @@ const DATA_DIR: &str = "/var/lib/autoradio";
 
 /// Starts the tasks, which end with the daemon.
 pub(crate) fn start(daemon: &Daemon) {
-    daemon.lasting().keep("service tasks", daemon.clone(), |daemon, stop| {
+    daemon.supervisor().supervise("service tasks", daemon.clone(), |daemon, stop| {
         Box::pin(async move {
             let all = async { tokio::join!(files::follow(daemon), status::show(daemon), idle_ports::refuse(daemon)) };
             stop.run_until_cancelled(all).await;

@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use autoradio_placement::{
-    fitness::{Unfit, fitness},
+    fitness::{IneligibleReason, eligibility},
     status_line::status_line,
 };
 use autoradio_runtime::{port_service, socket_unit};
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 
 use crate::{
     config::{Config, ProgramMode},
@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// The same interval as load reports.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Limits the warning, because a node at its limit alternates between full and not full.
 const WARN_EVERY: Duration = Duration::from_secs(300);
 
@@ -31,11 +31,11 @@ pub(crate) async fn waiting(config: &Config) -> String {
         config.peer_listen.iter().chain(&config.client_listen).map(|at| at.port()).collect(),
         icecast.iter().map(|at| at.port()).collect(),
     ];
-    let look = move || {
+    let find_conflicts = move || {
         let conflicts = groups.into_iter().filter_map(|ports| ports.into_iter().find_map(port_service::conflict));
         conflicts.chain(socket_unit::has_failed().then(port_service::socket_unit_failure)).collect::<Vec<_>>()
     };
-    match tokio::task::spawn_blocking(look).await {
+    match tokio::task::spawn_blocking(find_conflicts).await {
         Ok(conflicts) if !conflicts.is_empty() => format!("{next}. Found at startup: {}", conflicts.join("; ")),
         _ => next,
     }
@@ -45,13 +45,14 @@ pub(crate) async fn waiting(config: &Config) -> String {
 pub(super) async fn show(daemon: &Daemon) {
     let (presence, mut shown, mut warned) = (daemon.watch_context(), String::new(), None::<Instant>);
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let Ok(context) = presence.value() else {
             shown.clear();
             continue;
         };
         let view = context.view.now();
-        if let Err(reason @ (Unfit::ClientsFull | Unfit::BandwidthFull)) = fitness(&view, view.me)
+        if let Err(reason @ (IneligibleReason::ClientsFull | IneligibleReason::BandwidthFull)) =
+            eligibility(&view, view.me)
             && warned.is_none_or(|at| at.elapsed() >= WARN_EVERY)
         {
             warned = Some(Instant::now());
@@ -61,7 +62,7 @@ pub(super) async fn show(daemon: &Daemon) {
                 "this node gets no new listeners: {reason}. Raise the limit in /etc/autoradio/autoradio.toml, or add a node"
             );
         }
-        if notify::is_heard() {
+        if notify::is_enabled() {
             let line = status_line(&view);
             if line != shown {
                 notify::status(&line);
@@ -70,5 +71,3 @@ pub(super) async fn show(daemon: &Daemon) {
         }
     }
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL look>find_conflicts

@@ -1,4 +1,4 @@
-//! Parses this node's own `/metrics`. statsd and `docs/metrics.md` are derived from it, so each metric is defined once.
+//! Parses this node's own `/metrics`. statsd and `docs/reference/metrics.md` are derived from it, so each metric is defined once.
 //! No IO.
 
 /// A metric, with its values.

@@ -11,7 +11,7 @@ use crate::context::Context;
 /// The node's most serious local problem, or an empty string.
 fn complaint(ctx: &Context) -> String {
     let outdated = ctx.raft.consensus().outdated().map(str::to_owned);
-    outdated.or_else(|| ctx.config.places.complaint()).unwrap_or_default()
+    outdated.or_else(|| ctx.config.places.shortage_warning()).unwrap_or_default()
 }
 
 /// Builds this node's report, including its state of each mount. Each call uses the next sequence number, so only one
@@ -28,7 +28,7 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         listeners: u32::try_from(metrics.http.listeners.get() + metrics.icecast.icecast_listeners.get()).unwrap_or(0),
         // Listeners may be served by another device than the one that is measured.
         sent_bytes_per_s: metrics.sent_rate().max(metrics.device_rate(ctx.config.detected.device.as_deref())),
-        needed_bytes_per_s: Some(ctx.http.bandwidth.refresh(&ctx.http.on_air, &mounts, metrics.replication_rate())),
+        needed_bytes_per_s: Some(ctx.http.bandwidth.refresh(&ctx.http.logs, &mounts, metrics.replication_rate())),
         bwlimit_is_guess: ctx.config.detected.bwlimit_is_guess,
         applied_index: ctx.raft.status().applied_index,
         icecast: metrics.icecast.icecast.get().to_string(),
@@ -36,21 +36,21 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         dns: metrics.dns.state.get().into_owned(),
         ready: metrics.life.ready()
             && !ctx.stop.is_cancelled()
-            && !ctx.http.on_air.is_catching_up(&ctx.view.now(), &ctx.raft.catalog()),
+            && !ctx.http.logs.is_catching_up(&ctx.view.now(), &ctx.raft.catalog()),
         disk_full: ctx.raft.space().full,
         complaint: complaint(ctx),
         clock_ms: trust::now_ms(),
-        unreached: ctx.peers.doors().unreached(),
+        unreached: ctx.peers.reachability().unreached(),
         links: ctx.peers.links(),
-        replication_lag_ms: ctx.http.on_air.replication().lag_ms(),
+        replication_lag_ms: ctx.http.logs.replication().lag_ms(),
         mount_problems: metrics.stream.problems.all(),
         icecast_takes_sources: !ctx.config.icecast_proxy,
         counts_hls: true,
-        refused: ctx.http.on_air.shows().refused(),
-        relay_failures: ctx.http.on_air.shows().relay_failures(),
-        starved: ctx.http.on_air.isolation().reported(),
+        refused: ctx.http.logs.shows().refusals(),
+        relay_failures: ctx.http.logs.shows().relay_failures(),
+        starved: ctx.http.logs.isolation().reported(),
         claims_need_majority: ctx.raft.read(Machine::level) < Level::FOURTH,
-        playing_changed_ms: ctx.http.on_air.shows().change_times(),
+        playing_changed_ms: ctx.http.logs.shows().change_times(),
         transcoder: ctx.http.transcoders.load(),
         mounts,
         claims: ctx.raft.claims().own(),

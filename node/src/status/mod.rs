@@ -9,6 +9,6 @@ mod scrape;
 pub(crate) mod statsd;
 mod web;
 
-use page_cache::Shared;
+use page_cache::PageCache;
 pub use router::router;
 pub(crate) use scrape::{ByLabel, register};

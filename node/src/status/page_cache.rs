@@ -8,37 +8,37 @@ use std::{
 use tokio::sync::Mutex;
 
 /// How old a page may be.
-const FRESH: Duration = Duration::from_secs(1);
+const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// A cached value. Clones share the cache.
 #[derive(Debug)]
-pub(crate) struct Shared<T> {
+pub(crate) struct PageCache<T> {
     made: Arc<Mutex<Option<(Instant, T)>>>,
 }
 
-impl<T> Default for Shared<T> {
+impl<T> Default for PageCache<T> {
     fn default() -> Self {
         Self { made: Arc::default() }
     }
 }
 
-impl<T> Clone for Shared<T> {
+impl<T> Clone for PageCache<T> {
     fn clone(&self) -> Self {
         Self { made: self.made.clone() }
     }
 }
 
-impl<T: Clone + Send + 'static> Shared<T> {
+impl<T: Clone + Send + 'static> PageCache<T> {
     /// Returns the cached page, or runs `make` on a blocking thread if it is stale. Concurrent callers wait for that
     /// result, which is cached even if the first caller disconnects. Returns `None` if `make` panicked.
     pub(crate) async fn get(&self, make: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-        let mut place = self.made.clone().lock_owned().await;
-        if let Some((_, page)) = place.as_ref().filter(|(at, _)| at.elapsed() < FRESH) {
+        let mut slot = self.made.clone().lock_owned().await;
+        if let Some((_, page)) = slot.as_ref().filter(|(at, _)| at.elapsed() < MAX_AGE) {
             return Some(page.clone());
         }
         let making = tokio::task::spawn_blocking(move || {
             let page = make();
-            *place = Some((Instant::now(), page.clone()));
+            *slot = Some((Instant::now(), page.clone()));
             page
         });
         making.await.inspect_err(|error| tracing::error!(%error, "cannot render a page; this is a bug")).ok()
@@ -55,8 +55,8 @@ mod tests {
 
     /// Regression: every request rendered its own page, at 17 to 80 ms of CPU time each.
     #[tokio::test]
-    async fn it_is_made_once_for_all_who_ask_also_where_the_first_hangs_up() {
-        let (shared, made) = (Shared::default(), Arc::new(AtomicU32::new(0)));
+    async fn page_is_rendered_once_even_if_the_first_caller_disconnects() {
+        let (shared, made) = (PageCache::default(), Arc::new(AtomicU32::new(0)));
         let ask = || {
             let (shared, made) = (shared.clone(), made.clone());
             async move { shared.get(move || made.fetch_add(1, Ordering::Relaxed)).await }
@@ -71,10 +71,8 @@ mod tests {
         assert_eq!((all, made.load(Ordering::Relaxed)), (vec![Some(0); 50], 1));
         // A page that is a second old is rendered again.
         if let Some((at, _)) = &mut *shared.made.lock().await {
-            *at = at.checked_sub(FRESH).expect("the machine has run for a second");
+            *at = at.checked_sub(MAX_AGE).expect("the machine has run for a second");
         }
         assert_eq!(ask().await, Some(1));
     }
 }
-
-//~ FRESH>MAX_AGE Shared>PageCache place>slot it_is_made_once_for_all_who_ask_also_where_the_first_hangs_up>page_is_rendered_once_even_if_the_first_caller_disconnects

@@ -21,7 +21,7 @@ use bytes::Bytes;
 use prometheus_client::registry::Registry;
 
 use super::{
-    Shared,
+    PageCache,
     scrape::{self, ByLabel},
     web,
 };
@@ -35,19 +35,25 @@ pub(super) struct Pages {
     /// `None` in tests of the pages alone.
     pub(super) raft: Option<RaftHandle>,
     pub(super) stop: tokio_util::sync::CancellationToken,
-    pub(super) made: Made,
+    pub(super) caches: Caches,
 }
 
 impl Pages {
     pub(super) fn of(ctx: &Context) -> Self {
         let Context { view, metrics, raft, stop, .. } = ctx.clone();
-        Self { view, metrics, raft: Some(raft), stop, made: Made { by_label: ByLabel::of(ctx), ..Made::default() } }
+        Self {
+            view,
+            metrics,
+            raft: Some(raft),
+            stop,
+            caches: Caches { by_label: ByLabel::of(ctx), ..Caches::default() },
+        }
     }
 
     /// The text of `/metrics`.
     pub(super) async fn metrics(&self) -> String {
         let view = self.view.now();
-        let by_label = self.made.by_label.text(view.clone()).await;
+        let by_label = self.caches.by_label.text(view.clone()).await;
         let register = |registry: &mut Registry| scrape::register(registry, &view, self.raft.as_ref());
         self.metrics.render(register, &by_label, &Registry::default())
     }
@@ -55,9 +61,9 @@ impl Pages {
 
 /// The caches of the expensive pages.
 #[derive(Clone, Default)]
-pub(super) struct Made {
-    status: Shared<Bytes>,
-    icecast: Shared<Arc<IcecastStatus>>,
+pub(super) struct Caches {
+    status: PageCache<Bytes>,
+    icecast: PageCache<Arc<IcecastStatus>>,
     by_label: ByLabel,
 }
 
@@ -115,7 +121,7 @@ async fn status_json(State(pages): State<Pages>) -> Response {
         }
         Bytes::from(serde_json::to_vec(&status).expect("plain data always serializes"))
     };
-    match pages.made.status.get(write).await {
+    match pages.caches.status.get(write).await {
         Some(text) => ([(header::CONTENT_TYPE, "application/json")], text).into_response(),
         None => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
@@ -152,8 +158,13 @@ fn unhealthy(pages: &Pages, view: &ClusterView) -> Option<String> {
         return Some(format!("this node gets no new listeners: {}", isolation::reason(&own.load.starved)));
     }
     // A node without a majority is healthy while it has audio (invariant 5). So is a full one.
-    match fitness::fitness(view, view.me) {
-        Ok(()) | Err(fitness::Unfit::ClientsFull | fitness::Unfit::BandwidthFull | fitness::Unfit::Starved) => None,
+    match fitness::eligibility(view, view.me) {
+        Ok(())
+        | Err(
+            fitness::IneligibleReason::ClientsFull
+            | fitness::IneligibleReason::BandwidthFull
+            | fitness::IneligibleReason::Starved,
+        ) => None,
         Err(why) => Some(format!("this node gets no new listeners: {why}")),
     }
 }
@@ -178,7 +189,7 @@ async fn icecast_json(State(pages): State<Pages>, request: Request) -> Response 
         };
         Arc::new(icecast_status_json(&view, &server))
     };
-    let Some(status) = pages.made.icecast.get(write).await else {
+    let Some(status) = pages.caches.icecast.get(write).await else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     let headers = [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"), (header::CONTENT_TYPE, "application/json")];
@@ -188,5 +199,3 @@ async fn icecast_json(State(pages): State<Pages>, request: Request) -> Response 
 #[cfg(test)]
 #[path = "router_tests.rs"]
 mod tests;
-
-//~ Made>Caches made>caches

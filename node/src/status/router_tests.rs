@@ -19,7 +19,7 @@ fn pages() -> Pages {
         metrics,
         raft: None,
         stop: CancellationToken::new(),
-        made: Made::default(),
+        caches: Caches::default(),
     }
 }
 
@@ -50,7 +50,7 @@ async fn the_page_runs_only_its_own_script() {
 }
 
 #[tokio::test]
-async fn the_players_frame_may_stand_in_other_sites_and_nothing_else() {
+async fn only_the_player_may_be_framed() {
     for (path, may) in [("/player.html", true), ("/", false)] {
         let (_, headers, _) = get_from(&pages(), path).await;
         let allows = headers["content-security-policy"].to_str().unwrap().ends_with("frame-ancestors *");
@@ -117,12 +117,10 @@ async fn healthz_has_a_reason() {
 }
 
 #[tokio::test]
-async fn what_is_not_there_is_said_in_text() {
+async fn unknown_path_gets_a_plain_text_404() {
     let (status, headers, body) = get_from(&pages(), "/nowhere").await;
     assert_eq!(status, StatusCode::NOT_FOUND);
     assert!(
         headers["content-type"].to_str().unwrap().starts_with("text/plain") && body.contains("There is nothing here")
     );
 }
-
-//~ the_players_frame_may_stand_in_other_sites_and_nothing_else>only_the_player_may_be_framed what_is_not_there_is_said_in_text>unknown_path_gets_a_plain_text_404

@@ -8,11 +8,11 @@ use autoradio_placement::{
     ClusterView, fitness,
     health::{DNS_SERVING, health},
     link::peer_status,
-    log_holders::Logs,
+    log_holders::LogHolders,
     playing::{Kind, of_active_mounts},
 };
 use autoradio_store::Role;
-use autoradio_stream::logs::OnAir;
+use autoradio_stream::logs::MountLogs;
 use prometheus_client::{
     metrics::{
         counter::ConstCounter,
@@ -22,7 +22,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use super::{Shared, by_mount::ByMount};
+use super::{PageCache, by_mount::ByMount};
 use crate::{context::Context, metrics::exposition};
 
 type ByName = Family<Vec<(&'static str, String)>, Gauge>;
@@ -37,7 +37,7 @@ pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option
     if let Some(raft) = raft {
         store(&mut gauge, raft);
     }
-    let own = view.loads.get(&view.me).map(|heard| heard.load.clone()).unwrap_or_default();
+    let own = view.loads.get(&view.me).map(|report| report.load.clone()).unwrap_or_default();
     gauge("icecast_up", "Whether the local Icecast runs", u64::from(own.icecast == "running"));
     gauge("dns_up", "Whether DNS is answered on all addresses", u64::from(own.dns == DNS_SERVING));
     gauge(
@@ -54,26 +54,26 @@ pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option
 /// The gauges of each node and mount, as text. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ByLabel {
-    text: Shared<Arc<str>>,
-    on_air: OnAir,
+    text: PageCache<Arc<str>>,
+    mount_logs: MountLogs,
 }
 
 impl ByLabel {
     pub(crate) fn of(context: &Context) -> Self {
-        Self { text: Shared::default(), on_air: context.http.on_air.clone() }
+        Self { text: PageCache::default(), mount_logs: context.http.logs.clone() }
     }
 
     /// Renders the gauges for `view`, or returns text cached less than a second ago.
     pub(crate) async fn text(&self, view: Arc<ClusterView>) -> Arc<str> {
-        let on_air = self.on_air.clone();
+        let mount_logs = self.mount_logs.clone();
         let write = move || {
             let text = exposition(|registry| {
                 nodes(registry, &view);
                 links(registry, &view);
                 mounts(registry, &view);
-                logs(registry, &view, &on_air);
+                logs(registry, &view, &mount_logs);
                 playing(registry, &view);
-                judgement(registry, &view);
+                cluster_health(registry, &view);
             });
             Arc::from(text)
         };
@@ -105,18 +105,18 @@ fn store(gauge: &mut impl FnMut(&str, &str, u64), raft: &RaftHandle) {
 fn nodes(registry: &mut Registry, view: &ClusterView) {
     let (fit, listeners, sent) = (ByName::default(), ByName::default(), ByName::default());
     let (reached, up, needed) = (ByName::default(), ByName::default(), ByName::default());
-    let unreached = view.told.get(&view.me).map(|told| told.unreached.clone()).unwrap_or_default();
+    let unreached = view.reachability.get(&view.me).map(|told| told.unreached.clone()).unwrap_or_default();
     for member in view.catalog.members.values() {
         let label = vec![("node", member.name.clone())];
         up.get_or_create(&label).set(i64::from(fitness::is_alive(view, member.id)));
-        fit.get_or_create(&label).set(i64::from(fitness::fitness(view, member.id).is_ok()));
+        fit.get_or_create(&label).set(i64::from(fitness::eligibility(view, member.id).is_ok()));
         if member.id != view.me {
             reached.get_or_create(&label).set(i64::from(!unreached.contains_key(&member.id)));
         }
-        if let Some(heard) = view.loads.get(&member.id).filter(|_| fitness::is_alive(view, member.id)) {
-            listeners.get_or_create(&label).set(i64::from(heard.load.listeners));
-            sent.get_or_create(&label).set(number(heard.load.sent_bytes_per_s));
-            if let Some(bytes_per_s) = heard.load.needed_bytes_per_s {
+        if let Some(report) = view.loads.get(&member.id).filter(|_| fitness::is_alive(view, member.id)) {
+            listeners.get_or_create(&label).set(i64::from(report.load.listeners));
+            sent.get_or_create(&label).set(number(report.load.sent_bytes_per_s));
+            if let Some(bytes_per_s) = report.load.needed_bytes_per_s {
                 needed.get_or_create(&label).set(number(bytes_per_s));
             }
         }
@@ -149,7 +149,7 @@ fn mounts(registry: &mut Registry, view: &ClusterView) {
     let (mut bitrate, mut source) = (ByMount::new(), ByMount::new());
     let here = view.loads.get(&view.me);
     for name in view.catalog.mounts.keys() {
-        let log = here.and_then(|heard| heard.load.mounts.get(name));
+        let log = here.and_then(|report| report.load.mounts.get(name));
         listeners.add(name, ConstGauge::new(log.map_or(0, |log| i64::from(log.listeners))));
         live.add(name, ConstGauge::new(i64::from(log.is_some_and(|log| log.live))));
         bitrate.add(name, ConstGauge::new(number(log.filter(|log| log.live).map_or(0, |log| log.bitrate_bits_per_s))));
@@ -165,7 +165,8 @@ fn mounts(registry: &mut Registry, view: &ClusterView) {
 }
 
 fn playing(registry: &mut Registry, view: &ClusterView) {
-    let (mut kinds, mut times, active) = (ByMount::new(), ByMount::new(), of_active_mounts(view, &Logs::of(view)));
+    let (mut kinds, mut times, active) =
+        (ByMount::new(), ByMount::new(), of_active_mounts(view, &LogHolders::of(view)));
     let changes = view.loads.get(&view.me).map(|own| own.load.playing_changed_ms.clone()).unwrap_or_default();
     for name in view.catalog.mounts.keys() {
         let idle = || (Kind::Nothing, changes.get(name).copied());
@@ -185,10 +186,10 @@ fn playing(registry: &mut Registry, view: &ClusterView) {
 }
 
 /// Reads the mount logs directly, because this node's own report may be a second older than the origin's.
-fn logs(registry: &mut Registry, view: &ClusterView, on_air: &OnAir) {
-    let (mut lag, mut gaps, reported) = (ByMount::new(), ByMount::new(), Logs::of(view));
+fn logs(registry: &mut Registry, view: &ClusterView, mount_logs: &MountLogs) {
+    let (mut lag, mut gaps, reported) = (ByMount::new(), ByMount::new(), LogHolders::of(view));
     for name in view.catalog.mounts.keys() {
-        let live = on_air.get(name);
+        let live = mount_logs.get(name);
         let at_origin = view.catalog.origins.get(name).and_then(|claim| reported.on(name, claim.origin.node));
         let behind = match (at_origin, live.as_ref().and_then(|live| live.newest())) {
             (Some(there), Some(here)) if there.epoch == here.epoch => there.seq.saturating_sub(here.seq),
@@ -203,19 +204,17 @@ fn logs(registry: &mut Registry, view: &ClusterView, on_air: &OnAir) {
 }
 
 /// The cluster health that `radioctl status` shows. It scans every mount, so it is cached too.
-fn judgement(registry: &mut Registry, view: &ClusterView) {
+fn cluster_health(registry: &mut Registry, view: &ClusterView) {
     let health = health(view);
     let gauge = |count: usize| ConstGauge::new(number(count as u64));
     registry.register("problems", "Problems listed by radioctl status", gauge(health.problems.len()));
     registry.register(
         "voters_spare",
         "Voters that may fail before the majority is lost",
-        gauge(health.survival.can_lose),
+        gauge(health.fault_tolerance.can_lose),
     );
 }
 
 fn number(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }
-
-//~ judgement>cluster_health heard>report on_air>mount_logs

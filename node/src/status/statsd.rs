@@ -18,27 +18,27 @@ use super::{exposition, router::Pages};
 use crate::{config::Statsd, context::Context};
 
 /// statsd's default flush interval.
-const EVERY: Duration = Duration::from_secs(10);
+const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
 /// The largest payload that avoids IP fragmentation on any path.
 const DATAGRAM_BYTES: usize = 1_232;
-const SEND_LIMIT: Duration = Duration::from_secs(1);
+const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The counter values at the last send. statsd expects increments.
-type Sent = BTreeMap<String, u64>;
+type LastCounters = BTreeMap<String, u64>;
 
 /// Sends until the node stops, unless statsd is turned off.
 pub(crate) fn start(context: &Context) {
     let Statsd::At(address) = context.config.reporting.statsd.clone() else { return };
-    context.lasting.keep("statsd sender", (context.clone(), address), |(context, address), stop| {
+    context.supervisor.supervise("statsd sender", (context.clone(), address), |(context, address), stop| {
         Box::pin(async move {
-            stop.run_until_cancelled(keep(context, address)).await;
+            stop.run_until_cancelled(run(context, address)).await;
         })
     });
 }
 
-async fn keep(context: &Context, address: &str) {
-    let (pages, mut sent, mut has_failed) = (Pages::of(context), Arc::new(Sent::new()), false);
-    let mut ticks = interval(EVERY);
+async fn run(context: &Context, address: &str) {
+    let (pages, mut sent, mut has_failed) = (Pages::of(context), Arc::new(LastCounters::new()), false);
+    let mut ticks = interval(FLUSH_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
@@ -65,13 +65,18 @@ fn connect(address: &str, node: &str) -> MetricResult<StatsdClient> {
     let to = to.ok_or_else(|| io::Error::other("the name has no address"))?;
     let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0))?;
-    socket.set_write_timeout(Some(SEND_LIMIT))?;
+    socket.set_write_timeout(Some(SEND_TIMEOUT))?;
     let sink = BufferedUdpMetricSink::with_capacity(to, socket, DATAGRAM_BYTES)?;
     Ok(StatsdClient::from_sink(&format!("autoradio.{}", segment(node)), sink))
 }
 
-fn send(client: &StatsdClient, text: &str, events: &autoradio_events::Metrics, before: &Sent) -> MetricResult<Sent> {
-    let mut sent = Sent::new();
+fn send(
+    client: &StatsdClient,
+    text: &str,
+    events: &autoradio_events::Metrics,
+    before: &LastCounters,
+) -> MetricResult<LastCounters> {
+    let mut sent = LastCounters::new();
     for metric in exposition::read(text).iter().filter(|metric| metric.kind != "histogram") {
         for sample in &metric.samples {
             let name = metric.name.trim_start_matches("autoradio_").to_owned();
@@ -120,7 +125,7 @@ mod tests {
 
     #[test]
     fn counters_are_sent_as_they_grow_and_timers_once() {
-        let ((lines, sink), metrics, mut sent) = (SpyMetricSink::new(), Metrics::default(), Sent::new());
+        let ((lines, sink), metrics, mut sent) = (SpyMetricSink::new(), Metrics::default(), LastCounters::new());
         let client = StatsdClient::from_sink("a", sink);
         let mut round = || {
             let odd = "# HELP autoradio_m M.\n# TYPE autoradio_m gauge\nautoradio_m{mount=\"/b,}:|.ogg\"} 4\n";
@@ -141,5 +146,3 @@ mod tests {
         assert!(second.contains("a.dns_queries:2|c") && !second.contains("|ms"), "{second}");
     }
 }
-
-//~ EVERY>FLUSH_INTERVAL SEND_LIMIT>SEND_TIMEOUT Sent>LastCounters keep>run

@@ -32,23 +32,23 @@ fn ignores(status: &str, signal: c_int) -> bool {
 
 /// Starts the watchdog's shutdown deadline (see [`super::Patience`]). Clones share their state.
 #[derive(Clone, Debug, Default)]
-pub struct Ending {
-    asked: Arc<AtomicBool>,
+pub struct Shutdown {
+    signalled: Arc<AtomicBool>,
     /// The exit code of a shutdown that the process started itself, or 0.
     code: Arc<AtomicU8>,
 }
 
-impl Ending {
+impl Shutdown {
     /// Installs handlers for these [`signals`]. The first signal starts a graceful shutdown. A second one kills the
     /// process at once, through the default action.
     ///
     /// # Errors
     /// A handler cannot be installed.
-    pub fn heed(&self, signals: &[c_int]) -> io::Result<()> {
+    pub fn install(&self, signals: &[c_int]) -> io::Result<()> {
         for &signal in signals {
             // The order matters: the first handler must see the flag before the second one sets it.
-            flag::register_conditional_default(signal, self.asked.clone())?;
-            flag::register(signal, self.asked.clone())?;
+            flag::register_conditional_default(signal, self.signalled.clone())?;
+            flag::register(signal, self.signalled.clone())?;
         }
         Ok(())
     }
@@ -61,7 +61,7 @@ impl Ending {
     /// The exit code for a forced exit, or `None` if no shutdown is in progress.
     pub(super) fn code(&self) -> Option<u8> {
         match self.code.load(Ordering::Relaxed) {
-            0 => self.asked.load(Ordering::Relaxed).then_some(EXIT_FROZEN),
+            0 => self.signalled.load(Ordering::Relaxed).then_some(EXIT_FROZEN),
             code => Some(code),
         }
     }
@@ -72,10 +72,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_nohup_ignores_is_seen() {
+    fn ignored_sighup_is_detected() {
         let status = "Name:\tx\nSigBlk:\t0000000000000000\nSigIgn:\t0000000000001001\nSigCgt:\t00000001800004c8\n";
         assert!(ignores(status, SIGHUP) && !ignores(status, SIGTERM) && !ignores("", SIGHUP));
     }
 }
-
-//~ Ending>Shutdown asked>signalled heed>install what_nohup_ignores_is_seen>ignored_sighup_is_detected

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// A worker thread's progress counters. They do not change while the thread is inside one task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Turn {
+pub(super) struct WorkerProgress {
     /// How often the thread has parked and unparked. Odd while it is parked.
     pub(super) parks: u64,
     /// Total busy time, which tokio updates every few dozen tasks.
@@ -13,20 +13,20 @@ pub(super) struct Turn {
 
 /// The kernel's state of a thread that is inside a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Doing {
+pub(super) enum ThreadState {
     /// Sleeping on a lock or another event.
-    Waits,
+    Sleeping,
     /// Running, or waiting for a CPU.
-    Computes,
+    Running,
     /// Waiting for a disk, or stopped. This may pass, and exiting would not help.
-    Held,
+    Suspended,
 }
 
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// Tasks are running.
-    Runs,
+    Healthy,
     /// Some tasks are delayed.
     Late,
     /// Some or all tasks are permanently stuck. The text completes a sentence that starts with "this process".
@@ -35,7 +35,7 @@ pub(super) enum Verdict {
 
 #[derive(Debug, Default)]
 struct Worker {
-    turn: Turn,
+    turn: WorkerProgress,
     /// Consecutive checks at which the thread slept inside the same task.
     waited: u32,
     /// Checks at which the thread was running inside the same task.
@@ -44,22 +44,27 @@ struct Worker {
 
 /// Keeps the history of earlier checks.
 #[derive(Debug)]
-pub(super) struct Judge {
+pub(super) struct FreezeDetector {
     frozen: u32,
     computing: u32,
     beats: u64,
-    silent: u32,
+    missed_beats: u32,
     workers: Vec<Worker>,
 }
 
-impl Judge {
+impl FreezeDetector {
     /// `frozen` and `computing` are the numbers of checks after which a blocked or a busy thread counts as stuck.
     pub(super) fn new(frozen: u32, computing: u32) -> Self {
-        Self { frozen, computing, beats: 0, silent: 0, workers: Vec::new() }
+        Self { frozen, computing, beats: 0, missed_beats: 0, workers: Vec::new() }
     }
 
     /// Runs one check, given the heartbeat count, each worker's progress and each worker's kernel state.
-    pub(super) fn look(&mut self, beats: u64, turns: &[Turn], doing: impl Fn(usize) -> Doing) -> Verdict {
+    pub(super) fn check(
+        &mut self,
+        beats: u64,
+        turns: &[WorkerProgress],
+        doing: impl Fn(usize) -> ThreadState,
+    ) -> Verdict {
         self.workers.resize_with(turns.len(), Worker::default);
         for (number, (worker, turn)) in self.workers.iter_mut().zip(turns).enumerate() {
             if worker.turn != *turn || turn.parks % 2 == 1 {
@@ -67,16 +72,16 @@ impl Judge {
                 continue;
             }
             match doing(number) {
-                Doing::Waits => worker.waited += 1,
-                Doing::Computes => (worker.waited, worker.computed) = (0, worker.computed + 1),
-                Doing::Held => {}
+                ThreadState::Sleeping => worker.waited += 1,
+                ThreadState::Running => (worker.waited, worker.computed) = (0, worker.computed + 1),
+                ThreadState::Suspended => {}
             }
         }
         if self.beats != beats {
-            (self.beats, self.silent) = (beats, 0);
-        } else if !(0..turns.len()).any(|number| doing(number) == Doing::Computes) {
+            (self.beats, self.missed_beats) = (beats, 0);
+        } else if !(0..turns.len()).any(|number| doing(number) == ThreadState::Running) {
             // A thread that is running or waiting for a CPU may still reach the heartbeat task.
-            self.silent += 1;
+            self.missed_beats += 1;
         }
         self.verdict()
     }
@@ -94,11 +99,11 @@ impl Judge {
                 "is frozen: thread {number} of its runtime is stuck in a task that never yields"
             ));
         }
-        if self.silent >= self.frozen {
+        if self.missed_beats >= self.frozen {
             return Verdict::Frozen("is frozen: its runtime runs no tasks".into());
         }
-        let late = self.silent > 1 || found(&|worker| worker.waited > 1).is_some();
-        if late { Verdict::Late } else { Verdict::Runs }
+        let late = self.missed_beats > 1 || found(&|worker| worker.waited > 1).is_some();
+        if late { Verdict::Late } else { Verdict::Healthy }
     }
 }
 
@@ -106,47 +111,56 @@ impl Judge {
 mod tests {
     use super::*;
 
-    const IDLE: Turn = Turn { parks: 1, busy: Duration::ZERO };
-    const WITHIN: Turn = Turn { parks: 2, busy: Duration::ZERO };
+    const IDLE: WorkerProgress = WorkerProgress { parks: 1, busy: Duration::ZERO };
+    const WITHIN: WorkerProgress = WorkerProgress { parks: 2, busy: Duration::ZERO };
 
     /// The first of 100 checks at which a runtime with two workers is found frozen.
-    fn frozen_at(beats: bool, turns: impl Fn(u32) -> [Turn; 2], doing: impl Fn(u32) -> Doing) -> Option<u32> {
-        let mut judge = Judge::new(20, 60);
-        (1..=100).find(|look| {
-            let beat = if beats { u64::from(*look) } else { 0 };
-            matches!(judge.look(beat, &turns(*look), |_| doing(*look)), Verdict::Frozen(_))
+    fn frozen_at(
+        beats: bool,
+        turns: impl Fn(u32) -> [WorkerProgress; 2],
+        doing: impl Fn(u32) -> ThreadState,
+    ) -> Option<u32> {
+        let mut detector = FreezeDetector::new(20, 60);
+        (1..=100).find(|check| {
+            let beat = if beats { u64::from(*check) } else { 0 };
+            matches!(detector.check(beat, &turns(*check), |_| doing(*check)), Verdict::Frozen(_))
         })
     }
 
     #[test]
     fn one_thread_that_waits_within_a_task_is_enough() {
-        assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], |_| Doing::Waits), Some(21));
-        assert_eq!(frozen_at(true, |_| [IDLE, IDLE], |_| Doing::Waits), None, "idle threads sleep");
-        let busy = |look| [Turn { parks: 2, busy: Duration::from_secs(u64::from(look)) }, IDLE];
-        assert_eq!(frozen_at(true, busy, |_| Doing::Waits), None, "a busy thread is still finishing tasks");
+        assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], |_| ThreadState::Sleeping), Some(21));
+        assert_eq!(frozen_at(true, |_| [IDLE, IDLE], |_| ThreadState::Sleeping), None, "idle threads sleep");
+        let busy = |check| [WorkerProgress { parks: 2, busy: Duration::from_secs(u64::from(check)) }, IDLE];
+        assert_eq!(frozen_at(true, busy, |_| ThreadState::Sleeping), None, "a busy thread is still finishing tasks");
     }
 
     #[test]
-    fn a_runtime_that_does_not_serve_time_is_frozen_though_its_threads_sleep() {
-        assert_eq!(frozen_at(false, |_| [IDLE, IDLE], |_| Doing::Waits), Some(20));
+    fn runtime_without_heartbeats_is_frozen() {
+        assert_eq!(frozen_at(false, |_| [IDLE, IDLE], |_| ThreadState::Sleeping), Some(20));
     }
 
     #[test]
-    fn who_computes_has_more_time_and_who_waits_for_a_disk_has_all_of_it() {
-        assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], |_| Doing::Computes), Some(61));
-        assert_eq!(frozen_at(false, |_| [WITHIN, WITHIN], |_| Doing::Computes), Some(61));
-        assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], |_| Doing::Held), None);
-        assert_eq!(frozen_at(false, |_| [WITHIN, WITHIN], |_| Doing::Held), Some(20), "unless no task runs at all");
-        let by_turns = |look| if look % 10 == 0 { Doing::Computes } else { Doing::Waits };
+    fn busy_thread_gets_longer_and_disk_wait_is_unlimited() {
+        assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], |_| ThreadState::Running), Some(61));
+        assert_eq!(frozen_at(false, |_| [WITHIN, WITHIN], |_| ThreadState::Running), Some(61));
+        assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], |_| ThreadState::Suspended), None);
+        assert_eq!(
+            frozen_at(false, |_| [WITHIN, WITHIN], |_| ThreadState::Suspended),
+            Some(20),
+            "unless no task runs at all"
+        );
+        let by_turns = |check| if check % 10 == 0 { ThreadState::Running } else { ThreadState::Sleeping };
         assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], by_turns), None, "slow progress is not a freeze");
     }
 
     #[test]
-    fn a_moment_is_late_and_no_more() {
-        let mut judge = Judge::new(20, 60);
-        let mut look = |beats| judge.look(beats, &[IDLE], |_| Doing::Waits);
-        assert_eq!([look(1), look(1), look(1), look(2)], [Verdict::Runs, Verdict::Runs, Verdict::Late, Verdict::Runs]);
+    fn short_delay_is_only_late() {
+        let mut detector = FreezeDetector::new(20, 60);
+        let mut check = |beats| detector.check(beats, &[IDLE], |_| ThreadState::Sleeping);
+        assert_eq!(
+            [check(1), check(1), check(1), check(2)],
+            [Verdict::Healthy, Verdict::Healthy, Verdict::Late, Verdict::Healthy]
+        );
     }
 }
-
-//~ Turn>WorkerProgress Doing>ThreadState Waits>Sleeping Computes>Running Held>Suspended Runs>Healthy Judge>FreezeDetector judge>detector look>check silent>missed_beats who_computes_has_more_time_and_who_waits_for_a_disk_has_all_of_it>busy_thread_gets_longer_and_disk_wait_is_unlimited a_moment_is_late_and_no_more>short_delay_is_only_late a_runtime_that_does_not_serve_time_is_frozen_though_its_threads_sleep>runtime_without_heartbeats_is_frozen

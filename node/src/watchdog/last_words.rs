@@ -13,41 +13,41 @@ use rustix::{
 };
 
 /// Timeout for both steps.
-const LIMIT: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The highest descriptor of standard input, output and error.
 const STANDARD: i32 = 2;
 
 /// A thread started in advance. Writing to the log may block, and spawning a thread may be impossible by then.
-pub(super) struct LastWords {
-    words: SyncSender<String>,
-    said: Receiver<()>,
+pub(super) struct ExitReporter {
+    message: SyncSender<String>,
+    finished: Receiver<()>,
 }
 
-impl LastWords {
+impl ExitReporter {
     pub(super) fn prepare() -> io::Result<Self> {
-        let ((words, to_say), (done, said)) = (sync_channel::<String>(1), sync_channel(1));
+        let ((message, messages), (done, finished)) = (sync_channel::<String>(1), sync_channel(1));
         thread::Builder::new().name("last-words".into()).spawn(move || {
-            let Ok(words) = to_say.recv() else { return };
-            hang_up();
+            let Ok(message) = messages.recv() else { return };
+            close_connections();
             // Bypass the standard library's lock, which a stuck thread may hold. A failure cannot be reported anywhere.
-            let _written = rustix::io::write(io::stderr(), words.as_bytes());
-            let _told = done.send(());
+            let _written = rustix::io::write(io::stderr(), message.as_bytes());
+            let _result = done.send(());
         })?;
-        Ok(Self { words, said })
+        Ok(Self { message, finished })
     }
 
     /// Closes the connections and prints the message, waiting at most for the timeout.
-    pub(super) fn say(&self, words: String) {
-        if self.words.try_send(words).is_ok() {
-            let _said = self.said.recv_timeout(LIMIT);
+    pub(super) fn report(&self, message: String) {
+        if self.message.try_send(message).is_ok() {
+            let _finished = self.finished.recv_timeout(TIMEOUT);
         }
     }
 }
 
 /// Shuts down all connections. The kernel does this at exit too, but a thread blocked on a hung disk delays the exit,
 /// and encoders and players would wait with it.
-fn hang_up() {
+fn close_connections() {
     let (Ok(me), Ok(open)) = (pidfd_open(getpid(), PidfdFlags::empty()), fs::read_dir("/proc/self/fd")) else { return };
     for file in open.flatten() {
         let is_socket = fs::read_link(file.path()).is_ok_and(|to| to.to_string_lossy().starts_with("socket:"));
@@ -61,9 +61,7 @@ fn hang_up() {
             && (std::env::var_os("LISTEN_FDS").is_none() || rustix::net::getpeername(&socket).is_ok())
         {
             // This fails harmlessly for an unconnected socket.
-            let _told = shutdown(&socket, Shutdown::Both);
+            let _result = shutdown(&socket, Shutdown::Both);
         }
     }
 }
-
-//~ LIMIT>TIMEOUT LastWords>ExitReporter words>message to_say>messages said>finished say>report hang_up>close_connections _told>_result _said>_finished

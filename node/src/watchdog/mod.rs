@@ -27,10 +27,10 @@ use std::{
 use autoradio_runtime::aligned;
 use tokio::runtime::{Builder, Runtime, RuntimeMetrics};
 
-pub use self::ending::{Ending, signals};
+pub use self::ending::{Shutdown, signals};
 use self::{
-    judge::{Judge, Turn, Verdict},
-    last_words::LastWords,
+    judge::{FreezeDetector, Verdict, WorkerProgress},
+    last_words::ExitReporter,
     threads::Threads,
 };
 use crate::notify;
@@ -38,14 +38,14 @@ use crate::notify;
 /// The runtime froze or the shutdown timed out (`EX_TEMPFAIL`). systemd restarts the process.
 pub const EXIT_FROZEN: u8 = 75;
 
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Interval of the heartbeat task, which must run at least once between two checks.
-const BEAT_EVERY: Duration = Duration::from_millis(250);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The watchdog's timeouts.
 #[derive(Clone, Copy, Debug)]
-pub struct Patience {
+pub struct Timeouts {
     /// How long the runtime may run no task, or a worker may sleep inside one task.
     pub frozen: Duration,
     /// How long a worker may compute inside one task.
@@ -54,11 +54,11 @@ pub struct Patience {
     pub ending: Duration,
 }
 
-impl Patience {
+impl Timeouts {
     /// A task normally runs for milliseconds, so ten seconds blocked or a minute of computing means that it is stuck.
     /// The shutdown's own timeouts add up to 13 seconds. With one more check and the final message, the process is gone
     /// within 15.
-    pub const USUAL: Self = Self {
+    pub const DEFAULT: Self = Self {
         frozen: Duration::from_secs(10),
         computing: Duration::from_secs(60),
         ending: Duration::from_millis(13_500),
@@ -69,19 +69,19 @@ impl Patience {
 ///
 /// # Errors
 /// A thread cannot be spawned.
-pub fn runtime(patience: Patience) -> io::Result<(Runtime, Ending)> {
-    let (threads, ending, beats) = (Threads::default(), Ending::default(), Arc::<AtomicU64>::default());
+pub fn runtime(timeouts: Timeouts) -> io::Result<(Runtime, Shutdown)> {
+    let (threads, ending, beats) = (Threads::default(), Shutdown::default(), Arc::<AtomicU64>::default());
     let noted = threads.clone();
-    let runtime = Builder::new_multi_thread().enable_all().on_thread_park(move || noted.note_this()).build()?;
+    let runtime = Builder::new_multi_thread().enable_all().on_thread_park(move || noted.register_current()).build()?;
     runtime.spawn(beat(beats.clone()));
     let mut watchdog = Watchdog {
         beats,
         runtime: runtime.metrics(),
         threads,
         ending: ending.clone(),
-        last_words: LastWords::prepare()?,
-        patience,
-        fed_every: sd_notify::watchdog_enabled().map(|limit| limit / 4),
+        exit_reporter: ExitReporter::prepare()?,
+        timeouts,
+        ping_interval: sd_notify::watchdog_enabled().map(|limit| limit / 4),
     };
     // The watchdog should never panic, but it must keep running if it does.
     let watch = move || while std::panic::catch_unwind(AssertUnwindSafe(|| watchdog.watch())).is_err() {};
@@ -91,7 +91,7 @@ pub fn runtime(patience: Patience) -> io::Result<(Runtime, Ending)> {
 
 async fn beat(beats: Arc<AtomicU64>) {
     loop {
-        aligned::sleep(BEAT_EVERY).await;
+        aligned::sleep(HEARTBEAT_INTERVAL).await;
         beats.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -101,34 +101,35 @@ struct Watchdog {
     beats: Arc<AtomicU64>,
     runtime: RuntimeMetrics,
     threads: Threads,
-    ending: Ending,
-    last_words: LastWords,
-    patience: Patience,
+    ending: Shutdown,
+    exit_reporter: ExitReporter,
+    timeouts: Timeouts,
     /// How often to ping systemd's watchdog, if that is enabled.
-    fed_every: Option<Duration>,
+    ping_interval: Option<Duration>,
 }
 
 impl Watchdog {
     /// Runs checks until the process exits.
     fn watch(&mut self) {
-        let looks = |limit: Duration| u32::try_from(limit.as_millis() / LOOK_EVERY.as_millis()).unwrap_or(u32::MAX);
-        let mut judge = Judge::new(looks(self.patience.frozen), looks(self.patience.computing));
-        let (mut ends_since, mut fed): (Option<Instant>, Option<Instant>) = (None, None);
+        let checks =
+            |limit: Duration| u32::try_from(limit.as_millis() / CHECK_INTERVAL.as_millis()).unwrap_or(u32::MAX);
+        let mut detector = FreezeDetector::new(checks(self.timeouts.frozen), checks(self.timeouts.computing));
+        let (mut ends_since, mut last_ping): (Option<Instant>, Option<Instant>) = (None, None);
         loop {
-            thread::sleep(LOOK_EVERY);
+            thread::sleep(CHECK_INTERVAL);
             if let Some(code) = self.ending.code() {
                 let since = *ends_since.get_or_insert_with(Instant::now);
-                if since.elapsed() >= self.patience.ending {
+                if since.elapsed() >= self.timeouts.ending {
                     self.end(code, "did not shut down in time");
                 }
                 continue;
             }
-            let verdict = judge.look(self.beats.load(Ordering::Relaxed), &self.turns(), |n| self.threads.doing(n));
+            let verdict = detector.check(self.beats.load(Ordering::Relaxed), &self.turns(), |n| self.threads.doing(n));
             match verdict {
-                Verdict::Runs => {
-                    let hungry = |every| fed.is_none_or(|at| at.elapsed() >= every);
-                    if self.fed_every.is_some_and(hungry) {
-                        fed = Some(Instant::now());
+                Verdict::Healthy => {
+                    let is_due = |every| last_ping.is_none_or(|at| at.elapsed() >= every);
+                    if self.ping_interval.is_some_and(is_due) {
+                        last_ping = Some(Instant::now());
                         notify::alive();
                     }
                 }
@@ -141,8 +142,8 @@ impl Watchdog {
     }
 
     /// Samples each worker's progress.
-    fn turns(&self) -> Vec<Turn> {
-        let turn = |worker| Turn {
+    fn turns(&self) -> Vec<WorkerProgress> {
+        let turn = |worker| WorkerProgress {
             parks: self.runtime.worker_park_unpark_count(worker),
             busy: self.runtime.worker_total_busy_duration(worker),
         };
@@ -151,7 +152,7 @@ impl Watchdog {
 
     fn end(&self, code: u8, why: &str) -> ! {
         let (tasks, queued) = (self.runtime.num_alive_tasks(), self.runtime.global_queue_depth());
-        self.last_words.say(format!(
+        self.exit_reporter.report(format!(
             "autoradio-node: this process {why}; it exits with code {code} and can be restarted. {tasks} tasks, \
              {queued} of them queued; its threads, and what each waits for in the kernel:\n{}",
             self.threads.describe()
@@ -160,5 +161,3 @@ impl Watchdog {
         signal_hook::low_level::exit(code.into())
     }
 }
-
-//~ LOOK_EVERY>CHECK_INTERVAL BEAT_EVERY>HEARTBEAT_INTERVAL Patience>Timeouts patience>timeouts USUAL>DEFAULT last_words>exit_reporter fed_every>ping_interval fed>last_ping hungry>is_due looks>checks judge#2>detector

@@ -11,7 +11,7 @@ use std::{
     },
 };
 
-use super::judge::Doing;
+use super::judge::ThreadState;
 
 /// Maximum threads listed: enough for the runtime's, the store's and some that wait for a disk.
 const DESCRIBED_MAX: usize = 64;
@@ -25,15 +25,15 @@ static MOVES: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
     /// The worker index that this thread last registered, and [`MOVES`] at that time.
-    static NOTED: Cell<Option<(usize, u64)>> = const { Cell::new(None) };
+    static REGISTERED: Cell<Option<(usize, u64)>> = const { Cell::new(None) };
 }
 
 impl Threads {
     /// Registers the calling thread, if it is a runtime worker.
-    pub(super) fn note_this(&self) {
+    pub(super) fn register_current(&self) {
         let Some(number) = tokio::runtime::worker_index() else { return };
         let now = Some((number, MOVES.load(Ordering::Relaxed)));
-        if NOTED.replace(now) == now {
+        if REGISTERED.replace(now) == now {
             return;
         }
         let Ok(path) = fs::read_link("/proc/thread-self") else { return };
@@ -46,19 +46,22 @@ impl Threads {
 
     /// The state of a worker. A worker is registered when it first parks. Until then, it gets the most active state
     /// among the unregistered threads.
-    pub(super) fn doing(&self, number: usize) -> Doing {
+    pub(super) fn doing(&self, number: usize) -> ThreadState {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let states = match known.get(&number) {
             Some(id) => vec![state(id)],
             None => others(&known),
         };
         let doing = |state: &Option<char>| match state {
-            Some('R') => Doing::Computes,
-            Some('S') | None => Doing::Waits,
-            Some(_) => Doing::Held,
+            Some('R') => ThreadState::Running,
+            Some('S') | None => ThreadState::Sleeping,
+            Some(_) => ThreadState::Suspended,
         };
         let is = |wanted| states.iter().any(|state| doing(state) == wanted);
-        [Doing::Computes, Doing::Held].into_iter().find(|wanted| is(*wanted)).unwrap_or(Doing::Waits)
+        [ThreadState::Running, ThreadState::Suspended]
+            .into_iter()
+            .find(|wanted| is(*wanted))
+            .unwrap_or(ThreadState::Sleeping)
     }
 
     /// A line for each thread: its name, its state, and the kernel's function in which it waits.
@@ -115,7 +118,7 @@ mod tests {
         let noted = threads.clone();
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime =
-            builder.worker_threads(1).enable_time().on_thread_park(move || noted.note_this()).build().unwrap();
+            builder.worker_threads(1).enable_time().on_thread_park(move || noted.register_current()).build().unwrap();
         let task = runtime.spawn(async move {
             for _ in 0..10 {
                 tokio::task::block_in_place(|| thread::sleep(Duration::from_millis(20)));
@@ -147,11 +150,9 @@ mod tests {
                 thread::yield_now();
             }
         };
-        seen(Doing::Computes);
+        seen(ThreadState::Running);
         ends.store(true, Relaxed);
         worker.join().expect("it ends");
-        seen(Doing::Waits);
+        seen(ThreadState::Sleeping);
     }
 }
-
-//~ note_this>register_current NOTED>REGISTERED

@@ -38,7 +38,7 @@ struct Connection {
 }
 
 /// Guard for the bandwidth that one stream uses on a connection.
-pub(crate) struct Share {
+pub(crate) struct ConnectionShare {
     node: NodeId,
     connection: Arc<Connection>,
     bits_per_s: u64,
@@ -89,13 +89,13 @@ impl AudioConnections {
     }
 
     /// Reserves bandwidth for a stream from `node`. Opens a new connection if the existing ones are full.
-    pub(crate) fn take(
+    pub(crate) fn reserve(
         &self,
         peers: &Peers,
         view: &ClusterView,
         node: NodeId,
         bits_per_s: u64,
-    ) -> Result<Share, PeerError> {
+    ) -> Result<ConnectionShare, PeerError> {
         let mut usable = self.usable(node);
         let connection = match audio_budget::place(&loads(&usable), bits_per_s, budget(view, node)) {
             Some(index) => usable.swap_remove(index),
@@ -111,11 +111,11 @@ impl AudioConnections {
             }
         };
         connection.bits_per_s.fetch_add(bits_per_s, Ordering::Relaxed);
-        Ok(Share { node, connection, bits_per_s })
+        Ok(ConnectionShare { node, connection, bits_per_s })
     }
 
     /// Updates a stream's bit rate. Returns whether the stream should move to another connection.
-    pub(crate) fn should_move(&self, view: &ClusterView, share: &mut Share, bits_per_s: u64) -> bool {
+    pub(crate) fn should_move(&self, view: &ClusterView, share: &mut ConnectionShare, bits_per_s: u64) -> bool {
         let load = &share.connection.bits_per_s;
         load.fetch_add(bits_per_s, Ordering::Relaxed);
         load.fetch_sub(std::mem::replace(&mut share.bits_per_s, bits_per_s), Ordering::Relaxed);
@@ -124,7 +124,7 @@ impl AudioConnections {
     }
 }
 
-impl Share {
+impl ConnectionShare {
     pub(crate) fn client(&self) -> Client {
         self.connection.client.clone()
     }
@@ -135,10 +135,8 @@ impl Share {
     }
 }
 
-impl Drop for Share {
+impl Drop for ConnectionShare {
     fn drop(&mut self) {
         self.connection.bits_per_s.fetch_sub(self.bits_per_s, Ordering::Relaxed);
     }
 }
-
-//~ Share>ConnectionShare take>reserve

@@ -15,14 +15,14 @@ use tokio_util::sync::CancellationToken;
 use crate::context::Context;
 
 /// Interval between writes to listeners. Players with the default burst tolerate it (`docs/benchmarks.md`).
-const SEAL_EVERY: Duration = Duration::from_secs(1);
+const SEAL_INTERVAL: Duration = Duration::from_secs(1);
 /// Mounts are sealed on different ticks, so that a node does not write to all its listeners at once.
 pub(super) const TICK: Duration = Duration::from_millis(125);
 /// How long an unused log is kept after the mount's hold time has passed.
-const IDLE_MAX: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// When a mount is next due to be sealed.
-struct Due {
+struct SealSchedule {
     at: Instant,
     /// The newest frame at the last seal.
     newest: Option<Position>,
@@ -31,23 +31,23 @@ struct Due {
 }
 
 /// Seals chunks and removes unused logs until `stop` is cancelled.
-pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
-    let mut due: BTreeMap<MountName, Due> = BTreeMap::new();
+pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
+    let mut due: BTreeMap<MountName, SealSchedule> = BTreeMap::new();
     let mut tick = aligned::interval(TICK);
     let (mut catalogs, mut created) = (ctx.raft.watch_catalog(), ctx.raft.catalog().created);
     loop {
         tokio::select! {
-            _ = tick.tick() => turn(ctx, &mut due),
+            _ = tick.tick() => on_tick(ctx, &mut due),
             // Do not wait for a tick: a mount that was deleted and created again must not start with the old mount's
             // audio.
             Ok(()) = catalogs.changed() => {
                 let before = std::mem::replace(&mut created, ctx.raft.catalog().created);
                 if before.diff(&created).any(|change| !matches!(change, DiffItem::Add(..))) {
                     let catalog = ctx.raft.catalog();
-                    ctx.on_air.all().iter().filter(|live| !live.is_in(&catalog)).for_each(|live| {
+                    ctx.logs.all().iter().filter(|live| !live.is_in(&catalog)).for_each(|live| {
                         due.remove(live.name());
                     });
-                    turn(ctx, &mut due);
+                    on_tick(ctx, &mut due);
                 }
             }
             () = stop.cancelled() => return,
@@ -55,34 +55,34 @@ pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
     }
 }
 
-fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
+fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
     // The awake clock must be read regularly, or it counts the interval as a pause.
-    let _awake = ctx.on_air.clock().now();
+    let _awake = ctx.logs.clock().now();
     // The view's catalog lags. With it, a new mount that already has a source or listener would look deleted.
     let (now, catalog) = (Instant::now(), ctx.raft.catalog());
     let settings = ctx.view.now().settings.clone();
-    let mut is_news = false;
-    for live in ctx.on_air.all() {
+    let mut should_notify = false;
+    for live in ctx.logs.all() {
         let name = live.name();
         // Most ticks stop here, before the catalog lookups.
         if due.get(name).is_some_and(|next| now < next.at && !next.is_starved) && !live.awaits_backlog() {
             continue;
         }
-        let known = live.is_in(&catalog);
+        let exists = live.is_in(&catalog);
         let hold = || {
             catalog.mounts.get(name).map_or(settings.hold, |mount| fallback::hold_of(mount, &catalog.mounts, &settings))
         };
         let idle = live.listeners() == 0
             && live.source().is_none()
-            && live.silent_for().is_none_or(|silent| silent > hold() + IDLE_MAX)
+            && live.idle_for().is_none_or(|silent| silent > hold() + IDLE_TIMEOUT)
             // Keep the log while this node is the mount's origin.
             && catalog.origins.get(name).is_none_or(|claim| claim.origin.node != ctx.raft.node_id());
-        if !known {
+        if !exists {
             live.end();
-            is_news = true;
-            ctx.on_air.remove(&live);
+            should_notify = true;
+            ctx.logs.remove(&live);
         }
-        if !known || (idle && ctx.on_air.remove_unused(&live)) {
+        if !exists || (idle && ctx.logs.remove_unused(&live)) {
             due.remove(name);
             continue;
         }
@@ -91,18 +91,16 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
             continue;
         }
         // Keep a fixed rate: a late tick does not delay the next seal.
-        let next = due.entry(name.clone()).or_insert(Due { at: now, newest: None, is_starved: false });
+        let next = due.entry(name.clone()).or_insert(SealSchedule { at: now, newest: None, is_starved: false });
         if next.at <= now || (next.is_starved && live.listeners() > 0 && live.newest() != next.newest) {
             let newest = live.newest();
             live.seal();
-            is_news |= live.listeners() > 0;
-            let at = (next.at.min(now) + SEAL_EVERY).max(now + SEAL_EVERY / 2);
-            *next = Due { at, newest, is_starved: newest == next.newest };
+            should_notify |= live.listeners() > 0;
+            let at = (next.at.min(now) + SEAL_INTERVAL).max(now + SEAL_INTERVAL / 2);
+            *next = SealSchedule { at, newest, is_starved: newest == next.newest };
         }
     }
-    if is_news {
-        ctx.on_air.tell_sealed();
+    if should_notify {
+        ctx.logs.notify_sealed();
     }
 }
-
-//~ SEAL_EVERY>SEAL_INTERVAL IDLE_MAX>IDLE_TIMEOUT Due>SealSchedule keep_time>run turn>on_tick is_news>should_notify known>exists

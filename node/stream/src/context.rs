@@ -3,10 +3,10 @@
 use std::{path::PathBuf, sync::Arc};
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
-use autoradio_runtime::supervisor::Lasting;
+use autoradio_runtime::supervisor::Supervisor;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{Metrics, logs::OnAir};
+use crate::{Metrics, logs::MountLogs};
 
 /// The handles shared by origins and replication. Cheap to clone.
 #[derive(Clone)]
@@ -20,7 +20,7 @@ pub struct Context {
     /// Connections to the other nodes.
     pub peers: Peers,
     /// This node's mount logs.
-    pub on_air: OnAir,
+    pub logs: MountLogs,
     /// The metrics of this crate.
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
@@ -28,7 +28,5 @@ pub struct Context {
     /// Owns tasks that end by themselves.
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
-    pub lasting: Lasting,
+    pub supervisor: Supervisor,
 }
-
-//~ on_air>logs lasting>supervisor

@@ -7,50 +7,48 @@ use std::{
 };
 
 use autoradio_machine::MountName;
-use autoradio_placement::isolation::{ISOLATED_AFTER, Local, is_starved};
+use autoradio_placement::isolation::{ISOLATED_AFTER, LocalMountState, is_starved};
 use autoradio_runtime::aligned;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
 /// Short compared with the several seconds after which a mount counts as starved.
-const POLL_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until `stop` is cancelled. Mounts are checked only while the node has no majority.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
-    let (clock, mut wanted_since) = (ctx.on_air.clock(), BTreeMap::new());
+    let (clock, mut wanted_since) = (ctx.logs.clock(), BTreeMap::new());
     let mut majority_seen = clock.now();
-    while stop.run_until_cancelled(aligned::sleep(POLL_EVERY)).await.is_some() {
+    while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
         let now = clock.now();
         if ctx.raft.has_majority() {
             majority_seen = now;
             wanted_since.clear();
         }
         let is_isolated = now.saturating_sub(majority_seen) >= ctx.peers.consensus_timeout(ISOLATED_AFTER);
-        ctx.on_air.isolation().set(is_isolated.then(|| starved(ctx, &mut wanted_since, now)));
+        ctx.logs.isolation().set(is_isolated.then(|| starved(ctx, &mut wanted_since, now)));
     }
 }
 
 /// Returns the starved mounts. Also updates `wanted_since`, the time since which each mount has had listeners.
 fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now: Duration) -> BTreeSet<MountName> {
-    let (view, stored, logs) = (ctx.view.now(), ctx.raft.claims().stored(), ctx.on_air.all());
+    let (view, stored, logs) = (ctx.view.now(), ctx.raft.claims().stored(), ctx.logs.all());
     let since = |name: MountName| (name.clone(), wanted_since.get(&name).copied().unwrap_or(now));
-    *wanted_since = ctx.on_air.with_listeners().into_iter().map(since).collect();
+    *wanted_since = ctx.logs.with_listeners().into_iter().map(since).collect();
     let local = |name: &MountName| {
-        let live = ctx.on_air.get(name);
-        Local {
+        let live = ctx.logs.get(name);
+        LocalMountState {
             has_source: live.as_ref().is_some_and(|live| live.source().is_some()),
-            silent_for: live.and_then(|live| live.silent_for()),
+            idle_for: live.and_then(|live| live.idle_for()),
             wanted_for: wanted_since.get(name).map_or(Duration::ZERO, |since| now.saturating_sub(*since)),
         }
     };
     let candidates = logs.iter().map(|live| live.name()).chain(stored.origins.keys());
     let starved: BTreeSet<_> =
         candidates.filter(|name| is_starved(&view, &stored, name, local(name))).cloned().collect();
-    for mount in starved.iter().filter(|mount| !ctx.on_air.isolation().is_starved(mount)) {
+    for mount in starved.iter().filter(|mount| !ctx.logs.isolation().is_starved(mount)) {
         tracing::warn!(%mount, "no majority and no audio: turning listeners away until either returns");
     }
     starved
 }
-
-//~ POLL_EVERY>POLL_INTERVAL

@@ -20,13 +20,13 @@ mod show_tracker;
 
 pub use context::Context;
 pub use metrics::Metrics;
-pub use replication::Fabric;
+pub use replication::Replication;
 
 /// Starts this crate's background tasks. They run until the node stops.
 pub fn start(ctx: &Context) {
-    ctx.lasting.keep("chunk clock", ctx.clone(), |ctx, stop| Box::pin(chunk_clock::keep_time(ctx, stop)));
-    ctx.lasting.keep("show tracker", ctx.clone(), |ctx, stop| Box::pin(show_tracker::keep(ctx, stop)));
-    ctx.lasting.keep("isolation monitor", ctx.clone(), |ctx, stop| Box::pin(isolation_monitor::run(ctx, stop)));
-    ctx.lasting.keep("claim sweeper", ctx.clone(), |ctx, _| Box::pin(origin::sweep(ctx.clone())));
+    ctx.supervisor.supervise("chunk clock", ctx.clone(), |ctx, stop| Box::pin(chunk_clock::run(ctx, stop)));
+    ctx.supervisor.supervise("show tracker", ctx.clone(), |ctx, stop| Box::pin(show_tracker::run(ctx, stop)));
+    ctx.supervisor.supervise("isolation monitor", ctx.clone(), |ctx, stop| Box::pin(isolation_monitor::run(ctx, stop)));
+    ctx.supervisor.supervise("claim sweeper", ctx.clone(), |ctx, _| Box::pin(origin::sweep(ctx.clone())));
     replication::start(ctx);
 }

@@ -22,9 +22,9 @@ pub struct Metrics {
     /// Frames that were skipped because no node had them any more.
     pub frames_lost_total: Counter,
     /// Bytes of audio sent to other nodes.
-    pub fabric_sent_bytes_total: Counter,
+    pub replication_sent_bytes_total: Counter,
     /// Bytes of audio received from other nodes.
-    pub fabric_received_bytes_total: Counter,
+    pub replication_received_bytes_total: Counter,
 }
 
 impl Metrics {
@@ -38,12 +38,14 @@ impl Metrics {
             ("splices_continued", "Epochs that continued the logical stream", &self.splices_continued_total),
             ("splices_new_chain", "Epochs that began a new chain", &self.splices_new_chain_total),
             ("frames_lost", "Frames skipped because no node still had them", &self.frames_lost_total),
-            ("fabric_sent_bytes", "Bytes of audio sent to other nodes", &self.fabric_sent_bytes_total),
-            ("fabric_received_bytes", "Bytes of audio received from other nodes", &self.fabric_received_bytes_total),
+            ("fabric_sent_bytes", "Bytes of audio sent to other nodes", &self.replication_sent_bytes_total),
+            (
+                "fabric_received_bytes",
+                "Bytes of audio received from other nodes",
+                &self.replication_received_bytes_total,
+            ),
         ] {
             registry.register(name, help, counter.clone());
         }
     }
 }
-
-//~ fabric_sent_bytes_total>replication_sent_bytes_total fabric_received_bytes_total>replication_received_bytes_total

@@ -23,7 +23,7 @@ impl Context {
 
     /// Waits briefly until this node has applied all committed changes. Without a majority it keeps its last known state.
     pub async fn catch_up(&self) {
-        if !self.on_air.isolation().is_isolated() {
+        if !self.logs.isolation().is_isolated() {
             let _caught_up = timeout(self.peers.consensus_timeout(CATCH_UP_TIMEOUT), self.raft.barrier()).await;
         }
     }

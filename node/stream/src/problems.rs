@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, Weak};
 
 /// Maximum number of problems reported, because the load report goes to every node each second.
-const TOLD_MAX: usize = 20;
+const REPORTED_MAX: usize = 20;
 const UNPOISONED: &str = "the problem list lock is not poisoned";
 
 /// This node's current problems. Clones share the list.
@@ -13,33 +13,33 @@ pub struct Problems(Arc<Mutex<Vec<Weak<str>>>>);
 /// Guard for a problem shown in `radioctl status`. Dropping it clears the problem.
 #[derive(Debug)]
 pub struct Problem {
-    _sentence: Arc<str>,
+    _message: Arc<str>,
 }
 
 impl Problems {
     /// Logs a problem and shows it until the guard is dropped. The message must not end in a full stop.
-    pub fn raise(&self, sentence: &str) -> Problem {
-        tracing::warn!("{sentence}");
-        let sentence = Arc::from(sentence);
-        add(&mut self.0.lock().expect(UNPOISONED), &sentence);
-        Problem { _sentence: sentence }
+    pub fn raise(&self, message: &str) -> Problem {
+        tracing::warn!("{message}");
+        let message = Arc::from(message);
+        add(&mut self.0.lock().expect(UNPOISONED), &message);
+        Problem { _message: message }
     }
 
     /// The current problems, oldest first, limited to the number that a load report carries.
     #[must_use]
     pub fn all(&self) -> Vec<String> {
         let text = |shown: &Weak<str>| Some(shown.upgrade()?.to_string());
-        self.0.lock().expect(UNPOISONED).iter().filter_map(text).take(TOLD_MAX).collect()
+        self.0.lock().expect(UNPOISONED).iter().filter_map(text).take(REPORTED_MAX).collect()
     }
 }
 
 /// Cleared problems are removed only when the list would have to grow, so that adding one takes constant time on average.
-fn add(list: &mut Vec<Weak<str>>, sentence: &Arc<str>) {
+fn add(list: &mut Vec<Weak<str>>, message: &Arc<str>) {
     if list.len() == list.capacity() {
         list.retain(|shown| shown.strong_count() > 0);
         list.reserve(list.len());
     }
-    list.push(Arc::downgrade(sentence));
+    list.push(Arc::downgrade(message));
 }
 
 #[cfg(test)]
@@ -55,5 +55,3 @@ mod tests {
         assert!(problems.0.lock().unwrap().len() < 10);
     }
 }
-
-//~ TOLD_MAX>REPORTED_MAX sentence>message _sentence>_message

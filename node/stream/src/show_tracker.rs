@@ -2,42 +2,40 @@
 
 use std::time::Duration;
 
-use autoradio_placement::{log_holders::Logs, playing::ChangeTracker};
+use autoradio_placement::{log_holders::LogHolders, playing::ChangeTracker};
 use autoradio_runtime::aligned;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
 /// Matches the interval of load reports.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until `stop` is cancelled.
-pub(crate) async fn keep(ctx: &Context, stop: CancellationToken) {
-    let (shows, mut catalogs, mut looks) =
-        (ctx.on_air.shows(), ctx.raft.watch_catalog(), aligned::interval(LOOK_EVERY));
+pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
+    let (shows, mut catalogs, mut polls) =
+        (ctx.logs.shows(), ctx.raft.watch_catalog(), aligned::interval(POLL_INTERVAL));
     let mut changes = ChangeTracker::default();
     loop {
         let catalog = catalogs.latest();
-        catalog.origins.iter().for_each(|(mount, claim)| shows.claimed(mount, claim.epoch, &claim.origin));
+        catalog.origins.iter().for_each(|(mount, claim)| shows.record_claim(mount, claim.epoch, &claim.origin));
         tokio::select! {
-            _ = looks.tick() => look(ctx, &mut changes),
+            _ = polls.tick() => poll(ctx, &mut changes),
             Ok(()) = catalogs.changed() => {}
             () = stop.cancelled() => return,
         }
     }
 }
 
-fn look(ctx: &Context, changes: &mut ChangeTracker) {
-    let (shows, view) = (ctx.on_air.shows(), ctx.view.now());
-    let logs = Logs::of(&view);
+fn poll(ctx: &Context, changes: &mut ChangeTracker) {
+    let (shows, view) = (ctx.logs.shows(), ctx.view.now());
+    let logs = LogHolders::of(&view);
     for (mount, claim) in &view.catalog.origins {
         let listeners = logs.of_mount(mount).iter().map(|(_, log)| u64::from(log.listeners)).sum();
         let at_origin = logs.on(mount, claim.origin.node).filter(|log| log.live);
-        shows.heard(mount, listeners, at_origin.map(|log| (log.epoch, &log.title)));
+        shows.record_load(mount, listeners, at_origin.map(|log| (log.epoch, &log.title)));
     }
     shows.set_change_times(changes.observe(&view, &logs, ctx.peers.keyring().time().now_ms()));
     shows.retain(&ctx.raft.catalog());
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL keep>run look>poll looks>polls

@@ -18,7 +18,7 @@ pub struct Credentials {
 }
 
 /// Returns the exit code, standard output and standard error.
-pub(crate) fn told(output: &Output) -> (i32, String, String) {
+pub(crate) fn split_output(output: &Output) -> (i32, String, String) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))
 }
@@ -34,7 +34,7 @@ impl Cluster {
 
     /// Like [`Cluster::radioctl`], for a command that must succeed. Returns its standard output.
     #[must_use]
-    pub fn radioctl_well(&self, n: usize, arguments: &[&str]) -> String {
+    pub fn radioctl_ok(&self, n: usize, arguments: &[&str]) -> String {
         let (code, out, err) = self.radioctl(n, arguments);
         assert_eq!(code, 0, "radioctl {arguments:?} on host{n}: {out}{err}");
         out
@@ -66,13 +66,13 @@ impl Cluster {
     pub fn etcdctl(&self, n: usize, arguments: &[&str]) -> (i32, String, String) {
         let endpoint = format!("{}:2379", Host::Node(n).ip());
         let line = [&["env", "ETCDCTL_API=3", "etcdctl", "--endpoints", endpoint.as_str()], arguments].concat();
-        told(&self.testbed.exec(Host::Client, &line))
+        split_output(&self.testbed.exec(Host::Client, &line))
     }
 
     /// Creates a join token on node `n` and writes it to a file.
     #[must_use]
     pub fn token_file(&self, n: usize, name: &str) -> PathBuf {
-        let token = self.radioctl_well(n, &["token", "create"]);
+        let token = self.radioctl_ok(n, &["token", "create"]);
         let file = self.testbed.folder("tokens").join(name);
         std::fs::write(&file, token).expect("the token is written");
         file
@@ -81,7 +81,7 @@ impl Cluster {
     /// Creates a mount on node `n`.
     #[must_use]
     pub fn create_mount(&self, n: usize, mount: &str) -> Credentials {
-        let out = self.radioctl_well(n, &["-o", "json", "create-mount", mount]);
+        let out = self.radioctl_ok(n, &["-o", "json", "create-mount", mount]);
         let reply: Value = serde_json::from_str(&out).expect("JSON");
         let text = |pointer: &str| reply.pointer(pointer).and_then(Value::as_str).expect(pointer).to_owned();
         Credentials { mount: mount.into(), username: text("/mount/username"), password: text("/password") }
@@ -95,5 +95,3 @@ impl Cluster {
         (!origin.is_empty()).then(|| origin.to_owned())
     }
 }
-
-//~ told>split_output radioctl_well>radioctl_ok

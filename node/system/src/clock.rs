@@ -23,7 +23,7 @@ impl Clock {
     }
 
     /// The command prefix that runs a program with this clock.
-    pub(crate) fn words(&self) -> Vec<String> {
+    pub(crate) fn command_prefix(&self) -> Vec<String> {
         let library = library().expect("libfaketime is still installed");
         vec![
             "env".into(),
@@ -41,5 +41,3 @@ fn library() -> Option<PathBuf> {
     let path = Path::new("/usr/lib").join(triplet).join("faketime/libfaketimeMT.so.1");
     path.exists().then_some(path)
 }
-
-//~ words>command_prefix

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, os::fd::OwnedFd, path::PathBuf, process::Stdio}
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
-    ask::told,
+    ask::split_output,
     clock::Clock,
     disk::Disk,
     service_manager::ServiceManager,
@@ -40,7 +40,7 @@ impl Cluster {
     #[must_use]
     pub fn up_with(hosts: usize, options: &[&str]) -> Self {
         let mut cluster = Self::idle(hosts, options);
-        cluster.found();
+        cluster.init();
         (2..=hosts).for_each(|n| cluster.join(n));
         // A cluster has at most five voters.
         cluster.wait_voters(1, hosts.min(5));
@@ -63,7 +63,7 @@ impl Cluster {
     }
 
     /// Sets a prefix for every command run for node `n`, such as a wrapper program or `env` with variables.
-    pub fn run_by(&mut self, n: usize, words: Vec<String>) {
+    pub fn set_command_prefix(&mut self, n: usize, words: Vec<String>) {
         self.before[n - 1] = words;
     }
 
@@ -96,7 +96,7 @@ impl Cluster {
     /// If libfaketime is missing.
     pub fn give_clock(&mut self, n: usize) -> Result<(), String> {
         let clock = Clock::new(self.testbed.folder("clocks").join(format!("clock{n}")))?;
-        self.before[n - 1].extend(clock.words());
+        self.before[n - 1].extend(clock.command_prefix());
         self.clocks.insert(n, clock);
         Ok(())
     }
@@ -122,11 +122,11 @@ impl Cluster {
     #[must_use]
     pub fn exec(&self, n: usize, command: &[&str]) -> (i32, String, String) {
         let before: Vec<&str> = self.before[n - 1].iter().map(String::as_str).collect();
-        told(&self.testbed.exec(Host::Node(n), &[&before[..], command].concat()))
+        split_output(&self.testbed.exec(Host::Node(n), &[&before[..], command].concat()))
     }
 
     /// `init` on host 1.
-    pub fn found(&mut self) {
+    pub fn init(&mut self) {
         self.start(1, &["init"]);
         self.wait_log(1, "created");
     }
@@ -217,7 +217,7 @@ impl Cluster {
 
     /// Runs `autoradio-node join` on host `n`, whose daemon is running but belongs to no cluster. Returns the output.
     #[must_use]
-    pub fn join_anew(&self, n: usize, at: usize) -> String {
+    pub fn rejoin(&self, n: usize, at: usize) -> String {
         let (token, host) = (self.token_file(at, &format!("again{n}")), format!("host{at}"));
         let line = self.line(n, &["join", &host, "--token-file", token.to_str().expect("the path is UTF-8")]);
         let line: Vec<&str> = line.iter().map(String::as_str).collect();
@@ -256,7 +256,7 @@ impl Cluster {
     }
 
     /// Whether the node is still running.
-    pub fn runs(&mut self, n: usize) -> bool {
+    pub fn is_running(&mut self, n: usize) -> bool {
         self.nodes[n - 1].as_mut().is_some_and(Job::running)
     }
 
@@ -292,5 +292,3 @@ impl Cluster {
         self.nodes.iter_mut().for_each(|node| *node = None);
     }
 }
-
-//~ join_anew>rejoin run_by>set_command_prefix found>init runs>is_running

@@ -5,7 +5,7 @@ use std::{path::Path, process::Command};
 use serde_json::Value;
 
 /// A harmless warning about every MP3 or AAC stream that has no length header.
-const OF_EVERY_RAW_STREAM: &str = "Estimating duration from bitrate";
+const HARMLESS_WARNING: &str = "Estimating duration from bitrate";
 
 /// Decodes the file with ffmpeg and returns its warnings and errors. A clean file has none.
 ///
@@ -19,8 +19,8 @@ pub fn decoder_complaints(path: &Path) -> String {
         .args(["-f", "null", "-"])
         .output()
         .expect("ffmpeg runs");
-    let said = String::from_utf8_lossy(&output.stderr);
-    said.lines().filter(|l| !l.contains(OF_EVERY_RAW_STREAM)).collect::<Vec<_>>().join("\n")
+    let stderr_text = String::from_utf8_lossy(&output.stderr);
+    stderr_text.lines().filter(|l| !l.contains(HARMLESS_WARNING)).collect::<Vec<_>>().join("\n")
 }
 
 /// Plays the file with mpv and returns its warnings and errors. A clean file has none.
@@ -42,11 +42,12 @@ pub fn mpv_complaints(path: &Path) -> String {
         .arg(path)
         .output()
         .expect("mpv runs");
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr_text = String::from_utf8_lossy(&output.stderr);
     // The log file holds every level: keep warnings, errors and fatal ones.
-    said.lines()
+    stderr_text
+        .lines()
         .filter(|l| ["][w][", "][e][", "][f]["].iter().any(|mark| l.contains(mark)))
-        .filter(|l| !l.contains(OF_EVERY_RAW_STREAM))
+        .filter(|l| !l.contains(HARMLESS_WARNING))
         .collect::<Vec<_>>()
         .join("\n")
 }
@@ -88,5 +89,3 @@ pub fn packets(path: &Path) -> Vec<Packet> {
         })
         .collect()
 }
-
-//~ OF_EVERY_RAW_STREAM>HARMLESS_WARNING said>stderr_text

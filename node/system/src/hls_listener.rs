@@ -33,7 +33,7 @@ impl HlsListener {
 
     /// The hashes of the packets received so far, in the format of [`crate::Packet`].
     #[must_use]
-    pub fn heard(&self) -> Vec<String> {
+    pub fn received(&self) -> Vec<String> {
         let text = std::fs::read_to_string(&self.path).unwrap_or_default();
         let whole = text.split_inclusive('\n').filter(|line| line.ends_with('\n') && !line.starts_with('#'));
         whole.filter_map(|line| Some(format!("MD5:{}", line.split(',').nth(5)?.trim()))).collect()
@@ -41,9 +41,7 @@ impl HlsListener {
 
     /// Waits until the packet with this hash has been received.
     pub fn wait_for(&self, hash: &str, limit: Duration) {
-        let has_it = || self.heard().iter().any(|heard| heard == hash).then_some(());
+        let has_it = || self.received().iter().any(|received| received == hash).then_some(());
         wait_until(&format!("a packet in {}", self.path.display()), limit, has_it);
     }
 }
-
-//~ heard>received

@@ -36,12 +36,12 @@ impl OwnCa {
 
     /// Issues `NAME.pem` and `NAME.key`, valid for both servers and clients. `alt_names` lists the subject alternative
     /// names, such as `DNS:host1,IP:10.77.0.1`.
-    pub fn certify(&self, name: &str, reached_at: &str) {
+    pub fn certify(&self, name: &str, alt_names: &str) {
         let [key, request, cert, extra] = ["key", "csr", "pem", "ext"].map(|end| self.path(&format!("{name}.{end}")));
         let subject = format!("/CN={name}");
         let made = ["req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj", &subject];
         openssl(&[&made[..], &["-keyout", &key, "-out", &request]].concat());
-        let text = format!("subjectAltName={reached_at}\nextendedKeyUsage=serverAuth,clientAuth\n");
+        let text = format!("subjectAltName={alt_names}\nextendedKeyUsage=serverAuth,clientAuth\n");
         fs::write(&extra, text).expect("a file in the CA's folder");
         let (ca, ca_key) = (self.path("ca.pem"), self.path("ca.key"));
         let signed = ["x509", "-req", "-in", &request, "-CA", &ca, "-CAkey", &ca_key, "-CAcreateserial"];
@@ -62,5 +62,3 @@ impl OwnCa {
         }
     }
 }
-
-//~ reached_at>alt_names

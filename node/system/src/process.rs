@@ -19,10 +19,8 @@ pub fn open_files(pid: u32) -> usize {
 
 /// Raises the priority of this thread and its children above other tests. Use it if nodes must keep their leader and
 /// leases.
-pub fn go_first() {
+pub fn raise_priority() {
     if let Err(error) = rustix::process::setpriority_process(None, -15) {
         println!("the test runs without a higher priority: {error}");
     }
 }
-
-//~ go_first>raise_priority

@@ -11,7 +11,7 @@ use crate::{
 /// The sample rate used for analysis.
 const RATE_HZ: usize = 8_000;
 /// The samples in one analysis window of 100 ms.
-const PIECE: usize = RATE_HZ / 10;
+const WINDOW: usize = RATE_HZ / 10;
 /// Amplitudes below this, out of 32,767, count as silence.
 const QUIET: u16 = 200;
 
@@ -58,7 +58,7 @@ impl Tone {
 
 /// The tones in a recording, in order, with their durations. Frequencies are rounded to 100 Hz, and 0 means silence.
 #[must_use]
-pub fn heard(recording: &Path) -> Vec<(u32, Duration)> {
+pub fn detect_tones(recording: &Path) -> Vec<(u32, Duration)> {
     let output = Command::new("ffmpeg")
         .args(["-v", "error", "-nostdin", "-i"])
         .arg(recording)
@@ -66,17 +66,17 @@ pub fn heard(recording: &Path) -> Vec<(u32, Duration)> {
         .output()
         .expect("ffmpeg runs");
     let samples: Vec<i16> = output.stdout.chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
-    let mut heard: Vec<(u32, Duration)> = Vec::new();
-    for piece in samples.chunks_exact(PIECE) {
-        let (hz, length) = (tone(piece), Duration::from_millis(100));
-        match heard.last_mut() {
+    let mut tones: Vec<(u32, Duration)> = Vec::new();
+    for window in samples.chunks_exact(WINDOW) {
+        let (hz, length) = (tone(window), Duration::from_millis(100));
+        match tones.last_mut() {
             Some((last, time)) if *last == hz => *time += length,
-            _ => heard.push((hz, length)),
+            _ => tones.push((hz, length)),
         }
     }
     // Drop very short tones: a window that spans a transition contains both frequencies.
     let mut clear: Vec<(u32, Duration)> = Vec::new();
-    for (hz, time) in heard.into_iter().filter(|(hz, time)| *hz == 0 || *time > Duration::from_millis(200)) {
+    for (hz, time) in tones.into_iter().filter(|(hz, time)| *hz == 0 || *time > Duration::from_millis(200)) {
         match clear.last_mut() {
             Some((last, before)) if *last == hz => *before += time,
             _ => clear.push((hz, time)),
@@ -85,13 +85,13 @@ pub fn heard(recording: &Path) -> Vec<(u32, Duration)> {
     clear
 }
 
-fn tone(piece: &[i16]) -> u32 {
-    if piece.iter().all(|sample| sample.unsigned_abs() < QUIET) {
+fn tone(window: &[i16]) -> u32 {
+    if window.iter().all(|sample| sample.unsigned_abs() < QUIET) {
         return 0;
     }
-    let crossings = piece.windows(2).filter(|pair| (pair[0] < 0) != (pair[1] < 0)).count();
+    let crossings = window.windows(2).filter(|pair| (pair[0] < 0) != (pair[1] < 0)).count();
     // A period has two zero crossings. Return at least 100 Hz, because 0 means silence.
-    let hz = crossings * RATE_HZ / PIECE / 2;
+    let hz = crossings * RATE_HZ / WINDOW / 2;
     u32::try_from((hz + 50) / 100 * 100).unwrap_or(u32::MAX).max(100)
 }
 
@@ -100,15 +100,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tone_is_told_from_another_and_from_silence() {
+    fn tones_and_silence_are_distinguished() {
         #[allow(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "samples of a sine")]
         let sine = |hz: f64| -> Vec<i16> {
             let at = |n: usize| (n as f64 * hz * std::f64::consts::TAU / RATE_HZ as f64).sin() * 4_000.0;
-            (0..PIECE).map(|n| at(n) as i16).collect()
+            (0..WINDOW).map(|n| at(n) as i16).collect()
         };
         assert_eq!([400.0, 800.0, 1_200.0].map(|hz| tone(&sine(hz))), [400, 800, 1_200]);
-        assert_eq!(tone(&[3; PIECE]), 0);
+        assert_eq!(tone(&[3; WINDOW]), 0);
     }
 }
-
-//~ PIECE>WINDOW piece>window heard#0>detect_tones heard#1>tones a_tone_is_told_from_another_and_from_silence>tones_and_silence_are_distinguished

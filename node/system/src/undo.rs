@@ -1,8 +1,7 @@
 //! Cleaning up after a test, however it ends.
 //!
 //! A test that times out is killed without running destructors. Its nodes and encoders would keep running and make
-//! later
-//! tests time out too.
+//! later tests time out too.
 
 use std::{
     ffi::OsStr,

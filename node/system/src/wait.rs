@@ -15,14 +15,12 @@ const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_m
 pub fn wait_until<T>(what: &str, limit: Duration, mut probe: impl FnMut() -> Option<T>) -> (T, Duration) {
     let start = Instant::now();
     loop {
-        let looked = Instant::now();
+        let poll_start = Instant::now();
         if let Some(found) = probe() {
             return (found, start.elapsed());
         }
         assert!(start.elapsed() < limit, "timed out after {limit:?} waiting for: {what}");
         // Most probes start a program. Back off on a slow machine, so that they do not starve the node of CPU.
-        std::thread::sleep((3 * looked.elapsed()).clamp(PAUSE.0, PAUSE.1));
+        std::thread::sleep((3 * poll_start.elapsed()).clamp(PAUSE.0, PAUSE.1));
     }
 }
-
-//~ looked>poll_start

@@ -14,7 +14,7 @@ use crate::{
 /// The interval between puts.
 const EVERY_MS: &str = "20";
 /// The timeout of a put. A put that timed out may or may not have been applied.
-const LIMIT_MS: &str = "250";
+const TIMEOUT_MS: &str = "250";
 const LOG: &str = "steady-writer.log";
 
 /// `steady-writer` on the client host.
@@ -30,7 +30,7 @@ impl Writer {
     pub fn start(testbed: &Testbed, hosts: &[Host]) -> Self {
         let binary = program("steady-writer").display().to_string();
         let endpoints: Vec<_> = hosts.iter().map(|host| format!("http://{}:2379", host.ip())).collect();
-        let mut line = vec![binary.as_str(), EVERY_MS, LIMIT_MS];
+        let mut line = vec![binary.as_str(), EVERY_MS, TIMEOUT_MS];
         line.extend(endpoints.iter().map(String::as_str));
         let log = testbed.folder("logs").join(LOG);
         let writer = Self { job: testbed.spawn(Host::Client, LOG, &line), log };
@@ -84,5 +84,3 @@ impl Writer {
         self.acknowledged()
     }
 }
-
-//~ LIMIT_MS>TIMEOUT_MS

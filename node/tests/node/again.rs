@@ -15,10 +15,10 @@ use std::{
 use crate::support::free_addr;
 
 /// Long enough for all nodes to become healthy on a busy machine.
-const LIMIT: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + LIMIT;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = check() {
             return found;
@@ -32,7 +32,7 @@ fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
 struct Machine {
     name: String,
     dir: PathBuf,
-    front: SocketAddr,
+    http: SocketAddr,
     dns: SocketAddr,
     clients: SocketAddr,
     peers: SocketAddr,
@@ -43,8 +43,8 @@ impl Machine {
     fn new(dir: &tempfile::TempDir, name: &str) -> Self {
         let dir = dir.path().join(name);
         fs::create_dir(&dir).expect("a folder is made");
-        let [front, dns, clients, peers] = [(); 4].map(|()| free_addr());
-        Self { name: name.into(), dir, front, dns, clients, peers, list: String::new() }
+        let [http, dns, clients, peers] = [(); 4].map(|()| free_addr());
+        Self { name: name.into(), dir, http, dns, clients, peers, list: String::new() }
     }
 
     fn start(&self, verb: &str) -> Child {
@@ -61,7 +61,7 @@ impl Machine {
             "127.0.0.1",
         ]);
         program.args(["--domain", "radio.test"]);
-        program.arg(format!("--http-listen={}", self.front)).arg(format!("--dns-listen={}", self.dns));
+        program.arg(format!("--http-listen={}", self.http)).arg(format!("--dns-listen={}", self.dns));
         program.arg(format!("--listen-client-urls=http://{}", self.clients));
         program.arg(format!("--listen-peer-urls=http://{}", self.peers));
         program.arg(format!("--initial-advertise-peer-urls=http://{}", self.peers));
@@ -88,8 +88,8 @@ impl Machine {
     }
 
     fn get(&self, path: &str) -> Option<String> {
-        let mut stream = TcpStream::connect_timeout(&self.front, LIMIT).ok()?;
-        stream.set_read_timeout(Some(LIMIT)).ok()?;
+        let mut stream = TcpStream::connect_timeout(&self.http, TIMEOUT).ok()?;
+        stream.set_read_timeout(Some(TIMEOUT)).ok()?;
         stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").as_bytes()).ok()?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer).ok()?;
@@ -104,7 +104,7 @@ impl Machine {
 }
 
 /// Sends `SIGTERM` without waiting.
-fn ask_to_end(child: &Child) {
+fn terminate(child: &Child) {
     assert!(Command::new("kill").arg(child.id().to_string()).status().expect("kill(1) runs").success());
 }
 
@@ -115,13 +115,13 @@ fn kill(mut child: Child) {
 
 /// Regression test: the exiting node removed its successor's socket, so radioctl reported that no node was running.
 #[test]
-fn a_node_that_is_started_while_its_predecessor_ends_waits_for_it_and_has_its_own_socket() {
+fn new_process_waits_for_its_predecessor_and_keeps_its_socket() {
     let dir = tempfile::tempdir().unwrap();
     let machine = Machine::new(&dir, "one");
     let mut old = machine.start("init");
     machine.wait_healthy();
     for _ in 0..3 {
-        ask_to_end(&old);
+        terminate(&old);
         let new = machine.start("run");
         assert!(wait("the old one has ended", || old.try_wait().unwrap()).success());
         machine.wait_healthy();
@@ -133,10 +133,10 @@ fn a_node_that_is_started_while_its_predecessor_ends_waits_for_it_and_has_its_ow
 
 /// Regression test: the node created the cluster before it failed, so the next `init` reported an existing cluster.
 #[test]
-fn a_port_that_is_taken_is_named_with_its_program_before_anything_is_made() {
+fn port_in_use_is_reported_with_its_owner_before_anything_is_created() {
     let dir = tempfile::tempdir().unwrap();
     let machine = Machine::new(&dir, "one");
-    for port in [machine.front, machine.clients, machine.peers] {
+    for port in [machine.http, machine.clients, machine.peers] {
         let taken = TcpListener::bind(port).unwrap();
         let mut failed = machine.start("init");
         assert!(!wait("it ends", || failed.try_wait().unwrap()).success());
@@ -156,7 +156,7 @@ fn a_port_that_is_taken_is_named_with_its_program_before_anything_is_made() {
 
 /// Regression test: one node created a cluster and waited for the others, while they waited to be admitted to it.
 #[test]
-fn a_list_that_is_stopped_emptied_and_founded_anew_one_by_one_is_one_cluster_each_time() {
+fn static_cluster_can_be_wiped_and_recreated_node_by_node() {
     let rounds = std::env::var("AUTORADIO_ROUNDS").map_or(2, |rounds| rounds.parse().unwrap());
     let dir = tempfile::tempdir().unwrap();
     let mut machines = ["one", "two", "three"].map(|name| Machine::new(&dir, name));
@@ -171,7 +171,7 @@ fn a_list_that_is_stopped_emptied_and_founded_anew_one_by_one_is_one_cluster_eac
             if round % 2 == 0 {
                 child.kill().unwrap()
             } else {
-                ask_to_end(child)
+                terminate(child)
             }
             child.wait().unwrap();
             fs::remove_dir_all(machine.dir.join("data")).unwrap();
@@ -182,5 +182,3 @@ fn a_list_that_is_stopped_emptied_and_founded_anew_one_by_one_is_one_cluster_eac
     }
     children.into_iter().for_each(kill);
 }
-
-//~ LIMIT>TIMEOUT ask_to_end>terminate front>http a_node_that_is_started_while_its_predecessor_ends_waits_for_it_and_has_its_own_socket>new_process_waits_for_its_predecessor_and_keeps_its_socket a_port_that_is_taken_is_named_with_its_program_before_anything_is_made>port_in_use_is_reported_with_its_owner_before_anything_is_created a_list_that_is_stopped_emptied_and_founded_anew_one_by_one_is_one_cluster_each_time>static_cluster_can_be_wiped_and_recreated_node_by_node

@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::support::{config, eventually, get, put};
 
 /// Sends one request to a node's client port. Returns the status and the body.
-async fn ask(config: &Config, method: &str, path: &str, body: &str) -> (u16, String) {
+async fn http_request(config: &Config, method: &str, path: &str, body: &str) -> (u16, String) {
     let mut stream = tokio::net::TcpStream::connect(config.client_listen[0]).await.expect("the node listens");
     let kind = if body.is_empty() { "" } else { "Content-Type: application/json\r\n" };
     let head = format!("{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{kind}");
@@ -33,7 +33,7 @@ async fn first(dir: &Path) -> (Config, Node) {
     let node = Node::start(config.clone()).await.expect("the node starts");
     eventually("it can be written to", async || node.context().raft.barrier().await.ok()).await;
     eventually("it has started", async || {
-        let (_, members) = ask(&config, "GET", "/v2/members", "").await;
+        let (_, members) = http_request(&config, "GET", "/v2/members", "").await;
         members.contains(r#""name":"node1""#).then_some(())
     })
     .await;
@@ -43,10 +43,10 @@ async fn first(dir: &Path) -> (Config, Node) {
 /// Does what `etcdctl member add` does. Returns the new id, and the member list as etcdctl 2 prints it.
 async fn add(at: &Config, new: &Config) -> (String, Vec<(String, String)>) {
     let body = format!(r#"{{"peerURLs":["{}"]}}"#, new.peer_urls[0]);
-    let (code, member) = ask(at, "POST", "/v2/members", &body).await;
+    let (code, member) = http_request(at, "POST", "/v2/members", &body).await;
     assert_eq!(code, 201, "{member}");
     let id = field(&serde_json::from_str(&member).expect("a member is JSON"), "id");
-    let (_, members) = ask(at, "GET", "/v2/members", "").await;
+    let (_, members) = http_request(at, "GET", "/v2/members", "").await;
     let members: serde_json::Value = serde_json::from_str(&members).expect("a list is JSON");
     let entry = |member: &serde_json::Value| {
         let name = if field(member, "id") == id { new.name.clone() } else { field(member, "name") };
@@ -91,13 +91,13 @@ async fn members_are_added_at_once_and_join_with_their_lists_and_ids() {
         assert_eq!(get(node.context(), "before").as_deref(), Some("1"));
     }
     eventually("all are listed by name", async || {
-        let (_, members) = ask(&two, "GET", "/v2/members", "").await;
+        let (_, members) = http_request(&two, "GET", "/v2/members", "").await;
         ["node1", "host2", "host3"].iter().all(|name| members.contains(&format!(r#""name":"{name}""#))).then_some(())
     })
     .await;
-    let (code, leader) = ask(&two, "GET", "/v2/members/leader", "").await;
+    let (code, leader) = http_request(&two, "GET", "/v2/members/leader", "").await;
     assert!(code == 200 && leader.contains("node1"), "{leader}");
-    let (code, _) = ask(&two, "DELETE", &format!("/v2/members/{id3}"), "").await;
+    let (code, _) = http_request(&two, "DELETE", &format!("/v2/members/{id3}"), "").await;
     assert_eq!(code, 204);
     for node in [node3, node2, node1] {
         node.stop().await;
@@ -105,41 +105,44 @@ async fn members_are_added_at_once_and_join_with_their_lists_and_ids() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn refusals_are_etcds() {
+async fn v2_errors_match_etcd() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node) = first(dir.path()).await;
     let two = config(dir.path(), "host2");
     let id = add(&one, &two).await.0;
     let body = format!(r#"{{"peerURLs":["{}"]}}"#, two.peer_urls[0]);
     let conflict = (409, r#"{"message":"membership: peerURL exists"}"#.to_owned());
-    assert_eq!(ask(&one, "POST", "/v2/members", &body).await, conflict);
+    assert_eq!(http_request(&one, "POST", "/v2/members", &body).await, conflict);
     let taken = format!(r#"{{"peerURLs":["{}"]}}"#, one.peer_urls[0]);
-    assert_eq!(ask(&one, "PUT", &format!("/v2/members/{id}"), &taken).await, conflict);
+    assert_eq!(http_request(&one, "PUT", &format!("/v2/members/{id}"), &taken).await, conflict);
     let moved = r#"{"peerURLs":["http://127.0.0.1:1"]}"#;
-    assert_eq!(ask(&one, "PUT", &format!("/v2/members/{id}"), moved).await, (204, String::new()));
+    assert_eq!(http_request(&one, "PUT", &format!("/v2/members/{id}"), moved).await, (204, String::new()));
     let unknown = (404, r#"{"message":"No such member: 1234"}"#.to_owned());
-    assert_eq!(ask(&one, "PUT", "/v2/members/1234", &body).await, unknown);
-    assert_eq!(ask(&one, "DELETE", "/v2/members/1234", "").await, unknown);
-    assert_eq!(ask(&one, "DELETE", &format!("/v2/members/{id}"), "").await, (204, String::new()));
+    assert_eq!(http_request(&one, "PUT", "/v2/members/1234", &body).await, unknown);
+    assert_eq!(http_request(&one, "DELETE", "/v2/members/1234", "").await, unknown);
+    assert_eq!(http_request(&one, "DELETE", &format!("/v2/members/{id}"), "").await, (204, String::new()));
     let gone = (410, format!(r#"{{"message":"Member permanently removed: {id}"}}"#));
-    assert_eq!(ask(&one, "DELETE", &format!("/v2/members/{id}"), "").await, gone);
+    assert_eq!(http_request(&one, "DELETE", &format!("/v2/members/{id}"), "").await, gone);
     let kind = (415, r#"{"message":"Bad Content-Type , accept application/json"}"#.to_owned());
-    assert_eq!(ask(&one, "POST", "/v2/members", "").await, kind);
-    assert_eq!(ask(&one, "POST", "/v2/members", "{}").await, (400, r#"{"message":"no valid URLs given"}"#.to_owned()));
-    assert_eq!(ask(&one, "DELETE", "/v2/members", "").await.0, 405);
+    assert_eq!(http_request(&one, "POST", "/v2/members", "").await, kind);
+    assert_eq!(
+        http_request(&one, "POST", "/v2/members", "{}").await,
+        (400, r#"{"message":"no valid URLs given"}"#.to_owned())
+    );
+    assert_eq!(http_request(&one, "DELETE", "/v2/members", "").await.0, 405);
     for (path, part) in
         [("self", r#""state":"StateLeader""#), ("store", r#""watchers":0"#), ("leader", r#""followers":{}"#)]
     {
-        let (code, stats) = ask(&one, "GET", &format!("/v2/stats/{path}"), "").await;
+        let (code, stats) = http_request(&one, "GET", &format!("/v2/stats/{path}"), "").await;
         assert!(code == 200 && stats.contains(part), "{stats}");
-        assert_eq!(ask(&one, "POST", &format!("/v2/stats/{path}"), "").await.0, 405);
+        assert_eq!(http_request(&one, "POST", &format!("/v2/stats/{path}"), "").await.0, 405);
     }
-    assert_eq!(ask(&one, "GET", "/v2/keys/", "").await.0, 404);
+    assert_eq!(http_request(&one, "GET", "/v2/keys/", "").await.0, 404);
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_not_added_or_has_run_before_is_not_let_in() {
+async fn unknown_or_already_bootstrapped_member_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node1) = first(dir.path()).await;
     let mut two = config(dir.path(), "host2");
@@ -167,18 +170,18 @@ async fn a_node_that_was_not_added_or_has_run_before_is_not_let_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_list_of_one_that_is_to_exist_has_nobody_to_ask() {
+async fn existing_state_without_other_members_fails() {
     let dir = tempfile::tempdir().unwrap();
     let mut one = config(dir.path(), "node1");
     one.initial_cluster = vec![("node1".into(), one.peer_urls[0].clone())];
     one.initial_cluster_state = ClusterState::Existing;
     let nobody = Node::start(one).await.err().unwrap();
-    assert!(matches!(nobody, StartError::NobodyAnswered { .. }), "{nobody}");
+    assert!(matches!(nobody, StartError::JoinTimedOut { .. }), "{nobody}");
     assert!(nobody.to_string().starts_with("cannot fetch cluster info from peer urls"), "{nobody}");
 }
 
 #[test]
-fn the_program_reads_the_files_and_the_environment_beats_them() {
+fn environment_overrides_the_environment_files() {
     let dir = tempfile::tempdir().unwrap();
     let (ours, etcds) = (dir.path().join("autoradio"), dir.path().join("etcd"));
     std::fs::write(&ours, "# ours\nAUTORADIO_HOLD=\"soon\"\n").unwrap();
@@ -198,5 +201,3 @@ fn the_program_reads_the_files_and_the_environment_beats_them() {
     assert!(run(None).contains("--hold \"soon\""));
     assert!(run(Some("later")).contains("--hold \"later\""));
 }
-
-//~ ask>http_request refusals_are_etcds>v2_errors_match_etcd a_node_that_was_not_added_or_has_run_before_is_not_let_in>unknown_or_already_bootstrapped_member_is_rejected a_list_of_one_that_is_to_exist_has_nobody_to_ask>existing_state_without_other_members_fails the_program_reads_the_files_and_the_environment_beats_them>environment_overrides_the_environment_files

@@ -2,25 +2,26 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::trust::{CERTIFICATE_LIFE, Credentials, JoinToken, Keyring, now_ms};
+use autoradio_cluster::trust::{CERTIFICATE_LIFETIME, Credentials, JoinToken, Keyring, now_ms};
 use autoradio_machine::{Command, TrustCommand};
 use autoradio_node::{config::Config, context::Context, daemon::Node};
 
 use crate::{
     support::{eventually, get, put},
-    trust::{MINUTE_MS, first, join, refusal, secure, token, votes},
+    trust::{MINUTE_MS, first, join, refusal, secure, token, wait_for_voters},
 };
 
 const DAY_S: u64 = 24 * 3_600;
 
 /// The credentials that a node would be issued at the time `now_s`.
-fn made_at(keyring: &Keyring, now_s: u64) -> Credentials {
+fn issued_at(keyring: &Keyring, now_s: u64) -> Credentials {
     let (key, authority) = (
         rcgen::KeyPair::generate().expect("the test can be set up"),
         keyring.authority().expect("a voter has the CA's key"),
     );
-    let issued =
-        authority.issue(keyring.name(), key.public_key_raw(), now_s, CERTIFICATE_LIFE).expect("the test can be set up");
+    let issued = authority
+        .issue(keyring.name(), key.public_key_raw(), now_s, CERTIFICATE_LIFETIME)
+        .expect("the test can be set up");
     Credentials::new(&key, issued, authority.certificate().clone()).expect("the test can be set up")
 }
 
@@ -28,25 +29,25 @@ async fn two(dir: &std::path::Path) -> (Config, Node, Config, Node) {
     let (one, node0) = first(dir).await;
     let two = secure(dir, "n1");
     let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.expect("the test can be set up");
-    votes(&node1, 2).await;
+    wait_for_voters(&node1, 2).await;
     eventually("it has the CA's key", async || node1.context().peers.keyring().authority()).await;
     (one, node0, two, node1)
 }
 
 fn is_valid_now(context: &Context) -> bool {
     let credentials = context.peers.keyring().credentials().expect("it has a certificate");
-    credentials.validity().holds(now_ms() / 1_000)
+    credentials.validity().contains_time(now_ms() / 1_000)
 }
 
 /// Regression test: a node started with its clock 80 days ahead, and all other nodes rejected its certificate for
 /// months.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_of_the_future_is_taken_by_the_others_and_replaced_at_once() {
+async fn future_certificate_is_accepted_and_replaced_at_once() {
     let dir = tempfile::tempdir().unwrap();
     let (_, node0, config, node1) = two(dir.path()).await;
-    let ahead = made_at(node1.context().peers.keyring(), now_ms() / 1_000 + 80 * DAY_S);
+    let ahead = issued_at(node1.context().peers.keyring(), now_ms() / 1_000 + 80 * DAY_S);
     node1.stop().await;
-    Keyring::found(&config.data_dir, &ahead, None).unwrap();
+    Keyring::initialise(&config.data_dir, &ahead, None).unwrap();
     let node1 = Node::start(config).await.unwrap();
     put(node1.context(), "with the others", "1").await;
     eventually("it has one of today", async || is_valid_now(node1.context()).then_some(())).await;
@@ -56,15 +57,15 @@ async fn a_certificate_of_the_future_is_taken_by_the_others_and_replaced_at_once
 
 /// All certificates have expired, so the nodes cannot compare their clocks over normal connections.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_was_off_until_all_certificates_had_ended_comes_back() {
+async fn cluster_recovers_after_all_certificates_expired() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node0, two, node1) = two(dir.path()).await;
     put(node0.context(), "before", "1").await;
     for (node, config) in [(node0, &one), (node1, &two)] {
         let keyring = node.context().peers.keyring().clone();
         node.stop().await;
-        let ended = made_at(&keyring, now_ms() / 1_000 - 200 * DAY_S);
-        Keyring::found(&config.data_dir, &ended, keyring.authority().as_deref()).unwrap();
+        let ended = issued_at(&keyring, now_ms() / 1_000 - 200 * DAY_S);
+        Keyring::initialise(&config.data_dir, &ended, keyring.authority().as_deref()).unwrap();
     }
     let (node0, node1) = (Node::start(one).await.unwrap(), Node::start(two).await.unwrap());
     for node in [&node0, &node1] {
@@ -77,7 +78,7 @@ async fn a_cluster_that_was_off_until_all_certificates_had_ended_comes_back() {
 
 /// A one-hour token from a clock that was ahead would otherwise stay valid for as long as the clock's error.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_of_the_future_lets_nobody_in() {
+async fn token_from_the_future_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node) = first(dir.path()).await;
     let token = JoinToken::create(node.context().peers.keyring().credentials().unwrap().ca()).unwrap();
@@ -94,5 +95,3 @@ async fn a_token_of_the_future_lets_nobody_in() {
     assert!(text.contains("in the future") && text.contains("radioctl token create"), "{text}");
     node.stop().await;
 }
-
-//~ made_at>issued_at a_certificate_of_the_future_is_taken_by_the_others_and_replaced_at_once>future_certificate_is_accepted_and_replaced_at_once a_cluster_that_was_off_until_all_certificates_had_ended_comes_back>cluster_recovers_after_all_certificates_expired a_token_of_the_future_lets_nobody_in>token_from_the_future_is_rejected

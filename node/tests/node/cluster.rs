@@ -10,7 +10,7 @@ use autoradio_store::Identity;
 use crate::support::{Cluster, eventually, get, put};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_one_comes_back_with_all_it_had() {
+async fn single_node_keeps_its_data_across_a_restart() {
     let mut cluster = Cluster::start(1).await;
     put(cluster.context(0), "a", "1").await;
     let identity = cluster.context(0).raft.node_id();
@@ -45,7 +45,7 @@ async fn writes_and_reads_work_on_any_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn when_the_leader_stops_writes_go_on_and_it_catches_up_later() {
+async fn writes_continue_without_the_leader_and_it_catches_up() {
     let mut cluster = Cluster::start(3).await;
     let (first, follower) = (cluster.leader().await, cluster.follower().await);
     cluster.stop(first).await;
@@ -59,7 +59,7 @@ async fn when_the_leader_stops_writes_go_on_and_it_catches_up_later() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_majority_changes_are_refused_and_reads_of_the_view_go_on() {
+async fn minority_rejects_changes_and_still_serves_its_view() {
     let mut cluster = Cluster::start(3).await;
     let last = cluster.follower().await;
     for index in (0..3).filter(|index| *index != last) {
@@ -83,7 +83,7 @@ async fn a_leader_that_lost_its_majority_refuses_changes_and_does_not_fill_its_l
         cluster.stop(index).await;
     }
     let raft = &cluster.context(leader).raft;
-    eventually("it knows", async || (!raft.leads()).then_some(())).await;
+    eventually("it knows", async || (!raft.is_leader()).then_some(())).await;
     let last = raft.status().last_log_index;
     let change = autoradio_machine::PutRequest { key: "k".into(), ..Default::default() };
     for _ in 0..2 {
@@ -97,7 +97,7 @@ async fn a_leader_that_lost_its_majority_refuses_changes_and_does_not_fill_its_l
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_comes_back_with_another_address_tells_the_others_itself() {
+async fn node_publishes_its_new_address_after_a_restart() {
     let mut cluster = Cluster::start(3).await;
     let moved = cluster.follower().await;
     cluster.stop(moved).await;
@@ -111,15 +111,15 @@ async fn a_node_that_comes_back_with_another_address_tells_the_others_itself() {
     eventually("it has caught up", async || get(context, "meanwhile")).await;
     for context in cluster.running() {
         let me = cluster.context(moved).raft.node_id();
-        let told = || context.raft.status().addresses.get(&me) == Some(&url);
-        eventually("the consensus calls it there", async || told().then_some(())).await;
+        let is_updated = || context.raft.status().addresses.get(&me) == Some(&url);
+        eventually("the consensus calls it there", async || is_updated().then_some(())).await;
         assert_eq!(context.raft.catalog().members[&me].peer_urls, [url.as_str()]);
     }
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_holds_its_lease_and_lets_go_of_it_when_it_stops() {
+async fn node_holds_a_lease_and_revokes_it_on_shutdown() {
     let mut cluster = Cluster::start(3).await;
     let follower = cluster.follower().await;
     let context = cluster.context(follower);
@@ -136,7 +136,7 @@ async fn a_node_holds_its_lease_and_lets_go_of_it_when_it_stops() {
 /// them.
 /// All sources then had to claim their mounts again.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_keeps_its_lease_while_nobody_leads() {
+async fn node_keeps_its_lease_while_there_is_no_leader() {
     let mut cluster = Cluster::start(2).await;
     let lease = eventually("it has a lease", async || cluster.context(0).raft.node_lease()).await;
     let mut leases = cluster.context(0).raft.watch_node_lease();
@@ -147,20 +147,20 @@ async fn a_node_keeps_its_lease_while_nobody_leads() {
     assert!(lost.is_err() && cluster.context(0).raft.barrier().await.is_err());
     cluster.restart(1).await;
     cluster.leader().await;
-    assert_eq!(cluster.context(0).raft.keep_lease_anywhere(lease).await.expect("somebody leads"), 10);
+    assert_eq!(cluster.context(0).raft.renew_lease_via_leader(lease).await.expect("somebody leads"), 10);
     assert!(!leases.has_changed().expect("the node runs"));
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lease_that_nobody_keeps_is_revoked_by_the_leader() {
+async fn leader_revokes_an_expired_lease() {
     let cluster = Cluster::start(1).await;
     let raft = &cluster.context(0).raft;
     let granted = raft.propose(Command::LeaseGrant { id: 0, ttl_s: 2 }).await.expect("granted");
     let Response::Lease { id, .. } = granted.response else { panic!("{granted:?}") };
-    assert_eq!(raft.keep_lease(id).await.expect("this node leads"), 2);
+    assert_eq!(raft.renew_lease(id).await.expect("this node leads"), 2);
     eventually("it is revoked", async || raft.read(|m| m.lease_keys(id).is_none()).then_some(())).await;
-    assert_eq!(raft.keep_lease(id).await.expect("this node leads"), 0);
+    assert_eq!(raft.renew_lease(id).await.expect("this node leads"), 0);
     cluster.shutdown().await;
 }
 
@@ -182,7 +182,7 @@ async fn a_call_for_another_cluster_or_node_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_nodes_hear_each_other() {
+async fn all_nodes_receive_each_others_load_reports() {
     let cluster = Cluster::start(3).await;
     for context in cluster.running() {
         let view = context.view.now();
@@ -196,7 +196,7 @@ async fn all_nodes_hear_each_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_stopped_hands_over_and_writes_hardly_wait() {
+async fn leader_hands_over_on_shutdown() {
     let mut cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
     let old = cluster.context(leader).raft.node_id();
@@ -223,15 +223,15 @@ async fn a_leader_that_is_stopped_hands_over_and_writes_hardly_wait() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn urgent_calls_go_over_a_line_which_is_opened_again_and_refusals_say_who_leads() {
+async fn urgent_stream_reconnects_and_errors_name_the_leader() {
     let mut cluster = Cluster::start(3).await;
     let (leader, asking) = (cluster.leader().await, cluster.follower().await);
     let asked = (0..3).find(|index| ![leader, asking].contains(index)).expect("there are three");
     let (leader_id, asked_id) = (cluster.context(leader).raft.node_id(), cluster.context(asked).raft.node_id());
     for round in 0..2 {
         let peers = &cluster.context(asking).peers;
-        let node = || peers.urgent(asked_id).expect("it is a member");
-        eventually("there is a line", async || node().has_line().then_some(())).await;
+        let node = || peers.control_client(asked_id).expect("it is a member");
+        eventually("there is a line", async || node().has_call_stream().then_some(())).await;
         put(cluster.context(asking), "key", &round.to_string()).await;
         eventually("a refusal that says who leads", async || {
             let status = node().read_index(ReadIndexRequest { timeout_ms: 1_000 }).await.expect_err("it does not lead");
@@ -241,13 +241,11 @@ async fn urgent_calls_go_over_a_line_which_is_opened_again_and_refusals_say_who_
         if round == 0 {
             cluster.stop(asked).await;
             let peers = &cluster.context(asking).peers;
-            let node = || peers.urgent(asked_id).expect("it is a member");
-            eventually("it has ended", async || (!node().has_line()).then_some(())).await;
+            let node = || peers.control_client(asked_id).expect("it is a member");
+            eventually("it has ended", async || (!node().has_call_stream()).then_some(())).await;
             put(cluster.context(asking), "key", "meanwhile").await;
             cluster.restart(asked).await;
         }
     }
     cluster.shutdown().await;
 }
-
-//~ told>is_updated a_cluster_of_one_comes_back_with_all_it_had>single_node_keeps_its_data_across_a_restart when_the_leader_stops_writes_go_on_and_it_catches_up_later>writes_continue_without_the_leader_and_it_catches_up without_a_majority_changes_are_refused_and_reads_of_the_view_go_on>minority_rejects_changes_and_still_serves_its_view a_node_that_comes_back_with_another_address_tells_the_others_itself>node_publishes_its_new_address_after_a_restart a_node_holds_its_lease_and_lets_go_of_it_when_it_stops>node_holds_a_lease_and_revokes_it_on_shutdown a_node_keeps_its_lease_while_nobody_leads>node_keeps_its_lease_while_there_is_no_leader a_lease_that_nobody_keeps_is_revoked_by_the_leader>leader_revokes_an_expired_lease all_nodes_hear_each_other>all_nodes_receive_each_others_load_reports a_leader_that_is_stopped_hands_over_and_writes_hardly_wait>leader_hands_over_on_shutdown urgent_calls_go_over_a_line_which_is_opened_again_and_refusals_say_who_leads>urgent_stream_reconnects_and_errors_name_the_leader

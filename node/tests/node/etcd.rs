@@ -30,7 +30,7 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Status, Streaming, transport::Channel};
 
-use crate::support::{Cluster, LIMIT};
+use crate::support::{Cluster, TIMEOUT};
 
 /// A connection to a node's client port.
 fn channel(cluster: &Cluster, index: usize) -> Channel {
@@ -66,18 +66,18 @@ fn range(key: &str, end: &str) -> RangeRequest {
 }
 
 /// The code and the message of an expected error. Clients identify etcd's errors by their message.
-fn seen<T: std::fmt::Debug>(result: Result<T, Status>) -> (Code, String) {
+fn error_of<T: std::fmt::Debug>(result: Result<T, Status>) -> (Code, String) {
     let status = result.expect_err("it is refused");
     (status.code(), status.message().to_owned())
 }
 
 /// A client's watch stream.
-struct Watching {
+struct WatchStream {
     requests: mpsc::Sender<WatchRequest>,
-    answers: Streaming<WatchResponse>,
+    responses: Streaming<WatchResponse>,
 }
 
-impl Watching {
+impl WatchStream {
     async fn open(cluster: &Cluster, index: usize) -> Self {
         Self::open_with(cluster, index, Request::new).await
     }
@@ -90,27 +90,27 @@ impl Watching {
     ) -> Self {
         let (requests, receiver) = mpsc::channel(16);
         let mut client = WatchClient::new(channel(cluster, index));
-        let answers =
+        let responses =
             client.watch(change(ReceiverStream::new(receiver))).await.expect("watches are served").into_inner();
-        Self { requests, answers }
+        Self { requests, responses }
     }
 
-    async fn ask(&self, union: RequestUnion) {
+    async fn send(&self, union: RequestUnion) {
         self.requests.send(WatchRequest { request_union: Some(union) }).await.expect("the stream lives");
     }
 
-    async fn ask_progress(&self) {
-        self.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await;
+    async fn request_progress(&self) {
+        self.send(RequestUnion::ProgressRequest(WatchProgressRequest {})).await;
     }
 
     async fn next(&mut self) -> WatchResponse {
-        let answer = timeout(LIMIT, self.answers.message()).await.expect("an answer comes in time");
+        let answer = timeout(TIMEOUT, self.responses.message()).await.expect("an answer comes in time");
         answer.expect("the stream does not break").expect("the stream does not end")
     }
 
     /// Creates a watch, and returns the confirmation.
     async fn create(&mut self, request: WatchCreateRequest) -> WatchResponse {
-        self.ask(RequestUnion::CreateRequest(request)).await;
+        self.send(RequestUnion::CreateRequest(request)).await;
         let answer = self.next().await;
         assert!(answer.created, "{answer:?}");
         answer
@@ -135,5 +135,3 @@ impl Watching {
 fn watch(key: &str, end: &str, start_revision: i64) -> WatchCreateRequest {
     WatchCreateRequest { key: bytes(key), range_end: bytes(end), start_revision, ..WatchCreateRequest::default() }
 }
-
-//~ seen>error_of Watching>WatchStream ask>send ask_progress>request_progress answers>responses

@@ -11,7 +11,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::support::{Cluster, LIMIT, eventually};
+use crate::support::{Cluster, TIMEOUT, eventually};
 
 mod cache;
 mod capacity;
@@ -31,7 +31,7 @@ mod status;
 mod untrusted;
 
 /// The `Authorization` header value for a mount's source.
-struct Mounted {
+struct MountLogin {
     login: String,
 }
 
@@ -39,20 +39,20 @@ async fn admin(context: &Context) -> AdminClient<tonic::transport::Channel> {
     AdminClient::connect(context.config.client_urls[0].clone()).await.expect("the client port answers")
 }
 
-async fn create(context: &Context, mount: &str, settings: MountSettings) -> Mounted {
+async fn create(context: &Context, mount: &str, settings: MountSettings) -> MountLogin {
     let request = CreateMountRequest { name: mount.into(), settings: Some(settings), ..Default::default() };
     let reply = admin(context).await.create_mount(request).await.expect("the mount is created").into_inner();
     let user = reply.mount.expect("the reply has the mount").username;
     let both = format!("{user}:{}", reply.password);
-    Mounted { login: format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(both)) }
+    MountLogin { login: format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(both)) }
 }
 
-fn front(context: &Context) -> SocketAddr {
+fn http_addr(context: &Context) -> SocketAddr {
     context.config.http_listen[0]
 }
 
 async fn send(context: &Context, request: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(front(context)).await.expect("the front answers");
+    let mut stream = TcpStream::connect(http_addr(context)).await.expect("the front answers");
     stream.write_all(request.as_bytes()).await.expect("the request is taken");
     stream
 }
@@ -60,7 +60,7 @@ async fn send(context: &Context, request: &str) -> TcpStream {
 /// Reads until the text ends in `end`.
 async fn read_to(stream: &mut TcpStream, end: &str) -> String {
     let mut read = Vec::new();
-    let whole = timeout(LIMIT, async {
+    let whole = timeout(TIMEOUT, async {
         while !read.ends_with(end.as_bytes()) {
             match stream.read_u8().await {
                 Ok(byte) => read.push(byte),
@@ -77,15 +77,15 @@ async fn head_of(stream: &mut TcpStream) -> String {
 }
 
 /// Sends a request and returns the whole response.
-async fn ask(context: &Context, request: &str) -> String {
+async fn round_trip(context: &Context, request: &str) -> String {
     let mut stream = send(context, request).await;
     let mut text = Vec::new();
-    timeout(LIMIT, stream.read_to_end(&mut text)).await.expect("an answer").expect("a whole one");
+    timeout(TIMEOUT, stream.read_to_end(&mut text)).await.expect("an answer").expect("a whole one");
     String::from_utf8_lossy(&text).into_owned()
 }
 
 /// Connects a source with an unknown content type, so that the node passes every byte through unchanged.
-async fn source(context: &Context, mounted: &Mounted, mount: &str, more: &str) -> TcpStream {
+async fn source(context: &Context, mounted: &MountLogin, mount: &str, more: &str) -> TcpStream {
     let request = format!(
         "PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: {}\r\nContent-Type: application/x-test\r\n{more}\r\n",
         mounted.login
@@ -101,13 +101,13 @@ fn mp3(mark: &str) -> Vec<u8> {
 }
 
 /// Sends a GET with the mount's login, and returns the whole response.
-async fn ask_as(context: &Context, mounted: &Mounted, target: &str) -> String {
-    ask(context, &format!("GET {target} HTTP/1.0\r\nAuthorization: {}\r\n\r\n", mounted.login)).await
+async fn get_as(context: &Context, mounted: &MountLogin, target: &str) -> String {
+    round_trip(context, &format!("GET {target} HTTP/1.0\r\nAuthorization: {}\r\n\r\n", mounted.login)).await
 }
 
 /// Waits until a page has this text.
-async fn page_says(context: &Context, mounted: &Mounted, target: &str, text: &str) {
-    let has = async || ask_as(context, mounted, target).await.contains(text).then_some(());
+async fn wait_for_page(context: &Context, mounted: &MountLogin, target: &str, text: &str) {
+    let has = async || get_as(context, mounted, target).await.contains(text).then_some(());
     eventually(&format!("{target} says {text}"), has).await;
 }
 
@@ -118,7 +118,7 @@ async fn listener(context: &Context, mount: &str, more: &str) -> (TcpStream, Str
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_source_on_one_node_is_heard_on_every_node() {
+async fn source_on_one_node_plays_on_every_node() {
     let cluster = Cluster::start(3).await;
     let mounted = create(cluster.context(2), "/live", MountSettings::default()).await;
     let mut sender = source(cluster.context(0), &mounted, "/live", "").await;
@@ -159,24 +159,24 @@ async fn each_refusal_has_its_status() {
         ("GET /status.json HTTP/1.1\r\nHost: a\r\n\r\n".to_owned(), "200"),
         ("\x16\x03\x01\x02\x00".to_owned(), "400"),
     ] {
-        let answer = ask(context, &request).await;
+        let answer = round_trip(context, &request).await;
         assert_eq!(answer.split(' ').nth(1), Some(status), "{request}\n{answer}");
     }
     eventually("the node has said that it is ready", async || {
-        let answer = ask(context, "GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n").await;
+        let answer = round_trip(context, "GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n").await;
         answer.starts_with("HTTP/1.1 200 ").then_some(())
     })
     .await;
-    let silent = ask(context, "GET /live HTTP/1.0\r\n\r\n").await;
+    let silent = round_trip(context, "GET /live HTTP/1.0\r\n\r\n").await;
     assert!(silent.contains("no source is sending"), "{silent}");
     let _sender = source(context, &mounted, "/live", "User-Agent: another\r\n").await;
-    let taken = ask(context, &put("/live", &mounted.login)).await;
+    let taken = round_trip(context, &put("/live", &mounted.login)).await;
     assert!(taken.starts_with("HTTP/1.0 403 Mountpoint in use\r\n"), "{taken}");
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn continue_and_chunks_are_undone() {
+async fn expect_continue_and_chunked_encoding_are_handled() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -195,7 +195,7 @@ async fn continue_and_chunks_are_undone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn listeners_are_held_until_the_source_returns_and_let_go_when_it_does_not() {
+async fn listeners_are_held_for_a_returning_source_and_then_disconnected() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let settings = MountSettings { hold_ms: Some(3_000), ..MountSettings::default() };
@@ -211,12 +211,12 @@ async fn listeners_are_held_until_the_source_returns_and_let_go_when_it_does_not
     assert_eq!(read_to(&mut stream, ";").await, "two;", "in the same connection");
     drop(sender);
     assert_eq!(read_to(&mut stream, "never").await, "", "let go after the hold");
-    assert!(ask(context, "GET /live HTTP/1.0\r\n\r\n").await.starts_with("HTTP/1.0 404 "));
+    assert!(round_trip(context, "GET /live HTTP/1.0\r\n\r\n").await.starts_with("HTTP/1.0 404 "));
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_title_set_at_any_node_is_heard_at_all() {
+async fn title_set_at_any_node_reaches_all_nodes() {
     let cluster = Cluster::start(3).await;
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
     let login = mounted.login.clone();
@@ -231,8 +231,8 @@ async fn a_title_set_at_any_node_is_heard_at_all() {
     let context = cluster.context(1);
     eventually("the origin is known", async || (!context.raft.catalog().origins.is_empty()).then_some(())).await;
     let set = "GET /admin/metadata?mode=updinfo&mount=/live&song=Nina%20Simone HTTP/1.0\r\n";
-    assert!(ask(context, &format!("{set}\r\n")).await.starts_with("HTTP/1.0 401 "));
-    let taken = ask(context, &format!("{set}Authorization: {login}\r\n\r\n")).await;
+    assert!(round_trip(context, &format!("{set}\r\n")).await.starts_with("HTTP/1.0 401 "));
+    let taken = round_trip(context, &format!("{set}Authorization: {login}\r\n\r\n")).await;
     assert!(taken.contains("Metadata update successful"), "{taken}");
     for index in 0..3 {
         let (mut stream, head) = listener(cluster.context(index), "/live", "Icy-MetaData: 1\r\n").await;
@@ -245,7 +245,7 @@ async fn a_title_set_at_any_node_is_heard_at_all() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_mount_lets_everybody_go() {
+async fn deleting_a_mount_disconnects_its_source_and_listeners() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -282,15 +282,15 @@ async fn a_playlist_names_the_nodes() {
     create(cluster.context(0), "/live.mp3", MountSettings::default()).await;
     let context = cluster.context(1);
     eventually("it has heard that all are well", async || {
-        let answer = ask(context, "GET /live.mp3.m3u HTTP/1.0\r\nHost: a\r\n\r\n").await;
-        cluster.running().all(|other| answer.contains(&front(other).to_string())).then_some(())
+        let answer = round_trip(context, "GET /live.mp3.m3u HTTP/1.0\r\nHost: a\r\n\r\n").await;
+        cluster.running().all(|other| answer.contains(&http_addr(other).to_string())).then_some(())
     })
     .await;
     for kind in ["m3u", "pls", "xspf"] {
-        let answer = ask(context, &format!("GET /live.mp3.{kind} HTTP/1.0\r\nHost: a\r\n\r\n")).await;
+        let answer = round_trip(context, &format!("GET /live.mp3.{kind} HTTP/1.0\r\nHost: a\r\n\r\n")).await;
         assert!(answer.starts_with("HTTP/1.0 200 OK\r\n"), "{answer}");
         for other in cluster.running() {
-            let url = format!("http://{}/live.mp3", front(other));
+            let url = format!("http://{}/live.mp3", http_addr(other));
             assert!(answer.contains(&url), "{url} in {answer}");
         }
     }
@@ -299,7 +299,7 @@ async fn a_playlist_names_the_nodes() {
 
 /// Regression test: ffmpeg declares every format as `audio/mpeg`. Such a source went on air, but no listener got audio.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_source_sends_counts_and_not_what_it_says() {
+async fn detected_format_overrides_the_declared_content_type() {
     let cluster = Cluster::start(2).await;
     let mounted = create(cluster.context(0), "/live.mp3", MountSettings::default()).await;
     let request = format!(
@@ -314,7 +314,8 @@ async fn what_a_source_sends_counts_and_not_what_it_says() {
     sender.write_all(&frame.repeat(200)).await.expect("it is taken");
     for context in cluster.running() {
         eventually("it is shown as it is", async || {
-            let json = timeout(LIMIT, ask(context, "GET /status.json HTTP/1.0\r\n\r\n")).await.expect("an answer");
+            let json =
+                timeout(TIMEOUT, round_trip(context, "GET /status.json HTTP/1.0\r\n\r\n")).await.expect("an answer");
             (json.contains("\"audio/aac\"") && json.contains("aac 44100 Hz stereo")).then_some(())
         })
         .await;
@@ -326,5 +327,3 @@ async fn what_a_source_sends_counts_and_not_what_it_says() {
     }
     cluster.shutdown().await;
 }
-
-//~ Mounted>MountLogin front#0>http_addr ask>round_trip ask_as>get_as page_says>wait_for_page a_source_on_one_node_is_heard_on_every_node>source_on_one_node_plays_on_every_node continue_and_chunks_are_undone>expect_continue_and_chunked_encoding_are_handled listeners_are_held_until_the_source_returns_and_let_go_when_it_does_not>listeners_are_held_for_a_returning_source_and_then_disconnected a_title_set_at_any_node_is_heard_at_all>title_set_at_any_node_reaches_all_nodes a_deleted_mount_lets_everybody_go>deleting_a_mount_disconnects_its_source_and_listeners what_a_source_sends_counts_and_not_what_it_says>detected_format_overrides_the_declared_content_type

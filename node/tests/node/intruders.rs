@@ -24,7 +24,7 @@ use tonic::{
 use crate::support::{config, eventually};
 
 /// Performs a TLS handshake without a client certificate.
-async fn shake_hands(at: &Config, token: &JoinToken) -> std::io::Result<TlsStream<TcpStream>> {
+async fn handshake(at: &Config, token: &JoinToken) -> std::io::Result<TlsStream<TcpStream>> {
     let verifier = JoinVerifier::new(token.ca_hash());
     let connector = tokio_rustls::TlsConnector::from(verifier.client_config());
     let stream = TcpStream::connect(at.peer_listen[0]).await?;
@@ -34,7 +34,7 @@ async fn shake_hands(at: &Config, token: &JoinToken) -> std::io::Result<TlsStrea
 
 /// Connects without a client certificate. Also returns the TLS exporter value, which only the two ends know.
 async fn connect(at: &Config, token: &JoinToken) -> (Channel, [u8; EXPORTER_BYTES]) {
-    let stream = shake_hands(at, token).await.expect("the node shows its CA's certificate");
+    let stream = handshake(at, token).await.expect("the node shows its CA's certificate");
     let exporter = stream.get_ref().1.export_keying_material([0; EXPORTER_BYTES], EXPORTER_LABEL, None);
     let exporter = exporter.expect("TLS 1.3 has exporters");
     let mut stream = Some(stream);
@@ -74,29 +74,29 @@ fn request(cluster_id: u64, token: &JoinToken, key: &rcgen::KeyPair, exporter: &
         public_key: public_key.to_vec().into(),
         key_proof: sign_key(key, &proof).expect("keys sign").into(),
         token: token.id(),
-        level: autoradio_machine::Level::KNOWN.number(),
+        level: autoradio_machine::Level::LATEST.number(),
         ..JoinRequest::default()
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_one_sent_is_of_no_use_to_another() {
+async fn join_request_cannot_be_replayed() {
     let dir = tempfile::tempdir().unwrap();
     let (config, node, token) = first(dir.path()).await;
     let cluster_id = node.context().raft.cluster_id();
     let key = rcgen::KeyPair::generate().unwrap();
     let (mine, exporter) = connect(&config, &token).await;
-    let heard = request(cluster_id, &token, &key, &exporter);
+    let captured = request(cluster_id, &token, &key, &exporter);
     // Replay the request on another connection, before and after the original succeeds.
     let (theirs, other) = connect(&config, &token).await;
     assert_ne!(exporter, other);
     let mut theirs = JoinClient::new(theirs);
-    let played = theirs.join(heard.clone()).await.unwrap_err();
+    let played = theirs.join(captured.clone()).await.unwrap_err();
     assert!(played.code() == Code::PermissionDenied && played.message().contains("another connection"), "{played}");
     assert_eq!(node.context().raft.catalog().members.len(), 1, "nobody was added");
-    let let_in = JoinClient::new(mine).join(heard.clone()).await.unwrap().into_inner();
+    let let_in = JoinClient::new(mine).join(captured.clone()).await.unwrap().into_inner();
     assert!(let_in.certificate.is_some());
-    assert_eq!(theirs.join(heard.clone()).await.unwrap_err().code(), Code::PermissionDenied);
+    assert_eq!(theirs.join(captured.clone()).await.unwrap_err().code(), Code::PermissionDenied);
     // Requests signed for their own connection with the used token: first with a new key, then with the first node's
     // public key.
     let thief = rcgen::KeyPair::generate().unwrap();
@@ -104,7 +104,7 @@ async fn what_one_sent_is_of_no_use_to_another() {
     assert!(again.message().contains("was used"), "{again}");
     let (last, exporter) = connect(&config, &token).await;
     let mut borrowed = request(cluster_id, &token, &thief, &exporter);
-    borrowed.public_key = heard.public_key.clone();
+    borrowed.public_key = captured.public_key.clone();
     assert_eq!(JoinClient::new(last).join(borrowed).await.unwrap_err().code(), Code::PermissionDenied);
     assert_eq!(node.context().raft.catalog().members.len(), 2);
     assert_ne!(key_hash(key.public_key_raw()), key_hash(thief.public_key_raw()));
@@ -112,7 +112,7 @@ async fn what_one_sent_is_of_no_use_to_another() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_certificate_nothing_but_joining_is_answered() {
+async fn only_join_is_served_without_a_certificate() {
     let dir = tempfile::tempdir().unwrap();
     let (config, node, token) = first(dir.path()).await;
     let context = node.context();
@@ -132,7 +132,7 @@ async fn without_a_certificate_nothing_but_joining_is_answered() {
     let bare = JoinRequest {
         name: "n1".into(),
         peer_urls,
-        level: autoradio_machine::Level::KNOWN.number(),
+        level: autoradio_machine::Level::LATEST.number(),
         ..JoinRequest::default()
     };
     let refused = JoinClient::new(channel).join(bare).await.unwrap_err();
@@ -141,7 +141,7 @@ async fn without_a_certificate_nothing_but_joining_is_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certificate() {
+async fn non_voter_gets_neither_the_ca_key_nor_another_nodes_certificate() {
     let dir = tempfile::tempdir().unwrap();
     let (config, node, token) = first(dir.path()).await;
     let context = node.context();
@@ -152,7 +152,7 @@ async fn a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certifi
     let reply = JoinClient::new(channel).join(request(cluster_id, &token, &key, &exporter)).await.unwrap().into_inner();
     let given = reply.certificate.expect("it has a certificate");
     let der = |bytes: &[u8]| rustls_pki_types::CertificateDer::from(bytes.to_vec());
-    let issued = autoradio_cluster::trust::Issued {
+    let issued = autoradio_cluster::trust::IssuedCertificate {
         certificate: der(&given.certificate),
         validity: autoradio_cluster::trust::Validity {
             not_before_s: given.not_before_s,
@@ -160,7 +160,7 @@ async fn a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certifi
         },
     };
     let credentials = autoradio_cluster::trust::Credentials::new(&key, issued, der(&given.ca)).unwrap();
-    autoradio_cluster::trust::Keyring::found(&dir.path().join("k"), &credentials, None).unwrap();
+    autoradio_cluster::trust::Keyring::initialise(&dir.path().join("k"), &credentials, None).unwrap();
     let me = Identity { cluster_id, node_id: reply.node_id };
     let keyring = autoradio_cluster::trust::Keyring::open(&dir.path().join("k"), &me).unwrap();
     let meant = autoradio_cluster::trust::PeerName { cluster_id, node_id };
@@ -200,26 +200,24 @@ async fn a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certifi
 
 /// Regression test: 1,022 connections without a certificate blocked port 2380 for the other nodes.
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_are_not_in_the_way_of_members() {
-    const PLACES: usize = 1_024;
+async fn unauthenticated_connections_do_not_block_members() {
+    const CONNECTIONS_MAX: usize = 1_024;
     let dir = tempfile::tempdir().unwrap();
     let (config, node, token) = first(dir.path()).await;
     let (mut shaking, mut strangers) = (tokio::task::JoinSet::new(), Vec::new());
-    for _ in 0..PLACES + 16 {
+    for _ in 0..CONNECTIONS_MAX + 16 {
         if shaking.len() >= 32 {
             strangers.push(shaking.join_next().await.expect("some are under way").expect("none panics"));
         }
         let (config, token) = (config.clone(), token.clone());
-        shaking.spawn(async move { shake_hands(&config, &token).await });
+        shaking.spawn(async move { handshake(&config, &token).await });
     }
     strangers.extend(shaking.join_all().await);
-    assert!(strangers.iter().filter(|stranger| stranger.is_ok()).count() > PLACES / 2);
+    assert!(strangers.iter().filter(|stranger| stranger.is_ok()).count() > CONNECTIONS_MAX / 2);
     let (channel, exporter) = connect(&config, &token).await;
     let key = rcgen::KeyPair::generate().unwrap();
     let request = request(node.context().raft.cluster_id(), &token, &key, &exporter);
-    let joined = tokio::time::timeout(crate::support::LIMIT, JoinClient::new(channel).join(request)).await;
+    let joined = tokio::time::timeout(crate::support::TIMEOUT, JoinClient::new(channel).join(request)).await;
     assert!(joined.expect("it is answered in time").unwrap().into_inner().certificate.is_some());
     node.stop().await;
 }
-
-//~ shake_hands>handshake heard>captured PLACES>CONNECTIONS_MAX what_one_sent_is_of_no_use_to_another>join_request_cannot_be_replayed without_a_certificate_nothing_but_joining_is_answered>only_join_is_served_without_a_certificate a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certificate>non_voter_gets_neither_the_ca_key_nor_another_nodes_certificate strangers_are_not_in_the_way_of_members>unauthenticated_connections_do_not_block_members

@@ -8,8 +8,8 @@ use crate::support::{Cluster, config, eventually, get, http_get, put};
 /// An unknown command would stop a node and its streams, and a rule that only some nodes know would make their states
 /// diverge.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so() {
-    let next = Level::KNOWN.next();
+async fn level_rises_with_the_last_member_and_older_nodes_are_refused() {
+    let next = Level::LATEST.next();
     let mut cluster = Cluster::start_with(3, |index, config| {
         if index > 0 {
             config.level = next;
@@ -32,7 +32,7 @@ async fn the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so() {
 
     // Downgrade one member to the previous version.
     cluster.stop(2).await;
-    cluster.configs[2].level = Level::KNOWN;
+    cluster.configs[2].level = Level::LATEST;
     cluster.restart(2).await;
     eventually("it says so to the others", async || {
         let (view, id) = (cluster.context(0).view.now(), cluster.context(2).raft.node_id());
@@ -44,5 +44,3 @@ async fn the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so() {
     assert!(http_get(&cluster, 2, "/metrics").await.contains("200 OK"), "it lives on");
     cluster.shutdown().await;
 }
-
-//~ the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so>level_rises_with_the_last_member_and_older_nodes_are_refused

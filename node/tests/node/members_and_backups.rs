@@ -12,7 +12,7 @@ use autoradio_proto::{
         BackupRequest, LeaveRequest, Piece, RecoverRequest, RemoveNodeRequest, RestoreReply, keep_client::KeepClient,
     },
 };
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use tonic::{Code, Status, transport::Channel};
 
 use crate::{
@@ -84,13 +84,13 @@ impl Daemons {
     }
 }
 
-fn kept_aside(data_dir: &Path, what: &str) -> usize {
+fn count_entries(data_dir: &Path, what: &str) -> usize {
     let entries = std::fs::read_dir(data_dir).expect("the folder is there");
     entries.flatten().filter(|entry| entry.file_name().to_string_lossy().starts_with(what)).count()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_removed_is_told_so_stops_and_can_join_anew() {
+async fn removed_node_stops_and_can_rejoin() {
     let all = Daemons::start(2).await;
     let old = all.context(1).raft.node_id();
     let own = all.keep(0).remove_node(RemoveNodeRequest { node: "n0".into() }).await.unwrap_err();
@@ -102,7 +102,7 @@ async fn a_node_that_is_removed_is_told_so_stops_and_can_join_anew() {
     all.stops(1).await;
     put(&all.context(0), "after", "1").await;
     eventually("its folder is put aside", async || {
-        (kept_aside(&all.configs[1].data_dir, "raft.removed-") == 1).then_some(())
+        (count_entries(&all.configs[1].data_dir, "raft.removed-") == 1).then_some(())
     })
     .await;
     // The same daemon rejoins with a new id.
@@ -115,7 +115,7 @@ async fn a_node_that_is_removed_is_told_so_stops_and_can_join_anew() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_removed_while_it_was_off_is_told_when_it_comes_back() {
+async fn node_removed_while_down_stops_when_it_returns() {
     let mut all = Daemons::start(3).await;
     all.stop(2).await;
     // With one node dead, removing a live node is refused. Removing the dead one works.
@@ -131,18 +131,18 @@ async fn a_node_that_was_removed_while_it_was_off_is_told_when_it_comes_back() {
     );
     all.keep(0).remove_node(RemoveNodeRequest { node: "n2".into() }).await.unwrap();
     let daemon = Daemon::open(all.configs[2].clone()).await.unwrap();
-    daemon.start(Start::Found).await.unwrap();
+    daemon.start(Start::Existing).await.unwrap();
     all.daemons[2] = Some(daemon);
     all.stops(2).await;
     all.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_leaves_and_the_others_go_on() {
+async fn cluster_continues_after_the_leader_leaves() {
     let all = Daemons::start(3).await;
     // Leave as soon as Raft has three voters, which the view may not show yet.
     let leader = eventually("there is a leader, and three voters", async || {
-        let leads = |index: &usize| all.context(*index).raft.leads();
+        let leads = |index: &usize| all.context(*index).raft.is_leader();
         (0..3).find(leads).filter(|index| all.context(*index).raft.status().voters.len() == 3)
     })
     .await;
@@ -203,11 +203,11 @@ async fn an_upload_that_never_ends_is_refused_by_its_header() {
     let mut all = Daemons::start(1).await;
     let file = backup(&all, 0).await;
     all.waiting(1).await;
-    for (start, said) in [(Vec::new(), "this is no"), (file, "copy of etcd's database")] {
+    for (start, expected) in [(Vec::new(), "this is no"), (file, "copy of etcd's database")] {
         let data = std::iter::once(start).chain(std::iter::repeat(vec![0; 64 << 10]));
         let pieces = data.map(|data| Piece { data: data.into(), remaining_bytes: 0 });
         let refused = all.keep(1).restore(tokio_stream::iter(pieces)).await.unwrap_err();
-        assert!(refused.code() == Code::InvalidArgument && refused.message().contains(said), "{refused}");
+        assert!(refused.code() == Code::InvalidArgument && refused.message().contains(expected), "{refused}");
     }
     all.shutdown().await;
 }
@@ -232,7 +232,7 @@ async fn ten_thousand_mounts_are_applied_in_one_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_last_node_begins_a_new_cluster_with_what_it_has() {
+async fn last_node_recovers_into_a_new_cluster_with_its_data() {
     let mut all = Daemons::start(3).await;
     put(&all.context(0), "kept", "1").await;
     let needless = all.keep(0).recover(RecoverRequest::default()).await.unwrap_err();
@@ -240,28 +240,26 @@ async fn a_last_node_begins_a_new_cluster_with_what_it_has() {
     eventually("the last node has it", async || get(&all.context(2), "kept")).await;
     all.stop(0).await;
     all.stop(1).await;
-    let told = eventually("the majority is lost", async || {
+    let preview = eventually("the majority is lost", async || {
         all.keep(2).recover(RecoverRequest::default()).await.ok().map(tonic::Response::into_inner)
     })
     .await;
-    assert!(!told.done && told.voters.len() == 3, "{told:?}");
+    assert!(!preview.done && preview.voters.len() == 3, "{preview:?}");
     let wrong = all.keep(2).recover(RecoverRequest { confirm: "beef".into() }).await.unwrap_err();
     assert_eq!(wrong.code(), Code::InvalidArgument);
-    let confirm = RecoverRequest { confirm: told.cluster_id.clone() };
+    let confirm = RecoverRequest { confirm: preview.cluster_id.clone() };
     let done = all.keep(2).recover(confirm).await.unwrap().into_inner();
-    assert!(done.done && done.new_cluster_id != told.cluster_id, "{done:?}");
+    assert!(done.done && done.new_cluster_id != preview.cluster_id, "{done:?}");
     let context = all.context(2);
     assert_eq!(get(&context, "kept").as_deref(), Some("1"));
     put(&context, "after", "1").await;
-    assert_eq!(kept_aside(&all.configs[2].data_dir, "raft.lost-"), 1);
+    assert_eq!(count_entries(&all.configs[2].data_dir, "raft.lost-"), 1);
     // A node of the old cluster restarts. Its cluster id differs, so it stays out.
     let daemon = Daemon::open(all.configs[0].clone()).await.unwrap();
-    daemon.start(Start::Found).await.unwrap();
+    daemon.start(Start::Existing).await.unwrap();
     all.daemons[0] = Some(daemon);
     put(&context, "undisturbed", "1").await;
     assert_eq!(context.raft.catalog().members.len(), 1);
     assert!(all.context(0).raft.barrier().await.is_err(), "it found nobody");
     all.shutdown().await;
 }
-
-//~ kept_aside>count_entries told>preview said>expected a_node_that_is_removed_is_told_so_stops_and_can_join_anew>removed_node_stops_and_can_rejoin a_node_that_was_removed_while_it_was_off_is_told_when_it_comes_back>node_removed_while_down_stops_when_it_returns a_node_leaves_and_the_others_go_on>cluster_continues_after_the_leader_leaves a_last_node_begins_a_new_cluster_with_what_it_has>last_node_recovers_into_a_new_cluster_with_its_data

@@ -102,7 +102,7 @@ fn create(name: &str) -> CreateMountRequest {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn owners_operators_and_viewers_may_what_they_may() {
+async fn owners_operators_and_viewers_have_their_roles_rights() {
     let station = Station::start().await;
     let mut root = AdminClient::new(station.by_socket());
     // Until auth is enabled, the client port is open to everyone, as in etcd.
@@ -155,7 +155,7 @@ async fn owners_operators_and_viewers_may_what_they_may() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn users_and_the_audit_log_are_owners_matters() {
+async fn only_owners_manage_users_and_read_the_audit_log() {
     let station = Station::start().await;
     station.people().set_auth(SetAuthRequest { enabled: true }).await.unwrap();
     let owner = station.person("olga", "owner", "").await;
@@ -195,7 +195,7 @@ async fn users_and_the_audit_log_are_owners_matters() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_audit_log_says_who_did_what_from_where() {
+async fn audit_log_records_user_action_and_address() {
     let station = Station::start().await;
     let mut root = AdminClient::new(station.by_socket());
     let password = root.create_mount(create("/live")).await.unwrap().into_inner().password;
@@ -295,5 +295,3 @@ async fn radioctl_and_etcdctl_need_the_same_rights_for_a_mount() {
     }
     station.stop().await;
 }
-
-//~ owners_operators_and_viewers_may_what_they_may>owners_operators_and_viewers_have_their_roles_rights users_and_the_audit_log_are_owners_matters>only_owners_manage_users_and_read_the_audit_log the_audit_log_says_who_did_what_from_where>audit_log_records_user_action_and_address

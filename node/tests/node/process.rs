@@ -14,12 +14,12 @@ use autoradio_runtime::open_files;
 use base64::Engine;
 use tempfile::TempDir;
 
-use crate::support::{LIMIT, free_addr};
+use crate::support::{TIMEOUT, free_addr};
 
 /// A daemon started with `init`. Dropping it kills the process.
 struct Daemon {
     child: Child,
-    front: SocketAddr,
+    http: SocketAddr,
     /// The HTTP, client, peer and DNS ports.
     ports: [SocketAddr; 4],
     _dir: TempDir,
@@ -33,7 +33,7 @@ impl Drop for Daemon {
 }
 
 fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + LIMIT * 2;
+    let deadline = Instant::now() + TIMEOUT * 2;
     loop {
         if let Some(found) = check() {
             return found;
@@ -52,7 +52,7 @@ impl Daemon {
     /// Starts the daemon from a shell that runs the command `first` beforehand.
     fn start_after(first: &str, output: impl Into<Stdio>, errors: impl Into<Stdio>) -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder can be made");
-        let ports @ [front, clients, peers, dns] = [(); 4].map(|()| free_addr());
+        let ports @ [http, clients, peers, dns] = [(); 4].map(|()| free_addr());
         let mut program = Command::new("bash");
         program.args(["-c", &format!("{first} && exec \"$0\" \"$@\""), env!("CARGO_BIN_EXE_autoradio-node")]);
         program.args([
@@ -66,7 +66,7 @@ impl Daemon {
             "--domain",
             "radio.test",
         ]);
-        program.arg(format!("--http-listen={front}")).arg(format!("--dns-listen={dns}"));
+        program.arg(format!("--http-listen={http}")).arg(format!("--dns-listen={dns}"));
         program.arg(format!("--listen-client-urls=http://{clients}"));
         program.arg(format!("--listen-peer-urls=http://{peers}"));
         program.arg(format!("--initial-advertise-peer-urls=http://{peers}"));
@@ -74,15 +74,15 @@ impl Daemon {
         program.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
         program.env("AUTORADIO_ENVIRONMENT_FILES", "none");
         let child = program.stdin(Stdio::null()).stdout(output).stderr(errors).spawn().expect("it starts");
-        let daemon = Self { child, front, ports, _dir: dir };
+        let daemon = Self { child, http, ports, _dir: dir };
         wait("it is healthy", || daemon.get("/healthz").filter(|answer| answer.contains("200 OK")));
         daemon
     }
 
     /// Sends a request to the HTTP port, and returns the response within [`TIMEOUT`].
-    fn ask(&self, request: &str) -> io::Result<String> {
-        let mut stream = TcpStream::connect_timeout(&self.front, LIMIT)?;
-        stream.set_read_timeout(Some(LIMIT))?;
+    fn http_request(&self, request: &str) -> io::Result<String> {
+        let mut stream = TcpStream::connect_timeout(&self.http, TIMEOUT)?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         stream.write_all(request.as_bytes())?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer)?;
@@ -90,7 +90,7 @@ impl Daemon {
     }
 
     fn get(&self, path: &str) -> Option<String> {
-        self.ask(&format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")).ok()
+        self.http_request(&format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")).ok()
     }
 
     fn open_files(&self) -> usize {
@@ -100,27 +100,30 @@ impl Daemon {
 
 /// Regression test: a stopped terminal or a hung log driver blocked the threads that logged, and so stopped the audio.
 #[test]
-fn a_log_that_nobody_reads_stops_nothing() {
+fn unread_log_output_does_not_block_the_node() {
     let (mut reader, writer) = io::pipe().unwrap();
     let mut daemon = Daemon::start(4_000, writer.try_clone().unwrap(), writer);
     // Each refused request logs a line. A pipe holds 64 KiB.
     let refused = format!("PUT /{} HTTP/1.1\r\nHost: x\r\n\r\n", "x".repeat(100));
     for _ in 0..1_000 {
-        assert!(daemon.ask(&refused).unwrap().starts_with("HTTP/1."));
+        assert!(daemon.http_request(&refused).unwrap().starts_with("HTTP/1."));
     }
     assert!(daemon.get("/healthz").unwrap().contains("200 OK"));
     assert!(Command::new("kill").arg(daemon.child.id().to_string()).status().unwrap().success());
     let code = wait("it ends", || daemon.child.try_wait().unwrap());
     assert!(code.success(), "{code}");
-    let mut said = String::new();
-    reader.read_to_string(&mut said).unwrap();
-    assert!(said.contains("created") && said.lines().filter(|line| line.contains("refused")).count() > 100, "{said}");
+    let mut logged = String::new();
+    reader.read_to_string(&mut logged).unwrap();
+    assert!(
+        logged.contains("created") && logged.lines().filter(|line| line.contains("refused")).count() > 100,
+        "{logged}"
+    );
 }
 
 /// Regression test: closing the terminal killed the daemon at once. Its sources were cut off, and the other nodes had
 /// to wait for an election.
 #[test]
-fn a_terminal_that_closes_lets_a_node_end_well_and_nohup_lets_it_live() {
+fn sighup_shuts_down_cleanly_unless_ignored() {
     let mut daemon = Daemon::start(4_000, Stdio::null(), Stdio::null());
     let mut spared = Daemon::start_after("trap '' HUP", Stdio::null(), Stdio::null());
     let signal = |name: &str, daemon: &Daemon| {
@@ -137,7 +140,7 @@ fn a_terminal_that_closes_lets_a_node_end_well_and_nohup_lets_it_live() {
 
 /// Regression test: enough connections used up the descriptors that the next snapshot needed, which stopped the node.
 #[test]
-fn full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied() {
+fn full_ports_leave_descriptors_for_the_node_and_the_limit_is_reported() {
     const FILES: u64 = 900;
     const MANY: usize = 400;
     assert!(open_files::raise(4_000) > 4 * MANY as u64 + 100, "this test opens many connections itself");
@@ -146,7 +149,7 @@ fn full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied() {
     let status = daemon.get("/status.json").unwrap();
     assert!(status.contains("the open-file limit is 900,") && status.contains("LimitNOFILE="), "{status}");
     let all: Vec<_> =
-        (0..MANY).flat_map(|_| daemon.ports.map(|port| TcpStream::connect_timeout(&port, LIMIT).ok())).collect();
+        (0..MANY).flat_map(|_| daemon.ports.map(|port| TcpStream::connect_timeout(&port, TIMEOUT).ok())).collect();
     // Wait until the number of open files stops growing.
     let mut before = 0;
     let open = wait("the ports are full", || {
@@ -161,9 +164,9 @@ fn full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied() {
     drop(all);
     wait("it serves again", || daemon.get("/healthz").filter(|answer| answer.contains("200 OK")));
     drop(daemon);
-    let mut said = String::new();
-    reader.read_to_string(&mut said).unwrap();
-    assert!(said.contains("the open-file limit is 900,"), "{said}");
+    let mut logged = String::new();
+    reader.read_to_string(&mut logged).unwrap();
+    assert!(logged.contains("the open-file limit is 900,"), "{logged}");
 }
 
 /// Reads until the text ends with `end`.
@@ -180,7 +183,7 @@ fn read_to(stream: &mut TcpStream, end: &str) -> String {
 /// Regression test: after a pause longer than the hold time, a node disconnected listeners whose source had just
 /// returned.
 #[test]
-fn a_pause_of_the_process_is_nobodys_silence() {
+fn process_pause_does_not_count_towards_the_hold_time() {
     const HOLD: Duration = Duration::from_secs(6);
     let daemon = Daemon::start(4_000, Stdio::null(), Stdio::null());
     let url = format!("http://{}", daemon.ports[1]);
@@ -192,8 +195,8 @@ fn a_pause_of_the_process_is_nobodys_silence() {
         .block_on(async { AdminClient::connect(url).await.unwrap().create_mount(request).await.unwrap().into_inner() });
     let login = base64::engine::general_purpose::STANDARD.encode(format!("source:{}", created.password));
     let connect = |request: &str| {
-        let mut stream = TcpStream::connect_timeout(&daemon.front, LIMIT).unwrap();
-        stream.set_read_timeout(Some(LIMIT)).unwrap();
+        let mut stream = TcpStream::connect_timeout(&daemon.http, TIMEOUT).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.write_all(request.as_bytes()).unwrap();
         assert!(read_to(&mut stream, "\r\n\r\n").contains(" 200 OK"));
         stream
@@ -214,5 +217,3 @@ fn a_pause_of_the_process_is_nobodys_silence() {
     source.write_all(b"second;").unwrap();
     assert_eq!(read_to(&mut listener, "second;"), "second;");
 }
-
-//~ front>http ask>http_request said>logged a_log_that_nobody_reads_stops_nothing>unread_log_output_does_not_block_the_node a_terminal_that_closes_lets_a_node_end_well_and_nohup_lets_it_live>sighup_shuts_down_cleanly_unless_ignored full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied>full_ports_leave_descriptors_for_the_node_and_the_limit_is_reported a_pause_of_the_process_is_nobodys_silence>process_pause_does_not_count_towards_the_hold_time

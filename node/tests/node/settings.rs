@@ -10,7 +10,7 @@ use hickory_proto::{
 use crate::support::{Cluster, eventually, free_addr, get, put};
 
 /// Whether a node's DNS gives an address for this name.
-async fn answers(config: &Config, name: &str) -> bool {
+async fn resolves(config: &Config, name: &str) -> bool {
     let mut question = Message::new(7, MessageType::Query, OpCode::Query);
     question.add_query(Query::query(Name::from_ascii(name).expect("a name"), RecordType::A));
     let socket = tokio::net::UdpSocket::bind("127.0.0.1:0").await.expect("loopback has free ports");
@@ -33,7 +33,7 @@ fn domain(context: &Context) -> String {
 /// Regression test: after `init --domain` and a restart with plain `run`, the node served no DNS but reported itself
 /// healthy.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_serves_the_clusters_domain_whatever_its_options_say() {
+async fn cluster_domain_overrides_each_nodes_options() {
     let mut cluster = Cluster::start_with(2, |index, config| {
         config.dns_listen = vec![free_addr()];
         given(config, Setting::Domain, if index == 0 { "radio.test" } else { "other.test" });
@@ -44,14 +44,14 @@ async fn every_node_serves_the_clusters_domain_whatever_its_options_say() {
     }
     for index in 0..2 {
         eventually("the cluster's domain is served", async || {
-            answers(&cluster.configs[index], "radio.test.").await.then_some(())
+            resolves(&cluster.configs[index], "radio.test.").await.then_some(())
         })
         .await;
-        assert!(!answers(&cluster.configs[index], "other.test.").await);
+        assert!(!resolves(&cluster.configs[index], "other.test.").await);
         cluster.stop(index).await;
         cluster.restart(index).await;
         eventually("it is after a start without options", async || {
-            answers(&cluster.configs[index], "radio.test.").await.then_some(())
+            resolves(&cluster.configs[index], "radio.test.").await.then_some(())
         })
         .await;
     }
@@ -60,7 +60,7 @@ async fn every_node_serves_the_clusters_domain_whatever_its_options_say() {
         put(cluster.context(0), "autoradio/cluster/domain", text).await;
         for (context, config) in cluster.running().zip(&cluster.configs) {
             eventually("DNS follows", async || match served {
-                Some(name) => answers(config, name).await.then_some(()),
+                Some(name) => resolves(config, name).await.then_some(()),
                 None => (context.metrics.dns.state.get() == "idle").then_some(()),
             })
             .await;
@@ -74,7 +74,7 @@ async fn every_node_serves_the_clusters_domain_whatever_its_options_say() {
 
 /// A cluster created by an earlier version has no stored settings. Its nodes get them as options.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_never_decided_is_written_once_by_a_leader_that_was_told() {
+async fn leader_stores_missing_settings_from_its_options_once() {
     let cluster = Cluster::start_with(1, |_, config| given(config, Setting::Domain, "radio.test")).await;
     let context = cluster.context(0);
     assert_eq!(domain(context), "radio.test");
@@ -92,7 +92,7 @@ async fn what_was_never_decided_is_written_once_by_a_leader_that_was_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_cannot_answer_dns_is_named_with_who_has_the_port_and_does_when_it_can() {
+async fn dns_port_conflict_is_reported_and_dns_starts_when_it_is_free() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
     let address = taken.local_addr().expect("a bound socket has an address");
     let cluster = Cluster::start_with(1, |_, config| {
@@ -108,8 +108,6 @@ async fn a_node_that_cannot_answer_dns_is_named_with_who_has_the_port_and_does_w
     assert!(problem.contains("n0") && problem.contains(&address.to_string()), "{problem}");
     assert!(problem.contains(&format!("(process {})", std::process::id())), "{problem}");
     drop(taken);
-    eventually("it answers", async || answers(&cluster.configs[0], "radio.test.").await.then_some(())).await;
+    eventually("it answers", async || resolves(&cluster.configs[0], "radio.test.").await.then_some(())).await;
     cluster.shutdown().await;
 }
-
-//~ answers#0>resolves every_node_serves_the_clusters_domain_whatever_its_options_say>cluster_domain_overrides_each_nodes_options what_was_never_decided_is_written_once_by_a_leader_that_was_told>leader_stores_missing_settings_from_its_options_once a_node_that_cannot_answer_dns_is_named_with_who_has_the_port_and_does_when_it_can>dns_port_conflict_is_reported_and_dns_starts_when_it_is_free

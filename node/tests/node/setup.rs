@@ -25,7 +25,7 @@ pub(crate) fn by_socket(config: &Config) -> Channel {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_daemon_that_waits_becomes_a_node_by_init_and_join() {
+async fn waiting_daemon_becomes_a_node_through_init_or_join() {
     let dir = tempfile::tempdir().unwrap();
     let with_socket = |name: &str| {
         let mut config = config(dir.path(), name);
@@ -34,20 +34,20 @@ async fn a_daemon_that_waits_becomes_a_node_by_init_and_join() {
     };
     let (first, second) = (with_socket("n0"), with_socket("n1"));
     let (a, b) = (Daemon::open(first.clone()).await.unwrap(), Daemon::open(second.clone()).await.unwrap());
-    let waits = a.start(Start::Found).await.unwrap_err();
+    let waits = a.start(Start::Existing).await.unwrap_err();
     assert!(waits.to_string().contains("autoradio-node init"), "{waits}");
     let refused = AdminClient::new(by_socket(&first)).status(StatusRequest {}).await.unwrap_err();
     assert_eq!(refused.code(), Code::FailedPrecondition);
 
-    let told = |domain: &str| vec![SettingValue { name: "domain".into(), value: domain.into() }];
-    let made = SetupClient::new(by_socket(&first)).init(InitRequest { settings: told("a.test") }).await;
+    let domain_setting = |domain: &str| vec![SettingValue { name: "domain".into(), value: domain.into() }];
+    let made = SetupClient::new(by_socket(&first)).init(InitRequest { settings: domain_setting("a.test") }).await;
     let made = made.unwrap().into_inner();
     assert_eq!((made.already, made.role.as_str()), (false, "voter"));
     let again = SetupClient::new(by_socket(&first)).init(InitRequest::default()).await.unwrap().into_inner();
     assert_eq!((again.already, again.cluster_id), (true, made.cluster_id.clone()));
 
     let host = first.peer_urls[0].clone();
-    let request = JoinRequest { host: host.clone(), settings: told("b.test"), ..JoinRequest::default() };
+    let request = JoinRequest { host: host.clone(), settings: domain_setting("b.test"), ..JoinRequest::default() };
     let joined = SetupClient::new(by_socket(&second)).join(request).await.unwrap().into_inner();
     assert!(joined.warnings[0].contains("a.test") && joined.warnings[0].contains("b.test"), "{joined:?}");
     assert_eq!((joined.already, joined.role.as_str(), &joined.cluster_id), (false, "voter", &made.cluster_id));
@@ -65,7 +65,7 @@ async fn a_daemon_that_waits_becomes_a_node_by_init_and_join() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_list_given_to_all_makes_one_cluster() {
+async fn static_member_list_forms_one_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let mut configs: Vec<Config> = (0..3).map(|index| config(dir.path(), &format!("n{index}"))).collect();
     let list: Vec<_> = configs.iter().map(|config| (config.name.clone(), config.peer_urls[0].clone())).collect();
@@ -88,7 +88,7 @@ async fn a_list_given_to_all_makes_one_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_name_in_use_is_not_let_in() {
+async fn name_in_use_is_rejected() {
     let cluster = Cluster::start(1).await;
     let dir = tempfile::tempdir().unwrap();
     let join = Start::Join(cluster.configs[0].peer_urls[0].clone());
@@ -148,7 +148,7 @@ async fn the_client_port_speaks_http_too() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_daemon_that_joins_says_so_and_gives_it_up_when_it_is_stopped() {
+async fn joining_daemon_reports_it_and_aborts_on_shutdown() {
     let dir = tempfile::tempdir().unwrap();
     let mut config = config(dir.path(), "n0");
     config.admin_socket = Some(dir.path().join("n0.sock"));
@@ -162,10 +162,8 @@ async fn a_daemon_that_joins_says_so_and_gives_it_up_when_it_is_stopped() {
     // Regression check: during a join, the error used to advise running `init`.
     let asked = AdminClient::new(by_socket(&config)).status(StatusRequest {}).await.unwrap_err();
     assert!(asked.message().contains("try again in a moment") && !asked.message().contains("init"), "{asked}");
-    tokio::time::timeout(crate::support::LIMIT, daemon.stop()).await.unwrap();
-    let given_up = tokio::time::timeout(crate::support::LIMIT, joining).await.unwrap().unwrap();
+    tokio::time::timeout(crate::support::TIMEOUT, daemon.stop()).await.unwrap();
+    let given_up = tokio::time::timeout(crate::support::TIMEOUT, joining).await.unwrap().unwrap();
     let error = given_up.unwrap_err();
     assert!(error.to_string().contains("was stopped"), "{error}");
 }
-
-//~ told>domain_setting a_daemon_that_waits_becomes_a_node_by_init_and_join>waiting_daemon_becomes_a_node_through_init_or_join a_list_given_to_all_makes_one_cluster>static_member_list_forms_one_cluster a_name_in_use_is_not_let_in>name_in_use_is_rejected a_daemon_that_joins_says_so_and_gives_it_up_when_it_is_stopped>joining_daemon_reports_it_and_aborts_on_shutdown

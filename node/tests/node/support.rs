@@ -9,20 +9,19 @@ use std::{
 
 use autoradio_machine::{Command, PutRequest, RangeRequest, Setting, Settings};
 use autoradio_node::{
-    config::{ClientTls, ClusterState, Config, Keeping, ProgramMode},
+    config::{ClientTls, ClusterState, Config, ProgramMode, StorageConfig},
     context::Context,
     daemon::{Node, Start},
 };
-use autoradio_runtime::open_files::Places;
+use autoradio_runtime::open_files::ConnectionLimits;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
 /// The timeout of every wait. It is generous even for a busy machine.
-pub(crate) const LIMIT: Duration = Duration::from_secs(20);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Reserves a free port on 127.0.0.1 for this process, even while nothing listens on it. The port is below the
-/// ephemeral
-/// range, and an abstract Unix socket marks it as taken for other test processes.
+/// ephemeral range, and an abstract Unix socket marks it as taken for other test processes.
 pub(crate) fn free_addr() -> SocketAddr {
     use std::os::{linux::net::SocketAddrExt, unix::net as unix};
     let reserve = |port: u16| {
@@ -60,13 +59,13 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
         public_ips: vec![Ipv4Addr::LOCALHOST.into()],
         max_clients: 1_000,
         trusted_proxies: vec![],
-        places: Places::default(),
+        places: ConnectionLimits::default(),
         bwlimit_mbit_per_s: 100,
         detected: Default::default(),
         heartbeat: Duration::from_millis(100),
         election: (Duration::from_millis(500), Duration::from_millis(1_000)),
-        level: autoradio_machine::Level::KNOWN,
-        keeping: Keeping::default(),
+        level: autoradio_machine::Level::LATEST,
+        keeping: StorageConfig::default(),
         reporting: Default::default(),
         client_tls: ClientTls::default(),
     }
@@ -74,12 +73,12 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
 
 /// Polls until `check` returns a value, and returns that value. Panics after [`TIMEOUT`].
 pub(crate) async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + LIMIT;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = check().await {
             return found;
         }
-        assert!(Instant::now() < deadline, "not within {LIMIT:?}: {what}");
+        assert!(Instant::now() < deadline, "not within {TIMEOUT:?}: {what}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -113,12 +112,12 @@ impl Cluster {
             cluster.configs.push(config);
             cluster.nodes.push(Some(node));
             let voters = index + 1;
-            eventually("all are voters and ready", async || cluster.is_whole(voters).then_some(())).await;
+            eventually("all are voters and ready", async || cluster.is_ready(voters).then_some(())).await;
         }
         cluster
     }
 
-    fn is_whole(&self, voters: usize) -> bool {
+    fn is_ready(&self, voters: usize) -> bool {
         self.running().all(|context| {
             context.raft.status().voters.len() == voters
                 && context.metrics.life.ready()
@@ -202,5 +201,3 @@ pub(crate) async fn http_get(cluster: &Cluster, index: usize, path: &str) -> Str
     stream.read_to_string(&mut answer).await.expect("the answer is text");
     answer
 }
-
-//~ LIMIT>TIMEOUT is_whole>is_ready

@@ -3,9 +3,9 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use autoradio_cluster::{
-    caller::Asker,
+    caller::Requester,
     peer::{PeerUrl, Reachability},
-    trust::{Authority, CERTIFICATE_LIFE, Credentials, JoinToken, Keyring, PeerName, now_ms},
+    trust::{Authority, CERTIFICATE_LIFETIME, Credentials, JoinToken, Keyring, PeerName, now_ms},
 };
 use autoradio_machine::{Command, Member, TrustCommand};
 use autoradio_node::{
@@ -15,7 +15,7 @@ use autoradio_node::{
 };
 use autoradio_proto::peer::{ReadIndexRequest, peer_client::PeerClient};
 use autoradio_store::Identity;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tonic::{Code, Status};
 
 use crate::support::{config, eventually, get, put};
@@ -55,7 +55,7 @@ pub(crate) async fn join(at: &Config, config: &Config, token: JoinToken) -> Resu
     Node::start_as(config.clone(), Start::JoinByToken(at.peer_urls[0].clone(), token)).await
 }
 
-pub(crate) async fn votes(node: &Node, voters: usize) {
+pub(crate) async fn wait_for_voters(node: &Node, voters: usize) {
     eventually("it votes", async || (node.context().raft.status().voters.len() == voters).then_some(())).await;
 }
 
@@ -71,12 +71,12 @@ async fn nodes_join_by_token_speak_tls_and_come_back() {
     let (one, node0) = first(dir.path()).await;
     let (two, three) = (secure(dir.path(), "n1"), secure(dir.path(), "n2"));
     let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.unwrap();
-    votes(&node1, 2).await;
+    wait_for_voters(&node1, 2).await;
     put(node1.context(), "a", "1").await;
     // Voters get the CA's key, and can let others in.
     eventually("it has the CA's key", async || node1.context().peers.keyring().authority()).await;
     let node2 = join(&two, &three, token(node1.context(), MINUTE_MS).await).await.unwrap();
-    votes(&node2, 3).await;
+    wait_for_voters(&node2, 3).await;
     eventually("it has caught up", async || get(node2.context(), "a")).await;
     node1.stop().await;
     let node1 = Node::start(two).await.unwrap();
@@ -87,7 +87,7 @@ async fn nodes_join_by_token_speak_tls_and_come_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_token_that_is_no_good_has_its_own_words() {
+async fn each_kind_of_invalid_token_has_its_own_error() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node0) = first(dir.path()).await;
     let two = secure(dir.path(), "n1");
@@ -114,7 +114,7 @@ async fn each_token_that_is_no_good_has_its_own_words() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_used_by_two_at_the_same_instant_lets_one_in() {
+async fn token_used_concurrently_admits_one_node() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node0) = first(dir.path()).await;
     let (two, three) = (secure(dir.path(), "n1"), secure(dir.path(), "n2"));
@@ -126,7 +126,7 @@ async fn a_token_used_by_two_at_the_same_instant_lets_one_in() {
         (Err(a), Err(b)) => panic!("nobody was let in: {a}; {b}"),
     };
     assert!(loser.contains("the join token was used") && loser.contains("works once"), "{loser}");
-    votes(&winner, 2).await;
+    wait_for_voters(&winner, 2).await;
     assert_eq!(node0.context().raft.catalog().members.len(), 2);
     winner.stop().await;
     node0.stop().await;
@@ -147,14 +147,14 @@ fn keyring(dir: &Path, authority: &Authority, name: PeerName) -> Keyring {
     let data = dir.join(format!("keys-{}-{:x}", now_ms(), name.node_id));
     let key = rcgen::KeyPair::generate().expect("keys can be made");
     let now_s = now_ms() / 1_000;
-    let issued = authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFE).expect("it is issued");
+    let issued = authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME).expect("it is issued");
     let credentials = Credentials::new(&key, issued, authority.certificate().clone()).expect("they fit");
-    Keyring::found(&data, &credentials, None).expect("they are written");
+    Keyring::initialise(&data, &credentials, None).expect("they are written");
     Keyring::open(&data, &Identity { cluster_id: name.cluster_id, node_id: name.node_id }).expect("they are read")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_calls_without_the_right_certificate() {
+async fn peer_calls_need_the_right_certificate() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node0) = first(dir.path()).await;
     let context = node0.context();
@@ -178,10 +178,10 @@ async fn nobody_calls_without_the_right_certificate() {
     let unknown = call(&one, &foreign, 7, cluster, id).await.unwrap_err();
     assert!(format!("{unknown:?}").contains("not issued by this cluster's CA"), "{unknown:?}");
     // The CA issues no certificate for a node of another cluster.
-    assert!(own.issue(PeerName { cluster_id: 9, node_id: 7 }, &[4; 65], 0, CERTIFICATE_LIFE).is_err());
+    assert!(own.issue(PeerName { cluster_id: 9, node_id: 7 }, &[4; 65], 0, CERTIFICATE_LIFETIME).is_err());
     // An expired certificate is not valid.
     let old = own.issue(name(7), right_key().public_key_raw(), 0, Duration::from_secs(1)).unwrap();
-    assert!(!old.validity.holds(now_ms() / 1_000));
+    assert!(!old.validity.contains_time(now_ms() / 1_000));
 
     // A plain client on the TLS port.
     let plain: PeerUrl = one.peer_urls[0].replace("https", "http").parse().unwrap();
@@ -198,18 +198,18 @@ fn right_key() -> rcgen::KeyPair {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_renewed_certificate_is_shown_to_new_connections_and_old_ones_go_on() {
+async fn certificate_is_renewed_without_breaking_connections() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node0) = first(dir.path()).await;
     let two = secure(dir.path(), "n1");
     let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.unwrap();
-    votes(&node1, 2).await;
+    wait_for_voters(&node1, 2).await;
     // Install a certificate that is past two thirds of its life. The node or a voter renews it within one tick.
     let keyring = node1.context().peers.keyring();
     eventually("it has the CA's key", async || keyring.authority()).await;
     let (key, authority) = (right_key(), keyring.authority().unwrap());
     let then_s = now_ms() / 1_000 - 80 * 24 * 3_600;
-    let old = authority.issue(keyring.name(), key.public_key_raw(), then_s, CERTIFICATE_LIFE).unwrap();
+    let old = authority.issue(keyring.name(), key.public_key_raw(), then_s, CERTIFICATE_LIFETIME).unwrap();
     let old_end = old.validity.not_after_s;
     keyring.install(Credentials::new(&key, old, authority.certificate().clone()).unwrap()).unwrap();
     put(node1.context(), "meanwhile", "1").await;
@@ -240,12 +240,12 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copied_data_folder_is_noticed_and_both_refuse() {
+async fn copied_data_folder_is_detected_and_both_nodes_stop() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node0) = first(dir.path()).await;
     let two = secure(dir.path(), "n1");
     let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.unwrap();
-    votes(&node1, 2).await;
+    wait_for_voters(&node1, 2).await;
     node1.stop().await;
     let mut clone = secure(dir.path(), "copied");
     clone.name = "n1".into();
@@ -253,8 +253,8 @@ async fn a_copied_data_folder_is_noticed_and_both_refuse() {
     let (node1, twin) = (Node::start(two.clone()).await.unwrap(), Node::start(clone.clone()).await.unwrap());
     for (node, config) in [(node1, two), (twin, clone)] {
         let mut fatal = node.watch_fatal();
-        let told = tokio::time::timeout(crate::support::LIMIT * 2, fatal.until(Option::is_some)).await;
-        let reason = told.expect("it is told in time").expect("the node runs").clone().unwrap();
+        let reported = tokio::time::timeout(crate::support::TIMEOUT * 2, fatal.until(Option::is_some)).await;
+        let reason = reported.expect("it is told in time").expect("the node runs").clone().unwrap();
         assert!(reason.contains("with this node's id") && reason.contains("autoradio-node join HOST"), "{reason}");
         node.stop().await;
         let again = Node::start(config).await.err().expect("it does not start again").to_string();
@@ -290,9 +290,9 @@ async fn a_plain_cluster_changes_to_tls_while_it_is_written_to() {
     let contexts: Vec<Context> = cluster.running().cloned().collect();
     let stop = tokio_util::sync::CancellationToken::new();
     let writer = tokio::spawn(write_on(contexts.clone(), stop.clone()));
-    autoradio_cluster::membership::begin_tls(&contexts[1].raft, &Asker::trusted("anna", "")).await.unwrap();
-    autoradio_cluster::membership::begin_tls(&contexts[1].raft, &Asker::trusted("anna", "")).await.unwrap();
-    let is_tls = |context: &Context| context.peers.keyring().wire() == autoradio_cluster::trust::Wire::Tls;
+    autoradio_cluster::membership::begin_tls(&contexts[1].raft, &Requester::trusted("anna", "")).await.unwrap();
+    autoradio_cluster::membership::begin_tls(&contexts[1].raft, &Requester::trusted("anna", "")).await.unwrap();
+    let is_tls = |context: &Context| context.peers.keyring().tls_mode() == autoradio_cluster::trust::TlsMode::Tls;
     eventually("all refuse plain connections", async || contexts.iter().all(is_tls).then_some(())).await;
     put(&contexts[0], "after", "1").await;
     for context in &contexts {
@@ -325,5 +325,3 @@ async fn a_plain_cluster_changes_to_tls_while_it_is_written_to() {
     node.stop().await;
     cluster.shutdown().await;
 }
-
-//~ told>reported votes>wait_for_voters each_token_that_is_no_good_has_its_own_words>each_kind_of_invalid_token_has_its_own_error a_token_used_by_two_at_the_same_instant_lets_one_in>token_used_concurrently_admits_one_node nobody_calls_without_the_right_certificate>peer_calls_need_the_right_certificate a_renewed_certificate_is_shown_to_new_connections_and_old_ones_go_on>certificate_is_renewed_without_breaking_connections a_copied_data_folder_is_noticed_and_both_refuse>copied_data_folder_is_detected_and_both_nodes_stop

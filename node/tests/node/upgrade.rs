@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use autoradio_media::{
-    Detector, EpochStart, LogLimits, MountLog, OneChain, Splicer,
+    Detector, EpochStart, LogLimits, MountLog, Splicer, UnchainedLog,
     icy::{IcyExtractor, Part},
 };
 use autoradio_proto::admin::{CreateMountRequest, MountSettings, admin_client::AdminClient};
@@ -16,7 +16,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::support::{LIMIT, eventually};
+use crate::support::{TIMEOUT, eventually};
 
 mod service;
 use service::Service;
@@ -30,7 +30,7 @@ fn numbered_frames() -> Bytes {
 
 /// The bytes that ordinary players and browsers get from an Ogg stream if no node restarts.
 fn undisturbed(stream: &Bytes) -> [Bytes; 2] {
-    let (mut log, mut one) = (MountLog::new(LogLimits::default()), OneChain::default());
+    let (mut log, mut one) = (MountLog::new(LogLimits::default()), UnchainedLog::default());
     let mut splicer = Splicer::new(1, "audio/ogg", &log);
     log.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None })
         .expect("it is the first");
@@ -48,7 +48,7 @@ async fn send(front: SocketAddr, request: &str) -> std::io::Result<TcpStream> {
 async fn is_ok(stream: &mut TcpStream) -> bool {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
-        head.push(timeout(LIMIT, stream.read_u8()).await.expect("an answer").expect("a whole head"));
+        head.push(timeout(TIMEOUT, stream.read_u8()).await.expect("an answer").expect("a whole head"));
     }
     head[8..].starts_with(b" 200 ")
 }
@@ -68,7 +68,7 @@ impl Source {
             "PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: Basic {login}\r\nContent-Type: {content_type}\r\n\
              Transfer-Encoding: chunked\r\n\r\n{length:x}\r\n"
         );
-        let mut source = Self(send(service.front, &request).await.expect("it answers"), all.clone());
+        let mut source = Self(send(service.http, &request).await.expect("it answers"), all.clone());
         assert!(is_ok(&mut source.0).await);
         // Less than a burst: all listeners start at the beginning.
         source.send(length / 8).await;
@@ -94,14 +94,14 @@ impl Listener {
         Self { stream, icy: header.starts_with("Icy").then(|| IcyExtractor::new(16_000)), heard: Vec::new(), expected }
     }
 
-    async fn hear(&mut self, percent: usize) {
+    async fn receive_until(&mut self, percent: usize) {
         while self.heard.len() < self.expected.len() * percent / 100 {
             let mut read = BytesMut::with_capacity(1 << 16);
-            let count = timeout(LIMIT, self.stream.read_buf(&mut read)).await.expect("more comes").expect("no reset");
+            let count = timeout(TIMEOUT, self.stream.read_buf(&mut read)).await.expect("more comes").expect("no reset");
             assert!(count > 0, "dropped after {} bytes", self.heard.len());
             let read = read.freeze();
-            for part in self.icy.as_mut().map_or_else(|| vec![Part::Sound(read.clone())], |icy| icy.push(&read)) {
-                if let Part::Sound(sound) = part {
+            for part in self.icy.as_mut().map_or_else(|| vec![Part::Audio(read.clone())], |icy| icy.push(&read)) {
+                if let Part::Audio(sound) = part {
                     self.heard.extend(sound);
                 }
             }
@@ -129,24 +129,25 @@ async fn restart_all(services: &mut [Service], sources: &mut [Source]) {
             let ended: Vec<_> = (0..services.len()).filter(|index| services[*index].has_ended()).collect();
             assert!(ended.len() <= 1, "down at the same time: {ended:?}");
             let ended = *ended.first()?;
-            let waits =
-                |index: &usize| *index == ended || services[*index].told.contains(&format!("restart: for n{ended}"));
+            let waits = |index: &usize| {
+                *index == ended || services[*index].notifications.contains(&format!("restart: for n{ended}"))
+            };
             left.iter().all(waits).then_some(ended)
         })
         .await;
         left.retain(|index| *index != ended);
         let mut newcomer =
-            send(services[ended].front, "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n").await.expect("the port stays open");
+            send(services[ended].http, "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n").await.expect("the port stays open");
         services[ended].start();
         assert!(is_ok(&mut newcomer).await);
     }
 }
 
-async fn nobody_notices(nodes: usize) {
+async fn assert_seamless_restart(nodes: usize) {
     let mut services = Service::cluster(nodes);
     for service in &services {
         let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
-        eventually("it is ready", async || is_ok(&mut send(service.front, request).await.ok()?).await.then_some(()))
+        eventually("it is ready", async || is_ok(&mut send(service.http, request).await.ok()?).await.then_some(()))
             .await;
     }
     let (mp3, ogg) = (numbered_frames(), Bytes::from(SONG.repeat(2)));
@@ -162,7 +163,7 @@ async fn nobody_notices(nodes: usize) {
         ("/b", "User-Agent: Mozilla/5.0", &one_chain),
     ];
     let all = services.iter().flat_map(|service| {
-        kinds.map(|(mount, header, bytes)| Listener::start(service.front, mount, header, bytes.clone()))
+        kinds.map(|(mount, header, bytes)| Listener::start(service.http, mount, header, bytes.clone()))
     });
     let mut listeners = futures_util::future::join_all(all).await;
     // Advance into the second song, whose pages are rewritten for browsers.
@@ -170,30 +171,28 @@ async fn nobody_notices(nodes: usize) {
         source.send(source.1.len() * 3 / 5).await;
     }
     for listener in &mut listeners {
-        listener.hear(55).await;
+        listener.receive_until(55).await;
     }
     restart_all(&mut services, &mut sources).await;
     for source in &mut sources {
         source.send(source.1.len()).await;
     }
     for listener in &mut listeners {
-        listener.hear(100).await;
+        listener.receive_until(100).await;
     }
     // A normal stop hands nothing over, and closes the connections.
     services[0].signal(Signal::TERM);
     eventually("it has ended", async || services[0].has_ended().then_some(())).await;
     assert!(services[0].stored.is_none());
-    timeout(LIMIT, listeners[0].stream.read_to_end(&mut Vec::new())).await.expect("an end").expect("in order");
+    timeout(TIMEOUT, listeners[0].stream.read_to_end(&mut Vec::new())).await.expect("an end").expect("in order");
 }
 
 #[tokio::test]
 async fn a_single_node_restarts_and_no_byte_is_lost_or_doubled() {
-    nobody_notices(1).await;
+    assert_seamless_restart(1).await;
 }
 
 #[tokio::test]
-async fn three_that_are_told_at_once_restart_in_turn_and_no_byte_is_lost_or_doubled() {
-    nobody_notices(3).await;
+async fn three_nodes_signalled_at_once_restart_in_turn_and_no_byte_is_lost_or_doubled() {
+    assert_seamless_restart(3).await;
 }
-
-//~ hear>receive_until nobody_notices>assert_seamless_restart three_that_are_told_at_once_restart_in_turn_and_no_byte_is_lost_or_doubled>three_nodes_signalled_at_once_restart_in_turn_and_no_byte_is_lost_or_doubled

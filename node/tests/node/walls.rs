@@ -7,7 +7,7 @@ use std::{
 };
 
 /// What each crate may know of the others, tests aside. Who needs another wall writes it down here, and why in
-/// `docs/design.md`.
+/// `docs/architecture.md`.
 const WALLS: [(&str, &[&str]); 25] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
@@ -95,7 +95,7 @@ fn no_crate_knows_more_than_it_may() {
         let manifest = fs::read_to_string(root().join(crate_dir).join("Cargo.toml")).expect("the crate is there");
         let known = known(&manifest);
         let beyond: Vec<&&str> = known.iter().filter(|name| !may.contains(name)).collect();
-        assert!(beyond.is_empty(), "{crate_dir} may not know {beyond:?}: see docs/design.md");
+        assert!(beyond.is_empty(), "{crate_dir} may not know {beyond:?}: see docs/architecture.md");
     }
 }
 

@@ -12,17 +12,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_node::watchdog::{self, EXIT_FROZEN, Patience};
+use autoradio_node::watchdog::{self, EXIT_FROZEN, Timeouts};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::LIMIT;
+use crate::support::TIMEOUT;
 
 /// The variable that names the child's scenario. It is unset in a normal test run.
-const PART: &str = "AUTORADIO_TEST_PART";
+const SCENARIO: &str = "AUTORADIO_TEST_PART";
 
 /// Short timeouts, to keep the tests fast. The watchdog's unit tests use the daemon's real values.
-const PATIENCE: Patience =
-    Patience { frozen: Duration::from_secs(2), computing: Duration::from_secs(60), ending: Duration::from_secs(2) };
+const TIMEOUTS: Timeouts =
+    Timeouts { frozen: Duration::from_secs(2), computing: Duration::from_secs(60), ending: Duration::from_secs(2) };
 
 /// Longer than the `frozen` and `ending` timeouts.
 const LONG: Duration = Duration::from_secs(5);
@@ -30,8 +30,8 @@ const LONG: Duration = Duration::from_secs(5);
 /// Not a test: the entry point of the child processes.
 #[test]
 fn the_process() {
-    let Ok(part) = std::env::var(PART) else { return };
-    let (runtime, ending) = watchdog::runtime(PATIENCE).unwrap();
+    let Ok(part) = std::env::var(SCENARIO) else { return };
+    let (runtime, ending) = watchdog::runtime(TIMEOUTS).unwrap();
     let lock = Arc::new(Mutex::new(()));
     let held = lock.clone().lock_owned();
     let blocked = |tasks: usize| {
@@ -61,11 +61,11 @@ fn the_process() {
             std::io::stdin().read_line(&mut line).unwrap();
             return;
         }
-        "it does not end" => ending.heed(&watchdog::signals()).unwrap(),
+        "it does not end" => ending.install(&watchdog::signals()).unwrap(),
         "it ends and does not come to it" => ending.begin(70),
         other => panic!("{other}?"),
     }
-    std::thread::sleep(LIMIT);
+    std::thread::sleep(TIMEOUT);
     drop(held);
 }
 
@@ -91,7 +91,7 @@ impl LockOwned for Arc<Mutex<()>> {
 fn start(part: &str, variables: &[(&str, &str)]) -> Child {
     let mut child = Command::new(std::env::current_exe().expect("the test can be set up"))
         .args(["--exact", "watchdog::the_process", "--nocapture"])
-        .env(PART, part)
+        .env(SCENARIO, part)
         .envs(variables.iter().copied())
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -106,7 +106,7 @@ fn start(part: &str, variables: &[(&str, &str)]) -> Child {
             }
         }
     });
-    has_begun.recv_timeout(LIMIT).expect("it begins");
+    has_begun.recv_timeout(TIMEOUT).expect("it begins");
     child
 }
 
@@ -114,15 +114,15 @@ fn start(part: &str, variables: &[(&str, &str)]) -> Child {
 fn end(mut child: Child) -> (ExitStatus, String) {
     let began = Instant::now();
     while child.try_wait().expect("the test can be set up").is_none() {
-        if began.elapsed() > LIMIT {
+        if began.elapsed() > TIMEOUT {
             child.kill().expect("the test can be set up");
             panic!("it did not end");
         }
         std::thread::sleep(Duration::from_millis(20));
     }
-    let mut said = String::new();
-    child.stderr.take().expect("the test can be set up").read_to_string(&mut said).expect("the test can be set up");
-    (child.wait().expect("the test can be set up"), said)
+    let mut printed = String::new();
+    child.stderr.take().expect("the test can be set up").read_to_string(&mut printed).expect("the test can be set up");
+    (child.wait().expect("the test can be set up"), printed)
 }
 
 fn signal(child: &Child, signal: Signal) {
@@ -130,20 +130,23 @@ fn signal(child: &Child, signal: Signal) {
 }
 
 #[test]
-fn one_blocked_thread_ends_the_process_and_it_says_what_it_knows() {
-    let (status, said) = end(start("one thread is blocked", &[]));
-    assert_eq!(status.code(), Some(EXIT_FROZEN.into()), "{said}");
-    assert!(said.contains("is frozen: thread") && said.contains("futex") && said.contains("tokio-r"), "{said}");
+fn blocked_thread_ends_the_process_with_diagnostics() {
+    let (status, printed) = end(start("one thread is blocked", &[]));
+    assert_eq!(status.code(), Some(EXIT_FROZEN.into()), "{printed}");
+    assert!(
+        printed.contains("is frozen: thread") && printed.contains("futex") && printed.contains("tokio-r"),
+        "{printed}"
+    );
 }
 
 #[test]
-fn a_runtime_that_runs_nothing_ends_the_process() {
-    let (status, said) = end(start("all threads are blocked", &[]));
-    assert_eq!(status.code(), Some(EXIT_FROZEN.into()), "{said}");
+fn stalled_runtime_ends_the_process() {
+    let (status, printed) = end(start("all threads are blocked", &[]));
+    assert_eq!(status.code(), Some(EXIT_FROZEN.into()), "{printed}");
 }
 
 #[test]
-fn who_computes_or_was_stopped_is_not_frozen() {
+fn busy_or_paused_process_is_not_frozen() {
     let computes = start("all threads compute", &[]);
     let mut stopped = start("it lives", &[]);
     signal(&stopped, Signal::STOP);
@@ -153,13 +156,13 @@ fn who_computes_or_was_stopped_is_not_frozen() {
     assert!(stopped.try_wait().unwrap().is_none(), "it goes on");
     drop(stopped.stdin.take());
     for child in [computes, stopped] {
-        let (status, said) = end(child);
-        assert!(status.success(), "{status:?}: {said}");
+        let (status, printed) = end(child);
+        assert!(status.success(), "{status:?}: {printed}");
     }
 }
 
 #[test]
-fn a_process_that_does_not_end_is_ended_and_at_once_when_asked_again() {
+fn hung_shutdown_times_out_and_a_second_signal_ends_it_at_once() {
     let (once, twice) = (start("it does not end", &[]), start("it does not end", &[]));
     std::thread::sleep(Duration::from_millis(500));
     signal(&once, Signal::TERM);
@@ -167,36 +170,34 @@ fn a_process_that_does_not_end_is_ended_and_at_once_when_asked_again() {
     std::thread::sleep(Duration::from_millis(200));
     let asked = Instant::now();
     signal(&twice, Signal::TERM);
-    let (status, said) = end(twice);
-    assert_eq!(status.signal(), Some(Signal::TERM.as_raw()), "{said}");
-    assert!(asked.elapsed() < PATIENCE.ending, "at once");
-    let (status, said) = end(once);
-    assert_eq!(status.code(), Some(EXIT_FROZEN.into()), "{said}");
-    let (status, said) = end(start("it ends and does not come to it", &[]));
-    assert_eq!(status.code(), Some(70), "{said}");
+    let (status, printed) = end(twice);
+    assert_eq!(status.signal(), Some(Signal::TERM.as_raw()), "{printed}");
+    assert!(asked.elapsed() < TIMEOUTS.ending, "at once");
+    let (status, printed) = end(once);
+    assert_eq!(status.code(), Some(EXIT_FROZEN.into()), "{printed}");
+    let (status, printed) = end(start("it ends and does not come to it", &[]));
+    assert_eq!(status.code(), Some(70), "{printed}");
 }
 
 #[test]
-fn systemd_hears_that_all_is_well_only_while_it_is() {
+fn systemd_watchdog_is_pinged_only_while_healthy() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("notify");
     let socket = UnixDatagram::bind(&path).unwrap();
-    socket.set_read_timeout(Some(LIMIT)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     let variables = [("NOTIFY_SOCKET", path.to_str().unwrap()), ("WATCHDOG_USEC", "1000000")];
-    let heard = |what: &str| {
+    let expect_ping = |what: &str| {
         let mut bytes = [0; 64];
         let length = socket.recv(&mut bytes).expect(what);
         assert_eq!(&bytes[..length], b"WATCHDOG=1\n");
     };
     let mut lives = start("it lives", &variables);
-    (0..3).for_each(|_| heard("it says that it lives"));
+    (0..3).for_each(|_| expect_ping("it says that it lives"));
     drop(lives.stdin.take());
     assert!(end(lives).0.success());
     socket.set_nonblocking(true).unwrap();
     while socket.recv(&mut [0; 64]).is_ok() {}
     assert!(!end(start("all threads are blocked", &variables)).0.success());
-    let said = std::iter::from_fn(|| socket.recv(&mut [0; 64]).ok()).count();
-    assert!(said <= 3, "it went on for {said} times");
+    let printed = std::iter::from_fn(|| socket.recv(&mut [0; 64]).ok()).count();
+    assert!(printed <= 3, "it went on for {printed} times");
 }
-
-//~ PATIENCE>TIMEOUTS PART>SCENARIO said>printed heard>expect_ping one_blocked_thread_ends_the_process_and_it_says_what_it_knows>blocked_thread_ends_the_process_with_diagnostics a_runtime_that_runs_nothing_ends_the_process>stalled_runtime_ends_the_process who_computes_or_was_stopped_is_not_frozen>busy_or_paused_process_is_not_frozen a_process_that_does_not_end_is_ended_and_at_once_when_asked_again>hung_shutdown_times_out_and_a_second_signal_ends_it_at_once systemd_hears_that_all_is_well_only_while_it_is>systemd_watchdog_is_pinged_only_while_healthy

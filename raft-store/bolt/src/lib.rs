@@ -15,6 +15,6 @@ mod reader;
 mod tree;
 mod writer;
 
-pub use reader::{Bucket, Damage, Reader};
-pub use tree::{Pairs, Sorted};
+pub use reader::{BoltError, Bucket, Reader};
+pub use tree::{Pairs, SortedPairs};
 pub use writer::Writer;

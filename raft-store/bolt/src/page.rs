@@ -4,7 +4,7 @@
 pub(crate) const PAGE_BYTES: usize = 4_096;
 
 /// Size of a page header: page number (8 bytes), kind (2), element count (2) and number of overflow pages (4).
-pub(crate) const HEAD_BYTES: usize = 16;
+pub(crate) const HEADER_BYTES: usize = 16;
 /// Size of an element. In a leaf: flags, key offset, key length and value length (4 bytes each). In a branch: key
 /// offset and key length (4 each), and child page (8). The key offset is relative to the element.
 pub(crate) const ELEMENT_BYTES: usize = 16;
@@ -33,15 +33,15 @@ pub(crate) fn checksum(bytes: &[u8]) -> u64 {
 }
 
 /// Appends a page header to `out`.
-pub(crate) fn put_head(out: &mut Vec<u8>, page: u64, kind: u16, count: usize, overflow: u64) {
+pub(crate) fn put_header(out: &mut Vec<u8>, page: u64, kind: u16, count: usize, overflow: u64) {
     out.extend(page.to_le_bytes());
     out.extend(kind.to_le_bytes());
     out.extend(u16::try_from(count).expect("a page has fewer than 65,536 elements").to_le_bytes());
-    out.extend(narrow(overflow).to_le_bytes());
+    out.extend(to_u32(overflow).to_le_bytes());
 }
 
 /// Converts a length or offset to `u32`. It always fits, because the written values are at most a few megabytes.
-pub(crate) fn narrow(number: impl TryInto<u32>) -> u32 {
+pub(crate) fn to_u32(number: impl TryInto<u32>) -> u32 {
     number.try_into().ok().expect("keys and values are smaller than 4 GiB")
 }
 
@@ -54,5 +54,3 @@ mod tests {
         assert_eq!(super::checksum(b"foobar"), 0x8594_4171_f739_67e8);
     }
 }
-
-//~ HEAD_BYTES>HEADER_BYTES put_head>put_header narrow>to_u32

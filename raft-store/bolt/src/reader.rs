@@ -2,7 +2,7 @@
 //! as the file has.
 
 use crate::page::{
-    BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEAD_BYTES, IS_BUCKET, LEAF, MAGIC, META_BYTES, VERSION, checksum,
+    BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, MAGIC, META_BYTES, VERSION, checksum,
 };
 
 /// The accepted page sizes. bbolt uses the page size of the system that wrote the database.
@@ -13,13 +13,13 @@ const LEVELS_MAX: usize = 64;
 
 /// Why a database cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Damage {
+pub enum BoltError {
     /// The file is not a bbolt database, or both of its meta pages are corrupt.
     #[error("not a bbolt database")]
-    Foreign,
+    NotBolt,
     /// The file is shorter than its meta page says.
     #[error("the database is truncated: {found} of {wanted} bytes are present")]
-    CutOff {
+    Truncated {
         /// The actual size in bytes.
         found: u64,
         /// The expected size in bytes.
@@ -83,7 +83,7 @@ fn usize_at(bytes: &[u8], at: usize) -> Option<usize> {
 }
 
 /// The `length` bytes at offset `at`, if they are in bounds.
-fn piece(bytes: &[u8], at: usize, length: usize) -> Option<&[u8]> {
+fn slice_at(bytes: &[u8], at: usize, length: usize) -> Option<&[u8]> {
     bytes.get(at..at.checked_add(length)?)
 }
 
@@ -92,25 +92,25 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// [`BoltError`] if neither meta page is valid or the file is truncated.
-    pub fn new(file: &'a [u8]) -> Result<Self, Damage> {
+    pub fn new(file: &'a [u8]) -> Result<Self, BoltError> {
         // The second meta page starts one page into the file. The first may be corrupt, so try every page size.
-        let places = std::iter::once(0).chain(PAGE_BYTES);
-        let metas = places.filter_map(|at| Self::meta(file, at));
-        let reader = metas.max_by_key(|reader| reader.transaction).ok_or(Damage::Foreign)?;
+        let offsets = std::iter::once(0).chain(PAGE_BYTES);
+        let metas = offsets.filter_map(|at| Self::meta(file, at));
+        let reader = metas.max_by_key(|reader| reader.transaction).ok_or(BoltError::NotBolt)?;
         let (found, wanted) = (file.len() as u64, reader.pages.saturating_mul(reader.page_bytes as u64));
-        if found < wanted { Err(Damage::CutOff { found, wanted }) } else { Ok(reader) }
+        if found < wanted { Err(BoltError::Truncated { found, wanted }) } else { Ok(reader) }
     }
 
     fn meta(file: &'a [u8], at: usize) -> Option<Self> {
-        let meta = piece(file, at.checked_add(HEAD_BYTES)?, META_BYTES + 8)?;
+        let meta = slice_at(file, at.checked_add(HEADER_BYTES)?, META_BYTES + 8)?;
         let page_bytes = usize_at(meta, 8)?;
-        let is_one = u32_at(meta, 0)? == MAGIC
+        let is_valid = u32_at(meta, 0)? == MAGIC
             && u32_at(meta, 4)? == VERSION
             && u64_at(meta, META_BYTES)? == checksum(&meta[..META_BYTES])
             && PAGE_BYTES.contains(&page_bytes)
             && (at == 0 || at == page_bytes);
         let (root, pages, transaction) = (u64_at(meta, 16)?, u64_at(meta, 40)?, u64_at(meta, 48)?);
-        is_one.then_some(Self { file, page_bytes, root, pages, transaction })
+        is_valid.then_some(Self { file, page_bytes, root, pages, transaction })
     }
 
     /// The id of the last transaction that wrote the database.
@@ -129,7 +129,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// [`BoltError`] if a page is corrupt.
-    pub fn bucket(&self, name: &str) -> Result<Option<Bucket<'a>>, Damage> {
+    pub fn bucket(&self, name: &str) -> Result<Option<Bucket<'a>>, BoltError> {
         let root = Bucket { reader: *self, root: self.page(self.root)? };
         for element in root.elements() {
             let Element { flags, key, value } = element?;
@@ -140,8 +140,8 @@ impl<'a> Reader<'a> {
         Ok(None)
     }
 
-    fn bucket_of(&self, value: &'a [u8]) -> Result<Bucket<'a>, Damage> {
-        let damaged = Damage::Page { page: self.root };
+    fn bucket_of(&self, value: &'a [u8]) -> Result<Bucket<'a>, BoltError> {
+        let damaged = BoltError::Page { page: self.root };
         let root = match u64_at(value, 0).filter(|_| value.len() >= BUCKET_BYTES).ok_or(damaged.clone())? {
             0 => Page::new(0, &value[BUCKET_BYTES..]).ok_or(damaged)?,
             page => self.page(page)?,
@@ -149,13 +149,13 @@ impl<'a> Reader<'a> {
         Ok(Bucket { reader: *self, root })
     }
 
-    fn page(&self, number: u64) -> Result<Page<'a>, Damage> {
+    fn page(&self, number: u64) -> Result<Page<'a>, BoltError> {
         let read = || {
             let at = usize::try_from(number).ok()?.checked_mul(self.page_bytes)?;
             let pages = usize_at(self.file, at.checked_add(12)?)?.checked_add(1)?;
-            Page::new(number, piece(self.file, at, pages.checked_mul(self.page_bytes)?)?)
+            Page::new(number, slice_at(self.file, at, pages.checked_mul(self.page_bytes)?)?)
         };
-        read().filter(|_| number < self.pages).ok_or(Damage::Page { page: number })
+        read().filter(|_| number < self.pages).ok_or(BoltError::Page { page: number })
     }
 }
 
@@ -168,22 +168,26 @@ impl<'a> Page<'a> {
 
     /// The pair at `index` of a leaf page.
     fn element(&self, index: usize) -> Option<Element<'a>> {
-        let at = HEAD_BYTES + index * ELEMENT_BYTES;
-        let field = |place| usize_at(self.bytes, at + place);
+        let at = HEADER_BYTES + index * ELEMENT_BYTES;
+        let field = |offset| usize_at(self.bytes, at + offset);
         let (key_at, key, value) = (at.checked_add(field(4)?)?, field(8)?, field(12)?);
-        let key_bytes = piece(self.bytes, key_at, key)?;
-        Some(Element { flags: u32_at(self.bytes, at)?, key: key_bytes, value: piece(self.bytes, key_at + key, value)? })
+        let key_bytes = slice_at(self.bytes, key_at, key)?;
+        Some(Element {
+            flags: u32_at(self.bytes, at)?,
+            key: key_bytes,
+            value: slice_at(self.bytes, key_at + key, value)?,
+        })
     }
 
     /// The child page number at `index` of a branch page.
     fn child(&self, index: usize) -> Option<u64> {
-        u64_at(self.bytes, HEAD_BYTES + index * ELEMENT_BYTES + 8)
+        u64_at(self.bytes, HEADER_BYTES + index * ELEMENT_BYTES + 8)
     }
 }
 
 impl<'a> Bucket<'a> {
     /// Iterates over the pairs in key order. Nested buckets are skipped.
-    pub fn pairs(&self) -> impl Iterator<Item = Result<(&'a [u8], &'a [u8]), Damage>> + use<'a> {
+    pub fn pairs(&self) -> impl Iterator<Item = Result<(&'a [u8], &'a [u8]), BoltError>> + use<'a> {
         self.elements().filter_map(|element| match element {
             Ok(Element { flags, key, value }) => (flags & IS_BUCKET == 0).then_some(Ok((key, value))),
             Err(damage) => Some(Err(damage)),
@@ -191,7 +195,7 @@ impl<'a> Bucket<'a> {
     }
 
     fn elements(&self) -> Elements<'a> {
-        Elements { reader: self.reader, stack: vec![(self.root, 0)], left: self.reader.pages }
+        Elements { reader: self.reader, stack: vec![(self.root, 0)], pages_left: self.reader.pages }
     }
 }
 
@@ -201,11 +205,11 @@ struct Elements<'a> {
     /// The path from the root, with the index of the next element in each page.
     stack: Vec<(Page<'a>, usize)>,
     /// How many more pages may be visited. This ends the traversal of a cyclic tree.
-    left: u64,
+    pages_left: u64,
 }
 
 impl<'a> Elements<'a> {
-    fn step(&mut self) -> Result<Option<Element<'a>>, Damage> {
+    fn step(&mut self) -> Result<Option<Element<'a>>, BoltError> {
         while let Some((page, next)) = self.stack.last_mut() {
             if *next >= page.count {
                 self.stack.pop();
@@ -213,12 +217,13 @@ impl<'a> Elements<'a> {
             }
             let (page, index) = (*page, *next);
             *next += 1;
-            let damaged = Damage::Page { page: page.number };
+            let damaged = BoltError::Page { page: page.number };
             if page.is_leaf {
                 return page.element(index).map(Some).ok_or(damaged);
             }
             let child = page.child(index).ok_or(damaged.clone())?;
-            self.left = self.left.checked_sub(1).filter(|_| self.stack.len() < LEVELS_MAX).ok_or(damaged)?;
+            self.pages_left =
+                self.pages_left.checked_sub(1).filter(|_| self.stack.len() < LEVELS_MAX).ok_or(damaged)?;
             self.stack.push((self.reader.page(child)?, 0));
         }
         Ok(None)
@@ -226,7 +231,7 @@ impl<'a> Elements<'a> {
 }
 
 impl<'a> Iterator for Elements<'a> {
-    type Item = Result<Element<'a>, Damage>;
+    type Item = Result<Element<'a>, BoltError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let element = self.step().transpose();
@@ -236,5 +241,3 @@ impl<'a> Iterator for Elements<'a> {
         element
     }
 }
-
-//~ Damage>BoltError Foreign>NotBolt CutOff>Truncated piece>slice_at is_one>is_valid left>pages_left places>offsets place>offset

@@ -3,10 +3,10 @@
 
 use std::ops::Range;
 
-use crate::page::{BRANCH, ELEMENT_BYTES, HEAD_BYTES, IS_BUCKET, LEAF, PAGE_BYTES, narrow, put_head};
+use crate::page::{BRANCH, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, PAGE_BYTES, put_header, to_u32};
 
 /// The key-value pairs of a bucket, in strictly ascending key order.
-pub trait Sorted {
+pub trait SortedPairs {
     /// The number of pairs.
     fn count(&self) -> usize;
     /// The lengths of the key and the value at `index`.
@@ -18,9 +18,9 @@ pub trait Sorted {
 }
 
 /// The boxed contents of one bucket.
-pub type Pairs = Box<dyn Sorted + Send + Sync>;
+pub type Pairs = Box<dyn SortedPairs + Send + Sync>;
 
-impl Sorted for Vec<(Vec<u8>, Vec<u8>)> {
+impl SortedPairs for Vec<(Vec<u8>, Vec<u8>)> {
     fn count(&self) -> usize {
         self.len()
     }
@@ -84,10 +84,10 @@ impl Tree {
 
     /// Serializes the page at `cursor` (level, index), including its overflow pages, and advances the cursor. Returns
     /// `None` after the last page.
-    pub(crate) fn page(&self, place: &mut (usize, usize)) -> Option<Vec<u8>> {
-        let (level, at) = *place;
+    pub(crate) fn page(&self, cursor: &mut (usize, usize)) -> Option<Vec<u8>> {
+        let (level, at) = *cursor;
         let nodes = self.levels.get(level)?;
-        *place = if at + 1 < nodes.len() { (level, at + 1) } else { (level + 1, 0) };
+        *cursor = if at + 1 < nodes.len() { (level, at + 1) } else { (level + 1, 0) };
         let below = level.checked_sub(1).map(|below| &self.levels[below]);
         let all = below.map_or(self.pairs.count(), Vec::len);
         let (node, end) = (nodes.get(at)?, nodes.get(at + 1).map_or(all, |next| next.element));
@@ -98,7 +98,7 @@ impl Tree {
         let whole = node.bytes.next_multiple_of(PAGE_BYTES);
         let mut out = Vec::with_capacity(whole);
         let kind = if below.is_some() { BRANCH } else { LEAF };
-        put_head(&mut out, node.page, kind, elements.len(), node.pages() - 1);
+        put_header(&mut out, node.page, kind, elements.len(), node.pages() - 1);
         let flags = if self.of_buckets { IS_BUCKET } else { 0 };
         // The offset from the current element to its key.
         let mut distance = elements.len() * ELEMENT_BYTES;
@@ -106,12 +106,12 @@ impl Tree {
             let pair = below.map_or(element, |below| below[element].pair);
             let (key, value) = self.pairs.lengths(pair);
             if let Some(below) = below {
-                out.extend([distance, key].map(|number| narrow(number).to_le_bytes()).as_flattened());
+                out.extend([distance, key].map(|number| to_u32(number).to_le_bytes()).as_flattened());
                 out.extend(below[element].page.to_le_bytes());
                 distance += key;
             } else {
                 out.extend(flags.to_le_bytes());
-                out.extend([distance, key, value].map(|number| narrow(number).to_le_bytes()).as_flattened());
+                out.extend([distance, key, value].map(|number| to_u32(number).to_le_bytes()).as_flattened());
                 distance += key + value;
             }
             distance -= ELEMENT_BYTES;
@@ -131,23 +131,23 @@ impl Tree {
 
 /// Distributes `count` elements over pages of at least `min_elements` each. `describe` returns an element's first pair
 /// and its size in bytes.
-fn level(count: usize, least: usize, of: impl Fn(usize) -> (usize, usize), next: &mut u64) -> Vec<Node> {
-    let mut nodes = vec![Node { page: 0, pair: 0, element: 0, bytes: HEAD_BYTES }];
+fn level(count: usize, min_elements: usize, describe: impl Fn(usize) -> (usize, usize), next: &mut u64) -> Vec<Node> {
+    let mut nodes = vec![Node { page: 0, pair: 0, element: 0, bytes: HEADER_BYTES }];
     for element in 0..count {
-        let (pair, bytes) = of(element);
+        let (pair, bytes) = describe(element);
         let bytes = ELEMENT_BYTES + bytes;
         let last = nodes.last_mut().expect("the list starts with one node");
-        if last.bytes + bytes > PAGE_BYTES && element - last.element >= least {
-            nodes.push(Node { page: 0, pair, element, bytes: HEAD_BYTES + bytes });
+        if last.bytes + bytes > PAGE_BYTES && element - last.element >= min_elements {
+            nodes.push(Node { page: 0, pair, element, bytes: HEADER_BYTES + bytes });
         } else {
             last.bytes += bytes;
         }
     }
     // Merge a last page with too few elements into the previous page, which may overflow as a result.
     if let [.., before, last] = &mut nodes[..]
-        && count - last.element < least
+        && count - last.element < min_elements
     {
-        before.bytes += last.bytes - HEAD_BYTES;
+        before.bytes += last.bytes - HEADER_BYTES;
         nodes.pop();
     }
     for node in &mut nodes {
@@ -156,5 +156,3 @@ fn level(count: usize, least: usize, of: impl Fn(usize) -> (usize, usize), next:
     }
     nodes
 }
-
-//~ Sorted>SortedPairs place>cursor least>min_elements of>describe

@@ -2,7 +2,8 @@
 
 use crate::{
     page::{
-        BUCKET_BYTES, FREELIST, HEAD_BYTES, MAGIC, META, META_BYTES, PAGE_BYTES, VERSION, checksum, narrow, put_head,
+        BUCKET_BYTES, FREELIST, HEADER_BYTES, MAGIC, META, META_BYTES, PAGE_BYTES, VERSION, checksum, put_header,
+        to_u32,
     },
     tree::{Pairs, Tree},
 };
@@ -20,7 +21,7 @@ pub struct Writer {
     metas_written: u64,
     /// The index of the bucket being written. The next field is the position within that bucket.
     bucket: usize,
-    place: (usize, usize),
+    cursor: (usize, usize),
 }
 
 impl Writer {
@@ -42,7 +43,7 @@ impl Writer {
             trees.push(tree);
         }
         let root = Tree::new(Box::new(names), true, &mut pages);
-        Self { buckets: trees, root, pages, metas_written: 0, bucket: 0, place: (0, 0) }
+        Self { buckets: trees, root, pages, metas_written: 0, bucket: 0, cursor: (0, 0) }
     }
 
     /// The size of the whole file.
@@ -53,13 +54,13 @@ impl Writer {
 
     fn meta(&self, number: u64) -> Vec<u8> {
         let mut meta = Vec::with_capacity(PAGE_BYTES);
-        meta.extend([MAGIC, VERSION, narrow(PAGE_BYTES), 0].map(u32::to_le_bytes).as_flattened());
+        meta.extend([MAGIC, VERSION, to_u32(PAGE_BYTES), 0].map(u32::to_le_bytes).as_flattened());
         // The root's sequence counter is 0. The page number doubles as the transaction id.
         meta.extend([self.root.root(), 0, FREELIST_PAGE, self.pages, number].map(u64::to_le_bytes).as_flattened());
         debug_assert_eq!(meta.len(), META_BYTES);
         meta.extend(checksum(&meta).to_le_bytes());
         let mut page = Vec::with_capacity(PAGE_BYTES);
-        put_head(&mut page, number, META, 0, 0);
+        put_header(&mut page, number, META, 0, 0);
         page.extend(meta);
         page.resize(PAGE_BYTES, 0);
         page
@@ -77,20 +78,18 @@ impl Iterator for Writer {
         if self.metas_written == METAS {
             self.metas_written += 1;
             let mut page = Vec::with_capacity(PAGE_BYTES);
-            put_head(&mut page, FREELIST_PAGE, FREELIST, 0, 0);
+            put_header(&mut page, FREELIST_PAGE, FREELIST, 0, 0);
             page.resize(PAGE_BYTES, 0);
-            debug_assert!(page.len() > HEAD_BYTES);
+            debug_assert!(page.len() > HEADER_BYTES);
             return Some(page);
         }
         while let Some(bucket) = self.buckets.get(self.bucket) {
-            if let Some(page) = bucket.page(&mut self.place) {
+            if let Some(page) = bucket.page(&mut self.cursor) {
                 return Some(page);
             }
             self.bucket += 1;
-            self.place = (0, 0);
+            self.cursor = (0, 0);
         }
-        self.root.page(&mut self.place)
+        self.root.page(&mut self.cursor)
     }
 }
-
-//~ place>cursor

@@ -1,6 +1,6 @@
 //! Round-trip and corruption tests. Compatibility with etcd is tested with the backup code that uses this crate.
 
-use autoradio_bolt::{Damage, Reader, Writer};
+use autoradio_bolt::{BoltError, Reader, Writer};
 use proptest::{collection::btree_map, prelude::*};
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
@@ -17,7 +17,7 @@ fn write(buckets: Vec<(&str, Pairs)>) -> Vec<u8> {
     file
 }
 
-fn read(file: &[u8], name: &str) -> Result<Option<Pairs>, Damage> {
+fn read(file: &[u8], name: &str) -> Result<Option<Pairs>, BoltError> {
     let Some(bucket) = Reader::new(file)?.bucket(name)? else { return Ok(None) };
     bucket
         .pairs()
@@ -31,7 +31,7 @@ fn numbered(count: u32, value: usize) -> Pairs {
 }
 
 #[test]
-fn many_pairs_large_ones_and_none_at_all_come_back() {
+fn many_large_and_empty_buckets_round_trip() {
     let large = vec![(b"a".to_vec(), vec![1; 1_500_000]), (b"b".to_vec(), vec![]), (vec![b'c'; 9_000], vec![2; 4_096])];
     // Few long keys fit into a branch, so some level ends with a single leftover element.
     let long: Pairs = (0..=255).map(|first| ([vec![first], vec![0; 1_500]].concat(), vec![])).collect();
@@ -45,7 +45,7 @@ fn many_pairs_large_ones_and_none_at_all_come_back() {
 }
 
 #[test]
-fn one_head_is_enough_and_an_end_that_is_missing_is_told() {
+fn one_meta_page_suffices_and_truncation_is_reported() {
     let file = write(vec![("one", numbered(10, 5))]);
     for head in [16, 4_096 + 16] {
         let mut damaged = file.clone();
@@ -53,12 +53,12 @@ fn one_head_is_enough_and_an_end_that_is_missing_is_told() {
         assert!(read(&damaged, "one").is_ok_and(|pairs| pairs.is_some()));
     }
     let cut = &file[..file.len() - 1];
-    assert!(matches!(read(cut, "one"), Err(Damage::CutOff { .. })));
-    assert_eq!(read(b"", "one"), Err(Damage::Foreign));
+    assert!(matches!(read(cut, "one"), Err(BoltError::Truncated { .. })));
+    assert_eq!(read(b"", "one"), Err(BoltError::NotBolt));
 }
 
 #[test]
-fn a_tree_that_hangs_in_itself_ends() {
+fn cyclic_tree_is_an_error() {
     let mut file = write(vec![("many", numbered(1_000, 5))]);
     // Leaves start at page 3 and are followed by their branch. Make every child pointer of the branch point to the
     // branch itself.
@@ -68,19 +68,19 @@ fn a_tree_that_hangs_in_itself_ends() {
         let at = branch * 4_096 + 16 + element * 16 + 8;
         file[at..at + 8].copy_from_slice(&(branch as u64).to_le_bytes());
     }
-    assert!(matches!(read(&file, "many"), Err(Damage::Page { .. })));
+    assert!(matches!(read(&file, "many"), Err(BoltError::Page { .. })));
 }
 
 proptest! {
     #[test]
-    fn what_was_written_is_read(pairs in btree_map(prop::collection::vec(any::<u8>(), 1..40), 0..6_000usize, 0..300)) {
+    fn random_pairs_round_trip(pairs in btree_map(prop::collection::vec(any::<u8>(), 1..40), 0..6_000usize, 0..300)) {
         let pairs: Pairs = pairs.into_iter().map(|(key, length)| (key, vec![length as u8; length])).collect();
         let file = write(vec![("a", pairs.clone()), ("b", vec![])]);
         prop_assert_eq!(read(&file, "a"), Ok(Some(pairs)));
     }
 
     #[test]
-    fn no_damage_makes_it_panic(changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..20)) {
+    fn corruption_never_panics(changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..20)) {
         let mut file = write(vec![("a", numbered(400, 30)), ("b", numbered(3, 5_000))]);
         // The meta pages have checksums, so corrupt only the data pages.
         let behind = 3 * 4_096;
@@ -93,5 +93,3 @@ proptest! {
         }
     }
 }
-
-//~ many_pairs_large_ones_and_none_at_all_come_back>many_large_and_empty_buckets_round_trip one_head_is_enough_and_an_end_that_is_missing_is_told>one_meta_page_suffices_and_truncation_is_reported a_tree_that_hangs_in_itself_ends>cyclic_tree_is_an_error what_was_written_is_read>random_pairs_round_trip no_damage_makes_it_panic>corruption_never_panics

@@ -10,44 +10,44 @@ use std::{
 use crate::{
     StoreError,
     disk::{Tree, Visit},
-    memtable::Carried,
-    simulated_disk::{self, Platter},
-    threads::turn,
+    memtable::SharedCell,
+    simulated_disk::{self, SimulatedDisk},
+    threads::scheduling_point,
 };
 
 #[derive(Clone)]
-pub(crate) struct Database(Arc<Mutex<Platter>>);
+pub(crate) struct Database(Arc<Mutex<SimulatedDisk>>);
 
-pub(crate) struct Sync(Arc<Mutex<Platter>>);
+pub(crate) struct DatabaseSyncer(Arc<Mutex<SimulatedDisk>>);
 
-impl Sync {
+impl DatabaseSyncer {
     pub(crate) fn run(&mut self) -> io::Result<()> {
-        turn();
-        let mut platter = self.0.lock().expect("no panic");
-        platter.synced = platter.now.clone();
-        drop(platter);
-        turn();
+        scheduling_point();
+        let mut disk = self.0.lock().expect("no panic");
+        disk.synced = disk.now.clone();
+        drop(disk);
+        scheduling_point();
         Ok(())
     }
 }
 
 impl Database {
-    pub(crate) fn open(_: &Path, _new: bool) -> Result<(Self, Sync), StoreError> {
-        Ok((Self(simulated_disk::find()), Sync(simulated_disk::find())))
+    pub(crate) fn open(_: &Path, _new: bool) -> Result<(Self, DatabaseSyncer), StoreError> {
+        Ok((Self(simulated_disk::current()), DatabaseSyncer(simulated_disk::current())))
     }
 
     pub(crate) fn journal(&self) -> io::Result<(u64, u64)> {
-        Ok((1, self.0.lock().expect("no panic").now.carried))
+        Ok((1, self.0.lock().expect("no panic").now.checkpoint))
     }
 
-    pub(crate) fn set_carried(&self, upto: u64) -> io::Result<()> {
-        turn();
-        self.0.lock().expect("no panic").now.carried = upto;
+    pub(crate) fn set_checkpoint(&self, upto: u64) -> io::Result<()> {
+        scheduling_point();
+        self.0.lock().expect("no panic").now.checkpoint = upto;
         Ok(())
     }
 
     pub(crate) fn get(&self, tree: Tree, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        turn();
+        scheduling_point();
         Ok(self.0.lock().expect("no panic").now.cells.get(&(tree, key.to_vec())).cloned())
     }
 
@@ -68,10 +68,10 @@ impl Database {
     pub(crate) fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
         let mut from = Bound::Included((tree, start.to_vec()));
         loop {
-            turn();
+            scheduling_point();
             let found = {
-                let platter = self.0.lock().expect("no panic");
-                let mut rest = platter.now.cells.range((from, Bound::Unbounded));
+                let disk = self.0.lock().expect("no panic");
+                let mut rest = disk.now.cells.range((from, Bound::Unbounded));
                 rest.next().map(|(key, value)| (key.clone(), value.clone()))
             };
             let Some((key, value)) = found.filter(|(key, _)| key.0 == tree && key.1.as_slice() < end) else {
@@ -84,24 +84,22 @@ impl Database {
         }
     }
 
-    pub(crate) fn last_key(&self, tree: Tree, stands: impl Fn(&[u8]) -> bool) -> io::Result<Option<Vec<u8>>> {
-        turn();
-        let platter = self.0.lock().expect("no panic");
-        let mut keys = platter.now.cells.keys().rev().filter(|(of, key)| *of == tree && stands(key));
+    pub(crate) fn last_key(&self, tree: Tree, is_live: impl Fn(&[u8]) -> bool) -> io::Result<Option<Vec<u8>>> {
+        scheduling_point();
+        let disk = self.0.lock().expect("no panic");
+        let mut keys = disk.now.cells.keys().rev().filter(|(of, key)| *of == tree && is_live(key));
         Ok(keys.next().map(|(_, key)| key.clone()))
     }
 
-    pub(crate) fn write(&self, tree: Tree, cells: &[Carried]) -> io::Result<()> {
-        turn();
-        let mut platter = self.0.lock().expect("no panic");
+    pub(crate) fn write(&self, tree: Tree, cells: &[SharedCell]) -> io::Result<()> {
+        scheduling_point();
+        let mut disk = self.0.lock().expect("no panic");
         for (key, value) in cells {
             match value {
-                Some(value) => platter.now.cells.insert((tree, key.clone()), value.to_vec()),
-                None => platter.now.cells.remove(&(tree, key.clone())),
+                Some(value) => disk.now.cells.insert((tree, key.clone()), value.to_vec()),
+                None => disk.now.cells.remove(&(tree, key.clone())),
             };
         }
         Ok(())
     }
 }
-
-//~ Sync>DatabaseSyncer set_carried>set_checkpoint stands>is_live platter>disk

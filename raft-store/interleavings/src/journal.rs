@@ -7,8 +7,8 @@ use std::{
 };
 
 use crate::{
-    simulated_disk::{self, Platter},
-    threads::turn,
+    simulated_disk::{self, SimulatedDisk},
+    threads::scheduling_point,
 };
 
 const FRAMES_MAX: usize = 2;
@@ -18,51 +18,49 @@ pub(crate) struct Frame {
     pub(crate) body: Vec<u8>,
 }
 
-pub(crate) struct Found {
+pub(crate) struct Recovery {
     pub(crate) frames: Vec<Frame>,
     pub(crate) last: u64,
     pub(crate) other: u64,
 }
 
 pub(crate) struct Journal {
-    platter: Arc<Mutex<Platter>>,
-    turn: usize,
+    disk: Arc<Mutex<SimulatedDisk>>,
+    active: usize,
     frames: usize,
 }
 
 impl Journal {
     /// Always opens an empty journal.
-    pub(crate) fn open(_: &Path, _id: u64, _carried: u64) -> io::Result<(Self, Found)> {
-        let journal = Self { platter: simulated_disk::find(), turn: 0, frames: 0 };
-        Ok((journal, Found { frames: Vec::new(), last: 0, other: 0 }))
+    pub(crate) fn open(_: &Path, _id: u64, _carried: u64) -> io::Result<(Self, Recovery)> {
+        let journal = Self { disk: simulated_disk::current(), active: 0, frames: 0 };
+        Ok((journal, Recovery { frames: Vec::new(), last: 0, other: 0 }))
     }
 
     pub(crate) fn has_room(&self, _: &[u8]) -> bool {
         self.frames < FRAMES_MAX
     }
 
-    pub(crate) fn turn(&mut self) {
-        (self.turn, self.frames) = (1 - self.turn, 0);
+    pub(crate) fn rotate(&mut self) {
+        (self.active, self.frames) = (1 - self.active, 0);
     }
 
     pub(crate) fn erase_other(&mut self) -> io::Result<()> {
-        turn();
-        self.platter.lock().expect("no panic").files[1 - self.turn].clear();
+        scheduling_point();
+        self.disk.lock().expect("no panic").files[1 - self.active].clear();
         Ok(())
     }
 
     pub(crate) fn append(&mut self, number: u64, body: &[u8]) -> io::Result<()> {
-        turn();
-        let mut platter = self.platter.lock().expect("no panic");
-        let file = &mut platter.files[self.turn];
+        scheduling_point();
+        let mut disk = self.disk.lock().expect("no panic");
+        let file = &mut disk.files[self.active];
         // Overwrite the file's previous contents.
         file.truncate(self.frames);
         file.push((number, body.to_vec()));
         self.frames += 1;
-        drop(platter);
-        turn();
+        drop(disk);
+        scheduling_point();
         Ok(())
     }
 }
-
-//~ Found>Recovery turn#1>active turn#3>rotate platter>disk

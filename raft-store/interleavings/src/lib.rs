@@ -53,13 +53,13 @@ pub mod time;
 
 use error::{ConsensusError, StoreError};
 pub use task::spawn;
-pub use watched::{News, Watched};
+pub use watched::{WatchExt, WatchReceiverExt};
 
 /// Replaces the store's mapping of IO errors to `StoreError`.
 mod sled_folder {
     use std::{io, path::Path};
 
-    pub(crate) fn fault(dir: &Path, source: io::Error) -> crate::StoreError {
+    pub(crate) fn to_store_error(dir: &Path, source: io::Error) -> crate::StoreError {
         crate::StoreError::Io { what: format!("opening {}", dir.display()), source }
     }
 }
@@ -74,5 +74,3 @@ mod types {
         pub(crate) result: Result<Response, Refusal>,
     }
 }
-
-//~ fault>to_store_error

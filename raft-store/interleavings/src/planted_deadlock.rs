@@ -11,7 +11,7 @@ use crate::sync::watch;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnsyncedAppends(watch::Sender<BTreeSet<LogIndex>>);
 
-fn is_settled(firsts: &BTreeSet<LogIndex>, upto: LogIndex) -> bool {
+fn is_durable(firsts: &BTreeSet<LogIndex>, upto: LogIndex) -> bool {
     firsts.first().is_none_or(|first| *first > upto)
 }
 
@@ -30,14 +30,12 @@ impl UnsyncedAppends {
 
     /// The bug: `_ended` keeps a read guard alive while `borrow` locks again. A writer that arrives in between blocks
     /// both.
-    pub(crate) async fn settled(&self, upto: LogIndex) -> bool {
-        if is_settled(&self.0.borrow(), upto) {
+    pub(crate) async fn wait_durable(&self, upto: LogIndex) -> bool {
+        if is_durable(&self.0.borrow(), upto) {
             return true;
         }
         let mut firsts = self.0.subscribe();
-        let _ended = firsts.wait_for(|firsts| is_settled(firsts, upto)).await;
-        is_settled(&self.0.borrow(), upto)
+        let _ended = firsts.wait_for(|firsts| is_durable(firsts, upto)).await;
+        is_durable(&self.0.borrow(), upto)
     }
 }
-
-//~ settled>wait_durable is_settled>is_durable

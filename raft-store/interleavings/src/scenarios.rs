@@ -17,14 +17,14 @@ use shuttle::future::{block_on, spawn};
 use crate::{
     ConsensusError,
     applied::Applied,
-    barrier::Barrier,
+    barrier::ReadBarrier,
     critical_tasks::CriticalTasks,
     disk::{Disk, Tree},
     journal_over_sled::SledDisk,
     planted_deadlock,
-    proposals::{Place, Proposals},
+    proposals::{Place, ProposalBatcher},
     simulated_disk,
-    threads::{mpsc, thread, turn},
+    threads::{mpsc, scheduling_point, thread},
     time::NEVER,
     types::Outcome,
     unsynced_appends::UnsyncedAppends,
@@ -35,9 +35,9 @@ const SOON: Duration = Duration::ZERO;
 
 /// A progress counter that the threads of a scenario share. Accessing it is not a scheduling point.
 #[derive(Clone, Default)]
-struct Reached(Arc<AtomicU64>);
+struct Progress(Arc<AtomicU64>);
 
-impl Reached {
+impl Progress {
     fn set(&self, to: u64) {
         self.0.fetch_max(to, Ordering::SeqCst);
     }
@@ -52,7 +52,7 @@ impl Reached {
 /// # Panics
 /// If a waiter wakes too early or never.
 pub fn a_leader_waits_for_its_disk() {
-    let (unsynced, durable) = (UnsyncedAppends::default(), Reached::default());
+    let (unsynced, durable) = (UnsyncedAppends::default(), Progress::default());
     let (to_disk, appends) = mpsc::channel();
     let (of_disk, synced) = (unsynced.clone(), durable.clone());
     let disk = thread::spawn(move || {
@@ -67,7 +67,7 @@ pub fn a_leader_waits_for_its_disk() {
             to_disk.send(first).expect("the disk thread is running");
             let (unsynced, durable) = (unsynced.clone(), durable.clone());
             spawn(async move {
-                unsynced.settled(first).await.expect("the sync succeeds");
+                unsynced.wait_durable(first).await.expect("the sync succeeds");
                 assert!(durable.now() >= first, "{first} is applied before it is durable");
             })
         })
@@ -83,14 +83,14 @@ pub fn a_leader_waits_for_its_disk() {
 ///
 /// # Panics
 /// If a waiter blocks forever or does not receive the error.
-pub fn a_leader_whose_disk_fails_hears_of_it() {
+pub fn sync_failure_reaches_waiters() {
     let unsynced = UnsyncedAppends::default();
     unsynced.begin(1);
     unsynced.begin(2);
     let waiting: Vec<_> = (1..=2)
         .map(|upto| {
             let unsynced = unsynced.clone();
-            spawn(async move { unsynced.settled(upto).await })
+            spawn(async move { unsynced.wait_durable(upto).await })
         })
         .collect();
     let disk = thread::spawn(move || unsynced.end(1, Err(io::Error::other("no space"))));
@@ -104,14 +104,14 @@ pub fn a_leader_whose_disk_fails_hears_of_it() {
 ///
 /// # Panics
 /// In the interleavings that deadlock. The test expects this.
-pub fn a_leader_waits_for_its_disk_as_before() {
+pub fn leader_waits_with_planted_deadlock() {
     let unsynced = planted_deadlock::UnsyncedAppends::default();
     unsynced.begin(1);
     let disk = {
         let unsynced = unsynced.clone();
         thread::spawn(move || unsynced.end(1))
     };
-    assert!(block_on(unsynced.settled(1)));
+    assert!(block_on(unsynced.wait_durable(1)));
     disk.join().expect("no panic");
 }
 
@@ -120,22 +120,22 @@ pub fn a_leader_waits_for_its_disk_as_before() {
 ///
 /// # Panics
 /// On a deadlock, or if a synced write is unreadable or would not survive a power failure.
-pub fn the_log_is_written_carried_and_read() {
+pub fn concurrent_write_checkpoint_and_read() {
     const LAST: u8 = 7;
     const VOTE: &[u8] = b"vote";
     /// Enough scheduling points for a checkpoint to finish, if the scheduler favours its thread.
     const TURNS: u32 = 12;
     let vote = |number: u8| (VOTE.to_vec(), Some(vec![number]));
-    let platter = simulated_disk::put_in();
+    let simulated = simulated_disk::install();
     let (disk, flusher) = SledDisk::open(Path::new("log"), true).expect("a new disk opens");
-    let (disk, synced) = (Arc::new(disk), Reached::default());
+    let (disk, synced) = (Arc::new(disk), Progress::default());
     let reader = {
         let (disk, synced) = (disk.clone(), synced.clone());
         thread::spawn(move || {
             for _ in 0..3 {
-                let sure = synced.now();
+                let last_synced = synced.now();
                 let last = disk.last_key(Tree::Log).expect("the read succeeds").map_or(0, |key| u64::from(key[0]));
-                assert!(last >= sure, "entry {sure} is synced, but the log ends at {last}");
+                assert!(last >= last_synced, "entry {last_synced} is synced, but the log ends at {last}");
                 let mut found = Vec::new();
                 let mut visit = |key: &[u8], _: &[u8]| {
                     found.push(key[0]);
@@ -143,7 +143,10 @@ pub fn the_log_is_written_carried_and_read() {
                 };
                 disk.scan(Tree::Log, &[2], &[LAST + 1], &mut visit).expect("the scan succeeds");
                 assert!(found.iter().copied().eq(2..2 + found.len() as u8), "missing or duplicate entry: {found:?}");
-                assert!(found.last().copied().map_or(1, u64::from) >= sure.max(1), "{sure} is missing: {found:?}");
+                assert!(
+                    found.last().copied().map_or(1, u64::from) >= last_synced.max(1),
+                    "{last_synced} is missing: {found:?}"
+                );
             }
         })
     };
@@ -155,14 +158,14 @@ pub fn the_log_is_written_carried_and_read() {
             disk.write(Tree::Log, vec![(vec![1], None)]).expect("the removal succeeds");
         }
         disk.write(Tree::Marks, vec![vote(entry)]).expect("the write succeeds");
-        let (sender, told) = mpsc::channel();
+        let (sender, sync_result) = mpsc::channel();
         disk.sync(Box::new(move |result| sender.send(result).expect("the receiver is alive")));
-        told.recv().expect("the callback runs").expect("the sync succeeds");
+        sync_result.recv().expect("the callback runs").expect("the sync succeeds");
         synced.set(entry.into());
         // Overwrite the synced vote with an unsynced one.
         disk.write(Tree::Marks, vec![vote(entry + 1)]).expect("the write succeeds");
-        (0..TURNS).for_each(|_| turn());
-        for left in platter.lock().expect("no panic").left() {
+        (0..TURNS).for_each(|_| scheduling_point());
+        for left in simulated.lock().expect("no panic").after_power_failure() {
             let entries = left.keys().filter(|(tree, _)| *tree == Tree::Log).map(|(_, key)| key[0]);
             let first = if entry < 3 { 1 } else { 2 };
             assert!(entries.eq(first..=entry), "after a power failure at {entry}: {left:?}");
@@ -180,10 +183,10 @@ pub fn the_log_is_written_carried_and_read() {
 /// # Panics
 /// On a deadlock, or if a command is written twice or is acknowledged without being written.
 pub fn proposals_share_entries() {
-    let (vitals, entries) = (CriticalTasks::default(), Arc::new(std::sync::Mutex::new(Vec::<Bytes>::new())));
-    let (written, under_way) = (entries.clone(), Reached::default());
-    let writing = under_way.clone();
-    let proposals = Proposals::start(vitals.hold("proposals"), move |commands: Vec<Bytes>| {
+    let (critical_tasks, entries) = (CriticalTasks::default(), Arc::new(std::sync::Mutex::new(Vec::<Bytes>::new())));
+    let (written, in_flight) = (entries.clone(), Progress::default());
+    let writing = in_flight.clone();
+    let proposals = ProposalBatcher::start(critical_tasks.hold("proposals"), move |commands: Vec<Bytes>| {
         let (written, writing) = (written.clone(), writing.clone());
         async move {
             writing.0.store(1, Ordering::SeqCst);
@@ -207,15 +210,18 @@ pub fn proposals_share_entries() {
         spawn(async move {
             let _held = proposals.hold().await;
             crate::task::yield_now().await;
-            assert_eq!(under_way.now(), 0, "an entry is in flight during the pause");
+            assert_eq!(in_flight.now(), 0, "an entry is in flight during the pause");
         })
     };
     block_on(holder).expect("no panic");
     for proposer in proposers {
-        let (command, told) = block_on(proposer).expect("no panic");
+        let (command, acknowledged) = block_on(proposer).expect("no panic");
         let times = entries.lock().expect("no panic").iter().filter(|entry| **entry == command).count();
-        assert!(times == 1 || (times == 0 && !told), "{command} was written {times} times; acknowledged: {told}");
-        assert!(told || command == "b");
+        assert!(
+            times == 1 || (times == 0 && !acknowledged),
+            "{command} was written {times} times; acknowledged: {acknowledged}"
+        );
+        assert!(acknowledged || command == "b");
     }
 }
 
@@ -224,9 +230,9 @@ pub fn proposals_share_entries() {
 /// # Panics
 /// On a deadlock, or if a reader gets an index that is older than its request.
 pub fn reads_share_rounds() {
-    let (vitals, committed) = (CriticalTasks::default(), Reached::default());
+    let (critical_tasks, committed) = (CriticalTasks::default(), Progress::default());
     let leader = committed.clone();
-    let barrier = Barrier::start(vitals.hold("reads"), move || {
+    let barrier = ReadBarrier::start(critical_tasks.hold("reads"), move || {
         let leader = leader.clone();
         async move {
             let index = leader.now();
@@ -247,7 +253,7 @@ pub fn reads_share_rounds() {
         .collect();
     for index in 1..=3 {
         committed.set(index);
-        turn();
+        scheduling_point();
     }
     for reader in readers {
         block_on(reader).expect("no panic");
@@ -258,7 +264,7 @@ pub fn reads_share_rounds() {
 ///
 /// # Panics
 /// If a waiter wakes too early or never.
-pub fn who_waits_for_an_entry_is_told() {
+pub fn applied_index_wakes_waiters() {
     let applied = Applied::default();
     let waiting: Vec<_> = (1..=4)
         .map(|index| {
@@ -272,11 +278,9 @@ pub fn who_waits_for_an_entry_is_told() {
         applied.close();
     });
     for waits in waiting {
-        let (index, told, reached) = block_on(waits).expect("no panic");
-        assert!(!told || reached >= index, "{index} is not applied yet");
-        assert!(told || index > 1, "entry 1 was applied before the shutdown");
+        let (index, is_applied, reached) = block_on(waits).expect("no panic");
+        assert!(!is_applied || reached >= index, "{index} is not applied yet");
+        assert!(is_applied || index > 1, "entry 1 was applied before the shutdown");
     }
     machine.join().expect("no panic");
 }
-
-//~ Reached>Progress told#0>sync_result told#2>acknowledged told#5>is_applied sure>last_synced under_way>in_flight vitals>critical_tasks platter>simulated a_leader_whose_disk_fails_hears_of_it>sync_failure_reaches_waiters a_leader_waits_for_its_disk_as_before>leader_waits_with_planted_deadlock the_log_is_written_carried_and_read>concurrent_write_checkpoint_and_read who_waits_for_an_entry_is_told>applied_index_wakes_waiters

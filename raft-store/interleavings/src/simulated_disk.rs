@@ -15,51 +15,51 @@ type Cells = BTreeMap<(Tree, Vec<u8>), Vec<u8>>;
 
 /// The database at one point in time: its cells, and the last journal frame that it has checkpointed.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Picture {
+pub(crate) struct DatabaseState {
     pub(crate) cells: Cells,
-    pub(crate) carried: u64,
+    pub(crate) checkpoint: u64,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Platter {
+pub(crate) struct SimulatedDisk {
     /// The state that reads see.
-    pub(crate) now: Picture,
+    pub(crate) now: DatabaseState,
     /// The state as of the last sync.
-    pub(crate) synced: Picture,
+    pub(crate) synced: DatabaseState,
     /// The two journal files, as lists of numbered frames.
     pub(crate) files: [Vec<(u64, Vec<u8>)>; 2],
 }
 
 thread_local! {
-    static PLATTER: RefCell<Arc<Mutex<Platter>>> = RefCell::default();
+    static DISK: RefCell<Arc<Mutex<SimulatedDisk>>> = RefCell::default();
 }
 
 /// Installs an empty disk for a new run.
-pub(crate) fn put_in() -> Arc<Mutex<Platter>> {
-    PLATTER.with_borrow_mut(|platter| {
-        *platter = Arc::default();
-        platter.clone()
+pub(crate) fn install() -> Arc<Mutex<SimulatedDisk>> {
+    DISK.with_borrow_mut(|disk| {
+        *disk = Arc::default();
+        disk.clone()
     })
 }
 
 /// The disk of the current run.
-pub(crate) fn find() -> Arc<Mutex<Platter>> {
-    PLATTER.with_borrow(Arc::clone)
+pub(crate) fn current() -> Arc<Mutex<SimulatedDisk>> {
+    DISK.with_borrow(Arc::clone)
 }
 
-impl Platter {
+impl SimulatedDisk {
     /// The two states that recovery could produce after a power failure: with none and with all of the unsynced
     /// database writes.
-    pub(crate) fn left(&self) -> [Cells; 2] {
+    pub(crate) fn after_power_failure(&self) -> [Cells; 2] {
         [&self.synced, &self.now].map(|database| {
-            let mut frames: Vec<_> = self.files.iter().flatten().filter(|(n, _)| *n > database.carried).collect();
+            let mut frames: Vec<_> = self.files.iter().flatten().filter(|(n, _)| *n > database.checkpoint).collect();
             frames.sort_unstable_by_key(|(number, _)| *number);
             let mut cells = database.cells.clone();
-            for (needed, (number, body)) in (database.carried + 1..).zip(frames) {
+            for (needed, (number, body)) in (database.checkpoint + 1..).zip(frames) {
                 assert_eq!(*number, needed, "a frame was overwritten before its checkpoint");
-                let mut recent = Memtable::after(0, None);
-                recent.replay(*number, body).expect("the frame is valid");
-                let written = recent.picture();
+                let mut memtable = Memtable::after(0, None);
+                memtable.replay(*number, body).expect("the frame is valid");
+                let written = memtable.picture();
                 for (tree, of_tree) in [(Tree::Log, written.log), (Tree::Marks, written.marks)] {
                     for (key, value) in of_tree {
                         match value {
@@ -73,5 +73,3 @@ impl Platter {
         })
     }
 }
-
-//~ Picture>DatabaseState Platter>SimulatedDisk PLATTER>DISK platter>disk put_in>install find>current left>after_power_failure carried>checkpoint recent>memtable

@@ -6,8 +6,6 @@ pub(crate) use shuttle::{
 };
 
 /// Gives the scheduler a chance to switch threads.
-pub(crate) fn turn() {
+pub(crate) fn scheduling_point() {
     atomic::AtomicBool::new(false).load(atomic::Ordering::SeqCst);
 }
-
-//~ turn>scheduling_point

@@ -9,7 +9,7 @@ use shuttle::rand::{Rng, thread_rng};
 pub const NEVER: Duration = Duration::MAX;
 
 /// The most polls that a timeout can last.
-const TURNS_MAX: u32 = 12;
+const POLLS_MAX: u32 = 12;
 
 /// The timeout expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,17 +23,15 @@ pub async fn timeout<F: Future>(limit: Duration, future: F) -> Result<F::Output,
     if limit == NEVER {
         return Ok(future.await);
     }
-    let (mut future, mut turns) = (pin!(future), thread_rng().gen_range(0..TURNS_MAX));
+    let (mut future, mut polls) = (pin!(future), thread_rng().gen_range(0..POLLS_MAX));
     std::future::poll_fn(|cx| {
         if let std::task::Poll::Ready(done) = future.as_mut().poll(cx) {
             return std::task::Poll::Ready(Ok(done));
         }
-        let Some(left) = turns.checked_sub(1) else { return std::task::Poll::Ready(Err(Elapsed)) };
-        turns = left;
+        let Some(left) = polls.checked_sub(1) else { return std::task::Poll::Ready(Err(Elapsed)) };
+        polls = left;
         cx.waker().wake_by_ref();
         std::task::Poll::Pending
     })
     .await
 }
-
-//~ TURNS_MAX>POLLS_MAX turns>polls

@@ -42,7 +42,7 @@ impl Machine {
 
     /// Rejects a command that an active alarm forbids.
     pub(crate) fn check_alarms(&self, command: &Command) -> Result<(), Refusal> {
-        if self.alarms.is_empty() || is_own(command) {
+        if self.alarms.is_empty() || is_internal(command) {
             return Ok(());
         }
         // Leases may still be revoked, so that no lock is held forever.
@@ -76,11 +76,11 @@ impl Machine {
 }
 
 /// Whether a command touches only the cluster's internal state: keys under `autoradio/`, members and node leases.
-pub(crate) fn is_own(command: &Command) -> bool {
+pub(crate) fn is_internal(command: &Command) -> bool {
     match command {
-        Command::Put(put) => is_own_key(&put.key),
-        Command::Delete(delete) => is_own_key(&delete.key) && is_own_end(&delete.range_end),
-        Command::Txn(txn) => is_own_txn(txn),
+        Command::Put(put) => is_internal_key(&put.key),
+        Command::Delete(delete) => is_internal_key(&delete.key) && is_internal_end(&delete.range_end),
+        Command::Txn(txn) => is_internal_txn(txn),
         Command::Compact { .. } | Command::LeaseGrant { .. } | Command::LeaseRevoke { .. } => false,
         Command::Init(_)
         | Command::MemberAdd(_)
@@ -92,26 +92,24 @@ pub(crate) fn is_own(command: &Command) -> bool {
         | Command::Auth(_)
         | Command::MemberLevel { .. }
         | Command::Raise { .. } => true,
-        Command::As(asked) => is_own(&asked.command),
+        Command::As(attributed) => is_internal(&attributed.command),
     }
 }
 
-fn is_own_txn(txn: &TxnRequest) -> bool {
+fn is_internal_txn(txn: &TxnRequest) -> bool {
     txn.success.iter().chain(&txn.failure).all(|op| match op {
         Op::Range(_) => true,
-        Op::Put(put) => is_own_key(&put.key),
-        Op::Delete(delete) => is_own_key(&delete.key) && is_own_end(&delete.range_end),
-        Op::Txn(inner) => is_own_txn(inner),
+        Op::Put(put) => is_internal_key(&put.key),
+        Op::Delete(delete) => is_internal_key(&delete.key) && is_internal_end(&delete.range_end),
+        Op::Txn(inner) => is_internal_txn(inner),
     })
 }
 
-pub(crate) fn is_own_key(key: &[u8]) -> bool {
+pub(crate) fn is_internal_key(key: &[u8]) -> bool {
     key.starts_with(schema::ROOT.as_bytes())
 }
 
 /// Whether a range that starts under `autoradio/` also ends there. An empty end means a single key.
-fn is_own_end(end: &[u8]) -> bool {
-    end.is_empty() || is_own_key(end) || end == schema::ROOT_END
+fn is_internal_end(end: &[u8]) -> bool {
+    end.is_empty() || is_internal_key(end) || end == schema::ROOT_END
 }
-
-//~ is_own>is_internal is_own_txn>is_internal_txn is_own_key>is_internal_key is_own_end>is_internal_end asked>attributed

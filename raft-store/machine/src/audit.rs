@@ -12,7 +12,7 @@ use autoradio_text::redact;
 use imbl::Vector;
 use serde::{Deserialize, Serialize};
 
-use crate::{Caller, Machine, Who};
+use crate::{Caller, CallerIdentity, Machine};
 
 /// Number of entries kept. This covers a few months of a typical station, and takes a few megabytes at most.
 const ENTRIES_MAX: usize = 1_000;
@@ -20,7 +20,7 @@ const ENTRIES_MAX: usize = 1_000;
 const ENTRIES_PER_COMMAND: usize = 50;
 /// Maximum expected clock skew between nodes. Timestamps are kept monotonic only within this skew. Otherwise one clock
 /// that is years ahead would set the time of all later entries.
-const CLOCKS_DIFFER_MS: u64 = 10 * 60 * 1_000;
+const CLOCK_SKEW_MAX_MS: u64 = 10 * 60 * 1_000;
 /// Longer texts are truncated.
 const TEXT_BYTES_MAX: usize = 1_024;
 
@@ -91,10 +91,10 @@ impl Audit {
     fn push(&mut self, caller: &Caller, change: Change) {
         self.seq += 1;
         let last = self.entries.back().map_or(0, |entry| entry.at_ms);
-        let is_near = last.saturating_sub(caller.at_ms) <= CLOCKS_DIFFER_MS;
+        let is_near = last.saturating_sub(caller.at_ms) <= CLOCK_SKEW_MAX_MS;
         let who = match &caller.who {
-            Who::Nobody => "nobody",
-            Who::User { name, .. } | Who::Trusted { name } => name,
+            CallerIdentity::Nobody => "nobody",
+            CallerIdentity::User { name, .. } | CallerIdentity::Trusted { name } => name,
         };
         if self.entries.len() >= ENTRIES_MAX {
             self.entries.pop_front();
@@ -102,18 +102,18 @@ impl Audit {
         self.entries.push_back(Arc::new(AuditEntry {
             seq: self.seq,
             at_ms: if is_near { caller.at_ms.max(last) } else { caller.at_ms },
-            who: cut(who),
-            from: cut(&caller.from),
-            action: cut(&change.action),
-            target: cut(&change.target),
-            old: cut(&change.old),
-            new: cut(&change.new),
+            who: truncate(who),
+            from: truncate(&caller.from),
+            action: truncate(&change.action),
+            target: truncate(&change.target),
+            old: truncate(&change.old),
+            new: truncate(&change.new),
         }));
     }
 }
 
 /// Truncates a text to `TEXT_BYTES_MAX`.
-fn cut(text: &str) -> String {
+fn truncate(text: &str) -> String {
     if text.len() <= TEXT_BYTES_MAX {
         return text.to_owned();
     }
@@ -127,5 +127,3 @@ impl Machine {
         self.audit.entries.iter().rev().map(|entry| &**entry)
     }
 }
-
-//~ CLOCKS_DIFFER_MS>CLOCK_SKEW_MAX_MS cut>truncate

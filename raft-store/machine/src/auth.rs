@@ -22,7 +22,8 @@ use serde::{Deserialize, Serialize};
 
 pub use check::Access;
 pub use command::{
-    Asked, AuthCommand, Caller, Credentials, Permission, PermissionKind, TOKEN_HASH_BYTES, TokenHash, Who,
+    AttributedCommand, AuthCommand, Caller, CallerIdentity, Credentials, Permission, PermissionKind, TOKEN_HASH_BYTES,
+    TokenHash,
 };
 pub use refusal::AuthRefusal;
 
@@ -90,13 +91,13 @@ impl Default for AuthState {
 
 /// The key ranges that a role may read and write.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Allowed {
+struct RoleRanges {
     read: Ranges,
     write: Ranges,
 }
 
-impl Allowed {
-    fn by(role: &Role) -> Self {
+impl RoleRanges {
+    fn from_role(role: &Role) -> Self {
         let mut allowed = Self::default();
         for ((key, end), kind) in role {
             if kind.reads() {
@@ -116,14 +117,14 @@ pub(crate) struct Auth {
     state: AuthState,
     /// The allowed ranges per role. A user's roles are combined on each check, so that the cost of changing a role does
     /// not grow with the number of users.
-    by_role: Arc<BTreeMap<String, Allowed>>,
+    by_role: Arc<BTreeMap<String, RoleRanges>>,
     /// A copy of the [`Machine`]'s current rules.
     pub(crate) rules: Rules,
 }
 
 impl Auth {
     pub(crate) fn new(state: AuthState) -> Self {
-        let by_role = state.roles.iter().map(|(name, role)| (name.clone(), Allowed::by(role))).collect();
+        let by_role = state.roles.iter().map(|(name, role)| (name.clone(), RoleRanges::from_role(role))).collect();
         Self { state, by_role: Arc::new(by_role), rules: Rules::default() }
     }
 
@@ -196,5 +197,3 @@ impl Machine {
         self.auth.state.tokens.iter()
     }
 }
-
-//~ Allowed>RoleRanges by>from_role

@@ -12,7 +12,7 @@ use crate::Refusal;
 pub const KEYS_MAX: usize = 100_000;
 
 /// Maximum size of one command's response. This is the default limit of gRPC clients, and half the limit between nodes.
-pub const ANSWER_BYTES_MAX: usize = 4 << 20;
+pub const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
 /// The overhead counted per key-value pair, for its metadata and framing.
 const PAIR_BYTES: usize = 64;
@@ -26,7 +26,7 @@ pub struct Budget {
 
 impl Budget {
     /// The budget of one command.
-    pub const COMMAND: Self = Self::new(KEYS_MAX, ANSWER_BYTES_MAX);
+    pub const COMMAND: Self = Self::new(KEYS_MAX, RESPONSE_BYTES_MAX);
 
     /// A budget for scanning `keys` keys and returning `bytes` bytes.
     #[must_use]
@@ -35,13 +35,13 @@ impl Budget {
     }
 
     /// Charges for one key that is scanned or changed.
-    pub(crate) fn look(&mut self) -> Result<(), Refusal> {
+    pub(crate) fn charge_key(&mut self) -> Result<(), Refusal> {
         self.keys = self.keys.checked_sub(1).ok_or(Refusal::TooManyKeys)?;
         Ok(())
     }
 
     /// Charges for one pair in the response.
-    pub(crate) fn answer(&mut self, key: &Bytes, value: &Bytes) -> Result<(), Refusal> {
+    pub(crate) fn charge_response(&mut self, key: &Bytes, value: &Bytes) -> Result<(), Refusal> {
         let bytes = PAIR_BYTES.saturating_add(key.len()).saturating_add(value.len());
         self.bytes = self.bytes.checked_sub(bytes).ok_or(Refusal::AnswerTooLarge)?;
         Ok(())
@@ -60,22 +60,22 @@ mod tests {
 
     /// Revoking a lease must never fail, so the limit is enforced when keys are attached.
     #[test]
-    fn a_lease_takes_no_more_keys_than_can_go_at_once() {
+    fn keys_per_lease_are_limited() {
         let mut machine = Machine::default();
         machine.apply(1, &Command::LeaseGrant { id: 7, ttl_s: 60 }).result.expect("the lease is granted");
         let lease = machine.leases.get_mut(&7).expect("the lease exists");
         lease.keys = (0..KEYS_MAX).map(|i| Bytes::from(i.to_string())).collect();
-        let mut hang = |key: &'static str| {
+        let mut attach = |key: &'static str| {
             let put = PutRequest { key: key.into(), lease: 7, ..PutRequest::default() };
             machine.apply(2, &Command::Put(put)).result.map(drop)
         };
-        assert_eq!(hang("one more"), Err(Refusal::LeaseFull));
-        assert_eq!(hang("5"), Ok(()), "the key is already attached");
+        assert_eq!(attach("one more"), Err(Refusal::LeaseFull));
+        assert_eq!(attach("5"), Ok(()), "the key is already attached");
     }
 
     /// Without a limit, a client could keep all members busy indefinitely by creating long-lived leases.
     #[test]
-    fn there_are_only_so_many_leases_and_always_one_for_a_node() {
+    fn client_leases_are_limited_but_node_leases_are_not() {
         let mut machine = Machine::default();
         let lease = Lease { ttl_s: 60, keys: OrdSet::new() };
         let most = i64::try_from(LEASES_MAX).expect("the limit fits in an i64");
@@ -86,5 +86,3 @@ mod tests {
         assert!(machine.apply(1, &Command::NodeLease { ttl_s: 10 }).result.is_ok(), "node leases are exempt");
     }
 }
-
-//~ ANSWER_BYTES_MAX>RESPONSE_BYTES_MAX look>charge_key answer>charge_response hang>attach a_lease_takes_no_more_keys_than_can_go_at_once>keys_per_lease_are_limited there_are_only_so_many_leases_and_always_one_for_a_node>client_leases_are_limited_but_node_leases_are_not

@@ -6,7 +6,7 @@ use crate::{
     ACME_CHALLENGE_KEY, Event, EventKind, HOOKS_KEY, Hook, KeyValue, Member, Mount, MountName, NodeId, Origin,
     Revision, Settings, Transcoding,
     mvcc::{Mvcc, Pair},
-    schema::{self, Kind},
+    schema::{self, KeyKind},
     span::Span,
 };
 
@@ -53,14 +53,14 @@ impl Catalog {
     }
 
     /// Updates the catalog from a command's events.
-    pub(crate) fn follow(&mut self, revision: Revision, events: &[Event]) {
+    pub(crate) fn apply_events(&mut self, revision: Revision, events: &[Event]) {
         self.revision = revision;
         for event in events {
             // Internal keys were validated when they were written, so an invalid key can be skipped.
             let Ok(kind) = schema::kind(&event.kv.key) else { continue };
             let put = (event.kind == EventKind::Put).then_some(&event.kv);
             match kind {
-                Kind::Mount(name) => {
+                KeyKind::Mount(name) => {
                     let (mounts, created) = (&mut self.mounts, &mut self.created);
                     match put.and_then(|kv| Some((Mount::from_json(&kv.value).ok()?, kv.create_revision))) {
                         Some((mount, revision)) => {
@@ -73,39 +73,39 @@ impl Catalog {
                         }
                     }
                 }
-                Kind::Origin(name) => {
+                KeyKind::Origin(name) => {
                     let origins = &mut self.origins;
                     match put.and_then(Claim::of) {
                         Some(claim) => origins.insert(name, claim),
                         None => origins.remove(&name),
                     };
                 }
-                Kind::Member => self.follow_member(event),
-                Kind::Setting(Some(setting)) => {
+                KeyKind::Member => self.apply_member_event(event),
+                KeyKind::Setting(Some(setting)) => {
                     let settings = Arc::make_mut(&mut self.settings);
                     match put.and_then(|kv| setting.parse_value(&kv.value).ok()) {
                         Some(value) => settings.insert(setting, value),
                         None => settings.remove(&setting),
                     };
                 }
-                Kind::Setting(None) if event.kv.key == HOOKS_KEY => {
+                KeyKind::Setting(None) if event.kv.key == HOOKS_KEY => {
                     self.hooks = put.and_then(|kv| Hook::list_from_json(&kv.value).ok()).unwrap_or_default().into();
                 }
-                Kind::Job(Some(name)) => {
+                KeyKind::Job(Some(name)) => {
                     match put.and_then(Transcoding::of) {
                         Some(transcoding) => self.transcoders.insert(name, transcoding),
                         None => self.transcoders.remove(&name),
                     };
                 }
-                Kind::Job(None) if event.kv.key == ACME_CHALLENGE_KEY => {
+                KeyKind::Job(None) if event.kv.key == ACME_CHALLENGE_KEY => {
                     self.acme_challenge = put.map(|kv| String::from_utf8_lossy(&kv.value).into());
                 }
-                Kind::Job(None) | Kind::Setting(None) | Kind::Foreign => {}
+                KeyKind::Job(None) | KeyKind::Setting(None) | KeyKind::Foreign => {}
             }
         }
     }
 
-    fn follow_member(&mut self, event: &Event) {
+    fn apply_member_event(&mut self, event: &Event) {
         let members = &mut self.members;
         if event.kind == EventKind::Put {
             if let Some(member) = Member::from_json(&event.kv.value) {
@@ -118,12 +118,12 @@ impl Catalog {
     }
 
     /// Rebuilds the catalog from the store.
-    pub(crate) fn read(&mut self, store: &Mvcc) {
+    pub(crate) fn rebuild(&mut self, store: &Mvcc) {
         let span = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
         let put = |pair: Pair<'_>| Event { kind: EventKind::Put, kv: pair.to_kv(), prev_kv: None };
         let puts: Vec<_> = store.newest(span).map(put).collect();
         *self = Self::default();
-        self.follow(store.current(), &puts);
+        self.apply_events(store.current(), &puts);
     }
 }
 
@@ -133,5 +133,3 @@ impl Claim {
         Some(Self { epoch: origin.epoch.or(u64::try_from(kv.mod_revision).ok())?, origin })
     }
 }
-
-//~ follow>apply_events follow_member>apply_member_event read>rebuild

@@ -84,14 +84,14 @@ thread_local! {
 
 /// Deserializes a recursive field with a depth limit. Without one, a 1 MB entry could overflow the stack.
 pub(crate) fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
-    struct Level;
-    impl Drop for Level {
+    struct DepthGuard;
+    impl Drop for DepthGuard {
         fn drop(&mut self) {
             NESTED.set(NESTED.get() - 1);
         }
     }
     NESTED.set(NESTED.get() + 1);
-    let _level = Level;
+    let _guard = DepthGuard;
     if NESTED.get() > NESTED_MAX.get() {
         return Err(serde::de::Error::custom("commands are nested too deeply"));
     }
@@ -123,5 +123,3 @@ pub mod hex_serde {
         }
     }
 }
-
-//~ Level>DepthGuard _level>_guard

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Alarm, Asked, AuthCommand, ClusterId, KeyValue, LeaseId, Level, Member, NodeId, Revision};
+use crate::{Alarm, AttributedCommand, AuthCommand, ClusterId, KeyValue, LeaseId, Level, Member, NodeId, Revision};
 
 /// A command of one log entry.
 ///
@@ -62,7 +62,7 @@ pub enum Command {
     /// Change users, roles or tokens.
     Auth(AuthCommand),
     /// A command on behalf of a caller. It is checked against the caller's permissions, and audited.
-    As(Box<Asked>),
+    As(Box<AttributedCommand>),
     /// Record the feature level that a member's version supports.
     MemberLevel {
         /// The reporting member.
@@ -80,9 +80,9 @@ pub enum Command {
 impl Command {
     /// The command without its [`Command::As`] wrapper, if it has one.
     #[must_use]
-    pub fn asked(&self) -> &Self {
+    pub fn inner(&self) -> &Self {
         match self {
-            Self::As(asked) => &asked.command,
+            Self::As(attributed) => &attributed.command,
             command => command,
         }
     }
@@ -287,5 +287,3 @@ pub struct TxnRequest {
     /// The operations to run otherwise.
     pub failure: Vec<Op>,
 }
-
-//~ asked#0>inner asked#1>attributed

@@ -32,7 +32,7 @@ impl Level {
     /// Nodes choose their own epochs, and claim mounts without a majority. `apply` is unchanged.
     pub const FOURTH: Self = Self(4);
     /// The highest level that this version supports.
-    pub const KNOWN: Self = Self::FOURTH;
+    pub const LATEST: Self = Self::FOURTH;
 
     /// The level after this one.
     #[must_use]
@@ -105,28 +105,28 @@ impl Machine {
     }
 
     /// The level that a member supports; the first level if it has not reported one.
-    fn known_by(&self, id: NodeId) -> Level {
-        self.known.get(&id).copied().unwrap_or_default()
+    fn level_of(&self, id: NodeId) -> Level {
+        self.member_levels.get(&id).copied().unwrap_or_default()
     }
 
     /// The level that the cluster can be raised to, if any. `known` is the leader's own level. Every member must
     /// support the result, including members that are down or have never started.
     #[must_use]
     pub fn next_level(&self, known: Level) -> Option<Level> {
-        let all = self.catalog.members.keys().map(|id| self.known_by(*id)).min()?;
+        let all = self.catalog.members.keys().map(|id| self.level_of(*id)).min()?;
         Some(all.min(known)).filter(|next| *next > self.level)
     }
 
     /// Whether a member must report its level, because the recorded one differs from `knows`.
     #[must_use]
-    pub fn is_news_of(&self, id: NodeId, knows: Level) -> bool {
-        self.catalog.members.contains_key(&id) && self.known_by(id) != knows
+    pub fn needs_level_report(&self, id: NodeId, knows: Level) -> bool {
+        self.catalog.members.contains_key(&id) && self.level_of(id) != knows
     }
 
     pub(crate) fn raise(&mut self, to: Level) -> Result<Response, Refusal> {
         let members = member::all(&self.store);
-        match members.into_iter().find(|member| self.known_by(member.id) < to) {
-            Some(behind) => Err(too_old(&behind, self.known_by(behind.id), to)),
+        match members.into_iter().find(|member| self.level_of(member.id) < to) {
+            Some(behind) => Err(too_old(&behind, self.level_of(behind.id), to)),
             None => {
                 if self.level < Level::THIRD && to >= Level::THIRD {
                     self.store.erase_old_content();
@@ -138,12 +138,12 @@ impl Machine {
         }
     }
 
-    pub(crate) fn tell_level(&mut self, id: NodeId, knows: Level) -> Result<Response, Refusal> {
+    pub(crate) fn record_level(&mut self, id: NodeId, knows: Level) -> Result<Response, Refusal> {
         let member = member::find(&self.store, id).ok_or(Refusal::MemberNotFound)?;
         if knows < self.level {
             return Err(too_old(&member, knows, self.level));
         }
-        self.known.insert(id, knows);
+        self.member_levels.insert(id, knows);
         Ok(Response::Done)
     }
 }
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_level_rises_when_every_member_can_follow() {
+    fn level_rises_when_every_member_supports_it() {
         let (mut machine, second) = (machine(), Level::FIRST.next());
         let next = |machine: &Machine| machine.next_level(second);
         machine.apply(2, &Command::MemberLevel { id: 1, level: second }).result.unwrap();
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn what_not_every_member_knows_is_refused() {
+    fn command_above_the_cluster_level_is_rejected() {
         let mut machine = machine();
         machine.level = Level(0);
         let put = Command::Put(PutRequest { key: "a".into(), ..PutRequest::default() });
@@ -198,5 +198,3 @@ mod tests {
         assert_eq!(refused, Refusal::LevelTooLow { needed: Level::FIRST, level: Level(0) });
     }
 }
-
-//~ KNOWN>LATEST known_by>level_of is_news_of>needs_level_report tell_level>record_level the_level_rises_when_every_member_can_follow>level_rises_when_every_member_supports_it what_not_every_member_knows_is_refused>command_above_the_cluster_level_is_rejected

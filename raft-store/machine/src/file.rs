@@ -23,10 +23,10 @@ use crate::{
 
 pub(crate) const NAMES: &str = "autoradio-files/names/";
 pub(crate) const RENDITIONS: &str = "autoradio-files/renditions/";
-pub(crate) const PIECES: &str = "autoradio-files/pieces/";
+pub(crate) const CHUNKS: &str = "autoradio-files/pieces/";
 
 /// Maximum size of a chunk. Each chunk is one log entry, and must not delay claims for long, even on a slow link.
-pub const FILE_PIECE_BYTES: usize = 256 << 10;
+pub const FILE_CHUNK_BYTES: usize = 256 << 10;
 /// The largest file: an hour at 128 kbit/s.
 pub const FILE_BYTES_MAX: usize = 64 << 20;
 /// Maximum total size of all files and their renditions. Every snapshot and backup contains all of them.
@@ -115,12 +115,12 @@ fn put(key: Bytes, value: Bytes) -> Command {
 }
 
 /// Whether the value of this key is file content.
-pub(crate) fn is_file_piece(key: &[u8]) -> bool {
-    key.starts_with(PIECES.as_bytes())
+pub(crate) fn is_file_chunk(key: &[u8]) -> bool {
+    key.starts_with(CHUNKS.as_bytes())
 }
 
-fn pieces_of(content: ContentId) -> String {
-    format!("{PIECES}{content:016x}/")
+fn chunk_prefix(content: ContentId) -> String {
+    format!("{CHUNKS}{content:016x}/")
 }
 
 /// The range end for a prefix that ends in a slash. `0` is the byte after `/`.
@@ -130,8 +130,8 @@ fn end_of(prefix: &str) -> String {
 
 /// The command that writes the chunk at `offset_bytes`.
 #[must_use]
-pub fn put_file_piece(content: ContentId, offset_bytes: usize, piece: Bytes) -> Command {
-    put(format!("{}{offset_bytes:010}", pieces_of(content)).into(), piece)
+pub fn put_file_chunk(content: ContentId, offset_bytes: usize, chunk: Bytes) -> Command {
+    put(format!("{}{offset_bytes:010}", chunk_prefix(content)).into(), chunk)
 }
 
 /// Deletes all keys below a prefix that ends in a slash.
@@ -145,13 +145,13 @@ impl Command {
     pub fn carries_file_content(&self) -> bool {
         fn in_txn(txn: &TxnRequest) -> bool {
             txn.success.iter().chain(&txn.failure).any(|op| match op {
-                Op::Put(put) => is_file_piece(&put.key),
+                Op::Put(put) => is_file_chunk(&put.key),
                 Op::Txn(inner) => in_txn(inner),
                 Op::Range(_) | Op::Delete(_) => false,
             })
         }
         match self {
-            Self::Put(put) => is_file_piece(&put.key),
+            Self::Put(put) => is_file_chunk(&put.key),
             Self::Txn(txn) => in_txn(txn),
             Self::As(asked) => asked.command.carries_file_content(),
             _ => false,
@@ -162,7 +162,7 @@ impl Command {
 impl Machine {
     /// Moves the file content that the last command wrote out of memory; `events` are that command's.
     pub fn offload_content(&mut self, events: &[Event], store: &dyn ContentStore) {
-        for event in events.iter().filter(|event| event.kind == EventKind::Put && is_file_piece(&event.kv.key)) {
+        for event in events.iter().filter(|event| event.kind == EventKind::Put && is_file_chunk(&event.kv.key)) {
             self.store.offload(&event.kv.key, store);
         }
     }
@@ -170,13 +170,13 @@ impl Machine {
     /// Whether the last command, whose events these are, erased file content from the history.
     #[must_use]
     pub fn erased_content(&self, events: &[Event]) -> bool {
-        self.level >= Level::THIRD && events.iter().any(|event| event.prev_kv.is_some() && is_file_piece(&event.kv.key))
+        self.level >= Level::THIRD && events.iter().any(|event| event.prev_kv.is_some() && is_file_chunk(&event.kv.key))
     }
 
     /// Whether any command since the last compaction may have erased file content.
     #[must_use]
     pub fn may_have_erased_content(&self) -> bool {
-        self.level >= Level::THIRD && self.store.has_pieces()
+        self.level >= Level::THIRD && self.store.has_chunks()
     }
 
     fn below(&self, prefix: &str) -> Vec<Pair<'_>> {
@@ -213,9 +213,10 @@ impl Machine {
 
     /// A file's chunks, not loaded yet; `None` if any are missing.
     #[must_use]
-    pub fn file_pieces(&self, file: StoredFile) -> Option<Vec<Value>> {
-        let pieces: Vec<_> = self.below(&pieces_of(file.content)).iter().map(|pair| pair.whole_value.clone()).collect();
-        (pieces.iter().map(Value::len).sum::<usize>() == file.bytes).then_some(pieces)
+    pub fn file_chunks(&self, file: StoredFile) -> Option<Vec<Value>> {
+        let chunks: Vec<_> =
+            self.below(&chunk_prefix(file.content)).iter().map(|pair| pair.whole_value.clone()).collect();
+        (chunks.iter().map(Value::len).sum::<usize>() == file.bytes).then_some(chunks)
     }
 
     /// Checks that `more_bytes` of files fit within [`FILES_BYTES_MAX`].
@@ -223,8 +224,8 @@ impl Machine {
     /// # Errors
     /// A message that gives the limit, and how to free space.
     pub fn check_room_for_files(&self, more_bytes: usize) -> Result<(), String> {
-        let kept: usize = self.below(PIECES).iter().map(|pair| pair.whole_value.len()).sum();
-        if kept.saturating_add(more_bytes) <= FILES_BYTES_MAX {
+        let used_bytes: usize = self.below(CHUNKS).iter().map(|pair| pair.whole_value.len()).sum();
+        if used_bytes.saturating_add(more_bytes) <= FILES_BYTES_MAX {
             return Ok(());
         }
         Err(format!(
@@ -261,7 +262,7 @@ impl Machine {
         let unwanted = self.below(RENDITIONS).into_iter().filter(|pair| !renditions.contains(pair.key));
         let mut unused: Vec<_> = unwanted.map(|pair| (delete_key(pair.key), 1)).collect();
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-        for prefix in self.below(PIECES).iter().filter_map(|pair| upload_of(pair.key)) {
+        for prefix in self.below(CHUNKS).iter().filter_map(|pair| upload_of(pair.key)) {
             *counts.entry(prefix).or_default() += 1;
         }
         counts.retain(|prefix, _| !contents.contains(prefix));
@@ -278,19 +279,19 @@ impl Machine {
         let mut unwanted = self.below(&format!("{RENDITIONS}{name}/"));
         unwanted.retain(|pair| !renditions.contains(pair.key));
         let made = unwanted.iter().filter_map(|pair| serde_json::from_slice::<Rendition>(pair.value).ok());
-        let prefixes = made.map(|made| made.file).chain([old]).map(|file| pieces_of(file.content));
-        let pieces = prefixes.filter(|prefix| !contents.contains(prefix)).map(delete_below);
-        unwanted.iter().map(|pair| delete_key(pair.key)).chain(pieces).collect()
+        let prefixes = made.map(|made| made.file).chain([old]).map(|file| chunk_prefix(file.content));
+        let chunks = prefixes.filter(|prefix| !contents.contains(prefix)).map(delete_below);
+        unwanted.iter().map(|pair| delete_key(pair.key)).chain(chunks).collect()
     }
 
     /// The keys of the renditions in use, and the chunk prefixes of those renditions and of all files.
     fn used_files(&self) -> (BTreeSet<Bytes>, BTreeSet<String>) {
         let (users, mut renditions, mut contents) = (self.users_by_file(), BTreeSet::new(), BTreeSet::new());
         for (name, file) in self.files() {
-            contents.insert(pieces_of(file.content));
+            contents.insert(chunk_prefix(file.content));
             for mount in users.get(&name).into_iter().flatten() {
                 renditions.insert(name.rendition_key(mount));
-                contents.extend(self.rendition(&name, mount).map(|made| pieces_of(made.file.content)));
+                contents.extend(self.rendition(&name, mount).map(|made| chunk_prefix(made.file.content)));
             }
         }
         (renditions, contents)
@@ -303,8 +304,8 @@ fn delete_key(key: &Bytes) -> DeleteRequest {
 
 /// The prefix that a chunk shares with the other chunks of its upload.
 fn upload_of(key: &[u8]) -> Option<String> {
-    let (id, _) = std::str::from_utf8(key).ok()?.strip_prefix(PIECES)?.split_once('/')?;
-    Some(format!("{PIECES}{id}/"))
+    let (id, _) = std::str::from_utf8(key).ok()?.strip_prefix(CHUNKS)?.split_once('/')?;
+    Some(format!("{CHUNKS}{id}/"))
 }
 
 #[cfg(test)]
@@ -313,18 +314,18 @@ mod tests {
     use crate::Mount;
 
     #[test]
-    fn a_file_is_whole_or_not_there_and_what_belongs_to_nothing_goes() {
+    fn files_are_complete_or_absent_and_orphans_are_swept() {
         let mut machine = Machine::default();
         let apply = |machine: &mut Machine, command| drop(machine.apply(1, &command).result.unwrap());
         let sweep = |machine: &mut Machine| {
             machine.unused_files().into_iter().for_each(|(delete, _)| apply(machine, Command::Delete(delete)));
         };
         let (name, live): (FileName, _) = ("a b.mp3".parse().unwrap(), MountName::parse("/live").unwrap());
-        let [file, made, broken_off] = [1, 2, 3].map(|content| StoredFile { content, bytes: 4 });
-        for StoredFile { content, .. } in [file, made, broken_off] {
-            apply(&mut machine, put_file_piece(content, 0, "ab".into()));
-            assert_eq!(machine.file_pieces(StoredFile { content, bytes: 4 }), None);
-            apply(&mut machine, put_file_piece(content, 2, "cd".into()));
+        let [file, made, interrupted] = [1, 2, 3].map(|content| StoredFile { content, bytes: 4 });
+        for StoredFile { content, .. } in [file, made, interrupted] {
+            apply(&mut machine, put_file_chunk(content, 0, "ab".into()));
+            assert_eq!(machine.file_chunks(StoredFile { content, bytes: 4 }), None);
+            apply(&mut machine, put_file_chunk(content, 2, "cd".into()));
         }
         let mount = Mount { fallback: vec![Fallback::File(name.clone())], ..Mount::default() };
         let rendition = Rendition { of: file, file: made, content_type: "audio/mpeg".into() };
@@ -332,16 +333,14 @@ mod tests {
             apply(&mut machine, command);
         }
         sweep(&mut machine);
-        assert_eq!([file, made, broken_off].map(|file| machine.file_pieces(file).is_some()), [true, true, false]);
+        assert_eq!([file, made, interrupted].map(|file| machine.file_chunks(file).is_some()), [true, true, false]);
         assert_eq!(machine.rendition(&name, &live), Some(rendition));
         assert!(machine.check_room_for_files(FILES_BYTES_MAX - 7).is_err());
 
         apply(&mut machine, put(live.key(), Mount::default().to_json()));
         sweep(&mut machine);
-        assert_eq!((machine.rendition(&name, &live), machine.file_pieces(made)), (None, None));
-        assert_eq!(machine.file_pieces(file).unwrap(), ["ab", "cd"].map(|piece| Value::Resident(piece.into())));
+        assert_eq!((machine.rendition(&name, &live), machine.file_chunks(made)), (None, None));
+        assert_eq!(machine.file_chunks(file).unwrap(), ["ab", "cd"].map(|chunk| Value::Resident(chunk.into())));
         assert_eq!(machine.files(), [(name, file)]);
     }
 }
-
-//~ PIECES>CHUNKS FILE_PIECE_BYTES>FILE_CHUNK_BYTES is_file_piece>is_file_chunk pieces_of>chunk_prefix put_file_piece>put_file_chunk file_pieces>file_chunks piece>chunk pieces>chunks kept>used_bytes a_file_is_whole_or_not_there_and_what_belongs_to_nothing_goes>files_are_complete_or_absent_and_orphans_are_swept broken_off>interrupted

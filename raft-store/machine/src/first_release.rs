@@ -16,7 +16,7 @@ use serde::Deserialize;
 use crate::{
     Command, LeaseId, Machine, Member, NodeId, Op, Refusal, SETTINGS_PREFIX, TxnRequest,
     mvcc::Mvcc,
-    schema::{self, Kind},
+    schema::{self, KeyKind},
     span::Span,
 };
 
@@ -55,7 +55,7 @@ impl Machine {
 }
 
 /// Splits a span where the internal keys begin, because only a span that starts at an internal key includes them.
-pub(crate) fn split_at_own_keys(span: Span<'_>) -> (Span<'_>, Option<Span<'_>>) {
+pub(crate) fn split_at_internal_keys(span: Span<'_>) -> (Span<'_>, Option<Span<'_>>) {
     let own = schema::ROOT.as_bytes();
     if span.start < own && (span.end == [0] || span.end > own) {
         (Span { end: own, ..span }, Some(Span { start: own, ..span }))
@@ -79,10 +79,10 @@ pub(crate) fn check_txn_size(txn: &TxnRequest) -> Result<(), Refusal> {
 
 pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) -> Result<(), Refusal> {
     let is_accepted = match schema::kind(key)? {
-        Kind::Foreign | Kind::Job(_) => true,
-        Kind::Member | Kind::Setting(_) => false,
-        Kind::Mount(_) => serde_json::from_slice::<Mount>(value).is_ok_and(|mount| mount.is_valid()),
-        Kind::Origin(mount) => {
+        KeyKind::Foreign | KeyKind::Job(_) => true,
+        KeyKind::Member | KeyKind::Setting(_) => false,
+        KeyKind::Mount(_) => serde_json::from_slice::<Mount>(value).is_ok_and(|mount| mount.is_valid()),
+        KeyKind::Origin(mount) => {
             let origin = serde_json::from_slice::<Origin>(value).ok().filter(|_| value.len() <= ORIGIN_BYTES_MAX);
             origin.is_some_and(|origin| crate::member::find(store, origin.node).is_some())
                 && store.get(&mount.key()).is_some()
@@ -156,5 +156,3 @@ struct Origin {
     #[serde(default, rename = "ice")]
     _ice: BTreeMap<String, String>,
 }
-
-//~ split_at_own_keys>split_at_internal_keys

@@ -46,7 +46,7 @@ impl StoredRecord {
 
 /// The data that can be imported from an etcd database.
 #[derive(Clone, Debug, Default)]
-pub struct Foreign {
+pub struct EtcdState {
     /// All versions of all keys.
     pub records: Vec<Record>,
     /// The revision up to which history was compacted; -1 for never.
@@ -83,7 +83,7 @@ impl Machine {
                 StoredRecord { record: Record { kind, sub: version.sub, kv }, value }
             }));
         }
-        records.sort_unstable_by_key(|stored| place(&stored.record));
+        records.sort_unstable_by_key(|stored| write_order(&stored.record));
         records
     }
 
@@ -100,24 +100,24 @@ impl Machine {
         let store = Mvcc::from_parts(by_key(records), current, compacted);
         let ttls = rest.leases.iter().map(|(id, lease)| (*id, lease.ttl_s)).collect();
         let machine = Self::from_parts(store, rest.cluster_id, ttls, rest.removed, rest.alarms, rest.trust);
-        Ok(Self { auth: rest.auth, audit: rest.audit, level: rest.level, known: rest.known, ..machine })
+        Ok(Self { auth: rest.auth, audit: rest.audit, level: rest.level, member_levels: rest.member_levels, ..machine })
     }
 
     /// Imports etcd's data. The result belongs to no cluster until [`Machine::into_new_cluster`] is called.
     #[must_use]
-    pub fn from_etcd(foreign: Foreign) -> Self {
-        let newest = foreign.records.iter().map(|record| record.kv.mod_revision).max().unwrap_or(0);
-        let current = newest.max(foreign.compacted).max(1);
-        let store = Mvcc::from_parts(by_key(foreign.records), current, foreign.compacted);
-        let ttls = foreign.leases.into_iter().map(|(id, ttl_s)| (id, ttl_s.clamp(LEASE_TTL_MIN_S, LEASE_TTL_MAX_S)));
+    pub fn from_etcd(etcd: EtcdState) -> Self {
+        let newest = etcd.records.iter().map(|record| record.kv.mod_revision).max().unwrap_or(0);
+        let current = newest.max(etcd.compacted).max(1);
+        let store = Mvcc::from_parts(by_key(etcd.records), current, etcd.compacted);
+        let ttls = etcd.leases.into_iter().map(|(id, ttl_s)| (id, ttl_s.clamp(LEASE_TTL_MIN_S, LEASE_TTL_MAX_S)));
         let role = |permissions: Vec<Permission>| {
             permissions.into_iter().map(|one| ((one.key, one.range_end), one.kind)).collect::<BTreeMap<_, _>>()
         };
-        let roles = foreign.roles.into_iter().map(|(name, permissions)| (name, role(permissions)));
+        let roles = etcd.roles.into_iter().map(|(name, permissions)| (name, role(permissions)));
         let auth = AuthState {
-            enabled: foreign.auth_enabled,
-            revision: foreign.auth_revision.max(1),
-            users: foreign.users.into(),
+            enabled: etcd.auth_enabled,
+            revision: etcd.auth_revision.max(1),
+            users: etcd.users.into(),
             roles: Arc::new(roles.collect()),
             ..AuthState::default()
         };
@@ -127,13 +127,13 @@ impl Machine {
     }
 }
 
-fn place(record: &Record) -> (Revision, u32) {
+fn write_order(record: &Record) -> (Revision, u32) {
     (record.kv.mod_revision, record.sub)
 }
 
 /// Groups versions by key. If a revision changed a key more than once, the last change wins.
 fn by_key(mut records: Vec<Record>) -> BTreeMap<Bytes, Vec<Version>> {
-    records.sort_by_key(place);
+    records.sort_by_key(write_order);
     let mut keys: BTreeMap<Bytes, Vec<Version>> = BTreeMap::new();
     for Record { kind, sub, kv } in records {
         let KeyValue { key, value, create_revision, mod_revision, version, lease } = kv;
@@ -144,5 +144,3 @@ fn by_key(mut records: Vec<Record>) -> BTreeMap<Bytes, Vec<Version>> {
     }
     keys
 }
-
-//~ Foreign>EtcdState foreign>etcd place>write_order

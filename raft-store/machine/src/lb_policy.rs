@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said() {
+    fn errors_name_the_invalid_word() {
         let message = |spec: &str| spec.parse::<LbPolicy>().unwrap_err().to_string();
         insta::assert_snapshot!(["", " ", "listeners_score", "random,best", "fastest", "x,random", "random,"].map(message).join("\n"), @r##"
         the load balancing policy is empty; try `listeners_available,bandwidth_available,listeners_score,bandwidth_score,weighted`
@@ -159,5 +159,3 @@ mod tests {
         "##);
     }
 }
-
-//~ what_is_wrong_is_said>errors_name_the_invalid_word

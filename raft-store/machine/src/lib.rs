@@ -54,10 +54,10 @@ mod values;
 pub use alarm::{Alarm, AlarmKind};
 pub use audit::AuditEntry;
 pub use auth::{
-    Access, Asked, AuthCommand, AuthRefusal, AuthToken, Caller, Credentials, Permission, PermissionKind, ROOT,
-    TOKEN_HASH_BYTES, TokenHash, User, Who,
+    Access, AttributedCommand, AuthCommand, AuthRefusal, AuthToken, Caller, CallerIdentity, Credentials, Permission,
+    PermissionKind, ROOT, TOKEN_HASH_BYTES, TokenHash, User,
 };
-pub use budget::{ANSWER_BYTES_MAX, Budget, KEYS_MAX};
+pub use budget::{Budget, KEYS_MAX, RESPONSE_BYTES_MAX};
 pub use catalog::{Catalog, Claim, SharedMap};
 pub use codec::{CodecError, hex_serde};
 pub use command::{
@@ -68,9 +68,9 @@ pub use dj::{Dj, Takeover};
 pub use fallback::Fallback;
 pub use feature_level::Level;
 pub use file::{
-    ContentId, FILE_BYTES_MAX, FILE_PIECE_BYTES, FILES_BYTES_MAX, FileName, Rendition, StoredFile, put_file_piece,
+    ContentId, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FILES_BYTES_MAX, FileName, Rendition, StoredFile, put_file_chunk,
 };
-pub use history::{Foreign, Record, StoredRecord};
+pub use history::{EtcdState, Record, StoredRecord};
 pub use hook::{HOOKS_KEY, Hook, Topic};
 pub use ids::{ClusterId, LeaseId, LogIndex, NodeId, Revision, hex_id};
 pub use job::{
@@ -85,11 +85,11 @@ pub use mount_rights::Right;
 pub use origin::{
     FALLBACK_PRIORITY, ORIGINS_PREFIX, Origin, RELAY_PRIORITY, SenderTurn, claim_origin, origin_key, release_origin,
 };
-pub use quota::{Admission, OWN_RESERVE_BYTES, QUOTA_DEFAULT_BYTES, StoreSize};
+pub use quota::{Admission, INTERNAL_RESERVE_BYTES, QUOTA_DEFAULT_BYTES, StoreSize};
 pub use refusal::Refusal;
 pub use relay::Relay;
 pub use reserved::{RESERVED_FOLDERS, RESERVED_PAGES, RESERVED_SUFFIXES, is_built_in_path};
-pub use response::{Applied, Response};
+pub use response::{ApplyResult, Response};
 pub use rules::Rules;
 pub use schema::changes_configuration;
 pub use setting::{SETTINGS_PREFIX, Setting, Settings, format_time, time_ms};

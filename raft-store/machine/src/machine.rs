@@ -7,7 +7,7 @@ use imbl::{OrdMap, OrdSet};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Alarm, Applied, AuthRefusal, Catalog, ClusterId, Command, DeleteRequest, Event, InitRequest, KEYS_MAX, LeaseId,
+    Alarm, ApplyResult, AuthRefusal, Catalog, ClusterId, Command, DeleteRequest, Event, InitRequest, KEYS_MAX, LeaseId,
     Level, LogIndex, Member, MemberAdd, MemberUpdate, NodeId, Op, PutRequest, Refusal, Response, Rules, TxnRequest,
     audit::Audit,
     auth::Auth,
@@ -15,7 +15,7 @@ use crate::{
     first_release, member,
     mvcc::Mvcc,
     rules,
-    schema::{self, Kind},
+    schema::{self, KeyKind},
     span::Span,
     txn, values,
 };
@@ -49,7 +49,7 @@ pub struct Machine {
     pub(crate) audit: Audit,
     pub(crate) level: Level,
     /// The feature level that each member has reported.
-    pub(crate) known: OrdMap<NodeId, Level>,
+    pub(crate) member_levels: OrdMap<NodeId, Level>,
     /// The rules for the command that is being applied; the default between commands.
     pub(crate) rules: Rules,
 }
@@ -73,10 +73,10 @@ type Outcome = Result<Response, Refusal>;
 
 impl Machine {
     /// Applies the command of the entry at `index`. Never panics, whatever the command.
-    pub fn apply(&mut self, index: LogIndex, command: &Command) -> Applied {
+    pub fn apply(&mut self, index: LogIndex, command: &Command) -> ApplyResult {
         let before = self.audit_before(command);
-        let checked = self.check_level(command).and_then(|()| command.asked().check_by(self.rules));
-        let result = checked.and_then(|()| self.carry_out(index, command));
+        let checked = self.check_level(command).and_then(|()| command.inner().check_with_rules(self.rules));
+        let result = checked.and_then(|()| self.execute(index, command));
         let events = match &result {
             Ok(_) => self.commit(),
             Err(_) => {
@@ -84,14 +84,14 @@ impl Machine {
                 Vec::new()
             }
         };
-        if let (Ok(_), Command::As(asked)) = (&result, command) {
-            self.audit.carried_out(asked, before, &events);
+        if let (Ok(_), Command::As(attributed)) = (&result, command) {
+            self.audit.record_command(attributed, before, &events);
         }
-        Applied { result, revision: self.store.current(), events }
+        ApplyResult { result, revision: self.store.current(), events }
     }
 
     /// Like [`Machine::apply`], under the rules recorded in the entry.
-    pub fn apply_by(&mut self, rules: Rules, index: LogIndex, command: &Command) -> Applied {
+    pub fn apply_with_rules(&mut self, rules: Rules, index: LogIndex, command: &Command) -> ApplyResult {
         let adjusted = if rules == Rules::FirstRelease { self.with_monotonic_audit_time(command) } else { None };
         (self.rules, self.auth.rules) = (rules, rules);
         let applied = self.apply(index, adjusted.as_ref().unwrap_or(command));
@@ -99,7 +99,7 @@ impl Machine {
         applied
     }
 
-    fn carry_out(&mut self, index: LogIndex, command: &Command) -> Outcome {
+    fn execute(&mut self, index: LogIndex, command: &Command) -> Outcome {
         // For `As`, alarms are checked on the inner command, so that a permission error takes precedence.
         if !matches!(command, Command::As(_)) {
             self.check_alarms(command)?;
@@ -110,7 +110,7 @@ impl Machine {
             Command::Put(request) => self.put(request, &mut budget),
             Command::Delete(request) => self.delete(request, &mut budget),
             Command::Txn(request) => {
-                let paths = self.paths(request, &mut budget)?;
+                let paths = self.select_branches(request, &mut budget)?;
                 self.check_ranges(request, &mut paths.iter().copied())?;
                 self.txn(request, &mut paths.into_iter(), &mut budget)
             }
@@ -125,16 +125,16 @@ impl Machine {
             Command::MemberRemove { id } => self.remove_member(*id),
             Command::Alarm { alarm, active } => Ok(Response::Alarm(self.set_alarm(*alarm, *active)?.then_some(*alarm))),
             Command::NodeLease { ttl_s } => self.grant(index, 0, *ttl_s),
-            Command::Trust(command) => self.carry_out_trust(index, command),
-            Command::MemberLevel { id, level } => self.tell_level(*id, *level),
+            Command::Trust(command) => self.execute_trust(index, command),
+            Command::MemberLevel { id, level } => self.record_level(*id, *level),
             Command::Raise { to } => self.raise(*to),
             Command::Auth(change) => Ok(self.auth.change(index, change).map(|()| Response::Done)?),
-            Command::As(asked) => {
-                self.permit_command(&asked.caller.who, &asked.command)?;
+            Command::As(attributed) => {
+                self.permit_command(&attributed.caller.who, &attributed.command)?;
                 if self.level >= Level::THIRD {
-                    self.permit_mount_changes(&asked.caller.who, &asked.command)?;
+                    self.permit_mount_changes(&attributed.caller.who, &attributed.command)?;
                 }
-                self.carry_out(index, &asked.command)
+                self.execute(index, &attributed.command)
             }
         }
     }
@@ -156,7 +156,7 @@ impl Machine {
                 lease.keys.insert(event.kv.key.clone());
             }
         }
-        self.catalog.follow(self.store.current(), &events);
+        self.catalog.apply_events(self.store.current(), &events);
         events
     }
 
@@ -176,13 +176,13 @@ impl Machine {
             }
         }
         self.check_put(&request.key, &value, lease)?;
-        let prev_kv = before.filter(|_| request.prev_kv).map(|pair| pair.answer(budget)).transpose()?;
+        let prev_kv = before.filter(|_| request.prev_kv).map(|pair| pair.to_response(budget)).transpose()?;
         self.store.put(&request.key, value, lease);
         Ok(Response::Put { prev_kv })
     }
 
     pub(crate) fn check_put(&self, key: &[u8], value: &[u8], lease: LeaseId) -> Result<(), Refusal> {
-        if let Kind::Mount(name) = schema::kind(key)?
+        if let KeyKind::Mount(name) = schema::kind(key)?
             && rules::rejects_mount_path(self.level, name.as_str())
         {
             return Err(schema::invalid(key, format!("{name} is used by the node itself; choose another path")));
@@ -197,23 +197,23 @@ impl Machine {
         if request.key.is_empty() {
             return Err(Refusal::EmptyKey);
         }
-        let (mut gone, mut prev_kvs) = (Vec::new(), Vec::new());
+        let (mut deleted_keys, mut prev_kvs) = (Vec::new(), Vec::new());
         let spans = self.rules.spans(Span { start: &request.key, end: &request.range_end });
         for pair in spans.flat_map(|span| self.store.newest(span)) {
-            budget.look()?;
+            budget.charge_key()?;
             if request.prev_kv {
-                prev_kvs.push(pair.answer(budget)?);
+                prev_kvs.push(pair.to_response(budget)?);
             }
-            gone.push(pair.key.clone());
+            deleted_keys.push(pair.key.clone());
         }
         // A deleted mount's claim is deleted in the same revision.
-        let with = schema::check_delete(&gone)?;
-        gone.iter().chain(&with).for_each(|key| self.store.delete(key));
-        Ok(Response::Delete { deleted: i64::try_from(gone.len()).unwrap_or(i64::MAX), prev_kvs })
+        let dependents = schema::check_delete(&deleted_keys)?;
+        deleted_keys.iter().chain(&dependents).for_each(|key| self.store.delete(key));
+        Ok(Response::Delete { deleted: i64::try_from(deleted_keys.len()).unwrap_or(i64::MAX), prev_kvs })
     }
 
     /// Selects the branch of each transaction, outermost first. All branches are selected before anything is written.
-    pub(crate) fn paths(&self, request: &TxnRequest, budget: &mut Budget) -> Result<Vec<bool>, Refusal> {
+    pub(crate) fn select_branches(&self, request: &TxnRequest, budget: &mut Budget) -> Result<Vec<bool>, Refusal> {
         let mut paths = Vec::new();
         let mut left = vec![request];
         while let Some(txn) = left.pop() {
@@ -272,10 +272,10 @@ impl Machine {
     }
 
     fn free_lease_id(&self, index: LogIndex) -> LeaseId {
-        let mut turn = 0u64;
+        let mut attempt = 0u64;
         loop {
             let mut hash = Sha256::new();
-            for number in [self.cluster_id.unwrap_or_default(), index, turn] {
+            for number in [self.cluster_id.unwrap_or_default(), index, attempt] {
                 hash.update(number.to_be_bytes());
             }
             let digest = hash.finalize();
@@ -284,13 +284,13 @@ impl Machine {
             if id != 0 && !self.leases.contains_key(&id) {
                 return id;
             }
-            turn += 1;
+            attempt += 1;
         }
     }
 
     fn revoke(&mut self, id: LeaseId) -> Outcome {
         let lease = self.leases.remove(&id).ok_or(Refusal::LeaseNotFound)?;
-        let origins = if self.rules == Rules::FirstRelease { Vec::new() } else { schema::with(&lease.keys) };
+        let origins = if self.rules == Rules::FirstRelease { Vec::new() } else { schema::dependent_keys(&lease.keys) };
         lease.keys.iter().chain(&origins).for_each(|key| self.store.delete(key));
         Ok(Response::Done)
     }
@@ -341,8 +341,8 @@ impl Machine {
 
     fn update_member(&mut self, request: &MemberUpdate) -> Outcome {
         let mut others = member::all(&self.store);
-        let place = others.iter().position(|m| m.id == request.id).ok_or(Refusal::MemberNotFound)?;
-        let before = others.remove(place);
+        let position = others.iter().position(|m| m.id == request.id).ok_or(Refusal::MemberNotFound)?;
+        let before = others.remove(position);
         let MemberUpdate { id: _, name, peer_urls, client_urls, public, drained, learner } = request.clone();
         let after = Member {
             id: before.id,
@@ -368,7 +368,7 @@ impl Machine {
             self.store.delete(&before.key());
         }
         let value = match self.rules {
-            Rules::OfLevel => values::changed(&stored, before, after),
+            Rules::OfLevel => values::merge_changes(&stored, before, after),
             Rules::FirstRelease => first_release::member_json(after),
         };
         self.store.put(&after.key(), value, 0);
@@ -383,8 +383,8 @@ impl Machine {
 
     fn remove_member(&mut self, id: NodeId) -> Outcome {
         let mut others = member::all(&self.store);
-        let place = others.iter().position(|m| m.id == id).ok_or(Refusal::MemberNotFound)?;
-        let member = others.remove(place);
+        let position = others.iter().position(|m| m.id == id).ok_or(Refusal::MemberNotFound)?;
+        let member = others.remove(position);
         if member.started() && !others.iter().any(Member::started) {
             return Err(Refusal::NotEnoughStarted);
         }
@@ -399,7 +399,7 @@ impl Machine {
             self.store.delete(&key);
         }
         self.removed.insert(id);
-        self.known.remove(&id);
+        self.member_levels.remove(&id);
         Ok(Response::Member(member))
     }
 }
@@ -411,14 +411,14 @@ impl Command {
     /// # Errors
     /// [`Refusal`].
     pub fn check(&self) -> Result<(), Refusal> {
-        self.check_by(Rules::OfLevel)
+        self.check_with_rules(Rules::OfLevel)
     }
 
-    fn check_by(&self, rules: Rules) -> Result<(), Refusal> {
+    fn check_with_rules(&self, rules: Rules) -> Result<(), Refusal> {
         match self {
             Self::Put(request) => txn::check_put(request),
             Self::Delete(request) if request.key.is_empty() => Err(Refusal::EmptyKey),
-            Self::Txn(request) => request.check_by(rules),
+            Self::Txn(request) => request.check_with_rules(rules),
             // A nested `As` would let a caller impersonate another.
             Self::As(_) => Err(AuthRefusal::Denied.into()),
             _ => Ok(()),
@@ -429,5 +429,3 @@ impl Command {
 pub(crate) fn branch(txn: &TxnRequest, succeeded: bool) -> &[Op] {
     if succeeded { &txn.success } else { &txn.failure }
 }
-
-//~ known>member_levels carry_out>execute apply_by>apply_with_rules check_by>check_with_rules paths#4>select_branches asked>attributed gone>deleted_keys with>dependents place>position turn>attempt

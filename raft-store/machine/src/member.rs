@@ -138,8 +138,6 @@ pub(crate) fn check(member: &Member, others: &[Member]) -> Result<(), Refusal> {
 fn url_ok(url: &str) -> bool {
     let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     let Some((host, port)) = rest.and_then(|r| r.rsplit_once(':')) else { return false };
-    let fit = |c: char| c.is_ascii_alphanumeric() || "-_.:[]".contains(c);
-    url.len() <= URL_BYTES_MAX && !host.is_empty() && host.chars().all(fit) && port.parse::<u16>().is_ok()
+    let is_host_char = |c: char| c.is_ascii_alphanumeric() || "-_.:[]".contains(c);
+    url.len() <= URL_BYTES_MAX && !host.is_empty() && host.chars().all(is_host_char) && port.parse::<u16>().is_ok()
 }
-
-//~ fit>is_host_char

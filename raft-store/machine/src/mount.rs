@@ -19,7 +19,7 @@ const USERNAME_BYTES_MAX: usize = 64;
 const DJS_MAX: usize = 200;
 
 /// The prefixes of password hashes: PBKDF2 for generated passwords, Argon2 for passwords that a person chose.
-const HASHES: [&str; 2] = ["$pbkdf2-sha256$", "$argon2id$"];
+const HASH_PREFIXES: [&str; 2] = ["$pbkdf2-sha256$", "$argon2id$"];
 
 /// A mount's path, such as `/live.ogg`. It is always valid, because only [`MountName::parse`] constructs one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -117,9 +117,9 @@ impl MountName {
         if name.len() > NAME_BYTES_MAX {
             return Err(format!("is {} bytes long; the limit is {NAME_BYTES_MAX}", name.len()));
         }
-        let unfit =
+        let is_forbidden =
             |c: char| c.is_control() || c.is_whitespace() || matches!(c, '?' | '#' | '%' | '\\' | '"' | '<' | '>');
-        if let Some(c) = name.chars().find(|c| unfit(*c)) {
+        if let Some(c) = name.chars().find(|c| is_forbidden(*c)) {
             return Err(format!("must not contain {c:?}; use letters, digits and .-_"));
         }
         for segment in name[1..].split('/') {
@@ -218,7 +218,7 @@ impl Mount {
     ///
     /// # Errors
     /// A message that names the invalid setting and its valid values.
-    pub fn written(json: &[u8], stored: &[u8]) -> Result<Self, String> {
+    pub fn parse_for_write(json: &[u8], stored: &[u8]) -> Result<Self, String> {
         let mount = Self::from_json(json)?;
         mount.check()?;
         let fields: values::Object = serde_json::from_slice(json).map_err(|e| e.to_string())?;
@@ -237,14 +237,14 @@ impl Mount {
     pub fn named_mounts(&self) -> impl Iterator<Item = &MountName> {
         let fallbacks =
             self.fallback.iter().filter_map(|it| if let Fallback::Mount(name) = it { Some(name) } else { None });
-        fallbacks.chain(&self.variants).chain(self.transcode.as_ref().map(|made| &made.source))
+        fallbacks.chain(&self.variants).chain(self.transcode.as_ref().map(|transcode| &transcode.source))
     }
 
     /// Checks the settings and the DJs. The API calls this before it proposes a change, also in a dry run.
     ///
     /// # Errors
     /// A message that names the invalid setting and its valid values.
-    pub fn check_programme(&self) -> Result<(), String> {
+    pub fn check_settings(&self) -> Result<(), String> {
         check_duration("burst_ms", self.burst_ms, Self::BURST_MS)?;
         check_duration("hold_ms", self.hold_ms, Self::HOLD_MS)?;
         check_duration("fallback_after_ms", self.fallback_after_ms, Self::FALLBACK_AFTER_MS)?;
@@ -284,7 +284,7 @@ impl Mount {
     pub fn check(&self) -> Result<(), String> {
         check_username(&self.username)?;
         check_hash(&self.password_hash)?;
-        self.check_programme()?;
+        self.check_settings()?;
         check_duration("source_timeout_ms", self.source_timeout_ms, Self::SOURCE_TIMEOUT_MS)?;
         if self.sid == Some(0) {
             return Err("sid must be at least 1".into());
@@ -319,7 +319,7 @@ fn check_username(user: &str) -> Result<(), String> {
 }
 
 pub(crate) fn check_hash(hash: &str) -> Result<(), String> {
-    if !HASHES.iter().any(|kind| hash.starts_with(kind)) || hash.len() > TEXT_BYTES_MAX {
+    if !HASH_PREFIXES.iter().any(|kind| hash.starts_with(kind)) || hash.len() > TEXT_BYTES_MAX {
         return Err(
             "password_hash must be a hash ($pbkdf2-sha256$… or $argon2id$…); use radioctl to set a password".into()
         );
@@ -332,7 +332,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_can_be_and_names_that_cannot() {
+    fn mount_names_are_validated() {
         for good in ["/live.ogg", "/a/b/c", "/über.mp3", "/administration.mp3", "/_streams", "/a.m3u.mp3"] {
             assert_eq!(MountName::parse(good).unwrap().as_str(), good);
         }
@@ -345,11 +345,13 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_are_not_right_are_refused() {
+    fn invalid_settings_are_rejected() {
         let good = r#"{"username":"source","password_hash":"$argon2id$v=19$m=1$x"}"#;
         let mount = Mount::from_json(good.as_bytes()).unwrap();
-        assert_eq!(Mount::written(&mount.to_json(), b"").unwrap(), mount);
-        assert!(Mount::written(br#"{"username":"source","password_hash":"$pbkdf2-sha256$i=1$x"}"#, b"").is_ok());
+        assert_eq!(Mount::parse_for_write(&mount.to_json(), b"").unwrap(), mount);
+        assert!(
+            Mount::parse_for_write(br#"{"username":"source","password_hash":"$pbkdf2-sha256$i=1$x"}"#, b"").is_ok()
+        );
         for bad in [
             r#"{"username":"source","password_hash":"secret"}"#,
             r#"{"username":"so:urce","password_hash":"$argon2id$x"}"#,
@@ -363,9 +365,7 @@ mod tests {
             "",
             "[",
         ] {
-            assert!(Mount::written(bad.as_bytes(), b"").is_err(), "{bad}");
+            assert!(Mount::parse_for_write(bad.as_bytes(), b"").is_err(), "{bad}");
         }
     }
 }
-
-//~ check_programme>check_settings written>parse_for_write unfit>is_forbidden HASHES>HASH_PREFIXES made>transcode names_that_can_be_and_names_that_cannot>mount_names_are_validated settings_that_are_not_right_are_refused>invalid_settings_are_rejected

@@ -9,8 +9,8 @@
 use serde::Deserialize;
 
 use crate::{
-    Access, AuthRefusal, Command, MOUNTS_PREFIX, Machine, MountName, Refusal, Who,
-    schema::{self, Kind},
+    Access, AuthRefusal, CallerIdentity, Command, MOUNTS_PREFIX, Machine, MountName, Refusal,
+    schema::{self, KeyKind},
 };
 
 /// A right that reaches beyond one mount.
@@ -51,19 +51,19 @@ impl Right {
 /// The settings of a mount that affect more than the mount.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Reach {
-    relay: Option<RelayReach>,
+struct GuardedSettings {
+    relay: Option<GuardedRelay>,
     sid: Option<u32>,
     hls_aac: bool,
     fallback: Vec<String>,
     variants: Vec<String>,
-    transcode: Option<TranscodeReach>,
+    transcode: Option<GuardedTranscode>,
 }
 
 /// The order of the fields is that of [`crate::Relay`], because serde also reads a struct from an array.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct RelayReach {
+struct GuardedRelay {
     urls: Vec<String>,
     #[serde(rename = "on_demand")]
     _on_demand: bool,
@@ -71,11 +71,11 @@ struct RelayReach {
 }
 
 #[derive(Deserialize, PartialEq)]
-struct TranscodeReach {
+struct GuardedTranscode {
     source: String,
 }
 
-impl Reach {
+impl GuardedSettings {
     fn private_urls(&self) -> &[String] {
         self.relay.as_ref().filter(|relay| relay.allow_private).map_or(&[], |relay| &relay.urls)
     }
@@ -119,11 +119,11 @@ impl Machine {
         mut permit: impl FnMut(&MountName, &Right) -> Result<(), Refusal>,
     ) -> Result<(), Refusal> {
         command.each_put(&mut |put| {
-            let Ok(Kind::Mount(mount)) = schema::kind(&put.key) else { return Ok(()) };
+            let Ok(KeyKind::Mount(mount)) = schema::kind(&put.key) else { return Ok(()) };
             if put.ignore_value {
                 return Ok(());
             }
-            let after: Reach = serde_json::from_slice(&put.value)
+            let after: GuardedSettings = serde_json::from_slice(&put.value)
                 .map_err(|error| schema::invalid(&put.key, format!("is not a mount's JSON: {error}")))?;
             let stored = self.store.get(&put.key);
             if stored.is_none() && is_shared_path(mount.as_str()) {
@@ -138,7 +138,7 @@ impl Machine {
     ///
     /// # Errors
     /// [`Refusal::MountRight`], or as [`Machine::each_mount_right`].
-    pub fn permit_mount_changes(&self, who: &Who, command: &Command) -> Result<(), Refusal> {
+    pub fn permit_mount_changes(&self, who: &CallerIdentity, command: &Command) -> Result<(), Refusal> {
         if self.permit(who, Access::Root).is_ok() {
             return Ok(());
         }
@@ -149,7 +149,7 @@ impl Machine {
     ///
     /// # Errors
     /// [`Refusal::MountRight`]; an [`AuthRefusal`] if the caller is not logged in.
-    pub fn permit_right(&self, who: &Who, mount: &MountName, right: &Right) -> Result<(), Refusal> {
+    pub fn permit_right(&self, who: &CallerIdentity, mount: &MountName, right: &Right) -> Result<(), Refusal> {
         let key = |path: &str| format!("{MOUNTS_PREFIX}{path}").into_bytes();
         let permitted = match right {
             Right::PrivateAddresses => self.permit(who, Access::Root),
@@ -164,5 +164,3 @@ impl Machine {
         })
     }
 }
-
-//~ Reach>GuardedSettings RelayReach>GuardedRelay TranscodeReach>GuardedTranscode

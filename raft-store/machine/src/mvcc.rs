@@ -17,7 +17,7 @@ use imbl::OrdMap;
 pub(crate) use self::version::{Pair, Version};
 use crate::{
     Event, EventKind, KeyValue, LeaseId, RangeRequest, RangeResponse, Refusal, Revision, Value, budget::Budget,
-    file::is_file_piece, quota::VERSION_BYTES, range::select, schema, span::Span,
+    file::is_file_chunk, quota::VERSION_BYTES, range::select, schema, span::Span,
 };
 
 /// The revision of an empty store, as in etcd.
@@ -25,7 +25,7 @@ const FIRST_REVISION: Revision = 1;
 
 /// Changes per compaction command, rounded up to whole revisions. All nodes spend tens of milliseconds on it at the
 /// same time.
-const COMPACTED_AT_ONCE: usize = 10_000;
+const COMPACTION_BATCH_CHANGES: usize = 10_000;
 
 /// Bytes of file content that count as one change in a window of history, so that a window reads about a megabyte at most.
 const CONTENT_BYTES_PER_CHANGE: usize = 100;
@@ -36,7 +36,7 @@ pub(crate) struct Mvcc {
     /// The newest version of each existing key.
     live: OrdMap<Bytes, Version>,
     /// The tombstones of deleted keys, until they are compacted. A queue workload may leave a million per day.
-    gone: OrdMap<Bytes, Version>,
+    tombstones: OrdMap<Bytes, Version>,
     /// All earlier versions, by key and mod revision.
     older: OrdMap<(Bytes, Revision), Version>,
     /// Keys changed at each revision from the compacted one on, in order.
@@ -50,14 +50,14 @@ pub(crate) struct Mvcc {
     live_bytes: u64,
     pending: Vec<Bytes>,
     /// The index of each key in `pending`. Without it, deleting many keys would take quadratic time.
-    places: BTreeMap<Bytes, u32>,
+    pending_indexes: BTreeMap<Bytes, u32>,
 }
 
 impl Default for Mvcc {
     fn default() -> Self {
         Self {
             live: OrdMap::new(),
-            gone: OrdMap::new(),
+            tombstones: OrdMap::new(),
             older: OrdMap::new(),
             changes: OrdMap::new(),
             current: FIRST_REVISION,
@@ -65,7 +65,7 @@ impl Default for Mvcc {
             bytes: 0,
             live_bytes: 0,
             pending: Vec::new(),
-            places: BTreeMap::new(),
+            pending_indexes: BTreeMap::new(),
         }
     }
 }
@@ -76,12 +76,12 @@ type Newest<'a> = (&'a Bytes, &'a Version);
 /// Merges two iterators that are sorted by key and have no key in common.
 fn merged<'a>(
     live: impl Iterator<Item = Newest<'a>>,
-    gone: impl Iterator<Item = Newest<'a>>,
+    tombstones: impl Iterator<Item = Newest<'a>>,
 ) -> impl Iterator<Item = Newest<'a>> {
-    let (mut live, mut gone) = (live.peekable(), gone.peekable());
-    std::iter::from_fn(move || match (live.peek(), gone.peek()) {
-        (Some((one, _)), Some((other, _))) if other < one => gone.next(),
-        (None, _) => gone.next(),
+    let (mut live, mut tombstones) = (live.peekable(), tombstones.peekable());
+    std::iter::from_fn(move || match (live.peek(), tombstones.peek()) {
+        (Some((one, _)), Some((other, _))) if other < one => tombstones.next(),
+        (None, _) => tombstones.next(),
         _ => live.next(),
     })
 }
@@ -99,7 +99,7 @@ impl Mvcc {
             let Some(newest) = versions.pop() else { continue };
             store.live_bytes += live_weight(&key, &newest);
             store.older.extend(versions.into_iter().map(|version| ((key.clone(), version.mod_revision), version)));
-            store.renew(&key, newest);
+            store.replace_newest(&key, newest);
         }
         store.changes = changes
             .into_iter()
@@ -114,7 +114,7 @@ impl Mvcc {
     /// Each key with all its versions, oldest first.
     pub(crate) fn versions(&self) -> impl Iterator<Item = (&Bytes, Vec<&Version>)> {
         let mut older = self.older.iter().peekable();
-        merged(self.live.iter(), self.gone.iter()).map(move |(key, newest)| {
+        merged(self.live.iter(), self.tombstones.iter()).map(move |(key, newest)| {
             let mut versions = Vec::new();
             while let Some((_, version)) = older.next_if(|((of, _), _)| of == key) {
                 versions.push(version);
@@ -126,7 +126,7 @@ impl Mvcc {
 
     /// The number of keys that have versions, including tombstones.
     pub(crate) fn len(&self) -> usize {
-        self.live.len() + self.gone.len()
+        self.live.len() + self.tombstones.len()
     }
 
     /// The number of existing keys, excluding internal ones.
@@ -161,7 +161,7 @@ impl Mvcc {
 
     /// The newest version of a key, even if it is a tombstone.
     fn last(&self, key: &Bytes) -> Option<&Version> {
-        self.live.get(key).or_else(|| self.gone.get(key))
+        self.live.get(key).or_else(|| self.tombstones.get(key))
     }
 
     /// The newest pairs of a range, pending ones included, by key.
@@ -173,8 +173,9 @@ impl Mvcc {
     /// The pairs of a range at a revision, by key. Yields `None` for a key that did not exist then.
     fn at(&self, span: Span<'_>, revision: Revision) -> impl Iterator<Item = Option<Pair<'_>>> {
         let all = span.parts().flat_map(|part| {
-            let (live, gone) = (self.live.range::<_, [u8]>(part.bounds()), self.gone.range::<_, [u8]>(part.bounds()));
-            merged(live, gone)
+            let (live, tombstones) =
+                (self.live.range::<_, [u8]>(part.bounds()), self.tombstones.range::<_, [u8]>(part.bounds()));
+            merged(live, tombstones)
         });
         all.map(move |(key, newest)| {
             let version = if newest.mod_revision <= revision { Some(newest) } else { self.before(key, revision) };
@@ -217,7 +218,7 @@ impl Mvcc {
 
     /// Puts one key under the pending revision.
     pub(crate) fn put(&mut self, key: &Bytes, value: Bytes, lease: LeaseId) {
-        let (revision, sub) = (self.current + 1, self.note(key));
+        let (revision, sub) = (self.current + 1, self.mark_pending(key));
         let (create_revision, version) = self.live.get(key).map_or((revision, 1), |last| {
             // A second put in the same transaction does not increment the version.
             let more = i64::from(last.mod_revision != revision);
@@ -232,7 +233,7 @@ impl Mvcc {
         self.bytes += weight(key, &version);
         self.live_bytes += live_weight(key, &version);
         let revision = version.mod_revision;
-        let Some(before) = self.renew(key, version) else { return };
+        let Some(before) = self.replace_newest(key, version) else { return };
         self.live_bytes -= live_weight(key, &before);
         if before.mod_revision == revision {
             self.bytes -= weight(key, &before);
@@ -242,9 +243,12 @@ impl Mvcc {
     }
 
     /// Makes a version the newest of its key, and returns the previous one.
-    fn renew(&mut self, key: &Bytes, version: Version) -> Option<Version> {
-        let (to, from) =
-            if version.value.is_some() { (&mut self.live, &mut self.gone) } else { (&mut self.gone, &mut self.live) };
+    fn replace_newest(&mut self, key: &Bytes, version: Version) -> Option<Version> {
+        let (to, from) = if version.value.is_some() {
+            (&mut self.live, &mut self.tombstones)
+        } else {
+            (&mut self.tombstones, &mut self.live)
+        };
         let before = to.insert(key.clone(), version);
         // Check first, because `remove` copies shared tree nodes even if the key is absent.
         if before.is_some() || !from.contains_key(key) { before } else { from.remove(key) }
@@ -255,19 +259,19 @@ impl Mvcc {
         if self.get(key).is_none() {
             return;
         }
-        let (mod_revision, sub) = (self.current + 1, self.note(key));
+        let (mod_revision, sub) = (self.current + 1, self.mark_pending(key));
         let tombstone = Version { mod_revision, sub, create_revision: 0, version: 0, lease: 0, value: None };
         self.write(key, tombstone);
     }
 
     /// Adds a key to the pending changes unless it is listed already, and returns its index.
-    fn note(&mut self, key: &Bytes) -> u32 {
-        if let Some(place) = self.places.get(key) {
+    fn mark_pending(&mut self, key: &Bytes) -> u32 {
+        if let Some(place) = self.pending_indexes.get(key) {
             return *place;
         }
         let place = u32::try_from(self.pending.len()).expect("memory runs out before 2^32 keys are pending");
         self.pending.push(key.clone());
-        self.places.insert(key.clone(), place);
+        self.pending_indexes.insert(key.clone(), place);
         place
     }
 
@@ -277,7 +281,7 @@ impl Mvcc {
             return Vec::new();
         }
         self.current += 1;
-        self.places.clear();
+        self.pending_indexes.clear();
         let keys = std::mem::take(&mut self.pending);
         let event = |key| self.event(key, self.current, true).expect("a value that was just written is in memory");
         let events = keys.iter().filter_map(event).collect();
@@ -287,16 +291,16 @@ impl Mvcc {
 
     /// Discards the pending changes.
     pub(crate) fn rollback(&mut self) {
-        self.places.clear();
+        self.pending_indexes.clear();
         for key in std::mem::take(&mut self.pending) {
-            let Some(undone) = self.live.remove(&key).or_else(|| self.gone.remove(&key)) else { continue };
+            let Some(undone) = self.live.remove(&key).or_else(|| self.tombstones.remove(&key)) else { continue };
             self.bytes -= weight(&key, &undone);
             self.live_bytes -= live_weight(&key, &undone);
             if let Some(place) = self.before(&key, Revision::MAX).map(|version| (key.clone(), version.mod_revision))
                 && let Some(version) = self.older.remove(&place)
             {
                 self.live_bytes += live_weight(&key, &version);
-                self.renew(&key, version);
+                self.replace_newest(&key, version);
             }
         }
     }
@@ -322,13 +326,13 @@ impl Mvcc {
         from: Revision,
         through: Revision,
         limit: usize,
-        most: usize,
+        changes_max: usize,
     ) -> Result<(Vec<Event>, Revision), Refusal> {
         if from < self.compacted {
             return Err(Refusal::Compacted { compact_revision: self.compacted });
         }
         let mut events = Vec::new();
-        let (mut revisions, mut looked) = (0, 0);
+        let (mut revisions, mut scanned) = (0, 0);
         // The map panics on a range that ends before it begins.
         for (revision, keys) in self.changes.range(from..=through.max(from)).take_while(|(r, _)| **r <= through) {
             // At the compacted revision, the previous values are gone.
@@ -336,14 +340,14 @@ impl Mvcc {
             let before = events.len();
             for key in keys.iter().filter(|key| span.contains(key)) {
                 let Some(event) = self.event(key, *revision, with_prev)? else { continue };
-                if is_file_piece(key) {
-                    looked += event.kv.value.len() / CONTENT_BYTES_PER_CHANGE;
+                if is_file_chunk(key) {
+                    scanned += event.kv.value.len() / CONTENT_BYTES_PER_CHANGE;
                 }
                 events.push(event);
             }
             revisions += usize::from(events.len() > before);
-            looked += keys.len();
-            if (limit > 0 && revisions == limit) || looked >= most {
+            scanned += keys.len();
+            if (limit > 0 && revisions == limit) || scanned >= changes_max {
                 return Ok((events, *revision));
             }
         }
@@ -357,14 +361,14 @@ impl Mvcc {
 
     /// The revision that one command should compact to, on the way to `revision`. It is lower if there are many
     /// changes.
-    pub(crate) fn compaction(&self, revision: Revision) -> Revision {
+    pub(crate) fn compaction_step(&self, revision: Revision) -> Revision {
         if revision > self.current {
             return revision;
         }
-        let mut looked = 0;
+        let mut scanned = 0;
         for (changed, keys) in self.changes.range::<_, Revision>(..revision) {
-            looked += keys.len();
-            if looked >= COMPACTED_AT_ONCE && *changed > self.compacted {
+            scanned += keys.len();
+            if scanned >= COMPACTION_BATCH_CHANGES && *changed > self.compacted {
                 return *changed;
             }
         }
@@ -381,7 +385,7 @@ impl Mvcc {
         self.compacted = revision;
         // Only keys changed up to `revision` can have obsolete versions, so the rest of the store is not scanned.
         while let Some((changed, keys)) = self.changes.get_min().cloned().filter(|(changed, _)| *changed <= revision) {
-            keys.iter().for_each(|key| self.forget_before(key, revision));
+            keys.iter().for_each(|key| self.compact_key(key, revision));
             if changed == revision {
                 break;
             }
@@ -391,7 +395,7 @@ impl Mvcc {
     }
 
     /// Removes the versions of a key that are not visible at `revision` or later.
-    fn forget_before(&mut self, key: &Bytes, revision: Revision) {
+    fn compact_key(&mut self, key: &Bytes, revision: Revision) {
         // The newest version at the revision stays readable; a tombstone stays only where it is the revision's own event,
         // which watchers may still ask for.
         let stays = |version: &Version| version.value.is_some() || version.mod_revision == revision;
@@ -402,9 +406,9 @@ impl Mvcc {
         while let Some(place) = self.before(key, through).map(|version| (key.clone(), version.mod_revision)) {
             self.bytes -= self.older.remove(&place).map_or(0, |gone| weight(key, &gone));
         }
-        if !stays && let Some(gone) = self.gone.get(key).filter(|version| version.mod_revision == last) {
+        if !stays && let Some(gone) = self.tombstones.get(key).filter(|version| version.mod_revision == last) {
             self.bytes -= weight(key, gone);
-            self.gone.remove(key);
+            self.tombstones.remove(key);
         }
     }
 
@@ -437,5 +441,3 @@ fn weight(key: &Bytes, version: &Version) -> u64 {
 fn live_weight(key: &Bytes, newest: &Version) -> u64 {
     if newest.value.is_some() { weight(key, newest) } else { 0 }
 }
-
-//~ COMPACTED_AT_ONCE>COMPACTION_BATCH_CHANGES gone#0>tombstones gone#2>tombstones gone#3>tombstones gone#11>tombstones places>pending_indexes renew>replace_newest note>mark_pending most>changes_max looked>scanned compaction>compaction_step forget_before>compact_key

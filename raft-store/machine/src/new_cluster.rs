@@ -5,11 +5,11 @@ use std::{collections::BTreeSet, sync::Arc};
 use bytes::Bytes;
 use imbl::OrdMap;
 
-use crate::{ClusterId, Machine, Member, alarm::is_own_key, member, mvcc::Pair, schema, span::Span, values};
+use crate::{ClusterId, Machine, Member, alarm::is_internal_key, member, mvcc::Pair, schema, span::Span, values};
 
 /// How far the revision is advanced (etcd's `--bump-revision`). It exceeds any plausible number of writes missing from
 /// this state, so that no revision or epoch is issued twice.
-const REVISIONS_AHEAD: i64 = 1_000_000_000;
+const REVISION_BUMP: i64 = 1_000_000_000;
 
 impl Machine {
     /// Turns this state into that of a new cluster, with `first` as its only member.
@@ -17,42 +17,40 @@ impl Machine {
     /// Mounts and clients' keys are kept, with their leases. Members, claims, jobs, alarms and join tokens are removed,
     /// and the old members' ids are barred. All history is compacted, so watchers get an error and must read again.
     #[must_use]
-    pub fn reborn(mut self, cluster_id: ClusterId, first: &Member) -> Self {
+    pub fn into_new_cluster(mut self, cluster_id: ClusterId, first: &Member) -> Self {
         let members: Vec<Member> = member::all(&self.store);
         self.removed.extend(members.iter().map(|member| member.id));
         self.removed.remove(&first.id);
-        self.store.skip(REVISIONS_AHEAD);
-        for key in self.passing_keys(&members) {
+        self.store.skip(REVISION_BUMP);
+        for key in self.obsolete_keys(&members) {
             self.store.delete(&key);
         }
         self.store.put(&first.key(), first.to_json(), 0);
         self.cluster_id = Some(cluster_id);
         self.alarms.clear();
         // The only member is this process, which supports the level of the state that it has just read.
-        self.known = OrdMap::unit(first.id, self.level);
+        self.member_levels = OrdMap::unit(first.id, self.level);
         self.trust = Arc::default();
         self.commit();
         // Drop the node leases, which have no keys any more.
-        let kept = self.leases.into_iter().filter(|(_, lease)| lease.keys.iter().any(|key| !is_own_key(key)));
+        let kept = self.leases.into_iter().filter(|(_, lease)| lease.keys.iter().any(|key| !is_internal_key(key)));
         self.leases = kept.collect();
         let revision = self.store.current();
         self.store.compact(revision).expect("a revision that was just made is not compacted yet");
-        self.catalog.read(&self.store);
+        self.catalog.rebuild(&self.store);
         self
     }
 
     /// The keys that do not carry over to a new cluster: members, leased keys below `autoradio/`, and invalid keys
     /// there, which an import from etcd may contain.
-    fn passing_keys(&self, members: &[Member]) -> BTreeSet<Bytes> {
+    fn obsolete_keys(&self, members: &[Member]) -> BTreeSet<Bytes> {
         let span = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
-        let passes = |pair: &Pair<'_>| {
+        let is_obsolete = |pair: &Pair<'_>| {
             pair.version.lease != 0
                 || self.check_put(pair.key, pair.value, 0).is_err()
                 || values::check(pair.key, pair.value).is_err()
         };
-        let passing = self.store.newest(span).filter(passes).map(|pair| pair.key.clone());
-        members.iter().map(Member::key).chain(passing).collect()
+        let obsolete = self.store.newest(span).filter(is_obsolete).map(|pair| pair.key.clone());
+        members.iter().map(Member::key).chain(obsolete).collect()
     }
 }
-
-//~ reborn>into_new_cluster passing_keys>obsolete_keys passes>is_obsolete passing>obsolete REVISIONS_AHEAD>REVISION_BUMP

@@ -30,7 +30,7 @@ pub struct Origin {
     pub ice: std::collections::BTreeMap<String, String>,
     /// A source with a higher priority takes over the mount. One of 0, a DJ's priority, [`RELAY_PRIORITY`] and
     /// [`FALLBACK_PRIORITY`].
-    #[serde(default, skip_serializing_if = "is_usual")]
+    #[serde(default, skip_serializing_if = "is_default_priority")]
     pub priority: i32,
     /// The DJ who is sending; empty for the mount's own user.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -62,7 +62,7 @@ pub struct SenderTurn {
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde requires this signature")]
-fn is_usual(priority: &i32) -> bool {
+fn is_default_priority(priority: &i32) -> bool {
     *priority == 0
 }
 
@@ -150,5 +150,3 @@ pub fn release_origin(mount: &MountName, mod_revision: u64) -> TxnRequest {
 pub(crate) fn unchanged(key: Bytes, revision: Revision) -> Compare {
     Compare { key, range_end: Bytes::new(), result: CompareResult::Equal, target: CompareTarget::Mod(revision) }
 }
-
-//~ is_usual>is_default_priority

@@ -13,7 +13,7 @@ pub const QUOTA_DEFAULT_BYTES: u64 = 2 << 30;
 
 /// Extra space for internal keys (mounts, members, claims) when clients have filled the quota. 50 nodes and 1,000
 /// mounts use less than 1% of it.
-pub const OWN_RESERVE_BYTES: u64 = 64 << 20;
+pub const INTERNAL_RESERVE_BYTES: u64 = 64 << 20;
 
 /// The store's size, as counted for the quota.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,9 +51,9 @@ impl Machine {
         if cost == 0 {
             return Admission::Admitted;
         }
-        let own = alarm::is_own(command);
-        let most = if own { quota_bytes.saturating_add(OWN_RESERVE_BYTES) } else { quota_bytes };
-        match (self.size().bytes.saturating_add(cost) < most, own) {
+        let is_exempt = alarm::is_internal(command);
+        let limit_bytes = if is_exempt { quota_bytes.saturating_add(INTERNAL_RESERVE_BYTES) } else { quota_bytes };
+        match (self.size().bytes.saturating_add(cost) < limit_bytes, is_exempt) {
             (true, _) => Admission::Admitted,
             (false, true) => Admission::Refused,
             (false, false) if self.is_alarmed(AlarmKind::NoSpace) => Admission::Refused,
@@ -65,28 +65,26 @@ impl Machine {
 /// The most bytes that a command can add.
 pub(crate) fn cost(command: &Command) -> u64 {
     match command {
-        Command::Put(put) => of_put(put),
-        Command::Txn(txn) => of_txn(txn),
+        Command::Put(put) => put_cost(put),
+        Command::Txn(txn) => txn_cost(txn),
         Command::LeaseGrant { .. } | Command::NodeLease { .. } => LEASE_BYTES,
-        Command::As(asked) => cost(&asked.command),
+        Command::As(attributed) => cost(&attributed.command),
         _ => 0,
     }
 }
 
-fn of_put(put: &PutRequest) -> u64 {
+fn put_cost(put: &PutRequest) -> u64 {
     VERSION_BYTES + (put.key.len() + put.value.len()) as u64
 }
 
-fn of_txn(txn: &TxnRequest) -> u64 {
+fn txn_cost(txn: &TxnRequest) -> u64 {
     let sum = |ops: &[Op]| -> u64 {
         let cost = |op: &Op| match op {
-            Op::Put(put) => of_put(put),
-            Op::Txn(inner) => of_txn(inner),
+            Op::Put(put) => put_cost(put),
+            Op::Txn(inner) => txn_cost(inner),
             Op::Range(_) | Op::Delete(_) => 0,
         };
         ops.iter().map(cost).sum()
     };
     sum(&txn.success).max(sum(&txn.failure))
 }
-
-//~ OWN_RESERVE_BYTES>INTERNAL_RESERVE_BYTES own>is_exempt most>limit_bytes of_put>put_cost of_txn>txn_cost asked>attributed

@@ -45,17 +45,17 @@ pub(crate) fn select<'a>(
     budget: &mut Budget,
 ) -> Result<RangeResponse, Refusal> {
     let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    let (mut pairs, mut fitting, mut count) = (Vec::new(), 0, 0);
+    let (mut pairs, mut matching, mut count) = (Vec::new(), 0, 0);
     for pair in all {
-        budget.look()?;
+        budget.charge_key()?;
         let Some(pair) = pair else { continue };
         count += 1;
         if request.count_only || !within(&pair, request) {
             continue;
         }
-        fitting += 1;
+        matching += 1;
         // In key order, pairs beyond the limit only need to be counted.
-        if fitting <= limit || !is_in_order(request) {
+        if matching <= limit || !is_in_order(request) {
             pairs.push(pair);
         }
     }
@@ -64,13 +64,11 @@ pub(crate) fn select<'a>(
     let mut kvs = Vec::with_capacity(pairs.len());
     for pair in pairs {
         kvs.push(if request.keys_only {
-            budget.answer(pair.key, &Bytes::new())?;
+            budget.charge_response(pair.key, &Bytes::new())?;
             pair.with_value(Bytes::new())
         } else {
-            pair.answer(budget)?
+            pair.to_response(budget)?
         });
     }
-    Ok(RangeResponse { kvs, more: fitting > limit, count })
+    Ok(RangeResponse { kvs, more: matching > limit, count })
 }
-
-//~ fitting>matching

@@ -13,7 +13,7 @@ pub(crate) struct Ranges(Vec<(Bytes, Option<Bytes>)>);
 
 /// The end of a range. A greater value extends further.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Reach<'a> {
+enum RangeEnd<'a> {
     /// An exclusive end.
     To(&'a Bytes),
     /// No end.
@@ -70,11 +70,11 @@ impl Ranges {
     }
 
     /// The end of the range that contains `key`, if there is one.
-    fn reach(&self, key: &[u8]) -> Option<Reach<'_>> {
+    fn reach(&self, key: &[u8]) -> Option<RangeEnd<'_>> {
         let place = self.0.partition_point(|(start, _)| &start[..] <= key);
         match self.0.get(place.checked_sub(1)?)? {
-            (_, None) => Some(Reach::Open),
-            (_, Some(end)) => (key < &end[..]).then_some(Reach::To(end)),
+            (_, None) => Some(RangeEnd::Open),
+            (_, Some(end)) => (key < &end[..]).then_some(RangeEnd::To(end)),
         }
     }
 }
@@ -94,9 +94,9 @@ fn cover_part(all: &[impl Borrow<Ranges>], key: &[u8], range_end: &[u8]) -> bool
     loop {
         match all.iter().filter_map(|ranges| ranges.borrow().reach(from)).max() {
             None => return false,
-            Some(Reach::Open) => return true,
-            Some(Reach::To(reach)) if end.as_ref().is_some_and(|end| end <= reach) => return true,
-            Some(Reach::To(reach)) => from = reach,
+            Some(RangeEnd::Open) => return true,
+            Some(RangeEnd::To(reach)) if end.as_ref().is_some_and(|end| end <= reach) => return true,
+            Some(RangeEnd::To(reach)) => from = reach,
         }
     }
 }
@@ -108,8 +108,8 @@ pub(crate) fn cover_keys(all: &[impl Borrow<Ranges>], keys: &OrdSet<Bytes>) -> b
     while let Some(key) = next {
         match all.iter().filter_map(|ranges| ranges.borrow().reach(key)).max() {
             None => return false,
-            Some(Reach::Open) => return true,
-            Some(Reach::To(reach)) => next = keys.range::<_, Bytes>(reach..).next(),
+            Some(RangeEnd::Open) => return true,
+            Some(RangeEnd::To(reach)) => next = keys.range::<_, Bytes>(reach..).next(),
         }
     }
     true
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_that_touch_are_one() {
+    fn adjacent_ranges_are_merged() {
         let union = ranges(&[("a", "c"), ("c", "e"), ("x", "")]);
         assert!(union.cover(b"a", b"e") && union.cover(b"b", b"d") && union.cover(b"d", b""));
         assert!(!union.cover(b"a", b"f") && !union.cover(b"e", b"") && !union.cover(b"a", b"\0"));
@@ -159,7 +159,7 @@ mod tests {
 
     /// A permission for all keys covers only clients' keys. Internal keys must be granted explicitly.
     #[test]
-    fn a_range_over_everything_neither_gives_nor_asks_for_the_clusters_own_keys() {
+    fn full_range_neither_grants_nor_requires_internal_keys() {
         let (all, own) = (ranges(&[("\0", "\0")]), ranges(&[("autoradio/", "autoradio0")]));
         assert!(all.cover(b"\0", b"\0") && all.cover(b"autoradio", b"b") && !all.cover(b"autoradio/a", b""));
         assert!(own.cover(b"autoradio/a", b"") && !own.cover(b"a", b"b"));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_that_ends_before_it_begins_gives_nothing_and_asks_for_its_key() {
+    fn inverted_range_grants_nothing_and_requires_its_first_key() {
         assert_eq!(ranges(&[("b", "a")]), Ranges::default());
         let union = ranges(&[("b", "c")]);
         assert!(union.cover(b"b", b"a") && !union.cover(b"c", b"a"));
@@ -180,7 +180,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_put_together_covers_what_its_parts_do(
+        fn union_covers_exactly_its_parts(
             parts in prop::collection::vec((0..20u8, 0..22u8), 0..8), cut in 0..8usize, from in 0..20u8, to in 0..22u8,
         ) {
             let end_of = |to: u8| if to == 21 { vec![0] } else { vec![to + 1] };
@@ -196,14 +196,12 @@ mod tests {
                 if to == 21 { (from..=30).collect() } else { (from..to).collect() }
             };
             let allowed: BTreeSet<u8> = parts.iter().flat_map(|(from, to)| keys(*from, *to)).collect();
-            let asked = if to <= from { BTreeSet::from([from]) } else { keys(from, to) };
-            let covered = asked.is_subset(&allowed);
+            let requested = if to <= from { BTreeSet::from([from]) } else { keys(from, to) };
+            let covered = requested.is_subset(&allowed);
             prop_assert_eq!(union.cover(&[from + 1], &end_of(to)), covered);
             prop_assert_eq!(cover(&[&one, &other], &[from + 1], &end_of(to)), covered);
-            let asked: BTreeSet<Bytes> = asked.into_iter().map(|key| vec![key + 1].into()).collect();
-            prop_assert_eq!(cover_keys(&[&one, &other], &asked.into_iter().collect()), covered);
+            let requested: BTreeSet<Bytes> = requested.into_iter().map(|key| vec![key + 1].into()).collect();
+            prop_assert_eq!(cover_keys(&[&one, &other], &requested.into_iter().collect()), covered);
         }
     }
 }
-
-//~ Reach>RangeEnd ranges_that_touch_are_one>adjacent_ranges_are_merged a_range_over_everything_neither_gives_nor_asks_for_the_clusters_own_keys>full_range_neither_grants_nor_requires_internal_keys a_range_that_ends_before_it_begins_gives_nothing_and_asks_for_its_key>inverted_range_grants_nothing_and_requires_its_first_key what_is_put_together_covers_what_its_parts_do>union_covers_exactly_its_parts asked>requested

@@ -41,7 +41,7 @@ impl Machine {
             }
         }
         let mut catalog = Catalog::default();
-        catalog.read(&store);
+        catalog.rebuild(&store);
         let (auth, audit) = (Auth::default(), Audit::default());
         let leases = leases.into();
         let (level, known) = (Level::default(), OrdMap::new());
@@ -56,7 +56,7 @@ impl Machine {
             auth,
             audit,
             level,
-            known,
+            member_levels: known,
             rules: crate::Rules::default(),
         }
     }
@@ -79,7 +79,7 @@ impl Machine {
 
     /// If a delete covers more than `keys` keys, returns a delete of only the first `keys`.
     #[must_use]
-    pub fn first_of(&self, delete: &DeleteRequest, keys: usize) -> Option<DeleteRequest> {
+    pub fn first_delete_batch(&self, delete: &DeleteRequest, keys: usize) -> Option<DeleteRequest> {
         let span = Span { start: &delete.key, end: &delete.range_end };
         let behind = self.store.newest(span).nth(keys)?.key.clone();
         Some(DeleteRequest { range_end: behind, ..delete.clone() })
@@ -117,7 +117,7 @@ impl Machine {
     /// `NotReadOnly`, or any error of [`crate::Command::Txn`].
     pub fn read_txn(&self, request: &TxnRequest, mut budget: Budget) -> Result<Response, Refusal> {
         request.check()?;
-        let paths = self.paths(request, &mut budget)?;
+        let paths = self.select_branches(request, &mut budget)?;
         self.check_ranges(request, &mut paths.iter().copied())?;
         self.read_path(request, &mut paths.into_iter(), &mut budget)
     }
@@ -161,8 +161,8 @@ impl Machine {
     /// The next revision to compact to, on the way to `revision`. A large compaction is split into several commands,
     /// because each one blocks all nodes and is replayed at every restart.
     #[must_use]
-    pub fn compaction(&self, revision: Revision) -> Revision {
-        self.store.compaction(revision)
+    pub fn compaction_step(&self, revision: Revision) -> Revision {
+        self.store.compaction_step(revision)
     }
 
     /// The cluster's id, once `Init` was applied.
@@ -221,5 +221,3 @@ impl Machine {
         self.store.hash(revision)
     }
 }
-
-//~ first_of>first_delete_batch compaction>compaction_step

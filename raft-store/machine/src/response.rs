@@ -45,7 +45,7 @@ pub enum Response {
 
 /// The result of applying one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Applied {
+pub struct ApplyResult {
     /// The response or error. A rejected command changes nothing.
     pub result: Result<Response, Refusal>,
     /// The store's revision after the command.
@@ -53,5 +53,3 @@ pub struct Applied {
     /// The changes, in order. All events of one command have the same mod revision.
     pub events: Vec<Event>,
 }
-
-//~ Applied>ApplyResult

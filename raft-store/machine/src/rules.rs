@@ -30,7 +30,7 @@ impl Rules {
     pub(crate) fn spans(self, span: Span<'_>) -> impl Iterator<Item = Span<'_>> {
         let (first, second) = match self {
             Self::OfLevel => (span, None),
-            Self::FirstRelease => crate::first_release::split_at_own_keys(span),
+            Self::FirstRelease => crate::first_release::split_at_internal_keys(span),
         };
         std::iter::once(first).chain(second)
     }

@@ -22,7 +22,7 @@ const JOBS_PREFIX: &str = "autoradio/jobs/";
 
 /// What a key stores. `Foreign` is any key outside `autoradio/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum KeyKind {
     Foreign,
     Mount(MountName),
     Origin(MountName),
@@ -34,21 +34,21 @@ pub(crate) enum Kind {
 }
 
 /// Classifies a key. Fails for an invalid key below `autoradio/`.
-pub(crate) fn kind(key: &[u8]) -> Result<Kind, Refusal> {
+pub(crate) fn kind(key: &[u8]) -> Result<KeyKind, Refusal> {
     if !key.starts_with(ROOT.as_bytes()) {
-        return Ok(Kind::Foreign);
+        return Ok(KeyKind::Foreign);
     }
     let below = |prefix: &str| key.strip_prefix(prefix.as_bytes()).is_some_and(|rest| rest.starts_with(b"/"));
     if below(MOUNTS_PREFIX) {
-        MountName::from_key(MOUNTS_PREFIX, key).map(Kind::Mount).map_err(|reason| invalid(key, reason))
+        MountName::from_key(MOUNTS_PREFIX, key).map(KeyKind::Mount).map_err(|reason| invalid(key, reason))
     } else if below(ORIGINS_PREFIX) {
-        MountName::from_key(ORIGINS_PREFIX, key).map(Kind::Origin).map_err(|reason| invalid(key, reason))
+        MountName::from_key(ORIGINS_PREFIX, key).map(KeyKind::Origin).map_err(|reason| invalid(key, reason))
     } else if key.starts_with(MEMBERS_PREFIX.as_bytes()) {
-        Ok(Kind::Member)
+        Ok(KeyKind::Member)
     } else if key.starts_with(JOBS_PREFIX.as_bytes()) {
-        Ok(Kind::Job(MountName::from_key(TRANSCODERS_PREFIX, key).ok()))
+        Ok(KeyKind::Job(MountName::from_key(TRANSCODERS_PREFIX, key).ok()))
     } else if key.starts_with(SETTINGS_PREFIX.as_bytes()) {
-        Ok(Kind::Setting(Setting::from_key(key).ok()))
+        Ok(KeyKind::Setting(Setting::from_key(key).ok()))
     } else {
         Err(invalid(key, "autoradio/ is the cluster's own; other data belongs under another prefix"))
     }
@@ -67,12 +67,12 @@ pub fn changes_configuration(event: &Event) -> bool {
 pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) -> Result<(), Refusal> {
     match kind(key)? {
         // The values of mounts and settings are validated before they are proposed (`check_values`).
-        Kind::Setting(_) if lease != 0 => Err(invalid(key, "what all nodes share must not end with a lease")),
-        Kind::Foreign | Kind::Job(_) | Kind::Mount(_) | Kind::Setting(_) => Ok(()),
-        Kind::Member => {
+        KeyKind::Setting(_) if lease != 0 => Err(invalid(key, "what all nodes share must not end with a lease")),
+        KeyKind::Foreign | KeyKind::Job(_) | KeyKind::Mount(_) | KeyKind::Setting(_) => Ok(()),
+        KeyKind::Member => {
             Err(invalid(key, "members are changed with `etcdctl member` or `radioctl`, not by writing keys"))
         }
-        Kind::Origin(mount) => {
+        KeyKind::Origin(mount) => {
             let origin = Origin::from_json(value).map_err(|reason| invalid(key, reason))?;
             if store.get(&mount.key()).is_none() {
                 return Err(invalid(key, format!("there is no mount {mount}; create it first")));
@@ -91,21 +91,19 @@ pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) 
 /// Checks a delete of these keys, and returns the keys that must be deleted with them.
 pub(crate) fn check_delete(keys: &[Bytes]) -> Result<Vec<Bytes>, Refusal> {
     for key in keys.iter().filter(|key| key.starts_with(ROOT.as_bytes())) {
-        if kind(key)? == Kind::Member {
+        if kind(key)? == KeyKind::Member {
             return Err(invalid(key, "members are removed with `etcdctl member remove`"));
         }
     }
-    Ok(with(keys))
+    Ok(dependent_keys(keys))
 }
 
 /// The keys that must be deleted together with these: the claim of each mount.
-pub(crate) fn with<'a>(keys: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> {
-    let mount = |key: &Bytes| if let Ok(Kind::Mount(mount)) = kind(key) { Some(origin_key(&mount)) } else { None };
+pub(crate) fn dependent_keys<'a>(keys: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> {
+    let mount = |key: &Bytes| if let Ok(KeyKind::Mount(mount)) = kind(key) { Some(origin_key(&mount)) } else { None };
     keys.into_iter().filter_map(mount).collect()
 }
 
 pub(crate) fn invalid(key: &[u8], reason: impl Into<String>) -> Refusal {
     Refusal::Invalid { key: String::from_utf8_lossy(key).into_owned(), reason: reason.into() }
 }
-
-//~ Kind>KeyKind with>dependent_keys

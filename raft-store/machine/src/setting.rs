@@ -138,7 +138,7 @@ impl Setting {
     ///
     /// # Errors
     /// The name is unknown. The message lists the valid names.
-    pub fn named(name: &str) -> Result<Self, String> {
+    pub fn from_name(name: &str) -> Result<Self, String> {
         Self::ALL.into_iter().find(|setting| setting.name() == name).ok_or_else(|| {
             let names = Self::ALL.map(Self::name).join(", ");
             format!("unknown setting {name:?}; valid settings are {names}")
@@ -154,7 +154,7 @@ impl Setting {
     /// Looks up a setting by its key below [`SETTINGS_PREFIX`].
     pub(crate) fn from_key(key: &[u8]) -> Result<Self, String> {
         let name = key.strip_prefix(SETTINGS_PREFIX.as_bytes()).unwrap_or_default();
-        Self::named(&String::from_utf8_lossy(name))
+        Self::from_name(&String::from_utf8_lossy(name))
     }
 
     /// Checks a value and returns its canonical form for the store. An empty value selects the default.
@@ -198,10 +198,10 @@ impl fmt::Display for Setting {
 fn dns_name(text: &str) -> Option<String> {
     let name = text.trim().trim_end_matches('.').to_ascii_lowercase();
     // RFC 1035 §2.3.4.
-    let fits = |label: &str| {
+    let is_valid = |label: &str| {
         (1..=63).contains(&label.len()) && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_')
     };
-    (name.len() <= DOMAIN_BYTES_MAX && name.split('.').all(fits)).then_some(name)
+    (name.len() <= DOMAIN_BYTES_MAX && name.split('.').all(is_valid)).then_some(name)
 }
 
 fn domain(text: &str) -> Result<String, String> {
@@ -214,15 +214,17 @@ fn is_word(text: &str) -> bool {
 
 fn email(text: &str) -> Result<String, String> {
     // The address becomes a mailto: URL, which must have exactly one recipient.
-    let fits =
+    let is_valid =
         |(user, host): (&str, &str)| !user.is_empty() && !user.contains([':', ',', '?']) && dns_name(host).is_some();
-    let fits = is_word(text) && text.split_once('@').is_some_and(fits);
-    fits.then(|| text.to_owned()).ok_or_else(|| "give one email address, such as dj@example.org".into())
+    let is_valid = is_word(text) && text.split_once('@').is_some_and(is_valid);
+    is_valid.then(|| text.to_owned()).ok_or_else(|| "give one email address, such as dj@example.org".into())
 }
 
 fn directory(text: &str) -> Result<String, String> {
-    let fits = is_word(text) && text.strip_prefix("https://").is_some_and(|rest| !rest.is_empty());
-    fits.then(|| text.to_owned()).ok_or_else(|| "give an https URL, such as https://ca.example.org/directory".into())
+    let is_valid = is_word(text) && text.strip_prefix("https://").is_some_and(|rest| !rest.is_empty());
+    is_valid
+        .then(|| text.to_owned())
+        .ok_or_else(|| "give an https URL, such as https://ca.example.org/directory".into())
 }
 
 fn nameservers(text: &str) -> Result<String, String> {
@@ -244,19 +246,19 @@ pub fn time_ms(text: &str) -> Option<u64> {
     digits.bytes().all(|b| b.is_ascii_digit()).then(|| digits.parse::<u64>().ok()?.checked_mul(unit_ms)).flatten()
 }
 
-fn time(text: &str, most_ms: u64) -> Result<String, String> {
+fn time(text: &str, max_ms: u64) -> Result<String, String> {
     match time_ms(text) {
-        Some(ms) if ms <= most_ms => Ok(format_time(ms)),
-        Some(_) => Err(format!("must be at most {}", format_time(most_ms))),
+        Some(ms) if ms <= max_ms => Ok(format_time(ms)),
+        Some(_) => Err(format!("must be at most {}", format_time(max_ms))),
         None => Err("give a duration, such as 30s, 2m or 500ms".into()),
     }
 }
 
-fn ttl(text: &str, most_ms: u64) -> Result<String, String> {
+fn ttl(text: &str, max_ms: u64) -> Result<String, String> {
     match time_ms(text) {
         // DNS counts in seconds, and some resolvers treat a TTL of 0 as an error.
-        Some(ms) if (SECOND_MS..=most_ms).contains(&ms) && ms.is_multiple_of(SECOND_MS) => Ok(format_time(ms)),
-        Some(_) => Err(format!("give whole seconds, from 1s to {}", format_time(most_ms))),
+        Some(ms) if (SECOND_MS..=max_ms).contains(&ms) && ms.is_multiple_of(SECOND_MS) => Ok(format_time(ms)),
+        Some(_) => Err(format!("give whole seconds, from 1s to {}", format_time(max_ms))),
         None => Err("give a duration, such as 10s or 5m".into()),
     }
 }
@@ -281,8 +283,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_kept_in_one_form() {
-        for (setting, given, kept) in [
+    fn values_are_stored_in_canonical_form() {
+        for (setting, given, canonical) in [
             (Setting::Domain, "Radio.Example.", "radio.example"),
             (Setting::Nameservers, "host1, NS.example.org.", "host1,ns.example.org"),
             (Setting::DnsTtl, "60", "1m"),
@@ -296,14 +298,14 @@ mod tests {
             (Setting::Hold, " ", ""),
         ] {
             let parsed = setting.parse(given).expect(given);
-            assert_eq!(parsed, kept, "{setting} {given}");
+            assert_eq!(parsed, canonical, "{setting} {given}");
             assert_eq!(setting.parse(&parsed).as_ref(), Ok(&parsed), "{setting} {given}, again");
         }
     }
 
     #[test]
-    fn what_is_unfit_is_refused_with_what_would_fit() {
-        let said = [
+    fn errors_describe_the_valid_values() {
+        let errors = [
             (Setting::Domain, "a..b"),
             (Setting::Domain, "radio example"),
             (Setting::Nameservers, "host1,,host2"),
@@ -321,7 +323,7 @@ mod tests {
             (Setting::AcmeDirectory, "http://ca"),
         ]
         .map(|(setting, text)| format!("{setting} {text}: {}", setting.parse(text).expect_err(text)));
-        insta::assert_snapshot!(said.join("\n"), @r"
+        insta::assert_snapshot!(errors.join("\n"), @r"
         domain a..b: give a domain name, such as radio.example.com
         domain radio example: give a domain name, such as radio.example.com
         nameservers host1,,host2: give node names or full DNS names, such as host1,host2 or ns1.example.com
@@ -341,12 +343,10 @@ mod tests {
     }
 
     #[test]
-    fn names_and_keys_belong_together() {
+    fn keys_map_back_to_settings() {
         for setting in Setting::ALL {
             assert_eq!(Setting::from_key(&setting.key()), Ok(setting));
         }
         assert!(Setting::from_key(b"autoradio/cluster/domian").unwrap_err().contains("domain, nameservers"));
     }
 }
-
-//~ named>from_name most_ms>max_ms fits>is_valid said>errors kept>canonical values_are_kept_in_one_form>values_are_stored_in_canonical_form what_is_unfit_is_refused_with_what_would_fit>errors_describe_the_valid_values names_and_keys_belong_together>keys_map_back_to_settings

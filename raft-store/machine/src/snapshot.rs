@@ -18,7 +18,7 @@ use crate::{
     Alarm, ClusterId, ContentStore, LeaseId, Level, Machine, NodeId, Revision, Value,
     audit::Audit,
     auth::{Auth, AuthState},
-    file::is_file_piece,
+    file::is_file_chunk,
     mvcc::{Mvcc, Version},
 };
 
@@ -131,7 +131,7 @@ impl Machine {
         write_part(&mut out, &Since2 { alarms: self.alarms.clone() })?;
         write_part(&mut out, &Since3 { trust: (*self.trust).clone() })?;
         write_part(&mut out, &Since4 { auth: self.auth.state().clone(), audit: self.audit.clone() })?;
-        write_part(&mut out, &Since5 { level: self.level, known: self.known.clone() })?;
+        write_part(&mut out, &Since5 { level: self.level, known: self.member_levels.clone() })?;
         let checksum = out.crc32c();
         out.write_all(&checksum.to_be_bytes())
     }
@@ -162,7 +162,7 @@ impl Machine {
         let mut keys = BTreeMap::new();
         for _ in 0..head.key_count {
             let (key, versions): (Bytes, Vec<Version<Bytes>>) = input.take()?;
-            let content_store = content_store.filter(|_| is_file_piece(&key));
+            let content_store = content_store.filter(|_| is_file_chunk(&key));
             let keep = |mut version: Version<Bytes>| {
                 let mut value = version.value.take().map(Value::Resident);
                 if let (Some(value), Some(store)) = (&mut value, content_store) {
@@ -183,7 +183,7 @@ impl Machine {
             Self::from_parts(store, head.cluster_id, since1.leases, since1.removed, since2.alarms, since3.trust.into());
         machine.auth = Auth::new(since4.auth);
         machine.audit = since4.audit;
-        (machine.level, machine.known) = (since5.level, since5.known);
+        (machine.level, machine.member_levels) = (since5.level, since5.known);
         Ok(machine)
     }
 }

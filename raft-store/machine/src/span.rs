@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use crate::{alarm::is_own_key, schema};
+use crate::{alarm::is_internal_key, schema};
 
 /// A range of keys, in etcd's terms: `end` empty for one key, one zero byte for all keys from `start` on.
 ///
@@ -25,7 +25,7 @@ impl<'a> Span<'a> {
             [0] => key >= self.start,
             end => key >= self.start && key < end,
         };
-        inside && (is_own_key(self.start) || !is_own_key(key))
+        inside && (is_internal_key(self.start) || !is_internal_key(key))
     }
 
     /// Splits the span into one or two contiguous ranges that hold the same keys.
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn the_clusters_own_keys_are_in_ranges_that_begin_there_alone() {
+    fn internal_keys_are_only_in_ranges_that_start_there() {
         let words: [&[u8]; 12] = [
             b"",
             b"\0",
@@ -93,5 +93,3 @@ mod tests {
         }
     }
 }
-
-//~ the_clusters_own_keys_are_in_ranges_that_begin_there_alone>internal_keys_are_only_in_ranges_that_start_there

@@ -136,9 +136,9 @@ impl Transcode {
             // The limits of libvorbis. Outside them the encoder exits, which stops all transcodings of the same source.
             let bounds = if self.channels == Some(1) { 32..=240 } else { 45..=500 };
             if !bounds.contains(&kbit_per_s) || self.samplerate_hz.is_some_and(|rate| rate < 44_100) {
-                let (least, most) = (bounds.start(), bounds.end());
+                let (min, max) = (bounds.start(), bounds.end());
                 return Err(format!(
-                    "Vorbis supports {least} to {most} kbit/s, at 44100 Hz or more; otherwise give a quality"
+                    "Vorbis supports {min} to {max} kbit/s, at 44100 Hz or more; otherwise give a quality"
                 ));
             }
         }
@@ -158,5 +158,3 @@ impl Transcode {
         }
     }
 }
-
-//~ least>min most>max

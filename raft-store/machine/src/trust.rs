@@ -21,7 +21,7 @@ pub const TOKEN_TTL_MAX_MS: u64 = 7 * 24 * 3_600 * 1_000;
 
 /// Maximum expected clock skew between nodes, as for certificates. A token dated further in the future came from a
 /// wrong clock. It is rejected, because it would otherwise stay valid until that date.
-const CLOCKS_DIFFER_MS: u64 = 24 * 3_600 * 1_000;
+const CLOCK_SKEW_MAX_MS: u64 = 24 * 3_600 * 1_000;
 
 /// A command that manages join tokens or the migration to TLS.
 ///
@@ -204,7 +204,7 @@ impl Token {
                 Err(TrustRefusal::TokenUsed { name: name.clone(), ago_s: ago_s(now_ms, *at_ms) })
             }
             TokenState::Revoked { at_ms } => Err(TrustRefusal::TokenRevoked { ago_s: ago_s(now_ms, *at_ms) }),
-            TokenState::Open if self.made_ms.saturating_sub(now_ms) > CLOCKS_DIFFER_MS => {
+            TokenState::Open if self.made_ms.saturating_sub(now_ms) > CLOCK_SKEW_MAX_MS => {
                 Err(TrustRefusal::TokenOfTheFuture { ahead_s: ago_s(self.made_ms, now_ms) })
             }
             TokenState::Open if now_ms >= self.ends_ms => {
@@ -214,7 +214,7 @@ impl Token {
         }
     }
 
-    fn check_by(&self, rules: Rules, now_ms: u64) -> Result<(), TrustRefusal> {
+    fn check_with_rules(&self, rules: Rules, now_ms: u64) -> Result<(), TrustRefusal> {
         match self.check(now_ms) {
             Err(TrustRefusal::TokenOfTheFuture { .. }) if rules == Rules::FirstRelease => Ok(()),
             checked => checked,
@@ -229,7 +229,7 @@ impl Machine {
         &self.trust
     }
 
-    pub(crate) fn carry_out_trust(&mut self, index: LogIndex, command: &TrustCommand) -> Result<Response, Refusal> {
+    pub(crate) fn execute_trust(&mut self, index: LogIndex, command: &TrustCommand) -> Result<Response, Refusal> {
         match command {
             TrustCommand::TokenCreate { id, verify_key, learner, now_ms, ends_ms } => {
                 let token = Token {
@@ -276,7 +276,7 @@ impl Machine {
             // The response to the node's first request was lost.
             return Ok(Response::Member(member.clone()));
         }
-        token.check_by(self.rules, join.now_ms)?;
+        token.check_with_rules(self.rules, join.now_ms)?;
         let learner = token.learner;
         let (name, urls) = (&join.add.name, &join.add.peer_urls);
         let announced = members.iter().find(|member| {
@@ -304,7 +304,7 @@ impl Trust {
             return Err(TrustRefusal::TokenTtl);
         }
         if self.tokens.len() >= TOKENS_MAX {
-            let ended = self.tokens.iter().filter(|(_, token_then)| token_then.check_by(rules, token.made_ms).is_err());
+            let ended = self.tokens.iter().filter(|(_, stored)| stored.check_with_rules(rules, token.made_ms).is_err());
             let oldest = ended.min_by_key(|(id, token)| (token.made_ms, **id)).map(|(id, _)| *id);
             self.tokens.remove(&oldest.ok_or(TrustRefusal::TooManyTokens)?);
         }
@@ -318,5 +318,3 @@ impl From<TrustRefusal> for Refusal {
         Self::Trust(refusal)
     }
 }
-
-//~ CLOCKS_DIFFER_MS>CLOCK_SKEW_MAX_MS carry_out_trust>execute_trust check_by>check_with_rules token_then>stored

@@ -26,10 +26,10 @@ impl TxnRequest {
     /// # Errors
     /// [`Refusal`].
     pub fn check(&self) -> Result<(), Refusal> {
-        self.check_by(Rules::OfLevel)
+        self.check_with_rules(Rules::OfLevel)
     }
 
-    pub(crate) fn check_by(&self, rules: Rules) -> Result<(), Refusal> {
+    pub(crate) fn check_with_rules(&self, rules: Rules) -> Result<(), Refusal> {
         match rules {
             Rules::OfLevel => Count::default().add(self)?,
             Rules::FirstRelease => first_release::check_txn_size(self)?,
@@ -92,20 +92,20 @@ pub(crate) fn check_put(put: &crate::PutRequest) -> Result<(), Refusal> {
 
 /// The keys that a list of operations puts and deletes.
 #[derive(Default)]
-struct Written<'a> {
+struct WriteSet<'a> {
     puts: BTreeSet<&'a Bytes>,
     deletes: Ranges,
 }
 
-impl<'a> Written<'a> {
+impl<'a> WriteSet<'a> {
     fn put(&mut self, key: &'a Bytes) -> Result<(), Refusal> {
         if self.deletes.contains(key) || !self.puts.insert(key) { Err(Refusal::DuplicateKey) } else { Ok(()) }
     }
 }
 
 /// No key may be changed twice on one path (etcd's `checkIntervals`).
-fn check_intervals(ops: &[Op], rules: Rules) -> Result<Written<'_>, Refusal> {
-    let mut written = Written::default();
+fn check_intervals(ops: &[Op], rules: Rules) -> Result<WriteSet<'_>, Refusal> {
+    let mut written = WriteSet::default();
     for op in ops {
         if let Op::Delete(d) = op {
             rules.spans(Span { start: &d.key, end: &d.range_end }).for_each(|it| written.deletes.add(it.start, it.end));
@@ -133,7 +133,7 @@ pub(crate) fn holds(store: &Mvcc, compare: &Compare, rules: Rules, budget: &mut 
     let mut any = false;
     let spans = rules.spans(Span { start: &compare.key, end: &compare.range_end });
     for pair in spans.flat_map(|span| store.newest(span)) {
-        budget.look()?;
+        budget.charge_key()?;
         any = true;
         if !holds_for(Some(pair), compare)? {
             return Ok(false);
@@ -163,5 +163,3 @@ fn holds_for(pair: Option<Pair<'_>>, compare: &Compare) -> Result<bool, Refusal>
         CompareResult::NotEqual => order.is_ne(),
     })
 }
-
-//~ Written>WriteSet check_by>check_with_rules

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::{
     Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountName, Op, PutRequest, Refusal, Setting, TxnRequest,
-    schema::{self, Kind},
+    schema::{self, KeyKind},
 };
 
 impl Command {
@@ -24,7 +24,7 @@ impl Command {
                 Op::Range(_) | Op::Delete(_) => Ok(()),
             })
         }
-        match self.asked() {
+        match self.inner() {
             Self::Put(put) => visit(put),
             Self::Txn(txn) => of_txn(txn, visit),
             _ => Ok(()),
@@ -41,7 +41,7 @@ impl Machine {
     pub fn check_values(&self, command: &Command) -> Result<(), Refusal> {
         command.each_put(&mut |put| match schema::kind(&put.key) {
             _ if put.ignore_value => Ok(()),
-            Ok(Kind::Mount(name)) => self.check_mount(&name, &put.value),
+            Ok(KeyKind::Mount(name)) => self.check_mount(&name, &put.value),
             _ => check(&put.key, &put.value),
         })
     }
@@ -49,7 +49,7 @@ impl Machine {
     fn check_mount(&self, name: &MountName, value: &[u8]) -> Result<(), Refusal> {
         let key = name.key();
         let stored = self.store.get(&key).map_or(&b""[..], |pair| pair.value);
-        let mount = Mount::written(value, stored).map_err(|reason| schema::invalid(&key, reason))?;
+        let mount = Mount::parse_for_write(value, stored).map_err(|reason| schema::invalid(&key, reason))?;
         // A mount that exists keeps its path, even if that was reserved later.
         let mut new = mount.named_mounts().chain([name]).filter(|name| self.store.get(&name.key()).is_none());
         new.try_for_each(MountName::check_not_reserved).map_err(|reason| schema::invalid(&key, reason))?;
@@ -61,11 +61,13 @@ impl Machine {
 /// Checks that this version can use a stored value. A mount may have fields of a later version.
 pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
     match schema::kind(key)? {
-        Kind::Mount(_) => Mount::written(value, value).map(drop).map_err(|reason| schema::invalid(key, reason)),
-        Kind::Setting(_) if key == HOOKS_KEY.as_bytes() => {
+        KeyKind::Mount(_) => {
+            Mount::parse_for_write(value, value).map(drop).map_err(|reason| schema::invalid(key, reason))
+        }
+        KeyKind::Setting(_) if key == HOOKS_KEY.as_bytes() => {
             Hook::list_from_json(value).map(drop).map_err(|reason| schema::invalid(key, reason))
         }
-        Kind::Setting(_) => {
+        KeyKind::Setting(_) => {
             let checked = Setting::from_key(key).and_then(|setting| setting.parse_value(value));
             checked.map(drop).map_err(|reason| schema::invalid(key, reason))
         }
@@ -91,7 +93,7 @@ pub(crate) fn json(value: &impl Serialize) -> Bytes {
 }
 
 /// Applies the difference between `before` and `after` to `stored`. All other fields are kept, including unknown ones.
-pub(crate) fn changed(stored: &[u8], before: &impl Serialize, after: &impl Serialize) -> Bytes {
+pub(crate) fn merge_changes(stored: &[u8], before: &impl Serialize, after: &impl Serialize) -> Bytes {
     let (before, after) = (object(before), object(after));
     let Ok(mut written) = serde_json::from_slice::<Object>(stored) else { return bytes(&after) };
     written.extend(after.into_iter().filter(|(name, value)| before.get(name) != Some(value)));
@@ -99,8 +101,7 @@ pub(crate) fn changed(stored: &[u8], before: &impl Serialize, after: &impl Seria
 }
 
 /// The JSON of `after`, plus the fields of `stored` that were lost when it was parsed into `before`. Unlike
-/// [`merge_changes`],
-/// which is a rule of `apply`, this also keeps unknown fields inside an object that changed.
+/// [`merge_changes`], which is a rule of `apply`, this also keeps unknown fields inside an object that changed.
 pub(crate) fn keeping_unknown_fields(stored: &[u8], before: &impl Serialize, after: &impl Serialize) -> Bytes {
     let [before, mut after] = [serde_json::to_value(before), serde_json::to_value(after)]
         .map(|value| value.expect("plain data always serializes"));
@@ -155,7 +156,7 @@ impl Machine {
         let Some(stored) = self.store.get(&put.key).map(|pair| pair.value) else { return Ok(()) };
         if put.key == HOOKS_KEY {
             put.value = keep(stored, put, Hook::list_from_json)?;
-        } else if let Ok(Kind::Mount(_)) = schema::kind(&put.key) {
+        } else if let Ok(KeyKind::Mount(_)) = schema::kind(&put.key) {
             put.value = keep(stored, put, Mount::from_json)?;
         }
         Ok(())
@@ -168,14 +169,14 @@ mod tests {
     use crate::{Member, PublicFace};
 
     #[test]
-    fn what_a_later_version_wrote_stays() {
+    fn unknown_fields_are_kept() {
         let before = Member { id: 1, name: "host1".into(), ..Member::default() };
         let mut stored = object(&before);
         stored.insert("colour".into(), "red".into());
         let Some(Value::Object(public)) = stored.get_mut("public") else { panic!("`public` is not an object") };
         public.insert("altitude_m".into(), 80.into());
         let stored = bytes(&stored);
-        let text = |after: &Member| String::from_utf8(changed(&stored, &before, after).to_vec()).unwrap();
+        let text = |after: &Member| String::from_utf8(merge_changes(&stored, &before, after).to_vec()).unwrap();
 
         let drained = text(&Member { drained: true, ..before.clone() });
         assert!(drained.contains(r#""colour":"red""#) && drained.contains("altitude_m"), "{drained}");
@@ -187,10 +188,8 @@ mod tests {
 
     /// Fails if a dependency enables serde_json's `preserve_order` feature.
     #[test]
-    fn names_are_written_in_one_order_on_all_levels() {
+    fn fields_are_sorted_at_every_depth() {
         let value = serde_json::json!({"b": {"d": 1, "c": 2}, "a": 3});
         assert_eq!(json(&value), r#"{"a":3,"b":{"c":2,"d":1}}"#);
     }
 }
-
-//~ changed>merge_changes what_a_later_version_wrote_stays>unknown_fields_are_kept names_are_written_in_one_order_on_all_levels>fields_are_sorted_at_every_depth

@@ -8,9 +8,9 @@ use openraft::testing::{StoreBuilder, Suite};
 use super::*;
 use crate::{log::LogStore, open, state::StateMachine, types::StorageError};
 
-struct Nobody;
+struct NoopObserver;
 
-impl Observer for Nobody {
+impl Observer for NoopObserver {
     fn applied(&self, _: &Machine, _: LogIndex, _: &[Event]) {}
     fn restored(&self, _: &Machine, _: LogIndex) {}
 }
@@ -24,9 +24,10 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for Bui
         let identity = Identity { cluster_id: 1, node_id: 1 };
         let opened = open::folder(&options, &identity).expect("an empty folder opens");
         let (log, snapshots) =
-            open::logs(&options.dir, opened.storage, Some(opened.witness), 1).expect("an empty log can be read");
-        let state = open::state(&options.dir, &log, &snapshots, Arc::new(Nobody), Outdated::new(options.level))
-            .expect("an empty state can be read");
+            open::logs(&options.dir, opened.storage, Some(opened.watermark), 1).expect("an empty log can be read");
+        let state =
+            open::state(&options.dir, &log, &snapshots, Arc::new(NoopObserver), VersionGuard::new(options.level))
+                .expect("an empty state can be read");
         Ok((folder, log, state))
     }
 }
@@ -35,5 +36,3 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for Bui
 fn openrafts_suite_passes() {
     Suite::test_all(Builder).expect("the suite passes");
 }
-
-//~ Nobody>NoopObserver

@@ -7,7 +7,7 @@
 /// Frames start at multiples of this many bytes.
 const ALIGN: usize = 8;
 const CHECKED_BYTES: usize = 20;
-const HEAD_BYTES: usize = 24;
+const HEADER_BYTES: usize = 24;
 
 /// A frame that was read from a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(crate) struct Frame {
 
 /// The encoded size of a frame with this body.
 pub(crate) fn length(body: &[u8]) -> usize {
-    (HEAD_BYTES + body.len()).next_multiple_of(ALIGN)
+    (HEADER_BYTES + body.len()).next_multiple_of(ALIGN)
 }
 
 /// Encodes a frame. Returns `None` if the body's length does not fit into a `u32`.
@@ -54,17 +54,17 @@ pub(crate) fn find(id: u64, bytes: &[u8]) -> Vec<Frame> {
 }
 
 fn read(id: u64, bytes: &[u8], at: usize) -> Option<Frame> {
-    let head = bytes.get(at..at + HEAD_BYTES)?;
-    let u64_at = |place: usize| head[place..].first_chunk().copied().map(u64::from_le_bytes);
-    let u32_at = |place: usize| head[place..].first_chunk().copied().map(u32::from_le_bytes);
+    let head = bytes.get(at..at + HEADER_BYTES)?;
+    let u64_at = |offset: usize| head[offset..].first_chunk().copied().map(u64::from_le_bytes);
+    let u32_at = |offset: usize| head[offset..].first_chunk().copied().map(u32::from_le_bytes);
     if u64_at(0)? != id {
         return None;
     }
     let (number, length, checksum) = (u64_at(8)?, usize::try_from(u32_at(16)?).ok()?, u32_at(CHECKED_BYTES)?);
-    let start = at + HEAD_BYTES;
+    let start = at + HEADER_BYTES;
     let body = bytes.get(start..start.checked_add(length)?)?;
-    let sound = crc32c::crc32c_append(crc32c::crc32c(&head[..CHECKED_BYTES]), body) == checksum;
-    sound.then(|| Frame { number, body: body.to_vec(), end: at + self::length(body) })
+    let is_valid = crc32c::crc32c_append(crc32c::crc32c(&head[..CHECKED_BYTES]), body) == checksum;
+    is_valid.then(|| Frame { number, body: body.to_vec(), end: at + self::length(body) })
 }
 
 #[cfg(test)]
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_come_back_and_say_where_the_next_belongs() {
+    fn frames_round_trip_with_their_end_offset() {
         let mut bytes = file(&[b"one", b"", b"three three"]);
         let used = bytes.len();
         bytes.resize(used + 100, 0);
@@ -93,16 +93,16 @@ mod tests {
     }
 
     #[test]
-    fn each_turned_bit_and_each_cut_costs_its_frame_and_no_other() {
+    fn bit_flip_or_truncation_loses_only_the_affected_frame() {
         let bytes = file(&[b"one", b"two", b"three"]);
         let ends: Vec<_> = find(ID, &bytes).iter().map(|frame| frame.end).collect();
         for at in 0..bytes.len() {
             let of = ends.iter().position(|end| at < *end).unwrap();
             let others: Vec<u64> = (1..=3).filter(|number| *number != of as u64 + 1).collect();
             for bit in 0..8 {
-                let mut turned = bytes.clone();
-                turned[at] ^= 1 << bit;
-                let left = numbers(&turned);
+                let mut flipped = bytes.clone();
+                flipped[at] ^= 1 << bit;
+                let left = numbers(&flipped);
                 assert!(left == others || left == [1, 2, 3], "byte {at}: {left:?}");
             }
             let left = numbers(&bytes[..at]);
@@ -111,13 +111,11 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_looks_like_a_frame_of_another_journal_is_none() {
+    fn embedded_frame_of_another_journal_is_ignored() {
         let inner = encode(ID + 1, 9, b"x").unwrap();
         let bytes = file(&[&inner, b"two"]);
         assert_eq!(numbers(&bytes), [1, 2]);
         // The embedded frame is ignored even without the frame around it.
-        assert!(numbers(&bytes[HEAD_BYTES..HEAD_BYTES + inner.len()]).is_empty());
+        assert!(numbers(&bytes[HEADER_BYTES..HEADER_BYTES + inner.len()]).is_empty());
     }
 }
-
-//~ HEAD_BYTES>HEADER_BYTES sound>is_valid place>offset turned>flipped frames_come_back_and_say_where_the_next_belongs>frames_round_trip_with_their_end_offset each_turned_bit_and_each_cut_costs_its_frame_and_no_other>bit_flip_or_truncation_loses_only_the_affected_frame a_value_that_looks_like_a_frame_of_another_journal_is_none>embedded_frame_of_another_journal_is_ignored

@@ -28,7 +28,7 @@ fn close((disk, thread): (SledDisk, JoinHandle<()>)) {
 }
 
 #[test]
-fn a_newer_format_is_refused_in_words_and_what_is_gone_is_not_made_anew() {
+fn newer_format_and_missing_log_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     close(open(dir.path(), true).unwrap());
     let log = dir.path().join("log");
@@ -43,7 +43,7 @@ fn a_newer_format_is_refused_in_words_and_what_is_gone_is_not_made_anew() {
 }
 
 #[test]
-fn what_a_crash_left_of_sleds_snapshotting_does_not_keep_it_from_opening() {
+fn unfinished_sled_snapshot_is_removed_on_open() {
     let dir = tempfile::tempdir().unwrap();
     let made = open(dir.path(), true).unwrap();
     made.0.write(Tree::Log, vec![(b"key".to_vec(), Some(b"value".to_vec()))]).unwrap();
@@ -56,7 +56,7 @@ fn what_a_crash_left_of_sleds_snapshotting_does_not_keep_it_from_opening() {
 }
 
 #[test]
-fn a_journal_that_is_gone_is_damage() {
+fn missing_journal_file_is_corruption() {
     let dir = tempfile::tempdir().unwrap();
     close(open(dir.path(), true).unwrap());
     std::fs::remove_file(dir.path().join("log/journal-b")).unwrap();
@@ -66,14 +66,14 @@ fn a_journal_that_is_gone_is_damage() {
 
 /// Compares random writes, syncs and restarts with a `BTreeMap` model.
 #[test]
-fn it_reads_like_a_map_wherever_the_cells_are() {
+fn random_operations_match_a_map() {
     let dir = tempfile::tempdir().unwrap();
     let mut now = Some(open(dir.path(), true).unwrap());
     let mut model = BTreeMap::<Vec<u8>, Vec<u8>>::new();
-    let mut dice = 7_u64;
+    let mut rng = 7_u64;
     let mut below = |bound: u64| {
-        dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (dice >> 33) % bound
+        rng = rng.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (rng >> 33) % bound
     };
     for step in 0..1_200_u64 {
         let disk = &now.as_ref().expect("the disk is open").0;
@@ -116,7 +116,7 @@ fn it_reads_like_a_map_wherever_the_cells_are() {
 
 /// Checkpointed cells stay readable after their journal frames are overwritten.
 #[test]
-fn what_was_carried_is_read_without_its_frames() {
+fn checkpointed_cells_are_read_from_the_database() {
     let dir = tempfile::tempdir().unwrap();
     let made = open(dir.path(), true).unwrap();
     let value = |number: u64| Some(vec![number as u8; 100_000]);
@@ -126,13 +126,11 @@ fn what_was_carried_is_read_without_its_frames() {
     }
     close(made);
     let (disk, thread) = open(dir.path(), false).unwrap();
-    let (_, carried) = disk.database.journal().unwrap();
-    assert!(carried > 50, "{carried}");
+    let (_, checkpoint) = disk.database.journal().unwrap();
+    assert!(checkpoint > 50, "{checkpoint}");
     for number in 0..100_u64 {
         assert_eq!(disk.get(Tree::Log, &number.to_be_bytes()).unwrap(), value(number));
     }
-    assert!(disk.recent.lock().unwrap().picture().log.len() < 50, "checkpointed cells leave the memtable");
+    assert!(disk.memtable.lock().unwrap().snapshot().log.len() < 50, "checkpointed cells leave the memtable");
     close((disk, thread));
 }
-
-//~ dice>rng carried>checkpoint a_newer_format_is_refused_in_words_and_what_is_gone_is_not_made_anew>newer_format_and_missing_log_are_refused what_a_crash_left_of_sleds_snapshotting_does_not_keep_it_from_opening>unfinished_sled_snapshot_is_removed_on_open a_journal_that_is_gone_is_damage>missing_journal_file_is_corruption it_reads_like_a_map_wherever_the_cells_are>random_operations_match_a_map what_was_carried_is_read_without_its_frames>checkpointed_cells_are_read_from_the_database

@@ -5,7 +5,7 @@ use std::io;
 use super::{COMMITTED, LogStore, UNPOISONED, VOTE, invalid};
 use crate::{
     types::{LogId, Vote},
-    watermark::Seen,
+    watermark::WatermarkRecord,
 };
 
 /// Bytes read per batch.
@@ -14,11 +14,11 @@ const READ_BYTES: usize = 4 * 1024 * 1024;
 impl LogStore {
     /// Reads every record and compares the log with the watermark. Reports corruption as `InvalidData`.
     pub(crate) fn check(&self) -> io::Result<()> {
-        let seen = self.witness.as_ref().map(|witness| witness.lock().expect(UNPOISONED).seen().clone());
-        self.check_against(&seen.unwrap_or_default())
+        let record = self.watermark.as_ref().map(|witness| witness.lock().expect(UNPOISONED).record().clone());
+        self.check_against(&record.unwrap_or_default())
     }
 
-    pub(super) fn check_against(&self, seen: &Seen) -> io::Result<()> {
+    pub(super) fn check_against(&self, record: &WatermarkRecord) -> io::Result<()> {
         let purged = self.purged()?;
         let mut last = purged;
         let mut next = purged.map_or(0, |id| id.index + 1);
@@ -43,23 +43,21 @@ impl LogStore {
         if committed > last {
             return Err(invalid("the log ends before the last committed entry"));
         }
-        compare(seen, self.mark::<Vote>(VOTE)?, last)
+        compare(record, self.mark::<Vote>(VOTE)?, last)
     }
 }
 
-fn compare(seen: &Seen, vote: Option<Vote>, last: Option<LogId>) -> io::Result<()> {
-    if let Some(durable) = seen.last
+fn compare(record: &WatermarkRecord, vote: Option<Vote>, last: Option<LogId>) -> io::Result<()> {
+    if let Some(durable) = record.last
         && last.is_none_or(|last| last < durable)
     {
         let found = last.map_or("no entry".into(), |id| format!("entry {}", id.index));
         return Err(invalid(&format!("the log was durable up to entry {}, but now ends with {found}", durable.index)));
     }
-    if let Some(given) = seen.vote
+    if let Some(given) = record.vote
         && vote.is_none_or(|vote| vote < given)
     {
         return Err(invalid(&format!("the log has lost the durable vote {given}")));
     }
     Ok(())
 }
-
-//~ seen>record

@@ -61,13 +61,13 @@ impl LogStore {
     /// Fails, so that the node restarts with an unmarked log, if `entries` show that the cluster ran `5b3473c` while this
     /// node was down.
     pub(super) async fn check_skipped_release(&self, entries: &[Entry]) -> io::Result<()> {
-        let announces_it =
+        let announces_second_release =
             |bytes: &Bytes| matches!(Command::decode(bytes), Ok(Command::MemberLevel { level: Level::SECOND, .. }));
-        if !self.is_upgraded_from_first_release() || !entries.iter().flat_map(commands).any(announces_it) {
+        if !self.is_upgraded_from_first_release() || !entries.iter().flat_map(commands).any(announces_second_release) {
             return Ok(());
         }
         self.set_mark(MARK, &Boundary { last: None, is_final: true })?;
-        self.synced(|_| Ok(())).await?;
+        self.sync_and_update(|_| Ok(())).await?;
         Err(io::Error::other(
             "the other nodes ran release 5b3473c while this node was down; restart this node so that it replays its \
             log by the same rules",
@@ -197,7 +197,7 @@ mod tests {
     #[tokio::test]
     async fn a_node_that_skipped_the_second_release_replays_its_log_as_the_others_did() {
         let folder = Folder::with([entry(1, 1, &WRITE)]);
-        let (log, current) = (folder.open(None), Command::MemberLevel { id: 1, level: Level::KNOWN });
+        let (log, current) = (folder.open(None), Command::MemberLevel { id: 1, level: Level::LATEST });
         log.check_skipped_release(&[entry(2, 2, &current)]).await.unwrap();
         assert!(log.check_skipped_release(&[entry(2, 2, &LATER)]).await.is_err());
         let log = folder.open(None);
@@ -215,5 +215,3 @@ mod tests {
         assert_eq!(marks(&folder.open(None)), [false; 3]);
     }
 }
-
-//~ announces_it>announces_second_release

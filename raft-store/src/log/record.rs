@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_turned_bit_is_noticed_and_each_wrong_name() {
+    fn bit_flips_truncation_and_wrong_names_are_detected() {
         let value = (7u64, "some text".to_owned());
         let bytes = encode(b"a", &value).unwrap();
         assert_eq!(decode::<(u64, String)>(b"a", &bytes).unwrap(), value);
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn the_format_before_is_read_and_a_newer_one_says_what_to_do() {
+    fn old_format_is_read_and_newer_format_asks_for_upgrade() {
         let old = postcard::to_extend(&7u64, vec![1]).unwrap();
         assert_eq!(decode::<u64>(b"a", &old).unwrap(), 7);
         let newer = decode::<u64>(b"a", &[FORMAT + 1, 0]).unwrap_err();
@@ -81,5 +81,3 @@ mod tests {
         assert!(newer.to_string().contains("upgrade autoradio"), "{newer}");
     }
 }
-
-//~ each_turned_bit_is_noticed_and_each_wrong_name>bit_flips_truncation_and_wrong_names_are_detected the_format_before_is_read_and_a_newer_one_says_what_to_do>old_format_is_read_and_newer_format_asks_for_upgrade

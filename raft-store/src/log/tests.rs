@@ -4,10 +4,10 @@ use openraft::{CommittedLeaderId, storage::RaftLogStorageExt};
 
 use super::*;
 use crate::{
-    disk::{Cell, Done, Visit},
+    disk::{Cell, SyncCallback, Visitor},
     journal_over_sled::SledDisk,
     types::Payload,
-    watermark::Seen,
+    watermark::WatermarkRecord,
 };
 
 fn entry(index: u64, bytes: usize) -> Entry {
@@ -20,7 +20,7 @@ fn open(folder: &tempfile::TempDir) -> LogStore {
 }
 
 #[tokio::test]
-async fn entries_are_read_in_messages_that_get_through_within_a_heartbeat() {
+async fn replication_reads_are_size_limited() {
     let folder = tempfile::tempdir().unwrap();
     let mut log = open(&folder);
     log.write_entries((1..=20).map(|index| entry(index, 200 * 1024))).unwrap();
@@ -44,7 +44,7 @@ async fn a_crash_between_the_purge_mark_and_the_purge_leaves_a_log_that_ends_at_
 }
 
 #[tokio::test]
-async fn nobody_leads_on_after_a_restart() {
+async fn leadership_is_not_resumed_after_restart() {
     let folder = tempfile::tempdir().unwrap();
     let mut log = open(&folder);
     log.save_vote(&Vote::new_committed(5, 1)).await.unwrap();
@@ -53,15 +53,15 @@ async fn nobody_leads_on_after_a_restart() {
 
 /// A second write would delay the leader's first entry, and each follower's acceptance of it.
 #[tokio::test]
-async fn who_was_elected_is_written_down_with_the_vote_for_it() {
+async fn committing_a_vote_needs_no_second_sync() {
     let folder = tempfile::tempdir().unwrap();
     let disk = SledDisk::open(&folder.path().join("log"), true).unwrap().0;
-    let slow = Arc::new(Slow { disk, held: Mutex::default() });
+    let slow = Arc::new(GatedDisk { disk, held: Mutex::default() });
     let mut log = LogStore::new(slow.clone(), None, 1);
     log.save_vote(&Vote::new(5, 1)).await.unwrap();
     slow.hold();
     log.save_vote(&Vote::new_committed(5, 1)).await.unwrap();
-    assert!(log.leads.load(Ordering::Acquire));
+    assert!(log.is_leader.load(Ordering::Acquire));
     let other = Vote::new(5, 2);
     {
         let mut saving = pin!(log.save_vote(&other));
@@ -69,24 +69,24 @@ async fn who_was_elected_is_written_down_with_the_vote_for_it() {
             tokio::time::timeout(Duration::from_millis(20), saving.as_mut()).await.is_err(),
             "a new ballot needs a sync"
         );
-        slow.let_go();
+        slow.release();
         saving.await.unwrap();
     }
     assert_eq!(log.read_vote().await.unwrap(), Some(other));
 }
 
 #[test]
-fn a_log_is_whole_or_it_says_what_is_missing() {
+fn check_reports_missing_data() {
     let folder = tempfile::tempdir().unwrap();
     let log = open(&folder);
     log.write_entries((3..=6).map(|index| entry(index, 10))).unwrap();
     log.set_mark(PURGED, &entry(4, 0).log_id).unwrap();
     let seen = |vote, last| {
-        let mut seen = Seen::default();
+        let mut seen = WatermarkRecord::default();
         (seen.vote, seen.last) = (vote, last);
         seen
     };
-    let complaint = |seen: &Seen| log.check_against(seen).expect_err("the log is incomplete").to_string();
+    let complaint = |seen: &WatermarkRecord| log.check_against(seen).expect_err("the log is incomplete").to_string();
     log.check_against(&seen(None, Some(entry(6, 0).log_id))).unwrap();
     assert!(complaint(&seen(None, Some(entry(7, 0).log_id))).contains("durable up to entry 7"));
     assert!(complaint(&seen(Some(Vote::new(3, 1)), None)).contains("vote"));
@@ -94,17 +94,17 @@ fn a_log_is_whole_or_it_says_what_is_missing() {
     log.check_against(&seen(Some(Vote::new(3, 1)), None)).unwrap();
     let taken = log.disk.get(Tree::Log, &key(5, 0)).unwrap();
     log.remove(&key(5, 0), &key(6, 0), &log.waits.begin()).unwrap();
-    assert!(complaint(&Seen::default()).contains("entry 5 is missing"));
+    assert!(complaint(&WatermarkRecord::default()).contains("entry 5 is missing"));
     log.disk.write(Tree::Log, vec![(key(5, 0).to_vec(), taken)]).unwrap();
     log.check().unwrap();
     let other = log.disk.get(Tree::Log, &key(6, 0)).unwrap();
     log.disk.write(Tree::Log, vec![(key(5, 0).to_vec(), other)]).unwrap();
-    assert!(complaint(&Seen::default()).contains("checksum"));
+    assert!(complaint(&WatermarkRecord::default()).contains("checksum"));
 }
 
 /// openraft does not start if a power failure has lost the first entry. The check must report that as corruption.
 #[test]
-fn a_log_that_was_never_cut_has_its_first_entry() {
+fn unpurged_log_must_start_at_entry_zero() {
     let folder = tempfile::tempdir().unwrap();
     let log = open(&folder);
     log.check().unwrap();
@@ -115,27 +115,27 @@ fn a_log_that_was_never_cut_has_its_first_entry() {
 }
 
 /// A disk whose syncs can be held back.
-struct Slow {
+struct GatedDisk {
     disk: SledDisk,
-    held: Mutex<Option<Vec<Done>>>,
+    held: Mutex<Option<Vec<SyncCallback>>>,
 }
 
-impl Slow {
+impl GatedDisk {
     fn hold(&self) {
         *self.held.lock().unwrap() = Some(Vec::new());
     }
 
-    fn let_go(&self) {
+    fn release(&self) {
         self.held.lock().unwrap().take().into_iter().flatten().for_each(|done| self.disk.sync(done));
     }
 }
 
-impl Disk for Slow {
+impl Disk for GatedDisk {
     fn get(&self, tree: Tree, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         self.disk.get(tree, key)
     }
 
-    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
+    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visitor<'_>) -> io::Result<()> {
         self.disk.scan(tree, start, end, visit)
     }
 
@@ -147,7 +147,7 @@ impl Disk for Slow {
         self.disk.write(tree, cells)
     }
 
-    fn sync(&self, done: Done) {
+    fn sync(&self, done: SyncCallback) {
         match self.held.lock().unwrap().as_mut() {
             Some(held) => held.push(done),
             None => self.disk.sync(done),
@@ -156,10 +156,10 @@ impl Disk for Slow {
 }
 
 #[tokio::test]
-async fn a_follower_waits_for_its_disk_and_what_a_leader_appends_settles_when_it_is_durable() {
+async fn follower_append_waits_for_sync_but_leader_append_does_not() {
     let folder = tempfile::tempdir().unwrap();
     let disk = SledDisk::open(&folder.path().join("log"), true).unwrap().0;
-    let slow = Arc::new(Slow { disk, held: Mutex::default() });
+    let slow = Arc::new(GatedDisk { disk, held: Mutex::default() });
     let mut log = LogStore::new(slow.clone(), None, 1);
     let soon = Duration::from_millis(20);
 
@@ -168,30 +168,30 @@ async fn a_follower_waits_for_its_disk_and_what_a_leader_appends_settles_when_it
     {
         let mut append = pin!(log.blocking_append([entry(1, 1)]));
         assert!(tokio::time::timeout(soon, append.as_mut()).await.is_err(), "a follower waits for the sync");
-        slow.let_go();
+        slow.release();
         append.await.unwrap();
     }
 
     log.save_vote(&Vote::new_committed(2, 1)).await.unwrap();
     slow.hold();
     log.blocking_append([entry(2, 1), entry(3, 1)]).await.unwrap();
-    log.unsynced().settled(1).await.unwrap();
-    assert!(tokio::time::timeout(soon, log.unsynced().settled(2)).await.is_err());
-    slow.let_go();
-    log.unsynced().settled(3).await.unwrap();
+    log.unsynced().wait_durable(1).await.unwrap();
+    assert!(tokio::time::timeout(soon, log.unsynced().wait_durable(2)).await.is_err());
+    slow.release();
+    log.unsynced().wait_durable(3).await.unwrap();
 }
 
 /// If only appends were tracked, a leader whose disk stalled during a purge would keep sending heartbeats but apply
 /// nothing.
 #[tokio::test]
-async fn a_disk_that_hangs_under_a_vote_or_a_purge_is_waited_for_as_under_an_append() {
+async fn votes_purges_and_truncations_count_as_disk_waits() {
     let folder = tempfile::tempdir().unwrap();
     let disk = SledDisk::open(&folder.path().join("log"), true).unwrap().0;
-    let slow = Arc::new(Slow { disk, held: Mutex::default() });
+    let slow = Arc::new(GatedDisk { disk, held: Mutex::default() });
     let mut log = LogStore::new(slow.clone(), None, 1);
     log.save_vote(&Vote::new_committed(1, 1)).await.unwrap();
     log.blocking_append([entry(1, 1), entry(2, 1), entry(3, 1)]).await.unwrap();
-    log.unsynced().settled(3).await.unwrap();
+    log.unsynced().wait_durable(3).await.unwrap();
     let (waits, soon) = (log.waits(), Duration::from_millis(20));
     assert!(!waits.any(), "no operation is pending");
     for what in ["a purge", "a truncation", "a vote"] {
@@ -206,11 +206,9 @@ async fn a_disk_that_hangs_under_a_vote_or_a_purge_is_waited_for_as_under_an_app
             });
             assert!(tokio::time::timeout(soon, cut.as_mut()).await.is_err(), "{what}");
             assert!(waits.any(), "{what}");
-            slow.let_go();
+            slow.release();
             cut.await.unwrap();
         }
         assert!(!waits.any(), "{what}");
     }
 }
-
-//~ Slow>GatedDisk let_go>release nobody_leads_on_after_a_restart>leadership_is_not_resumed_after_restart who_was_elected_is_written_down_with_the_vote_for_it>committing_a_vote_needs_no_second_sync a_log_is_whole_or_it_says_what_is_missing>check_reports_missing_data a_log_that_was_never_cut_has_its_first_entry>unpurged_log_must_start_at_entry_zero a_follower_waits_for_its_disk_and_what_a_leader_appends_settles_when_it_is_durable>follower_append_waits_for_sync_but_leader_append_does_not a_disk_that_hangs_under_a_vote_or_a_purge_is_waited_for_as_under_an_append>votes_purges_and_truncations_count_as_disk_waits entries_are_read_in_messages_that_get_through_within_a_heartbeat>replication_reads_are_size_limited

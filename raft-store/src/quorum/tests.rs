@@ -1,7 +1,7 @@
 use tokio::time::{Instant, advance};
 
 use super::*;
-use crate::timeouts::Unanswered;
+use crate::timeouts::UnresponsiveTransport;
 
 const LEASE: Duration = Duration::from_millis(500);
 
@@ -15,7 +15,7 @@ fn quorum_at(round_trip: Duration, election: Duration) -> Quorum {
         clock: Clock::Tokio(Instant::now()),
         ..Options::new("".into())
     };
-    Quorum::new(&options, Arc::new(Unanswered(round_trip)), Some((2, 9)))
+    Quorum::new(&options, Arc::new(UnresponsiveTransport(round_trip)), Some((2, 9)))
 }
 
 fn leader(voter_sets: Vec<Vec<NodeId>>) -> RaftStatus {
@@ -24,129 +24,129 @@ fn leader(voter_sets: Vec<Vec<NodeId>>) -> RaftStatus {
 
 /// A leader that was paused for seconds must not trust old acknowledgements, or it would renew a lock's expired lease.
 #[tokio::test(start_paused = true)]
-async fn a_leader_is_sure_for_as_long_as_a_majority_has_promised() {
+async fn lease_lasts_as_long_as_the_majority_promise() {
     let (quorum, status) = (quorum(), leader(vec![vec![1, 2, 3]]));
     advance(LEASE * 9).await;
-    assert!(!quorum.is_sure(&status) && !quorum.hears_leader(&status), "no node has responded");
+    assert!(!quorum.has_lease(&status) && !quorum.has_live_leader(&status), "no node has responded");
     assert!(quorum.may_vote((3, 1), true));
-    assert!(!quorum.is_sure(&status) && quorum.hears_leader(&status), "a new leader is live but has no lease yet");
-    quorum.answered(3, 2, quorum.now());
-    assert!(quorum.is_sure(&status));
+    assert!(!quorum.has_lease(&status) && quorum.has_live_leader(&status), "a new leader is live but has no lease yet");
+    quorum.record_ack(3, 2, quorum.now());
+    assert!(quorum.has_lease(&status));
     advance(LEASE).await;
-    assert!(!quorum.is_sure(&status), "the others may have elected a new leader");
-    assert!(quorum.hears_leader(&status), "the leader does not count as lost yet");
+    assert!(!quorum.has_lease(&status), "the others may have elected a new leader");
+    assert!(quorum.has_live_leader(&status), "the leader does not count as lost yet");
     advance(LEASE * 3).await;
-    assert!(!quorum.hears_leader(&status));
-    quorum.answered(2, 3, quorum.now());
-    assert!(!quorum.hears_leader(&status), "an acknowledgement from an earlier term does not count");
+    assert!(!quorum.has_live_leader(&status));
+    quorum.record_ack(2, 3, quorum.now());
+    assert!(!quorum.has_live_leader(&status), "an acknowledgement from an earlier term does not count");
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_counts_is_when_it_was_asked_and_a_majority_of_both_sets() {
+async fn lease_counts_from_send_time_and_needs_both_voter_sets() {
     let quorum = quorum();
-    let asked = quorum.now();
+    let sent_at = quorum.now();
     advance(LEASE).await;
-    quorum.answered(3, 2, asked);
-    assert!(!quorum.is_sure(&leader(vec![vec![1, 2, 3]])), "the acknowledgement arrived too late");
-    quorum.answered(3, 2, quorum.now());
-    assert!(quorum.is_sure(&leader(vec![vec![1, 2, 3]])));
+    quorum.record_ack(3, 2, sent_at);
+    assert!(!quorum.has_lease(&leader(vec![vec![1, 2, 3]])), "the acknowledgement arrived too late");
+    quorum.record_ack(3, 2, quorum.now());
+    assert!(quorum.has_lease(&leader(vec![vec![1, 2, 3]])));
     let joint = leader(vec![vec![1, 2, 3], vec![1, 4, 5]]);
-    assert!(!quorum.is_sure(&joint));
-    quorum.answered(3, 5, quorum.now());
-    assert!(quorum.is_sure(&joint));
-    assert!(quorum.is_sure(&leader(vec![vec![1]])), "a single voter is a majority");
+    assert!(!quorum.has_lease(&joint));
+    quorum.record_ack(3, 5, quorum.now());
+    assert!(quorum.has_lease(&joint));
+    assert!(quorum.has_lease(&leader(vec![vec![1]])), "a single voter is a majority");
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_hands_on_is_sure_of_nothing_until_it_is_answered_anew() {
+async fn transfer_discards_acknowledgements() {
     let (quorum, status) = (quorum(), leader(vec![vec![1, 2, 3]]));
-    quorum.answered(3, 2, quorum.now());
-    let handing_on = quorum.hand_on(3);
-    quorum.answered(3, 2, quorum.now());
-    assert!(!quorum.is_sure(&status));
-    drop(handing_on);
+    quorum.record_ack(3, 2, quorum.now());
+    let transfer = quorum.begin_transfer(3);
+    quorum.record_ack(3, 2, quorum.now());
+    assert!(!quorum.has_lease(&status));
+    drop(transfer);
     assert!(!quorum.is_followed(&status));
-    quorum.answered(3, 2, quorum.now());
+    quorum.record_ack(3, 2, quorum.now());
     assert!(quorum.is_followed(&status), "the node still leads after a failed transfer");
     let next = RaftStatus { term: 4, ..status };
-    quorum.answered(4, 2, quorum.now());
-    assert!(quorum.is_sure(&next));
+    quorum.record_ack(4, 2, quorum.now());
+    assert!(quorum.has_lease(&next));
 }
 
 /// A restarted node must not renew the lease of an isolated old leader that it has helped to replace.
 #[tokio::test(start_paused = true)]
-async fn who_was_started_anew_promises_nothing_to_who_came_before_its_vote() {
+async fn restarted_node_rejects_leaders_older_than_its_vote() {
     let quorum = quorum();
-    assert!(!quorum.hear((2, 8)) && !quorum.hear((1, 9)) && quorum.hear((2, 9)));
+    assert!(!quorum.accept_leader((2, 8)) && !quorum.accept_leader((1, 9)) && quorum.accept_leader((2, 9)));
 }
 
 /// The target of an abandoned transfer can still be elected seconds later, despite the voters' newer promises.
 #[tokio::test(start_paused = true)]
-async fn who_has_tried_to_hand_on_never_relies_on_promises_again() {
+async fn attempted_transfer_disables_the_lease_for_the_term() {
     let (quorum, status) = (quorum(), leader(vec![vec![1, 2, 3]]));
-    drop(quorum.hand_on(3));
-    quorum.answered(3, 2, quorum.now());
-    assert!(quorum.is_followed(&status) && !quorum.is_sure(&status));
+    drop(quorum.begin_transfer(3));
+    quorum.record_ack(3, 2, quorum.now());
+    assert!(quorum.is_followed(&status) && !quorum.has_lease(&status));
 }
 
 /// A leader that returns between a pre-vote and the vote must not block the vote, or the cluster would have no leader.
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_comes_back_while_another_is_elected_comes_too_late() {
+async fn old_leader_is_ignored_during_an_election() {
     let quorum = quorum();
     advance(LEASE * 2).await;
-    assert!(quorum.hear((3, 1)) && !quorum.let_go(2, LEASE), "a live leader is not ignored");
+    assert!(quorum.accept_leader((3, 1)) && !quorum.ignore_leader(2, LEASE), "a live leader is not ignored");
     advance(LEASE * 2).await;
-    assert!(quorum.let_go(2, LEASE));
-    assert!(!quorum.hear((3, 1)) && quorum.has_let_go((3, 1)) && quorum.may_vote((4, 2), false));
-    assert!(quorum.hear((4, 2)), "the new leader is accepted");
+    assert!(quorum.ignore_leader(2, LEASE));
+    assert!(!quorum.accept_leader((3, 1)) && quorum.is_ignoring((3, 1)) && quorum.may_vote((4, 2), false));
+    assert!(quorum.accept_leader((4, 2)), "the new leader is accepted");
     advance(LEASE * 2).await;
-    assert!(quorum.let_go(3, LEASE));
+    assert!(quorum.ignore_leader(3, LEASE));
     advance(LEASE).await;
-    assert!(quorum.hear((4, 2)), "the leader is accepted again if no election follows");
+    assert!(quorum.accept_leader((4, 2)), "the leader is accepted again if no election follows");
     advance(LEASE * 2).await;
-    assert!(quorum.let_go(3, LEASE));
-    quorum.take_back();
-    assert!(quorum.hear((4, 2)));
+    assert!(quorum.ignore_leader(3, LEASE));
+    quorum.stop_ignoring_leader();
+    assert!(quorum.accept_leader((4, 2)));
 }
 
 /// If a failed candidate deposes the leader, the voters need not wait out their promise before they re-elect that
 /// leader.
 #[tokio::test(start_paused = true)]
-async fn who_was_promised_something_may_be_elected_again_at_once() {
+async fn promise_does_not_block_reelection_of_the_same_leader() {
     let quorum = quorum();
     advance(LEASE * 2).await;
-    assert!(quorum.hear((3, 1)));
+    assert!(quorum.accept_leader((3, 1)));
     assert!(quorum.is_promised(2) && !quorum.is_promised(1));
-    assert!(!quorum.may_vote((4, 2), false) && quorum.may_vote((5, 1), false) && quorum.hear((5, 1)));
+    assert!(!quorum.may_vote((4, 2), false) && quorum.may_vote((5, 1), false) && quorum.accept_leader((5, 1)));
     assert!(quorum.may_vote((6, 2), true), "a transfer overrides the promise");
     assert!(quorum.is_promised(1), "this node has voted for another since");
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_hears_a_leader_votes_for_nobody_and_who_voted_hears_no_earlier_one() {
+async fn live_leader_blocks_votes_and_a_vote_blocks_older_leaders() {
     let quorum = quorum();
     assert!(!quorum.may_vote((4, 1), false), "the node may have made a promise before its restart");
     advance(LEASE * 2).await;
-    assert!(quorum.hear((3, 1)));
-    assert!(!quorum.misses_leader() && !quorum.may_vote((4, 2), false));
-    assert!(quorum.hear((3, 1)), "a refused vote changes nothing");
+    assert!(quorum.accept_leader((3, 1)));
+    assert!(!quorum.is_leader_timed_out() && !quorum.may_vote((4, 2), false));
+    assert!(quorum.accept_leader((3, 1)), "a refused vote changes nothing");
     assert!(quorum.may_vote((4, 2), true), "a transfer overrides the promise");
-    assert!(!quorum.hear((3, 1)) && quorum.hear((4, 2)));
+    assert!(!quorum.accept_leader((3, 1)) && quorum.accept_leader((4, 2)));
     advance(LEASE * 2).await;
-    assert!(quorum.misses_leader() && quorum.may_vote((5, 1), false));
+    assert!(quorum.is_leader_timed_out() && quorum.may_vote((5, 1), false));
 }
 
 /// openraft allows two leaders in one term: the higher node id succeeds the lower. The first leader must not regain its
 /// lease after a pause.
 #[tokio::test(start_paused = true)]
-async fn of_two_in_one_term_the_later_one_is_heard() {
+async fn higher_ballot_wins_within_a_term() {
     let quorum = quorum();
     advance(LEASE * 2).await;
-    assert!(quorum.may_vote((4, 1), false) && quorum.hear((4, 1)));
+    assert!(quorum.may_vote((4, 1), false) && quorum.accept_leader((4, 1)));
     advance(LEASE * 2).await;
     assert!(quorum.may_vote((4, 2), false));
-    assert!(!quorum.hear((4, 1)) && quorum.hear((4, 2)));
-    assert!(!quorum.hear((3, 3)) && quorum.hear((5, 1)) && !quorum.hear((4, 2)));
+    assert!(!quorum.accept_leader((4, 1)) && quorum.accept_leader((4, 2)));
+    assert!(!quorum.accept_leader((3, 3)) && quorum.accept_leader((5, 1)) && !quorum.accept_leader((4, 2)));
 }
 
 /// Other nodes may have measured or configured less, and a voter that restarts forgets what it measured.
@@ -157,15 +157,13 @@ async fn distance_and_configuration_lengthen_promises_but_not_the_lease() {
         let (voter, leading) = (at(), at());
         let status = RaftStatus { voters: vec![1, 2, 3], ..leader(vec![vec![1, 2, 3]]) };
         assert_eq!(voter.election_timeout(), LEASE, "the voter has seen no leader yet");
-        assert!(voter.hear((3, 1)));
-        leading.answered(3, 2, leading.now());
+        assert!(voter.accept_leader((3, 1)));
+        leading.record_ack(3, 2, leading.now());
         advance(LEASE).await;
-        assert!(leading.is_followed(&status) && !leading.is_sure(&status));
+        assert!(leading.is_followed(&status) && !leading.has_lease(&status));
         advance(Duration::from_millis(timeout_ms) - LEASE).await;
         assert!(voter.is_promised(2));
         advance(Duration::from_millis(1)).await;
-        assert!(!voter.is_promised(2) && voter.misses_leader());
+        assert!(!voter.is_promised(2) && voter.is_leader_timed_out());
     }
 }
-
-//~ asked>sent_at handing_on>transfer a_leader_is_sure_for_as_long_as_a_majority_has_promised>lease_lasts_as_long_as_the_majority_promise what_counts_is_when_it_was_asked_and_a_majority_of_both_sets>lease_counts_from_send_time_and_needs_both_voter_sets who_hands_on_is_sure_of_nothing_until_it_is_answered_anew>transfer_discards_acknowledgements who_was_started_anew_promises_nothing_to_who_came_before_its_vote>restarted_node_rejects_leaders_older_than_its_vote who_has_tried_to_hand_on_never_relies_on_promises_again>attempted_transfer_disables_the_lease_for_the_term a_leader_that_comes_back_while_another_is_elected_comes_too_late>old_leader_is_ignored_during_an_election who_was_promised_something_may_be_elected_again_at_once>promise_does_not_block_reelection_of_the_same_leader who_hears_a_leader_votes_for_nobody_and_who_voted_hears_no_earlier_one>live_leader_blocks_votes_and_a_vote_blocks_older_leaders of_two_in_one_term_the_later_one_is_heard>higher_ballot_wins_within_a_term

@@ -1,11 +1,12 @@
 //! Regression tests for known etcd bugs in which auth state diverged, so that one member applied what another refused.
 
 use autoradio_machine::{
-    Asked, AuthCommand, AuthRefusal, Caller, Command, NodeId, Permission, PermissionKind, PutRequest, Refusal, Who,
+    AttributedCommand, AuthCommand, AuthRefusal, Caller, CallerIdentity, Command, NodeId, Permission, PermissionKind,
+    PutRequest, Refusal,
 };
 use autoradio_store::ConsensusError;
 
-use crate::{Cluster, PATIENCE, eventually};
+use crate::{Cluster, TIMEOUT, eventually};
 
 /// Small enough that a node that was down needs a snapshot.
 const SNAPSHOT_EVERY: u64 = 40;
@@ -25,12 +26,12 @@ fn put(key: &str, value: &str) -> Command {
 
 /// Wraps a command as sent by user `u`, authenticated at `auth_revision`.
 fn by_u(auth_revision: u64, command: Command) -> Command {
-    let who = Who::User { name: "u".into(), auth_revision };
-    Command::As(Box::new(Asked { caller: Caller { who, from: "test".into(), at_ms: 1 }, command }))
+    let who = CallerIdentity::User { name: "u".into(), auth_revision };
+    Command::As(Box::new(AttributedCommand { caller: Caller { who, from: "test".into(), at_ms: 1 }, command }))
 }
 
 /// The commands that enable auth and let `u` write the key `mine`.
-fn guard() -> Vec<AuthCommand> {
+fn enable_auth_commands() -> Vec<AuthCommand> {
     let user = |name: &str| AuthCommand::UserAdd { name: name.into(), password_hash: Some("h".into()) };
     let give = |user: &str, role: &str| AuthCommand::UserGrant { user: user.into(), role: role.into() };
     let mut all = vec![user("root"), give("root", "root"), user("u"), role("r"), give("u", "r"), grant("r", "mine")];
@@ -42,7 +43,7 @@ fn guard() -> Vec<AuthCommand> {
 async fn propose(cluster: &Cluster, command: &Command) -> Option<Refusal> {
     eventually("the proposal's result", || async {
         let leader = cluster.leader().await;
-        match cluster.node(leader).propose(command, PATIENCE).await {
+        match cluster.node(leader).propose(command, TIMEOUT).await {
             Ok(_) => Some(None),
             Err(ConsensusError::Refused(refusal)) => Some(Some(refusal)),
             Err(ConsensusError::NotLeader { .. } | ConsensusError::NoQuorum) => None,
@@ -57,7 +58,7 @@ async fn change(cluster: &Cluster, command: AuthCommand) {
 }
 
 /// Checks that `u` can write its own key, but neither another key nor with an old auth revision.
-async fn write_by_rule(cluster: &Cluster, value: &str) {
+async fn assert_permissions_enforced(cluster: &Cluster, value: &str) {
     let leader = cluster.leader().await;
     let now = cluster.node(leader).read(|machine| machine.auth_revision());
     assert_eq!(propose(cluster, &by_u(now, put("mine", value))).await, None);
@@ -68,12 +69,12 @@ async fn write_by_rule(cluster: &Cluster, value: &str) {
 }
 
 /// Waits until all nodes have caught up with the leader, and asserts that their states are equal, including auth.
-async fn all_have_one_state(cluster: &Cluster) {
+async fn assert_states_equal(cluster: &Cluster) {
     let leader = cluster.leader().await;
-    let index = cluster.node(leader).read_index(PATIENCE).await.unwrap();
+    let index = cluster.node(leader).read_index(TIMEOUT).await.unwrap();
     let mut states = Vec::new();
     for id in cluster.ids() {
-        cluster.node(id).wait_applied(index, PATIENCE).await.unwrap();
+        cluster.node(id).wait_applied(index, TIMEOUT).await.unwrap();
         states.push(cluster.node(id).read(|machine| (machine.auth_revision(), machine.hash(0), machine.to_snapshot())));
     }
     for state in &states[1..] {
@@ -90,7 +91,7 @@ fn another(than: NodeId) -> NodeId {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_have_one_auth_revision_over_restarts() {
     let mut cluster = Cluster::with(3, SNAPSHOT_EVERY).await;
-    for command in guard() {
+    for command in enable_auth_commands() {
         change(&cluster, command).await;
     }
     for round in 0..4 {
@@ -98,16 +99,16 @@ async fn members_have_one_auth_revision_over_restarts() {
         let leader = cluster.leader().await;
         let victim = if round % 2 == 0 { leader } else { another(leader) };
         if round > 1 {
-            cluster.node(victim).snapshot_now(PATIENCE).await.unwrap();
+            cluster.node(victim).snapshot_now(TIMEOUT).await.unwrap();
         }
         change(&cluster, role(&format!("before{round}"))).await;
-        write_by_rule(&cluster, &format!("before {round}")).await;
+        assert_permissions_enforced(&cluster, &format!("before {round}")).await;
         cluster.stop(victim).await;
         change(&cluster, role(&format!("while{round}"))).await;
-        write_by_rule(&cluster, &format!("while {round}")).await;
+        assert_permissions_enforced(&cluster, &format!("while {round}")).await;
         cluster.start(victim).await.unwrap();
-        write_by_rule(&cluster, &format!("after {round}")).await;
-        all_have_one_state(&cluster).await;
+        assert_permissions_enforced(&cluster, &format!("after {round}")).await;
+        assert_states_equal(&cluster).await;
     }
     let revision = cluster.node(1).read(|machine| machine.auth_revision());
     assert_eq!(revision, 1 + 6 + 2 * 4, "each change counts once, and enabling does not");
@@ -116,30 +117,28 @@ async fn members_have_one_auth_revision_over_restarts() {
 /// etcd #14571: a member that was restored from a snapshot had no permissions, and refused entries that the others
 /// applied.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_came_by_a_snapshot_judges_as_the_others() {
+async fn member_restored_from_snapshot_enforces_the_same_permissions() {
     let mut cluster = Cluster::with(3, SNAPSHOT_EVERY).await;
     let leader = cluster.leader().await;
     let away = another(leader);
     cluster.stop(away).await;
-    for command in guard() {
+    for command in enable_auth_commands() {
         change(&cluster, command).await;
     }
     for n in 0..2 * SNAPSHOT_EVERY {
-        write_by_rule(&cluster, &n.to_string()).await;
+        assert_permissions_enforced(&cluster, &n.to_string()).await;
     }
-    cluster.node(cluster.leader().await).snapshot_now(PATIENCE).await.unwrap();
+    cluster.node(cluster.leader().await).snapshot_now(TIMEOUT).await.unwrap();
     cluster.start(away).await.unwrap();
     cluster.wait_restored(away, SNAPSHOT_EVERY).await;
-    write_by_rule(&cluster, "with it").await;
-    all_have_one_state(&cluster).await;
+    assert_permissions_enforced(&cluster, "with it").await;
+    assert_states_equal(&cluster).await;
     // Make the restored member the leader.
     let handed = eventually("the leadership transfer", || async {
         let leader = cluster.leader().await;
-        cluster.node(leader).hand_over(Some(away), PATIENCE).await.ok()
+        cluster.node(leader).transfer_leadership(Some(away), TIMEOUT).await.ok()
     });
     assert_eq!(handed.await, away);
-    write_by_rule(&cluster, "led by it").await;
-    all_have_one_state(&cluster).await;
+    assert_permissions_enforced(&cluster, "led by it").await;
+    assert_states_equal(&cluster).await;
 }
-
-//~ guard>enable_auth_commands write_by_rule>assert_permissions_enforced all_have_one_state>assert_states_equal a_member_that_came_by_a_snapshot_judges_as_the_others>member_restored_from_snapshot_enforces_the_same_permissions

@@ -9,13 +9,13 @@ use std::{
 
 use autoradio_machine::{Command, Event, LogIndex, Machine, NodeId, PutRequest, RangeRequest};
 use autoradio_store::{
-    BoxFuture, Consensus, ConsensusError, Identity, Observer, Options, Proposed, Role, RpcKind, StoreError, Transport,
-    TransportError,
+    BoxFuture, Consensus, ConsensusError, Identity, Observer, Options, ProposalResult, Role, RpcKind, StoreError,
+    Transport, TransportError,
 };
 use bytes::Bytes;
 use rustix::fs::{FlockOperation, flock};
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Polls `probe` until it returns a value, and panics on timeout.
 pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut probe: impl FnMut() -> F) -> T {
@@ -24,16 +24,16 @@ pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut
         if let Some(found) = probe().await {
             return found;
         }
-        assert!(start.elapsed() < PATIENCE, "timed out waiting for: {what}");
+        assert!(start.elapsed() < TIMEOUT, "timed out waiting for: {what}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 
 #[derive(Default)]
-struct Wires {
+struct Network {
     nodes: BTreeMap<NodeId, Consensus>,
     /// Nodes that can neither send nor receive requests.
-    cut: BTreeSet<NodeId>,
+    isolated: BTreeSet<NodeId>,
     /// Nodes that can send requests but not receive them.
     closed: BTreeSet<NodeId>,
     /// The transfer time per megabyte.
@@ -43,12 +43,12 @@ struct Wires {
     lost: Option<RpcKind>,
 }
 
-struct Wire {
+struct MemoryTransport {
     from: NodeId,
-    wires: Arc<Mutex<Wires>>,
+    network: Arc<Mutex<Network>>,
 }
 
-impl Transport for Wire {
+impl Transport for MemoryTransport {
     fn call(
         &self,
         target: NodeId,
@@ -59,18 +59,20 @@ impl Transport for Wire {
     ) -> BoxFuture<'_, Result<Bytes, TransportError>> {
         Box::pin(async move {
             let (node, megabyte) = {
-                let wires = self.wires.lock().unwrap();
-                let cut = |id| wires.cut.contains(id);
-                let open =
-                    !cut(&self.from) && !cut(&target) && !wires.closed.contains(&target) && wires.lost != Some(kind);
-                (wires.nodes.get(&target).filter(|_| open).cloned(), wires.megabyte)
+                let network = self.network.lock().unwrap();
+                let cut = |id| network.isolated.contains(id);
+                let open = !cut(&self.from)
+                    && !cut(&target)
+                    && !network.closed.contains(&target)
+                    && network.lost != Some(kind);
+                (network.nodes.get(&target).filter(|_| open).cloned(), network.megabyte)
             };
             let unreachable = |reason: String| TransportError::Unreachable { target, reason };
             let node = node.ok_or_else(|| unreachable("cut".into()))?;
-            let on_its_way = megabyte * u32::try_from(payload.len() >> 10).unwrap() / 1_024;
+            let transfer_time = megabyte * u32::try_from(payload.len() >> 10).unwrap() / 1_024;
             let one_way = self.round_trip(target) / 2;
             let answer = tokio::time::timeout(timeout, async {
-                tokio::time::sleep(on_its_way + one_way).await;
+                tokio::time::sleep(transfer_time + one_way).await;
                 let answer = node.handle(kind, payload).await;
                 if !one_way.is_zero() {
                     tokio::time::sleep(one_way).await;
@@ -85,18 +87,18 @@ impl Transport for Wire {
     }
 
     fn round_trip(&self, _: NodeId) -> Duration {
-        self.wires.lock().unwrap().round_trip
+        self.network.lock().unwrap().round_trip
     }
 }
 
 /// An observer that records events and snapshot restores.
 #[derive(Default)]
-pub(crate) struct Counter {
+pub(crate) struct RecordingObserver {
     pub(crate) events: Mutex<Vec<Event>>,
     pub(crate) restored: Mutex<Vec<LogIndex>>,
 }
 
-impl Observer for Counter {
+impl Observer for RecordingObserver {
     fn applied(&self, _: &Machine, _: LogIndex, events: &[Event]) {
         self.events.lock().unwrap().extend_from_slice(events);
     }
@@ -107,37 +109,37 @@ impl Observer for Counter {
 
 /// A set of nodes. Their folders persist across restarts.
 pub(crate) struct Cluster {
-    wires: Arc<Mutex<Wires>>,
+    network: Arc<Mutex<Network>>,
     folder: std::path::PathBuf,
     _temporary: Option<tempfile::TempDir>,
-    pub(crate) counters: BTreeMap<NodeId, Arc<Counter>>,
+    pub(crate) counters: BTreeMap<NodeId, Arc<RecordingObserver>>,
     snapshot_every: u64,
     pub(crate) cluster_id: u64,
     /// Changes the options of the nodes that start.
     pub(crate) adjust: fn(&mut Options),
     /// Folders for nodes that are not stored under the common folder.
-    pub(crate) homes: BTreeMap<NodeId, std::path::PathBuf>,
+    pub(crate) custom_folders: BTreeMap<NodeId, std::path::PathBuf>,
 }
 
 impl Cluster {
     pub(crate) fn empty(snapshot_every: u64) -> Self {
         let temporary = tempfile::tempdir().unwrap();
-        let cluster = Self::below(temporary.path(), snapshot_every);
+        let cluster = Self::in_folder(temporary.path(), snapshot_every);
         Self { _temporary: Some(temporary), ..cluster }
     }
 
     /// An empty cluster whose node folders are under `folder`, which outlives it.
-    pub(crate) fn below(folder: &std::path::Path, snapshot_every: u64) -> Self {
+    pub(crate) fn in_folder(folder: &std::path::Path, snapshot_every: u64) -> Self {
         let folder = folder.to_owned();
         Self {
-            wires: Arc::default(),
+            network: Arc::default(),
             folder,
             _temporary: None,
             counters: BTreeMap::new(),
             snapshot_every,
             cluster_id: 7,
             adjust: |_| {},
-            homes: BTreeMap::new(),
+            custom_folders: BTreeMap::new(),
         }
     }
 
@@ -148,12 +150,12 @@ impl Cluster {
 
     pub(crate) async fn with(voters: NodeId, snapshot_every: u64) -> Self {
         let mut cluster = Self::empty(snapshot_every);
-        cluster.found(voters).await;
+        cluster.bootstrap(voters).await;
         cluster
     }
 
     /// Starts and bootstraps voters 1 to `voters`, and waits for a leader.
-    pub(crate) async fn found(&mut self, voters: NodeId) {
+    pub(crate) async fn bootstrap(&mut self, voters: NodeId) {
         for id in 1..=voters {
             self.start(id).await.unwrap();
         }
@@ -163,7 +165,7 @@ impl Cluster {
     }
 
     pub(crate) fn folder(&self, id: NodeId) -> std::path::PathBuf {
-        self.homes.get(&id).cloned().unwrap_or_else(|| self.folder.join(id.to_string()))
+        self.custom_folders.get(&id).cloned().unwrap_or_else(|| self.folder.join(id.to_string()))
     }
 
     pub(crate) async fn start(&mut self, id: NodeId) -> Result<(), StoreError> {
@@ -175,17 +177,17 @@ impl Cluster {
             ..Options::new(self.folder(id))
         };
         (self.adjust)(&mut options);
-        let counter = Arc::new(Counter::default());
-        let wire = Arc::new(Wire { from: id, wires: self.wires.clone() });
+        let counter = Arc::new(RecordingObserver::default());
+        let transport = Arc::new(MemoryTransport { from: id, network: self.network.clone() });
         let identity = Identity { cluster_id: self.cluster_id, node_id: id };
-        let node = Consensus::open(options, identity, wire, counter.clone()).await?;
+        let node = Consensus::open(options, identity, transport, counter.clone()).await?;
         self.counters.insert(id, counter);
-        self.wires.lock().unwrap().nodes.insert(id, node);
+        self.network.lock().unwrap().nodes.insert(id, node);
         Ok(())
     }
 
     pub(crate) async fn stop(&self, id: NodeId) {
-        let node = self.wires.lock().unwrap().nodes.remove(&id).unwrap();
+        let node = self.network.lock().unwrap().nodes.remove(&id).unwrap();
         match node.shutdown().await {
             // The store only waits a few seconds for its last sync, which a busy machine may exceed.
             Err(ConsensusError::Timeout(_)) => self.wait_closed(id).await,
@@ -202,48 +204,48 @@ impl Cluster {
 
     /// Shuts down a node whose consensus has already failed.
     pub(crate) async fn abandon(&self, id: NodeId) {
-        let node = self.wires.lock().unwrap().nodes.remove(&id).unwrap();
+        let node = self.network.lock().unwrap().nodes.remove(&id).unwrap();
         // An error is expected, because the consensus has already stopped.
         drop(node.shutdown().await);
     }
 
-    pub(crate) fn cut(&self, id: NodeId) {
-        self.wires.lock().unwrap().cut.insert(id);
+    pub(crate) fn isolate(&self, id: NodeId) {
+        self.network.lock().unwrap().isolated.insert(id);
     }
 
     /// Blocks incoming requests to a node. Its own requests still succeed.
-    pub(crate) fn close(&self, id: NodeId) {
-        self.wires.lock().unwrap().closed.insert(id);
+    pub(crate) fn block_incoming(&self, id: NodeId) {
+        self.network.lock().unwrap().closed.insert(id);
     }
 
     /// Sets the transfer time per megabyte on all links.
     pub(crate) fn slow_down(&self, megabyte: Duration) {
-        self.wires.lock().unwrap().megabyte = megabyte;
+        self.network.lock().unwrap().megabyte = megabyte;
     }
 
     pub(crate) fn set_round_trip(&self, round_trip: Duration) {
-        self.wires.lock().unwrap().round_trip = round_trip;
+        self.network.lock().unwrap().round_trip = round_trip;
     }
 
     /// Drops all RPCs of this kind.
-    pub(crate) fn lose(&self, kind: RpcKind) {
-        self.wires.lock().unwrap().lost = Some(kind);
+    pub(crate) fn drop_rpcs(&self, kind: RpcKind) {
+        self.network.lock().unwrap().lost = Some(kind);
     }
 
     pub(crate) fn heal(&self) {
-        let mut wires = self.wires.lock().unwrap();
-        wires.cut.clear();
-        wires.closed.clear();
-        wires.lost = None;
+        let mut network = self.network.lock().unwrap();
+        network.isolated.clear();
+        network.closed.clear();
+        network.lost = None;
     }
 
     pub(crate) fn node(&self, id: NodeId) -> Consensus {
-        self.wires.lock().unwrap().nodes[&id].clone()
+        self.network.lock().unwrap().nodes[&id].clone()
     }
 
     pub(crate) fn ids(&self) -> Vec<NodeId> {
-        let wires = self.wires.lock().unwrap();
-        wires.nodes.keys().filter(|id| !wires.cut.contains(id)).copied().collect()
+        let network = self.network.lock().unwrap();
+        network.nodes.keys().filter(|id| !network.isolated.contains(id)).copied().collect()
     }
 
     /// Waits for a leader whose term is the highest among the reachable nodes.
@@ -258,7 +260,7 @@ impl Cluster {
     }
 
     /// Puts a key on the current leader, retrying while there is none.
-    pub(crate) async fn put(&self, key: &str, value: &str) -> Proposed {
+    pub(crate) async fn put(&self, key: &str, value: &str) -> ProposalResult {
         let put = PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..PutRequest::default() };
         let command = Command::Put(put);
         eventually("a put", || async {
@@ -289,5 +291,3 @@ impl Cluster {
         eventually("a snapshot to be installed", || async { restored() }).await;
     }
 }
-
-//~ PATIENCE>TIMEOUT Wires>Network Wire>MemoryTransport wires>network wire>transport Counter>RecordingObserver on_its_way>transfer_time homes>custom_folders found#3>bootstrap below>in_folder cut#0>isolated cut#5>isolate close>block_incoming lose>drop_rpcs

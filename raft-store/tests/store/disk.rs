@@ -3,10 +3,10 @@
 use autoradio_machine::{Command, PutRequest};
 use autoradio_store::{Consensus, StoreError};
 
-use crate::{Cluster, PATIENCE};
+use crate::{Cluster, TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restarted_node_has_all_it_had_large_values_too() {
+async fn restart_keeps_small_and_large_values() {
     let mut cluster = Cluster::of(1).await;
     let large = "x".repeat(1_000_000);
     cluster.put("large", &large).await;
@@ -46,7 +46,7 @@ async fn many_writers_share_commits() {
         let node = node.clone();
         writers.spawn(async move {
             let put = PutRequest { key: format!("k{i}").into(), ..PutRequest::default() };
-            node.propose(&Command::Put(put), PATIENCE).await.unwrap().revision
+            node.propose(&Command::Put(put), TIMEOUT).await.unwrap().revision
         });
     }
     let mut revisions: Vec<_> = writers.join_all().await;
@@ -68,7 +68,7 @@ async fn a_folder_in_use_or_of_another_node_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_damaged_identity_or_log_is_refused_with_the_way_out() {
+async fn corrupt_identity_or_log_is_refused_with_recovery_steps() {
     let mut cluster = Cluster::of(1).await;
     cluster.put("a", "1").await;
     cluster.stop(1).await;
@@ -93,7 +93,7 @@ async fn a_damaged_identity_or_log_is_refused_with_the_way_out() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_damaged_snapshot_is_passed_over_only_while_the_log_leads_on() {
+async fn corrupt_snapshots_prevent_start_after_a_purge() {
     let mut cluster = Cluster::with(1, 20).await;
     let snapshots = |cluster: &Cluster| {
         let mut all: Vec<_> =
@@ -104,7 +104,7 @@ async fn a_damaged_snapshot_is_passed_over_only_while_the_log_leads_on() {
     for i in 0..100 {
         cluster.put("a", &i.to_string()).await;
     }
-    cluster.node(1).snapshot_now(PATIENCE).await.unwrap();
+    cluster.node(1).snapshot_now(TIMEOUT).await.unwrap();
     cluster.stop(1).await;
     let files = snapshots(&cluster);
     assert!((1..=2).contains(&files.len()), "at most two snapshots are kept: {files:?}");
@@ -119,7 +119,7 @@ async fn a_damaged_snapshot_is_passed_over_only_while_the_log_leads_on() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_damaged_snapshot_is_fetched_anew_from_another_node() {
+async fn corrupt_snapshot_is_fetched_from_another_node() {
     let mut cluster = Cluster::with(3, 20).await;
     let large = "x".repeat(1_500_000);
     cluster.put("large", &large).await;
@@ -127,12 +127,12 @@ async fn a_damaged_snapshot_is_fetched_anew_from_another_node() {
         cluster.put("a", &i.to_string()).await;
     }
     let leader = cluster.leader().await;
-    let hurt = (1..=3).find(|id| *id != leader).unwrap();
-    cluster.wait_value(hurt, "a", "59").await;
-    cluster.node(hurt).snapshot_now(PATIENCE).await.unwrap();
-    cluster.stop(hurt).await;
+    let victim = (1..=3).find(|id| *id != leader).unwrap();
+    cluster.wait_value(victim, "a", "59").await;
+    cluster.node(victim).snapshot_now(TIMEOUT).await.unwrap();
+    cluster.stop(victim).await;
     let mut damaged = 0;
-    for entry in cluster.folder(hurt).join("snapshots").read_dir().unwrap() {
+    for entry in cluster.folder(victim).join("snapshots").read_dir().unwrap() {
         let path = entry.unwrap().path();
         let mut bytes = std::fs::read(&path).unwrap();
         let middle = bytes.len() / 2;
@@ -142,22 +142,22 @@ async fn a_damaged_snapshot_is_fetched_anew_from_another_node() {
     }
     assert!(damaged > 0);
     // No peer is reachable.
-    cluster.cut(hurt);
-    let error = cluster.start(hurt).await.expect_err("the snapshot is corrupt and no peer is reachable");
+    cluster.isolate(victim);
+    let error = cluster.start(victim).await.expect_err("the snapshot is corrupt and no peer is reachable");
     assert!(matches!(error, StoreError::SnapshotLost { .. }), "{error}");
     assert!(error.to_string().contains("while other nodes are running"), "{error}");
     cluster.heal();
-    cluster.start(hurt).await.unwrap();
+    cluster.start(victim).await.unwrap();
     cluster.put("a", "60").await;
-    cluster.wait_value(hurt, "a", "60").await;
-    assert_eq!(cluster.get(hurt, "large"), Some(large));
-    cluster.wait_restored(hurt, 0).await;
+    cluster.wait_value(victim, "a", "60").await;
+    assert_eq!(cluster.get(victim, "large"), Some(large));
+    cluster.wait_restored(victim, 0).await;
 }
 
 /// A temporary failure, such as running out of file descriptors, must not be fatal. All nodes write their snapshots at
 /// the same entry, so they could all stop together.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_that_cannot_be_written_is_tried_again_and_ends_nothing() {
+async fn failed_snapshot_write_is_retried_and_not_fatal() {
     let cluster = Cluster::with(1, 20).await;
     let (folder, away) = (cluster.folder(1).join("snapshots"), cluster.folder(1).join("away"));
     std::fs::rename(&folder, &away).unwrap();
@@ -167,7 +167,7 @@ async fn a_snapshot_that_cannot_be_written_is_tried_again_and_ends_nothing() {
     let status = cluster.node(1).status();
     assert_eq!((status.fatal, status.snapshot_index), (None, 0));
     std::fs::rename(&away, &folder).unwrap();
-    cluster.node(1).snapshot_now(PATIENCE).await.unwrap();
+    cluster.node(1).snapshot_now(TIMEOUT).await.unwrap();
     // Shutdown must not wait for the retries either.
     std::fs::rename(&folder, &away).unwrap();
     for i in 0..60 {
@@ -177,19 +177,17 @@ async fn a_snapshot_that_cannot_be_written_is_tried_again_and_ends_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_whose_snapshots_cannot_be_read_nor_written_gives_one_from_memory() {
+async fn leader_without_snapshot_folder_sends_snapshot_from_memory() {
     let cluster = Cluster::with(3, 20).await;
     let leader = cluster.leader().await;
     let behind = (1..=3).find(|id| *id != leader).unwrap();
-    cluster.cut(behind);
+    cluster.isolate(behind);
     for i in 0..60 {
         cluster.put("a", &i.to_string()).await;
     }
-    cluster.node(leader).snapshot_now(PATIENCE).await.unwrap();
+    cluster.node(leader).snapshot_now(TIMEOUT).await.unwrap();
     std::fs::remove_dir_all(cluster.folder(leader).join("snapshots")).unwrap();
     cluster.heal();
     cluster.wait_value(behind, "a", "59").await;
     assert_eq!(cluster.node(leader).status().fatal, None);
 }
-
-//~ hurt>victim a_restarted_node_has_all_it_had_large_values_too>restart_keeps_small_and_large_values a_damaged_identity_or_log_is_refused_with_the_way_out>corrupt_identity_or_log_is_refused_with_recovery_steps a_damaged_snapshot_is_passed_over_only_while_the_log_leads_on>corrupt_snapshots_prevent_start_after_a_purge a_damaged_snapshot_is_fetched_anew_from_another_node>corrupt_snapshot_is_fetched_from_another_node a_snapshot_that_cannot_be_written_is_tried_again_and_ends_nothing>failed_snapshot_write_is_retried_and_not_fatal a_leader_whose_snapshots_cannot_be_read_nor_written_gives_one_from_memory>leader_without_snapshot_folder_sends_snapshot_from_memory

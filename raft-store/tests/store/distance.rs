@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use autoradio_store::Options;
 
-use crate::{Cluster, PATIENCE, eventually};
+use crate::{Cluster, TIMEOUT, eventually};
 
 /// Three voters that have all seen a write of their leader.
 async fn settled(adjust: fn(&mut Options), round_trip: Duration) -> Cluster {
     let mut cluster = Cluster::empty(5_000);
     cluster.adjust = adjust;
-    cluster.found(3).await;
+    cluster.bootstrap(3).await;
     cluster.put("a", "1").await;
     for id in 1..=3 {
         cluster.wait_value(id, "a", "1").await;
@@ -23,9 +23,9 @@ async fn settled(adjust: fn(&mut Options), round_trip: Duration) -> Cluster {
 async fn distant_nodes_replace_a_dead_leader_which_then_vouches() {
     let cluster = settled(|options| options.election = Options::ELECTION, Duration::from_millis(400)).await;
     let old = cluster.leader().await;
-    cluster.cut(old);
+    cluster.isolate(old);
     eventually("the new leader vouches", || async {
-        cluster.node(cluster.leader().await).vouch(PATIENCE, || ()).await.ok()
+        cluster.node(cluster.leader().await).vouch(TIMEOUT, || ()).await.ok()
     })
     .await;
     assert_ne!(cluster.leader().await, old);
@@ -39,7 +39,7 @@ async fn no_leader_is_elected_before_the_configured_timeout() {
     let old = cluster.leader().await;
     let terms = || (1..=3).map(|id| cluster.node(id).status().term).collect::<Vec<_>>();
     let before = terms();
-    cluster.cut(old);
+    cluster.isolate(old);
     tokio::time::sleep(Options::ELECTION.1 * 2).await;
     assert_eq!(terms(), before);
 }

@@ -3,12 +3,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use autoradio_machine::{Command, PutRequest, Refusal};
-use autoradio_store::{ConsensusError, Proposed, Role, RpcKind};
+use autoradio_store::{ConsensusError, ProposalResult, Role, RpcKind};
 
-use crate::{Cluster, PATIENCE, eventually};
+use crate::{Cluster, TIMEOUT, eventually};
 
 /// The timeout for calls that are expected to fail.
-const LIMIT: Duration = Duration::from_secs(2);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_node_leads_itself_and_refuses_what_the_machine_refuses() {
@@ -17,13 +17,13 @@ async fn one_node_leads_itself_and_refuses_what_the_machine_refuses() {
     println!("a cluster of one leads after {:?}", start.elapsed());
     let proposed = cluster.put("a", "1").await;
     assert_eq!(proposed.revision, 2);
-    let refused = cluster.node(1).propose(&Command::LeaseRevoke { id: 9 }, PATIENCE).await;
+    let refused = cluster.node(1).propose(&Command::LeaseRevoke { id: 9 }, TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::Refused(Refusal::LeaseNotFound))));
     assert_eq!(cluster.counters[&1].events.lock().unwrap().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_names_the_leader_and_reads_are_barred_until_applied() {
+async fn follower_names_the_leader_and_reads_after_the_read_index() {
     let cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     cluster.put("a", "1").await;
@@ -32,12 +32,12 @@ async fn a_follower_names_the_leader_and_reads_are_barred_until_applied() {
         (cluster.node(follower).status().leader == Some(leader)).then_some(())
     })
     .await;
-    let refused = cluster.node(follower).propose(&Command::Compact { revision: 1 }, LIMIT).await;
+    let refused = cluster.node(follower).propose(&Command::Compact { revision: 1 }, SHORT_TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::NotLeader { leader: Some(l) }) if l == leader));
-    let refused = cluster.node(follower).read_index(LIMIT).await;
+    let refused = cluster.node(follower).read_index(SHORT_TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::NotLeader { .. })));
-    let index = cluster.node(leader).read_index(PATIENCE).await.unwrap();
-    cluster.node(follower).wait_applied(index, PATIENCE).await.unwrap();
+    let index = cluster.node(leader).read_index(TIMEOUT).await.unwrap();
+    cluster.node(follower).wait_applied(index, TIMEOUT).await.unwrap();
     assert_eq!(cluster.get(follower, "a").as_deref(), Some("1"));
 }
 
@@ -66,13 +66,13 @@ async fn a_leader_that_is_cut_off_acknowledges_nothing_and_serves_no_reads() {
     let cluster = Cluster::of(3).await;
     cluster.put("a", "1").await;
     let old = cluster.leader().await;
-    cluster.cut(old);
+    cluster.isolate(old);
     let put =
         Command::Put(autoradio_machine::PutRequest { key: "a".into(), value: "lost".into(), ..Default::default() });
-    let refused = cluster.node(old).propose(&put, LIMIT).await;
+    let refused = cluster.node(old).propose(&put, SHORT_TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::Timeout(_) | ConsensusError::NotLeader { .. })), "{refused:?}");
-    assert!(cluster.node(old).read_index(LIMIT).await.is_err());
-    let refused = cluster.node(old).propose(&put, LIMIT).await;
+    assert!(cluster.node(old).read_index(SHORT_TIMEOUT).await.is_err());
+    let refused = cluster.node(old).propose(&put, SHORT_TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::NoQuorum | ConsensusError::NotLeader { .. })), "{refused:?}");
     cluster.put("a", "2").await;
     cluster.heal();
@@ -80,7 +80,7 @@ async fn a_leader_that_is_cut_off_acknowledges_nothing_and_serves_no_reads() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_was_away_too_long_is_brought_up_by_a_snapshot() {
+async fn lagging_node_catches_up_from_a_snapshot() {
     let mut cluster = Cluster::with(3, 40).await;
     let leader = cluster.leader().await;
     let away = (1..=3).find(|id| *id != leader).unwrap();
@@ -95,7 +95,7 @@ async fn a_node_that_was_away_too_long_is_brought_up_by_a_snapshot() {
     }
     // Purge the missed entries on both nodes, because either may be the leader when the third returns.
     for id in (1..=3).filter(|id| *id != away) {
-        cluster.node(id).snapshot_now(PATIENCE).await.unwrap();
+        cluster.node(id).snapshot_now(TIMEOUT).await.unwrap();
         eventually("the log to be purged", || async { (cluster.node(id).status().purged_index > 100).then_some(()) })
             .await;
     }
@@ -114,25 +114,25 @@ async fn a_learner_becomes_a_voter_and_a_voter_is_removed() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     cluster.start(4).await.unwrap();
-    cluster.node(leader).set_learner(4, "http://host4:2380".into(), PATIENCE).await.unwrap();
+    cluster.node(leader).set_learner(4, "http://host4:2380".into(), TIMEOUT).await.unwrap();
     cluster.put("a", "1").await;
     cluster.wait_value(4, "a", "1").await;
     assert_eq!(cluster.node(4).status().role, Role::Learner);
     cluster.start(5).await.unwrap();
-    cluster.node(leader).set_learner(5, "http://host5:2380".into(), PATIENCE).await.unwrap();
-    cluster.node(leader).set_voters(vec![1, 2, 3, 4, 5], PATIENCE).await.unwrap();
+    cluster.node(leader).set_learner(5, "http://host5:2380".into(), TIMEOUT).await.unwrap();
+    cluster.node(leader).set_voters(vec![1, 2, 3, 4, 5], TIMEOUT).await.unwrap();
     eventually("five voters", || async { (cluster.node(5).status().voters.len() == 5).then_some(()) }).await;
     // Change a node's address.
-    cluster.node(leader).set_learner(4, "http://elsewhere:2380".into(), PATIENCE).await.unwrap();
+    cluster.node(leader).set_learner(4, "http://elsewhere:2380".into(), TIMEOUT).await.unwrap();
     assert_eq!(cluster.node(leader).status().addresses[&4], "http://elsewhere:2380");
     // Five voters survive the loss of two.
     let gone: Vec<_> = (1..=5).filter(|id| *id != leader).take(2).collect();
     for id in &gone {
-        cluster.cut(*id);
+        cluster.isolate(*id);
     }
     cluster.put("a", "2").await;
     let rest: Vec<_> = (1..=5).filter(|id| !gone.contains(id)).collect();
-    cluster.node(leader).set_voters(rest.clone(), PATIENCE).await.unwrap();
+    cluster.node(leader).set_voters(rest.clone(), TIMEOUT).await.unwrap();
     assert_eq!(cluster.node(leader).status().voters, rest);
     assert!(cluster.node(leader).status().learners.is_empty());
 }
@@ -150,13 +150,13 @@ async fn leadership_is_handed_over_while_writes_go_on_and_none_is_lost() {
                     cluster.put(&format!("{round}-{i}"), "v").await;
                 }
             };
-            let handing = async {
+            let transfer = async {
                 let began = std::time::Instant::now();
-                let new = cluster.node(old).hand_over(Some(target), PATIENCE).await.unwrap();
+                let new = cluster.node(old).transfer_leadership(Some(target), TIMEOUT).await.unwrap();
                 println!("{voters} voters: {old} handed over to {new} in {:?}", began.elapsed());
                 assert_eq!(new, target);
             };
-            tokio::join!(writer, handing);
+            tokio::join!(writer, transfer);
             for i in 0..20 {
                 cluster.wait_value(target, &format!("{round}-{i}"), "v").await;
             }
@@ -168,20 +168,20 @@ async fn leadership_is_handed_over_while_writes_go_on_and_none_is_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_cannot_lead_is_not_handed_leadership() {
+async fn transfer_to_ineligible_node_fails() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     cluster.start(4).await.unwrap();
-    cluster.node(leader).set_learner(4, "http://host4:2380".into(), PATIENCE).await.unwrap();
-    let learner = cluster.node(leader).hand_over(Some(4), LIMIT).await;
+    cluster.node(leader).set_learner(4, "http://host4:2380".into(), TIMEOUT).await.unwrap();
+    let learner = cluster.node(leader).transfer_leadership(Some(4), SHORT_TIMEOUT).await;
     assert!(matches!(learner, Err(ConsensusError::Membership(_))), "{learner:?}");
     let follower = (1..=3).find(|id| *id != leader).unwrap();
-    let elsewhere = cluster.node(follower).hand_over(None, LIMIT).await;
+    let elsewhere = cluster.node(follower).transfer_leadership(None, SHORT_TIMEOUT).await;
     assert!(matches!(elsewhere, Err(ConsensusError::NotLeader { .. })), "{elsewhere:?}");
-    assert_eq!(cluster.node(leader).hand_over(Some(leader), PATIENCE).await.unwrap(), leader);
+    assert_eq!(cluster.node(leader).transfer_leadership(Some(leader), TIMEOUT).await.unwrap(), leader);
     // A transfer to an isolated voter fails, and the leader stays.
-    cluster.cut(follower);
-    let dead = cluster.node(leader).hand_over(Some(follower), Duration::from_millis(500)).await;
+    cluster.isolate(follower);
+    let dead = cluster.node(leader).transfer_leadership(Some(follower), Duration::from_millis(500)).await;
     assert!(dead.is_err(), "{dead:?}");
     cluster.put("a", "1").await;
     assert_eq!(cluster.leader().await, leader);
@@ -189,19 +189,19 @@ async fn who_cannot_lead_is_not_handed_leadership() {
 
 /// If the node with the longer log waited for its own timeout, the cluster would have no leader for seconds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_refuses_a_candidate_for_its_shorter_log_stands_at_once() {
+async fn voter_with_longer_log_campaigns_at_once() {
     let mut cluster = Cluster::empty(5_000);
     // Only node 2 has a short election timeout. The others would wait for minutes.
     cluster.adjust = |options| {
         let most = if options.dir.ends_with("2") { 401 } else { 400_000 };
         options.election = (Duration::from_millis(400), Duration::from_millis(most));
     };
-    cluster.found(3).await;
+    cluster.bootstrap(3).await;
     cluster.put("a", "1").await;
     cluster.wait_value(2, "a", "1").await;
     let leader = cluster.leader().await;
-    cluster.node(leader).hand_over(Some(1), PATIENCE).await.unwrap();
-    cluster.cut(2);
+    cluster.node(leader).transfer_leadership(Some(1), TIMEOUT).await.unwrap();
+    cluster.isolate(2);
     cluster.put("a", "2").await;
     cluster.wait_value(3, "a", "2").await;
     cluster.stop(1).await;
@@ -216,7 +216,7 @@ async fn who_refuses_a_candidate_for_its_shorter_log_stands_at_once() {
 
 /// An append that timed out after one heartbeat interval would be resent forever, and block all later entries.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_large_value_over_a_slow_line_arrives_and_costs_nobody_the_leader() {
+async fn large_value_on_slow_link_causes_no_election() {
     let cluster = Cluster::of(3).await;
     // Commit an entry first, because a leader that no follower has seen yet may still be replaced.
     cluster.put("a", "1").await;
@@ -225,7 +225,7 @@ async fn a_large_value_over_a_slow_line_arrives_and_costs_nobody_the_leader() {
     cluster.slow_down(Duration::from_millis(1_500));
     let large = "x".repeat(1_400_000);
     let put = PutRequest { key: "large".into(), value: large.clone().into(), ..PutRequest::default() };
-    cluster.node(before).propose(&Command::Put(put), PATIENCE).await.unwrap();
+    cluster.node(before).propose(&Command::Put(put), TIMEOUT).await.unwrap();
     cluster.put("after", "1").await;
     for id in 1..=3 {
         cluster.wait_value(id, "large", &large).await;
@@ -235,14 +235,14 @@ async fn a_large_value_over_a_slow_line_arrives_and_costs_nobody_the_leader() {
 
 /// Without a pre-vote, the unreachable node would keep starting elections with higher terms and depose the leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_nobody_reaches_costs_nobody_the_leader() {
+async fn unreachable_node_does_not_depose_the_leader() {
     let cluster = Cluster::of(3).await;
     // Commit an entry first, because a leader that no follower has seen yet may still be replaced.
     cluster.put("a", "1").await;
     let leader = cluster.leader().await;
     let before = cluster.node(leader).status().term;
     let closed = leader % 3 + 1;
-    cluster.close(closed);
+    cluster.block_incoming(closed);
     eventually("the node to lose its leader", || async {
         cluster.node(closed).status().leader.is_none().then_some(())
     })
@@ -251,7 +251,7 @@ async fn a_node_that_nobody_reaches_costs_nobody_the_leader() {
     for i in 0..100 {
         cluster.put(&format!("k{i}"), "v").await;
     }
-    assert_eq!(cluster.node(closed).read_index(LIMIT).await.ok(), None);
+    assert_eq!(cluster.node(closed).read_index(SHORT_TIMEOUT).await.ok(), None);
     cluster.heal();
     cluster.wait_value(closed, "k99", "v").await;
     let after = cluster.node(leader).status();
@@ -261,19 +261,19 @@ async fn a_node_that_nobody_reaches_costs_nobody_the_leader() {
 /// The old leader has the longest log, another node has a higher term, and the third is dead. Unless the old leader
 /// learns of that term and campaigns again, the two live nodes never elect a leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_was_voted_out_by_half_an_election_stands_again() {
+async fn leader_deposed_by_failed_election_campaigns_again() {
     let cluster = Cluster::of(3).await;
     cluster.put("a", "1").await;
     let old = cluster.leader().await;
     let before = cluster.node(old).status().term;
     let others = [old % 3 + 1, (old + 1) % 3 + 1];
-    cluster.lose(RpcKind::Vote);
-    cluster.cut(old);
+    cluster.drop_rpcs(RpcKind::Vote);
+    cluster.isolate(old);
     let put = Command::Put(PutRequest { key: "a".into(), value: "2".into(), ..PutRequest::default() });
-    assert!(cluster.node(old).propose(&put, LIMIT).await.is_err(), "the entry is only in the old leader's log");
+    assert!(cluster.node(old).propose(&put, SHORT_TIMEOUT).await.is_err(), "the entry is only in the old leader's log");
     let candidate = eventually("another node to start an election", || async {
-        let stands = others.into_iter().find(|id| cluster.node(*id).status().term > before);
-        stands.filter(|_| !cluster.node(old).leads())
+        let campaigning = others.into_iter().find(|id| cluster.node(*id).status().term > before);
+        campaigning.filter(|_| !cluster.node(old).leads())
     })
     .await;
     let third = others.into_iter().find(|id| *id != candidate).unwrap();
@@ -285,14 +285,14 @@ async fn a_leader_that_was_voted_out_by_half_an_election_stands_again() {
 
 /// Obeying the request would replace the current leader while its lease is still valid.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_wish_of_an_earlier_leader_that_comes_late_is_not_followed() {
+async fn stale_take_over_request_is_refused() {
     let cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let before = cluster.node(leader).status().term;
     let other = leader % 3 + 1;
-    let wish = |term: u64, by: u64| postcard::to_extend(&(term, by), vec![1]).unwrap().into();
+    let request = |term: u64, by: u64| postcard::to_extend(&(term, by), vec![1]).unwrap().into();
     for (term, by) in [(before - 1, leader), (before, other)] {
-        let refused = cluster.node(other).handle(RpcKind::TakeOver, wish(term, by)).await;
+        let refused = cluster.node(other).handle(RpcKind::TakeOver, request(term, by)).await;
         assert!(matches!(refused, Err(ConsensusError::NotLeader { .. })), "{refused:?}");
     }
     cluster.put("a", "1").await;
@@ -301,27 +301,25 @@ async fn a_wish_of_an_earlier_leader_that_comes_late_is_not_followed() {
 
 /// A notice is an ordinary append. It may arrive late, come from a deposed leader, or precede its entry.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_notice_of_commit_does_no_harm_whatever_it_says() {
+async fn stale_or_wrong_commit_notice_is_harmless() {
     let cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let proposed = cluster.put("a", "1").await;
     let follower = if leader == 1 { 2 } else { 1 };
-    let notice = |proposed: &Proposed| cluster.node(leader).commit_notice(proposed).unwrap();
-    let take = async |index, notice| cluster.node(follower).take_commit_notice(index, notice).await.unwrap();
+    let notice = |proposed: &ProposalResult| cluster.node(leader).commit_notice(proposed).unwrap();
+    let take = async |index, notice| cluster.node(follower).handle_commit_notice(index, notice).await.unwrap();
     take(proposed.index, notice(&proposed)).await;
     cluster.wait_value(follower, "a", "1").await;
     // Notices from an earlier leader, for a missing entry, and a duplicate.
-    for (said, told) in [
-        (Proposed { term: 0, index: 2, ..proposed.clone() }, proposed.index + 1),
-        (Proposed { index: proposed.index + 100, ..proposed.clone() }, proposed.index + 2),
+    for (claimed, notice_index) in [
+        (ProposalResult { term: 0, index: 2, ..proposed.clone() }, proposed.index + 1),
+        (ProposalResult { index: proposed.index + 100, ..proposed.clone() }, proposed.index + 2),
         (proposed.clone(), proposed.index + 3),
     ] {
-        take(told, notice(&said)).await;
+        take(notice_index, notice(&claimed)).await;
     }
     cluster.put("a", "2").await;
     cluster.wait_value(follower, "a", "2").await;
     assert_eq!(cluster.node(follower).status().fatal, None);
-    assert!(cluster.node(follower).take_commit_notice(u64::MAX, "?".into()).await.is_err());
+    assert!(cluster.node(follower).handle_commit_notice(u64::MAX, "?".into()).await.is_err());
 }
-
-//~ LIMIT>SHORT_TIMEOUT wish>request said>claimed told>notice_index handing>transfer stands>campaigning a_follower_names_the_leader_and_reads_are_barred_until_applied>follower_names_the_leader_and_reads_after_the_read_index a_node_that_was_away_too_long_is_brought_up_by_a_snapshot>lagging_node_catches_up_from_a_snapshot who_cannot_lead_is_not_handed_leadership>transfer_to_ineligible_node_fails who_refuses_a_candidate_for_its_shorter_log_stands_at_once>voter_with_longer_log_campaigns_at_once a_large_value_over_a_slow_line_arrives_and_costs_nobody_the_leader>large_value_on_slow_link_causes_no_election a_node_that_nobody_reaches_costs_nobody_the_leader>unreachable_node_does_not_depose_the_leader a_leader_that_was_voted_out_by_half_an_election_stands_again>leader_deposed_by_failed_election_campaigns_again a_wish_of_an_earlier_leader_that_comes_late_is_not_followed>stale_take_over_request_is_refused a_notice_of_commit_does_no_harm_whatever_it_says>stale_or_wrong_commit_notice_is_harmless

@@ -8,14 +8,14 @@ use std::{
 };
 
 use autoradio_machine::{
-    Command, ContentId, DeleteRequest, FILE_PIECE_BYTES, InitRequest, Level, Member, StoredFile, Value, put_file_piece,
+    Command, ContentId, DeleteRequest, FILE_CHUNK_BYTES, InitRequest, Level, Member, StoredFile, Value, put_file_chunk,
 };
 use autoradio_store::ConsensusError;
 
-use crate::{Cluster, PATIENCE, eventually};
+use crate::{Cluster, TIMEOUT, eventually};
 
 /// Larger than both journal files together, and with a short last chunk.
-const FILE_BYTES: usize = 18 * FILE_PIECE_BYTES + 1_600;
+const FILE_BYTES: usize = 18 * FILE_CHUNK_BYTES + 1_600;
 
 fn marker(content: ContentId) -> String {
     format!("sound of file {content} ")
@@ -28,7 +28,7 @@ fn sound(content: ContentId) -> Vec<u8> {
 /// Proposes a command and retries on timeouts. All commands in these tests are idempotent.
 pub(crate) async fn propose(cluster: &Cluster, command: Command) {
     eventually("a proposal", || async {
-        match cluster.node(cluster.leader().await).propose(&command, PATIENCE).await {
+        match cluster.node(cluster.leader().await).propose(&command, TIMEOUT).await {
             Err(ConsensusError::NotLeader { .. } | ConsensusError::NoQuorum | ConsensusError::Timeout(_)) => None,
             done => Some(done.unwrap()),
         }
@@ -39,7 +39,7 @@ pub(crate) async fn propose(cluster: &Cluster, command: Command) {
 async fn cluster(voters: u64, level: Level) -> Cluster {
     let mut cluster = Cluster::empty(5_000);
     cluster.adjust = |options| options.erase_after = Duration::from_millis(100);
-    cluster.found(voters).await;
+    cluster.bootstrap(voters).await;
     init(&cluster, level).await;
     let has_level = |node| cluster.node(node).read(|machine| machine.level()) == level;
     eventually("the level on every node", || async { (1..=voters).all(has_level).then_some(()) }).await;
@@ -59,8 +59,8 @@ async fn raise(cluster: &Cluster, level: Level) {
 }
 
 async fn upload(cluster: &Cluster, content: ContentId) {
-    for (number, piece) in sound(content).chunks(FILE_PIECE_BYTES).enumerate() {
-        propose(cluster, put_file_piece(content, number * FILE_PIECE_BYTES, piece.to_vec().into())).await;
+    for (number, piece) in sound(content).chunks(FILE_CHUNK_BYTES).enumerate() {
+        propose(cluster, put_file_chunk(content, number * FILE_CHUNK_BYTES, piece.to_vec().into())).await;
     }
 }
 
@@ -71,7 +71,7 @@ async fn delete(cluster: &Cluster, content: ContentId) {
 
 async fn pieces(cluster: &Cluster, node: u64, content: ContentId) -> Vec<Value> {
     let file = StoredFile { content, bytes: FILE_BYTES };
-    eventually("the whole file", || async { cluster.node(node).read(|machine| machine.file_pieces(file)) }).await
+    eventually("the whole file", || async { cluster.node(node).read(|machine| machine.file_chunks(file)) }).await
 }
 
 async fn assert_on_disk(cluster: &Cluster, node: u64, content: ContentId) {
@@ -81,21 +81,21 @@ async fn assert_on_disk(cluster: &Cluster, node: u64, content: ContentId) {
 }
 
 /// The files under `dir` that contain any part of `content`. Files may vanish while they are read.
-fn holders(dir: &Path, content: ContentId) -> Vec<PathBuf> {
+fn files_containing(dir: &Path, content: ContentId) -> Vec<PathBuf> {
     let holds =
         |path: &Path| fs::read(path).is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains(&marker(content)));
     let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     paths
-        .flat_map(
-            |path| if path.is_dir() { holders(&path, content) } else { Vec::from_iter(holds(&path).then_some(path)) },
-        )
+        .flat_map(|path| {
+            if path.is_dir() { files_containing(&path, content) } else { Vec::from_iter(holds(&path).then_some(path)) }
+        })
         .collect()
 }
 
 async fn wait_erased(cluster: &Cluster, node: u64, content: ContentId) {
     eventually("the content to leave the data folder", || async {
         tokio::time::sleep(Duration::from_millis(500)).await;
-        holders(&cluster.folder(node), content).is_empty().then_some(())
+        files_containing(&cluster.folder(node), content).is_empty().then_some(())
     })
     .await;
 }
@@ -112,7 +112,7 @@ async fn content_is_on_disk_after_upload_replay_and_snapshot() {
     assert_on_disk(&cluster, 1, 1).await;
     restart(&mut cluster, 1).await;
     assert_on_disk(&cluster, 1, 1).await;
-    cluster.node(1).snapshot_now(PATIENCE).await.unwrap();
+    cluster.node(1).snapshot_now(TIMEOUT).await.unwrap();
     restart(&mut cluster, 1).await;
     assert_on_disk(&cluster, 1, 1).await;
 }
@@ -123,8 +123,8 @@ async fn deleted_content_leaves_every_folder_also_that_of_a_node_that_was_down()
     upload(&cluster, 1).await;
     for node in 1..=3 {
         assert_on_disk(&cluster, node, 1).await;
-        cluster.node(node).snapshot_now(PATIENCE).await.unwrap();
-        assert!(holders(&cluster.folder(node), 1).len() > 3);
+        cluster.node(node).snapshot_now(TIMEOUT).await.unwrap();
+        assert!(files_containing(&cluster.folder(node), 1).len() > 3);
     }
     cluster.stop(3).await;
     upload(&cluster, 2).await;
@@ -148,14 +148,17 @@ async fn raising_the_level_erases_content_that_was_deleted_before() {
     upload(&cluster, 1).await;
     delete(&cluster, 1).await;
     let folder = cluster.folder(1);
-    assert!(holders(&folder.join("log/entries"), 1).is_empty(), "the previous release cannot open entry files");
-    assert!(holders(&folder, 1).contains(&folder.join("file-content")));
+    assert!(
+        files_containing(&folder.join("log/entries"), 1).is_empty(),
+        "the previous release cannot open entry files"
+    );
+    assert!(files_containing(&folder, 1).contains(&folder.join("file-content")));
     raise(&cluster, Level::THIRD).await;
     // sled keeps the bytes of removed entries until it reuses their space.
     let is_sled = |path: &PathBuf| path.ends_with("log/db") || path.starts_with(folder.join("log/blobs"));
     eventually("the content to leave the data folder", || async {
         tokio::time::sleep(Duration::from_millis(500)).await;
-        holders(&folder, 1).iter().all(is_sled).then_some(())
+        files_containing(&folder, 1).iter().all(is_sled).then_some(())
     })
     .await;
 }
@@ -169,7 +172,7 @@ async fn erasure_that_a_restart_interrupts_is_finished() {
         upload(&cluster, 1).await;
         delete(&cluster, 1).await;
         if with_snapshot {
-            cluster.node(1).snapshot_now(PATIENCE).await.unwrap();
+            cluster.node(1).snapshot_now(TIMEOUT).await.unwrap();
         }
         cluster.adjust = quick;
         restart(&mut cluster, 1).await;
@@ -185,9 +188,9 @@ async fn damaged_content_file_stops_the_node_and_a_restart_repairs_it() {
         let file = fs::File::options().write(true).open(cluster.folder(1).join("file-content")).unwrap();
         file.write_all_at(b"?", 100).unwrap();
         if read_by_command {
-            let Command::Put(put) = put_file_piece(1, 0, "".into()) else { panic!("expected a put command") };
+            let Command::Put(put) = put_file_chunk(1, 0, "".into()) else { panic!("expected a put command") };
             let rewrite = Command::Put(autoradio_machine::PutRequest { ignore_value: true, ..put });
-            let failed = cluster.node(1).propose(&rewrite, PATIENCE).await.unwrap_err();
+            let failed = cluster.node(1).propose(&rewrite, TIMEOUT).await.unwrap_err();
             assert!(!matches!(failed, ConsensusError::Refused(_)), "other nodes would apply it: {failed}");
         } else {
             assert!(pieces(&cluster, 1, 1).await[0].load().is_err());
@@ -207,10 +210,8 @@ async fn damaged_or_missing_entry_file_is_noticed_at_the_start() {
         let mut cluster = cluster(1, Level::THIRD).await;
         upload(&cluster, 1).await;
         cluster.stop(1).await;
-        damage(holders(&cluster.folder(1).join("log/entries"), 1).iter().min().unwrap());
+        damage(files_containing(&cluster.folder(1).join("log/entries"), 1).iter().min().unwrap());
         let error = cluster.start(1).await.unwrap_err();
         assert!(matches!(error, autoradio_store::StoreError::MovedAside { .. }), "{error}");
     }
 }
-
-//~ holders>files_containing

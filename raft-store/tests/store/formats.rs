@@ -1,8 +1,7 @@
 //! Data folders of every earlier snapshot format open in this version.
 //!
 //! `tests/fixtures/NAME.folder` is a packed node folder in which the key `kept` has the value `NAME`. To create one,
-//! run
-//! `AUTORADIO_FIXTURE=NAME cargo test -p autoradio-store --test store keep_this_format -- --ignored`.
+//! run `AUTORADIO_FIXTURE=NAME cargo test -p autoradio-store --test store keep_this_format -- --ignored`.
 
 use std::{
     fs,
@@ -22,7 +21,7 @@ const FIRST_RELEASED_FORMAT: u8 = 4;
 
 /// A file's path and its run-length encoded contents.
 #[derive(serde::Serialize, serde::Deserialize)]
-struct Packed {
+struct PackedFile {
     path: String,
     parts: Vec<Part>,
 }
@@ -62,7 +61,7 @@ fn unpack(parts: &[Part]) -> Vec<u8> {
     bytes
 }
 
-fn pack_folder(dir: &Path, below: &str, packed: &mut Vec<Packed>) {
+fn pack_folder(dir: &Path, below: &str, packed: &mut Vec<PackedFile>) {
     let mut entries: Vec<_> = fs::read_dir(dir).unwrap().map(Result::unwrap).collect();
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
@@ -70,12 +69,12 @@ fn pack_folder(dir: &Path, below: &str, packed: &mut Vec<Packed>) {
         if entry.path().is_dir() {
             pack_folder(&entry.path(), &format!("{path}/"), packed);
         } else {
-            packed.push(Packed { path, parts: pack(&fs::read(entry.path()).unwrap()) });
+            packed.push(PackedFile { path, parts: pack(&fs::read(entry.path()).unwrap()) });
         }
     }
 }
 
-fn unpack_folder(packed: &[Packed], dir: &Path) {
+fn unpack_folder(packed: &[PackedFile], dir: &Path) {
     for file in packed {
         let path = dir.join(&file.path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -85,7 +84,7 @@ fn unpack_folder(packed: &[Packed], dir: &Path) {
     fs::create_dir_all(dir.join("log/blobs")).unwrap();
 }
 
-fn fixtures() -> Vec<(String, Vec<Packed>)> {
+fn fixtures() -> Vec<(String, Vec<PackedFile>)> {
     let mut paths: Vec<PathBuf> = fs::read_dir(FIXTURES).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "folder"));
     paths.sort();
@@ -116,16 +115,16 @@ fn every_released_snapshot_format_has_a_fixture() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_folder_of_each_format_opens_with_all_it_had() {
+async fn every_fixture_opens_with_its_data() {
     let all = fixtures();
     assert!(all.iter().any(|(name, _)| name == "format-1"), "the oldest fixture exists");
     for (name, packed) in all {
         let dir = tempfile::tempdir().unwrap();
         unpack_folder(&packed, &dir.path().join("unpacked"));
         let identity = Consensus::identity(&dir.path().join("unpacked")).unwrap().unwrap();
-        let mut cluster = Cluster::below(dir.path(), 20);
+        let mut cluster = Cluster::in_folder(dir.path(), 20);
         cluster.cluster_id = identity.cluster_id;
-        cluster.homes.insert(identity.node_id, dir.path().join("unpacked"));
+        cluster.custom_folders.insert(identity.node_id, dir.path().join("unpacked"));
         // Open the folder twice: as the older release wrote it, and as this release left it.
         for round in 0..2 {
             cluster.start(identity.node_id).await.unwrap_or_else(|error| panic!("{name}, {round}: {error}"));
@@ -139,10 +138,10 @@ async fn the_folder_of_each_format_opens_with_all_it_had() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_of_a_newer_format_says_what_to_do() {
+async fn newer_snapshot_format_asks_for_upgrade() {
     let mut cluster = Cluster::with(1, 20).await;
     cluster.put("a", "1").await;
-    cluster.node(1).snapshot_now(crate::PATIENCE).await.unwrap();
+    cluster.node(1).snapshot_now(crate::TIMEOUT).await.unwrap();
     cluster.stop(1).await;
     for entry in fs::read_dir(cluster.folder(1).join("snapshots")).unwrap() {
         let path = entry.unwrap().path();
@@ -182,5 +181,3 @@ async fn keep_this_format() {
     fs::create_dir_all(FIXTURES).unwrap();
     fs::write(Path::new(FIXTURES).join(format!("{name}.folder")), postcard::to_allocvec(&packed).unwrap()).unwrap();
 }
-
-//~ Packed>PackedFile the_folder_of_each_format_opens_with_all_it_had>every_fixture_opens_with_its_data a_snapshot_of_a_newer_format_says_what_to_do>newer_snapshot_format_asks_for_upgrade

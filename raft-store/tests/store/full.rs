@@ -8,12 +8,12 @@ use std::{
 
 use autoradio_machine::{Command, NodeId, PutRequest};
 use autoradio_store::{ConsensusError, Options, Role, StoreError};
-use faulty_disk::{Disk, Faults, Mounted};
+use faulty_disk::{Disk, Faults, MountGuard};
 
-use crate::{Cluster, PATIENCE, eventually, rot::copy};
+use crate::{Cluster, TIMEOUT, eventually, rot::copy};
 
-const LIMIT: Duration = Duration::from_secs(150);
-const CALL: Duration = Duration::from_secs(2);
+const MOUNT_TIMEOUT: Duration = Duration::from_secs(150);
+const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Set when a test has re-executed itself in a separate process.
 const OWN_PROCESS: &str = "AUTORADIO_OWN_PROCESS";
 const MIB: u64 = 1 << 20;
@@ -25,7 +25,7 @@ struct Disks {
     cluster: Cluster,
     disks: BTreeMap<NodeId, Disk>,
     // Declared last, so that the nodes are dropped before their disks are unmounted.
-    _mounts: Vec<(Mounted, tempfile::TempDir)>,
+    _mounts: Vec<(MountGuard, tempfile::TempDir)>,
 }
 
 impl Disks {
@@ -34,7 +34,7 @@ impl Disks {
     }
 
     async fn with(voters: NodeId, adjust: fn(&mut Options)) -> Option<Self> {
-        if let Some(why) = faulty_disk::missing() {
+        if let Some(why) = faulty_disk::fuse_unavailable() {
             autoradio_skip::skip(why);
             return None;
         }
@@ -43,17 +43,17 @@ impl Disks {
         let (mut disks, mut mounts) = (BTreeMap::new(), Vec::new());
         for id in 1..=voters {
             let (dir, disk) = (tempfile::tempdir().expect("a temporary folder"), Disk::new(ROOMY_BYTES));
-            let mounted = Mounted::at(dir.path(), disk.clone(), LIMIT).expect("the disk is mounted");
-            cluster.homes.insert(id, mounted.dir().join("node"));
+            let mounted = MountGuard::mount(dir.path(), disk.clone(), MOUNT_TIMEOUT).expect("the disk is mounted");
+            cluster.custom_folders.insert(id, mounted.dir().join("node"));
             disks.insert(id, disk);
             mounts.push((mounted, dir));
         }
-        cluster.found(voters).await;
+        cluster.bootstrap(voters).await;
         Some(Self { cluster, disks, _mounts: mounts })
     }
 
     /// Sets the free space on a node's disk, and waits until the node has noticed.
-    async fn leave(&self, id: NodeId, bytes: u64) {
+    async fn set_free_space(&self, id: NodeId, bytes: u64) {
         let disk = &self.disks[&id];
         disk.set_capacity(disk.used_bytes() + bytes);
         let full = bytes < RESERVE_BYTES;
@@ -61,7 +61,7 @@ impl Disks {
     }
 
     /// Waits until a node has stopped, and asserts that it blames its storage.
-    async fn stopped_for_its_disk(&self, id: NodeId) {
+    async fn wait_for_storage_failure(&self, id: NodeId) {
         let status = eventually("the node stops", || async {
             let status = self.cluster.node(id).status();
             status.fatal.is_some().then_some(status)
@@ -82,13 +82,13 @@ fn put(value: &str) -> Command {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_follower_holds_nobody_up_and_catches_up_when_there_is_room() {
+async fn full_follower_blocks_no_writes_and_catches_up_later() {
     let Some(all) = Disks::of(3).await else { return };
     let leader = all.cluster.leader().await;
     let full = (1..=3).find(|id| *id != leader).unwrap();
     all.cluster.put("a", "0").await;
     all.cluster.wait_value(full, "a", "0").await;
-    all.leave(full, 4 * MIB).await;
+    all.set_free_space(full, 4 * MIB).await;
     let used = all.disks[&full].used_bytes();
     for i in 1..=20 {
         all.cluster.put("a", &i.to_string()).await;
@@ -97,17 +97,17 @@ async fn a_full_follower_holds_nobody_up_and_catches_up_when_there_is_room() {
     assert_eq!(status.fatal, None);
     assert_eq!(all.cluster.get(full, "a").as_deref(), Some("0"), "a full follower accepts no entries");
     assert!(all.disks[&full].used_bytes() <= used + 2 * MIB);
-    all.leave(full, ROOMY_BYTES).await;
+    all.set_free_space(full, ROOMY_BYTES).await;
     all.cluster.wait_value(full, "a", "20").await;
     all.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room() {
+async fn full_leader_transfers_and_full_majority_refuses_changes() {
     let Some(all) = Disks::of(3).await else { return };
     let old = all.cluster.leader().await;
     all.cluster.put("a", "1").await;
-    all.leave(old, MIB).await;
+    all.set_free_space(old, MIB).await;
     let new = eventually("another node leads", || async {
         let leader = all.cluster.leader().await;
         (leader != old).then_some(leader)
@@ -116,10 +116,10 @@ async fn a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room(
     all.cluster.put("a", "2").await;
     // Fill a second disk, so that a majority is full.
     let other = (1..=3).find(|id| *id != old && *id != new).unwrap();
-    all.leave(other, MIB).await;
+    all.set_free_space(other, MIB).await;
     let refused = eventually("changes are refused", || async {
         let leader = all.cluster.leader().await;
-        match all.cluster.node(leader).propose(&put("3"), CALL).await {
+        match all.cluster.node(leader).propose(&put("3"), CALL_TIMEOUT).await {
             Err(ConsensusError::NoSpace(why)) => Some(why),
             _ => None,
         }
@@ -129,15 +129,15 @@ async fn a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room(
     // Reads still work, and no node stops.
     eventually("a read", || async {
         let leader = all.cluster.leader().await;
-        all.cluster.node(leader).read_index(CALL).await.ok()
+        all.cluster.node(leader).read_index(CALL_TIMEOUT).await.ok()
     })
     .await;
     assert!((1..=3).all(|id| all.cluster.node(id).status().fatal.is_none()));
-    all.leave(old, ROOMY_BYTES).await;
-    all.leave(other, ROOMY_BYTES).await;
+    all.set_free_space(old, ROOMY_BYTES).await;
+    all.set_free_space(other, ROOMY_BYTES).await;
     let done = eventually("changes are accepted again", || async {
         let leader = all.cluster.leader().await;
-        all.cluster.node(leader).propose(&put("4"), CALL).await.ok()
+        all.cluster.node(leader).propose(&put("4"), CALL_TIMEOUT).await.ok()
     })
     .await;
     assert!(done.index > 0);
@@ -149,21 +149,21 @@ async fn a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room(
 
 /// A successor could not commit its first entry, so it could not serve reads.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_fills_up_where_another_has_no_room_leads_on_and_serves_reads() {
+async fn full_leader_without_successor_keeps_serving_reads() {
     let Some(all) = Disks::of(3).await else { return };
     let leader = all.cluster.leader().await;
     let follower = (1..=3).find(|id| *id != leader).unwrap();
-    all.leave(follower, MIB).await;
+    all.set_free_space(follower, MIB).await;
     all.cluster.put("a", "1").await;
-    all.leave(leader, MIB).await;
+    all.set_free_space(leader, MIB).await;
     // Keep checking for longer than a leadership transfer would take.
     let begun = Instant::now();
-    while begun.elapsed() < CALL {
-        let refused = all.cluster.node(leader).propose(&put("2"), CALL).await;
+    while begun.elapsed() < CALL_TIMEOUT {
+        let refused = all.cluster.node(leader).propose(&put("2"), CALL_TIMEOUT).await;
         assert!(matches!(refused, Err(ConsensusError::NoSpace(_))), "{refused:?}");
-        all.cluster.node(leader).read_index(PATIENCE).await.expect("a read");
+        all.cluster.node(leader).read_index(TIMEOUT).await.expect("a read");
     }
-    all.leave(follower, ROOMY_BYTES).await;
+    all.set_free_space(follower, ROOMY_BYTES).await;
     eventually("the leadership transfer", || async { (all.cluster.leader().await != leader).then_some(()) }).await;
     all.cluster.put("a", "3").await;
     all.stop().await;
@@ -171,7 +171,7 @@ async fn a_leader_that_fills_up_where_another_has_no_room_leads_on_and_serves_re
 
 /// Otherwise the leader would keep its log for the full follower until its own disk filled up too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_follower_does_not_keep_the_leaders_log_from_being_cut() {
+async fn full_follower_does_not_block_log_purge() {
     let adjust = |options: &mut Options| {
         (options.snapshot_every_entries, options.keep_entries) = (40, 20);
         options.space_reserve_bytes = RESERVE_BYTES;
@@ -180,7 +180,7 @@ async fn a_full_follower_does_not_keep_the_leaders_log_from_being_cut() {
     all.cluster.put("a", "0").await;
     let leader = all.cluster.leader().await;
     let full = leader % 3 + 1;
-    all.leave(full, RESERVE_BYTES / 2).await;
+    all.set_free_space(full, RESERVE_BYTES / 2).await;
     let has = all.cluster.node(full).status().last_log_index;
     for i in 0..200 {
         all.cluster.put("a", &i.to_string()).await;
@@ -190,7 +190,7 @@ async fn a_full_follower_does_not_keep_the_leaders_log_from_being_cut() {
         (all.cluster.node(leader).status().purged_index > has + 50).then_some(())
     })
     .await;
-    all.leave(full, ROOMY_BYTES).await;
+    all.set_free_space(full, ROOMY_BYTES).await;
     all.cluster.wait_value(full, "a", "199").await;
     all.stop().await;
 }
@@ -203,7 +203,7 @@ async fn a_leader_whose_disk_hangs_is_replaced() {
     let hung = all.cluster.leader().await;
     all.disks[&hung].set_faults(Faults { sync_delay: Duration::from_secs(15), ..Faults::default() });
     let (node, began) = (all.cluster.node(hung), Instant::now());
-    let waits = tokio::spawn(async move { node.propose(&put("2"), CALL).await });
+    let waits = tokio::spawn(async move { node.propose(&put("2"), CALL_TIMEOUT).await });
     eventually("a new leader", || async {
         let others = (1..=3).filter(|id| *id != hung);
         others.into_iter().find(|id| all.cluster.node(*id).status().role == Role::Leader)
@@ -220,7 +220,7 @@ async fn a_leader_whose_disk_hangs_is_replaced() {
 
 /// After an IO error, the node stops with a clear error. It starts again once the disk works.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_disk_that_fails_under_the_log_stops_the_node_and_it_comes_back_with_all_it_acknowledged() {
+async fn disk_failure_stops_the_node_and_loses_no_acknowledged_write() {
     let Some(mut all) = Disks::of(1).await else { return };
     all.cluster.adjust = |options| options.space_reserve_bytes = 0;
     all.cluster.put("a", "1").await;
@@ -228,9 +228,9 @@ async fn a_disk_that_fails_under_the_log_stops_the_node_and_it_comes_back_with_a
     for (round, fault) in [failing, Faults { write_fails: true, ..Faults::default() }].into_iter().enumerate() {
         let (acknowledged, lost) = (format!("{}", round * 2 + 1), format!("{}", round * 2 + 2));
         all.disks[&1].set_faults(fault);
-        let refused = all.cluster.node(1).propose(&put(&lost), CALL).await;
+        let refused = all.cluster.node(1).propose(&put(&lost), CALL_TIMEOUT).await;
         assert!(refused.is_err(), "{refused:?}");
-        all.stopped_for_its_disk(1).await;
+        all.wait_for_storage_failure(1).await;
         all.cluster.abandon(1).await;
         // Starting on a failing disk may fail, but must not be reported as corruption.
         if let Err(error) = all.cluster.start(1).await {
@@ -244,7 +244,7 @@ async fn a_disk_that_fails_under_the_log_stops_the_node_and_it_comes_back_with_a
         all.cluster.put("after", "1").await;
         let found = all.cluster.get(1, "a").unwrap();
         assert!(found == acknowledged || found == lost, "{found}");
-        all.cluster.node(1).propose(&put(&format!("{}", round * 2 + 3)), PATIENCE).await.unwrap();
+        all.cluster.node(1).propose(&put(&format!("{}", round * 2 + 3)), TIMEOUT).await.unwrap();
     }
     all.stop().await;
 }
@@ -270,18 +270,18 @@ async fn checkpoint_on_full_disk_stops_the_node_and_loses_nothing() {
     let large = |number: u32| format!("{number} {}", "x".repeat(100_000));
     let mut acknowledged = 0;
     for number in 1..500 {
-        if all.cluster.node(1).propose(&put(&large(number)), CALL).await.is_err() {
+        if all.cluster.node(1).propose(&put(&large(number)), CALL_TIMEOUT).await.is_err() {
             break;
         }
         acknowledged = number;
     }
     assert!((10..499).contains(&acknowledged), "{acknowledged} writes fitted into the journal");
-    all.stopped_for_its_disk(1).await;
+    all.wait_for_storage_failure(1).await;
     all.cluster.abandon(1).await;
     // sled cannot recover from this in the same process, so a second process starts a node on a copy of the folder.
     let left = tempfile::tempdir().unwrap();
     copy(&all.cluster.folder(1), &left.path().join("1"));
-    let looked_at = std::process::Command::new(std::env::current_exe().unwrap())
+    let verification = std::process::Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "full::copied_folder_has_all_acknowledged_writes", "--ignored", "--nocapture"])
         .envs([
             ("AUTORADIO_LEFT", left.path().as_os_str()),
@@ -289,7 +289,7 @@ async fn checkpoint_on_full_disk_stops_the_node_and_loses_nothing() {
         ])
         .output()
         .unwrap();
-    assert!(looked_at.status.success(), "{looked_at:?}");
+    assert!(verification.status.success(), "{verification:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -298,7 +298,7 @@ async fn copied_folder_has_all_acknowledged_writes() {
     let left = std::env::var("AUTORADIO_LEFT").expect("AUTORADIO_LEFT is a folder");
     let acknowledged = std::env::var("AUTORADIO_ACKNOWLEDGED").expect("AUTORADIO_ACKNOWLEDGED is a number");
     let acknowledged: u32 = acknowledged.parse().expect("a number");
-    let mut cluster = Cluster::below(left.as_ref(), 5_000);
+    let mut cluster = Cluster::in_folder(left.as_ref(), 5_000);
     cluster.start(1).await.unwrap();
     cluster.leader().await;
     cluster.put("after", "1").await;
@@ -307,5 +307,3 @@ async fn copied_folder_has_all_acknowledged_writes() {
     assert!(found == acknowledged || found == acknowledged + 1, "{found}, and {acknowledged} were acknowledged");
     cluster.stop(1).await;
 }
-
-//~ LIMIT>MOUNT_TIMEOUT CALL>CALL_TIMEOUT leave>set_free_space stopped_for_its_disk>wait_for_storage_failure looked_at>verification a_full_follower_holds_nobody_up_and_catches_up_when_there_is_room>full_follower_blocks_no_writes_and_catches_up_later a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room>full_leader_transfers_and_full_majority_refuses_changes a_leader_that_fills_up_where_another_has_no_room_leads_on_and_serves_reads>full_leader_without_successor_keeps_serving_reads a_full_follower_does_not_keep_the_leaders_log_from_being_cut>full_follower_does_not_block_log_purge a_disk_that_fails_under_the_log_stops_the_node_and_it_comes_back_with_all_it_acknowledged>disk_failure_stops_the_node_and_loses_no_acknowledged_write

@@ -14,30 +14,30 @@ use std::{
 
 use autoradio_machine::{Command, Event, LogIndex, Machine, NodeId, PutRequest};
 use autoradio_store::{
-    BoxFuture, Cell, Consensus, Disk, Done, Files, Identity, Observer, Options, Role, RpcKind, Storage, Transport,
-    TransportError, Tree, Visit,
+    BoxFuture, Cell, Consensus, Disk, Files, Identity, Observer, Options, Role, RpcKind, Storage, SyncCallback,
+    Transport, TransportError, Tree, Visitor,
 };
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use bytes::Bytes;
 
-use crate::{PATIENCE, eventually};
+use crate::{TIMEOUT, eventually};
 
 type Cells = BTreeMap<(Tree, Vec<u8>), Vec<u8>>;
 
 /// An in-memory disk, snapshot store, observer and transport. The disk and the observer can be made to panic.
 #[derive(Default)]
-struct All {
+struct Mocks {
     cells: Mutex<Cells>,
     disk_panics: AtomicBool,
     observer_panics: AtomicBool,
 }
 
-impl Disk for All {
+impl Disk for Mocks {
     fn get(&self, tree: Tree, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         Ok(self.cells.lock().unwrap().get(&(tree, key.to_vec())).cloned())
     }
 
-    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
+    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visitor<'_>) -> io::Result<()> {
         let range = (Bound::Included((tree, start.to_vec())), Bound::Excluded((tree, end.to_vec())));
         let found: Vec<_> = self.cells.lock().unwrap().range(range).map(|(k, v)| (k.1.clone(), v.clone())).collect();
         for (key, value) in found {
@@ -64,16 +64,16 @@ impl Disk for All {
         Ok(())
     }
 
-    fn sync(&self, done: Done) {
+    fn sync(&self, done: SyncCallback) {
         done(Ok(()));
     }
 }
 
-impl Files for All {
+impl Files for Mocks {
     fn folder(&self) -> PathBuf {
         "memory".into()
     }
-    fn blocks(&self) -> bool {
+    fn may_block(&self) -> bool {
         false
     }
     fn list(&self) -> io::Result<Vec<String>> {
@@ -90,14 +90,14 @@ impl Files for All {
     }
 }
 
-impl Observer for All {
+impl Observer for Mocks {
     fn applied(&self, _: &Machine, _: LogIndex, _: &[Event]) {
         assert!(!self.observer_panics.load(Ordering::SeqCst), "deliberate panic in the state machine task");
     }
     fn restored(&self, _: &Machine, _: LogIndex) {}
 }
 
-impl Transport for All {
+impl Transport for Mocks {
     fn call(
         &self,
         target: NodeId,
@@ -111,15 +111,15 @@ impl Transport for All {
 }
 
 /// Starts a single-node cluster and waits until it accepts writes.
-async fn leader() -> (Consensus, Arc<All>) {
-    let all = Arc::new(All::default());
+async fn leader() -> (Consensus, Arc<Mocks>) {
+    let mocks = Arc::new(Mocks::default());
     let identity = Identity { cluster_id: 1, node_id: 1 };
-    let storage = Storage { disk: all.clone(), files: all.clone() };
-    let node = Consensus::start(Options::new("memory".into()), identity, storage, all.clone(), all.clone());
+    let storage = Storage { disk: mocks.clone(), files: mocks.clone() };
+    let node = Consensus::start(Options::new("memory".into()), identity, storage, mocks.clone(), mocks.clone());
     let node = node.await.unwrap();
     node.bootstrap([(1, "http://host1:2380".to_owned())].into()).await.unwrap();
-    eventually("a leader", || async { node.propose(&put(), PATIENCE).await.ok() }).await;
-    (node, all)
+    eventually("a leader", || async { node.propose(&put(), TIMEOUT).await.ok() }).await;
+    (node, mocks)
 }
 
 fn put() -> Command {
@@ -127,33 +127,31 @@ fn put() -> Command {
 }
 
 /// Proposes a command, and asserts that the consensus stops with `reason` and gives up leadership.
-async fn ends(node: &Consensus, reason: &str) {
+async fn assert_stops(node: &Consensus, reason: &str) {
     let mut status = node.watch_status();
     let command = put();
     let proposed = node.propose(&command, Duration::from_secs(1));
-    let over = tokio::time::timeout(PATIENCE, status.until(|status| status.fatal.is_some()));
-    let (proposed, over) = tokio::join!(proposed, over);
+    let stopped = tokio::time::timeout(TIMEOUT, status.until(|status| status.fatal.is_some()));
+    let (proposed, stopped) = tokio::join!(proposed, stopped);
     assert!(proposed.is_err());
-    let over = over.expect("the status changes in time").expect("the final status has a fatal error");
-    assert!(over.fatal.as_deref().is_some_and(|fatal| fatal.contains(reason)), "{over:?}");
-    for status in [over, node.status()] {
+    let stopped = stopped.expect("the status changes in time").expect("the final status has a fatal error");
+    assert!(stopped.fatal.as_deref().is_some_and(|fatal| fatal.contains(reason)), "{stopped:?}");
+    for status in [stopped, node.status()] {
         assert!(status.role != Role::Leader && status.leader.is_none() && status.fatal.is_some(), "{status:?}");
     }
     assert!(!node.leads());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_panic_in_the_consensus_own_task_is_its_end() {
-    let (node, all) = leader().await;
-    all.disk_panics.store(true, Ordering::SeqCst);
-    ends(&node, "without reporting an error").await;
+async fn panic_in_raft_task_stops_the_consensus() {
+    let (node, mocks) = leader().await;
+    mocks.disk_panics.store(true, Ordering::SeqCst);
+    assert_stops(&node, "without reporting an error").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_panic_where_entries_are_applied_is_its_end() {
-    let (node, all) = leader().await;
-    all.observer_panics.store(true, Ordering::SeqCst);
-    ends(&node, "applies committed entries").await;
+async fn panic_in_apply_task_stops_the_consensus() {
+    let (node, mocks) = leader().await;
+    mocks.observer_panics.store(true, Ordering::SeqCst);
+    assert_stops(&node, "applies committed entries").await;
 }
-
-//~ All>Mocks all>mocks ends>assert_stops over>stopped a_panic_in_the_consensus_own_task_is_its_end>panic_in_raft_task_stops_the_consensus a_panic_where_entries_are_applied_is_its_end>panic_in_apply_task_stops_the_consensus

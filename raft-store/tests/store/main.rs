@@ -15,4 +15,4 @@ mod rot;
 mod seed;
 mod slow;
 
-pub(crate) use cluster::{Cluster, PATIENCE, eventually};
+pub(crate) use cluster::{Cluster, TIMEOUT, eventually};

@@ -6,17 +6,17 @@
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
-use autoradio_machine::{Level, put_file_piece};
-use faulty_disk::{Cut, Disk, History, Mounted};
+use autoradio_machine::{Level, put_file_chunk};
+use faulty_disk::{Disk, History, MountGuard, PowerFailure};
 use tokio::task::JoinSet;
 
-use crate::{Cluster, PATIENCE, file_content};
+use crate::{Cluster, TIMEOUT, file_content};
 
 /// The nominal capacity. Only the used part takes memory.
 const DISK_BYTES: u64 = 1 << 30;
-const LIMIT: Duration = Duration::from_secs(120);
+const MOUNT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Enough for all four kinds of loss in each third of the workload.
-const CUTS: u64 = 36;
+const POWER_FAILURES: u64 = 36;
 const WRITES: u64 = 150;
 /// Small, so that a short workload includes snapshots and purges.
 pub(crate) const SNAPSHOT_EVERY: u64 = 20;
@@ -36,8 +36,8 @@ pub(crate) fn value(number: u64) -> String {
 }
 
 /// Runs the workload on one node, and restarts the node after every 40 writes.
-async fn live(disk: &Disk, dir: &Path, writes: u64) {
-    let mut cluster = Cluster::below(dir, SNAPSHOT_EVERY);
+async fn run_workload(disk: &Disk, dir: &Path, writes: u64) {
+    let mut cluster = Cluster::in_folder(dir, SNAPSHOT_EVERY);
     cluster.adjust = |options| options.erase_after = Duration::ZERO;
     cluster.start(1).await.unwrap();
     cluster.node(1).bootstrap([(1, "http://host1:2380".to_owned())].into()).await.unwrap();
@@ -45,7 +45,7 @@ async fn live(disk: &Disk, dir: &Path, writes: u64) {
     for number in 1..=writes {
         if number % 5 == 0 {
             // File content takes a different path into the log, and overwriting it starts an erasure.
-            file_content::propose(&cluster, put_file_piece(1, 0, vec![7; 50_000].into())).await;
+            file_content::propose(&cluster, put_file_chunk(1, 0, vec![7; 50_000].into())).await;
         }
         if number == 100 {
             // Lets one erasure finish before the next restart.
@@ -62,17 +62,21 @@ async fn live(disk: &Disk, dir: &Path, writes: u64) {
 }
 
 /// Runs [`check_recovery`] on the data that survived a power failure.
-async fn look(cut: Cut, patience: Duration) -> Result<&'static str, String> {
+async fn check_power_failure(cut: PowerFailure, timeout: Duration) -> Result<&'static str, String> {
     let dir = tempfile::tempdir().unwrap();
-    cut.left.write_out(dir.path()).unwrap();
-    let Cut { at, loss, mark, .. } = cut;
-    judge(dir.path(), mark, patience).await.map_err(|wrong| format!("event {at}, {loss:?}: {wrong}"))
+    cut.surviving.write_out(dir.path()).unwrap();
+    let PowerFailure { at, loss, mark, .. } = cut;
+    check_recovery(dir.path(), mark, timeout).await.map_err(|wrong| format!("event {at}, {loss:?}: {wrong}"))
 }
 
 /// Starts node 1 under `dir`. The node must either have write number `acknowledged`, or refuse to start with recovery
 /// advice. Returns a label for the outcome, or a description of the failure.
-pub(crate) async fn judge(dir: &Path, acknowledged: Option<u64>, patience: Duration) -> Result<&'static str, String> {
-    let mut cluster = Cluster::below(dir, SNAPSHOT_EVERY);
+pub(crate) async fn check_recovery(
+    dir: &Path,
+    acknowledged: Option<u64>,
+    timeout: Duration,
+) -> Result<&'static str, String> {
+    let mut cluster = Cluster::in_folder(dir, SNAPSHOT_EVERY);
     if acknowledged.is_some() && !cluster.folder(1).join("identity").exists() {
         return Err("the identity file was lost".into());
     }
@@ -92,7 +96,7 @@ pub(crate) async fn judge(dir: &Path, acknowledged: Option<u64>, patience: Durat
         cluster.stop(1).await;
         return Ok("young");
     };
-    if tokio::time::timeout(patience, cluster.leader()).await.is_err() {
+    if tokio::time::timeout(timeout, cluster.leader()).await.is_err() {
         return Err("no leader was elected".into());
     }
     cluster.put("after", "1").await;
@@ -110,23 +114,23 @@ pub(crate) async fn judge(dir: &Path, acknowledged: Option<u64>, patience: Durat
 
 /// Checks `count` power failures, and returns the tally of outcomes and the failures. Several run at once, because each
 /// mostly waits for an election.
-async fn look_at_all(
+async fn check_power_failures(
     history: &History,
     count: u64,
     seed: u64,
-    patience: Duration,
+    timeout: Duration,
 ) -> (BTreeMap<&'static str, u64>, Vec<String>) {
     let mut cuts = Vec::new();
-    history.cuts(usize::try_from(count).unwrap(), seed, |cut| cuts.push(cut));
-    let (mut tally, mut wrong, mut looks) = (BTreeMap::new(), Vec::new(), JoinSet::new());
+    history.power_failures(usize::try_from(count).unwrap(), seed, |cut| cuts.push(cut));
+    let (mut tally, mut wrong, mut checks) = (BTreeMap::new(), Vec::new(), JoinSet::new());
     let mut cuts = cuts.into_iter();
     loop {
-        while looks.len() < 8
+        while checks.len() < 8
             && let Some(cut) = cuts.next()
         {
-            looks.spawn(look(cut, patience));
+            checks.spawn(check_power_failure(cut, timeout));
         }
-        let Some(found) = looks.join_next().await else { break };
+        let Some(found) = checks.join_next().await else { break };
         match found.unwrap() {
             Ok(how) => *tally.entry(how).or_default() += 1,
             Err(what) => wrong.push(what),
@@ -136,23 +140,23 @@ async fn look_at_all(
 }
 
 /// Records the workload. Returns `None` if the test is skipped because FUSE is unavailable.
-async fn recorded_life(writes: u64) -> Option<History> {
-    if let Some(why) = faulty_disk::missing() {
+async fn record_workload(writes: u64) -> Option<History> {
+    if let Some(why) = faulty_disk::fuse_unavailable() {
         autoradio_skip::skip(why);
         return None;
     }
     let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::recording(DISK_BYTES));
-    let mounted = Mounted::at(dir.path(), disk.clone(), LIMIT).unwrap();
-    live(&disk, mounted.dir(), writes).await;
+    let mounted = MountGuard::mount(dir.path(), disk.clone(), MOUNT_TIMEOUT).unwrap();
+    run_workload(&disk, mounted.dir(), writes).await;
     drop(mounted);
     Some(disk.history())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_was_acknowledged_outlives_a_power_failure_at_any_moment() {
-    let Some(history) = recorded_life(WRITES).await else { return };
-    let (count, seed) = (setting("AUTORADIO_POWER_CUTS", CUTS), setting("AUTORADIO_POWER_SEED", 1));
-    let (tally, wrong) = look_at_all(&history, count, seed, PATIENCE).await;
+    let Some(history) = record_workload(WRITES).await else { return };
+    let (count, seed) = (setting("AUTORADIO_POWER_CUTS", POWER_FAILURES), setting("AUTORADIO_POWER_SEED", 1));
+    let (tally, wrong) = check_power_failures(&history, count, seed, TIMEOUT).await;
     println!("{} events, {count} power failures, seed {seed}: {tally:?}", history.len());
     assert!(wrong.is_empty(), "{} of {count} lost something: {wrong:#?}", wrong.len());
     assert!(tally.get("whole").is_some_and(|whole| whole * 2 > count), "most failures must be survived: {tally:?}");
@@ -160,10 +164,8 @@ async fn what_was_acknowledged_outlives_a_power_failure_at_any_moment() {
 
 /// Shows that the test detects a disk or store that skips fsync.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_fsync_that_is_left_out_is_caught() {
-    let Some(history) = recorded_life(20).await else { return };
-    let (_, wrong) = look_at_all(&history.without_file_syncs(), 12, 1, Duration::from_secs(1)).await;
+async fn missing_fsync_is_caught() {
+    let Some(history) = record_workload(20).await else { return };
+    let (_, wrong) = check_power_failures(&history.without_file_syncs(), 12, 1, Duration::from_secs(1)).await;
     assert!(!wrong.is_empty(), "nothing was lost");
 }
-
-//~ LIMIT>MOUNT_TIMEOUT CUTS>POWER_FAILURES live>run_workload look>check_power_failure judge>check_recovery look_at_all>check_power_failures looks>checks patience>timeout recorded_life>record_workload an_fsync_that_is_left_out_is_caught>missing_fsync_is_caught

@@ -7,12 +7,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use faulty_disk::Dice;
+use faulty_disk::Rng;
 use tempfile::TempDir;
 
 use crate::{
-    Cluster, PATIENCE,
-    power::{SNAPSHOT_EVERY, judge, setting, value},
+    Cluster, TIMEOUT,
+    power::{SNAPSHOT_EVERY, check_recovery, setting, value},
 };
 
 const BITS: u64 = 32;
@@ -44,15 +44,15 @@ pub(crate) fn copy(from: &Path, to: &Path) {
 
 /// Copies a folder and flips one bit in a non-zero byte, because sled's files are mostly zeros. Also returns the
 /// location.
-fn rotten_copy(source: &Path, seed: u64) -> (TempDir, String) {
+fn corrupted_copy(source: &Path, seed: u64) -> (TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
     copy(source, dir.path());
-    let (mut all, mut dice) = (Vec::new(), Dice::new(seed));
+    let (mut all, mut rng) = (Vec::new(), Rng::new(seed));
     files(&dir.path().join("1"), &mut all);
-    let path = &all[dice.below(all.len())];
+    let path = &all[rng.below(all.len())];
     let mut bytes = fs::read(path).unwrap();
-    let at = std::iter::repeat_with(|| dice.below(bytes.len())).find(|at| bytes[*at] != 0).unwrap();
-    bytes[at] ^= 1 << dice.below(8);
+    let at = std::iter::repeat_with(|| rng.below(bytes.len())).find(|at| bytes[*at] != 0).unwrap();
+    bytes[at] ^= 1 << rng.below(8);
     fs::write(path, bytes).unwrap();
     (dir, format!("{} at {at}", path.display()))
 }
@@ -60,8 +60,8 @@ fn rotten_copy(source: &Path, seed: u64) -> (TempDir, String) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_turned_bit_anywhere_loses_nothing_that_was_acknowledged() {
     let source = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::below(source.path(), SNAPSHOT_EVERY);
-    cluster.found(1).await;
+    let mut cluster = Cluster::in_folder(source.path(), SNAPSHOT_EVERY);
+    cluster.bootstrap(1).await;
     for number in 1..=WRITES {
         cluster.put("n", &value(number)).await;
     }
@@ -71,8 +71,8 @@ async fn a_turned_bit_anywhere_loses_nothing_that_was_acknowledged() {
     // One store at a time, as in a node. All sled databases of a process share one lock, and sled holds it for seconds while it
     // searches a damaged tree: other stores could neither write nor close meanwhile.
     for turn in 0..count {
-        let (dir, what) = rotten_copy(source.path(), seed * 1_000_003 + turn);
-        match judge(dir.path(), Some(WRITES), PATIENCE).await {
+        let (dir, what) = corrupted_copy(source.path(), seed * 1_000_003 + turn);
+        match check_recovery(dir.path(), Some(WRITES), TIMEOUT).await {
             Ok(how) => *tally.entry(how).or_default() += 1,
             Err(fault) => wrong.push(format!("{what}: {fault}")),
         }
@@ -81,5 +81,3 @@ async fn a_turned_bit_anywhere_loses_nothing_that_was_acknowledged() {
     assert!(wrong.is_empty(), "{} of {count} went unnoticed: {wrong:#?}", wrong.len());
     assert!(tally.contains_key("refused"), "no bit mattered: {tally:?}");
 }
-
-//~ dice>rng rotten_copy>corrupted_copy

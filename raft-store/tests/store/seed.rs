@@ -10,7 +10,7 @@ fn first(id: u64) -> Member {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_last_node_has_is_the_beginning_of_another_cluster() {
+async fn salvaged_state_seeds_a_new_cluster() {
     let mut cluster = Cluster::with(3, 40).await;
     for i in 0..60 {
         cluster.put(&format!("k{i}"), &i.to_string()).await;
@@ -27,7 +27,7 @@ async fn what_a_last_node_has_is_the_beginning_of_another_cluster() {
     let saved = Consensus::salvage(&cluster.folder(3)).await.unwrap();
     assert_eq!((saved.identity, saved.voters), (Identity { cluster_id: 7, node_id: 3 }, vec![1, 2, 3]));
     assert!(saved.last_index > 60);
-    let machine = saved.machine.reborn(7, &first(8));
+    let machine = saved.machine.into_new_cluster(7, &first(8));
     let identity = Identity { cluster_id: 7, node_id: 8 };
     Consensus::seed(&cluster.folder(8), &identity, "http://host8:2380", &machine).unwrap();
     let twice = Consensus::seed(&cluster.folder(8), &identity, "http://host8:2380", &machine);
@@ -45,19 +45,17 @@ async fn what_a_last_node_has_is_the_beginning_of_another_cluster() {
     cluster.start(8).await.unwrap();
     cluster.start(9).await.unwrap();
     cluster.leader().await;
-    cluster.node(8).set_learner(9, "http://host9:2380".into(), crate::PATIENCE).await.unwrap();
+    cluster.node(8).set_learner(9, "http://host9:2380".into(), crate::TIMEOUT).await.unwrap();
     cluster.wait_value(9, "after", "1").await;
     assert_eq!(cluster.get(9, "k0").as_deref(), Some("0"));
 }
 
 #[test]
-fn a_seed_that_was_cut_off_is_made_anew() {
+fn interrupted_seed_is_redone() {
     let folder = tempfile::tempdir().unwrap();
     let dir = folder.path().join("raft");
     std::fs::create_dir_all(folder.path().join("raft.new/log")).unwrap();
-    let machine = Machine::default().reborn(7, &first(1));
+    let machine = Machine::default().into_new_cluster(7, &first(1));
     Consensus::seed(&dir, &Identity { cluster_id: 7, node_id: 1 }, "http://host1:2380", &machine).unwrap();
     assert!(dir.is_dir() && !folder.path().join("raft.new").exists());
 }
-
-//~ what_a_last_node_has_is_the_beginning_of_another_cluster>salvaged_state_seeds_a_new_cluster a_seed_that_was_cut_off_is_made_anew>interrupted_seed_is_redone

@@ -9,33 +9,33 @@
 use tokio::sync::watch::{Receiver, Sender, error::RecvError};
 
 /// Reads the current value of a watch channel, from a sender or a receiver.
-pub trait Watched<T> {
+pub trait WatchExt<T> {
     /// Calls `f` with the value, without cloning it. `f` must be quick and must not use any channel or lock.
-    fn look<R>(&self, f: impl FnOnce(&T) -> R) -> R;
+    fn with_value<R>(&self, f: impl FnOnce(&T) -> R) -> R;
 
     /// Returns a clone of the value.
     fn value(&self) -> T
     where
         T: Clone,
     {
-        self.look(T::clone)
+        self.with_value(T::clone)
     }
 }
 
-impl<T> Watched<T> for Receiver<T> {
-    fn look<R>(&self, f: impl FnOnce(&T) -> R) -> R {
+impl<T> WatchExt<T> for Receiver<T> {
+    fn with_value<R>(&self, f: impl FnOnce(&T) -> R) -> R {
         f(&self.borrow())
     }
 }
 
-impl<T> Watched<T> for Sender<T> {
-    fn look<R>(&self, f: impl FnOnce(&T) -> R) -> R {
+impl<T> WatchExt<T> for Sender<T> {
+    fn with_value<R>(&self, f: impl FnOnce(&T) -> R) -> R {
         f(&self.borrow())
     }
 }
 
 /// Follows the changes of a watch channel.
-pub trait News<T> {
+pub trait WatchReceiverExt<T> {
     /// Returns a clone of the value and marks it as seen, so that `changed` waits for the next one.
     fn latest(&mut self) -> T
     where
@@ -45,12 +45,12 @@ pub trait News<T> {
     ///
     /// # Errors
     /// All senders were dropped before the predicate was satisfied.
-    fn until(&mut self, is_it: impl FnMut(&T) -> bool + Send) -> impl Future<Output = Result<T, RecvError>> + Send
+    fn until(&mut self, predicate: impl FnMut(&T) -> bool + Send) -> impl Future<Output = Result<T, RecvError>> + Send
     where
         T: Clone + Send + Sync;
 }
 
-impl<T> News<T> for Receiver<T> {
+impl<T> WatchReceiverExt<T> for Receiver<T> {
     fn latest(&mut self) -> T
     where
         T: Clone,
@@ -58,11 +58,11 @@ impl<T> News<T> for Receiver<T> {
         self.borrow_and_update().clone()
     }
 
-    async fn until(&mut self, is_it: impl FnMut(&T) -> bool + Send) -> Result<T, RecvError>
+    async fn until(&mut self, predicate: impl FnMut(&T) -> bool + Send) -> Result<T, RecvError>
     where
         T: Clone + Send + Sync,
     {
-        self.wait_for(is_it).await.map(|found| found.clone())
+        self.wait_for(predicate).await.map(|found| found.clone())
     }
 }
 
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_was_waited_for_is_a_value_and_blocks_nobody() {
+    async fn until_does_not_hold_the_lock() {
         let (sender, mut receiver) = watch::channel(1);
         let found = receiver.until(|n| *n == 1).await.expect("the initial value matches");
         // This send would deadlock if `found` were a guard.
@@ -86,5 +86,3 @@ mod tests {
         assert!(receiver.until(|n| *n == 3).await.is_err(), "the sender was dropped");
     }
 }
-
-//~ Watched>WatchExt News>WatchReceiverExt look>with_value is_it>predicate what_was_waited_for_is_a_value_and_blocks_nobody>until_does_not_hold_the_lock

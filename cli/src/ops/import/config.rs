@@ -26,13 +26,13 @@ pub(super) struct Config<'a> {
     /// Every mount that is mentioned.
     pub(super) names: BTreeSet<String>,
     pub(super) restricts_listeners: bool,
-    pub(super) asks_elsewhere: bool,
+    pub(super) has_external_auth: bool,
     pub(super) source_login: Option<(&'a str, &'a str)>,
     pub(super) relays_on_demand: bool,
 }
 
 impl<'a> Config<'a> {
-    pub(super) fn of(root: Element<'a>) -> Result<Self, String> {
+    pub(super) fn new(root: Element<'a>) -> Result<Self, String> {
         let (mut named, mut shared) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
         let (mut names, mut fallbacks, mut shared_bytes) = (BTreeSet::new(), BTreeSet::new(), 0);
         for mount in children(root, "mount") {
@@ -67,8 +67,8 @@ impl<'a> Config<'a> {
             fallbacks,
             names,
             restricts_listeners: login::restricts_listeners(root),
-            asks_elsewhere: login::asks_elsewhere(root),
-            source_login: login::of_source(root),
+            has_external_auth: login::has_external_auth(root),
+            source_login: login::source_credentials(root),
             relays_on_demand: text(root, "relays-on-demand").is_some_and(is_true),
         })
     }
@@ -93,5 +93,3 @@ fn pattern(name: &str) -> Option<glob::Pattern> {
 pub(super) fn path(name: &str) -> String {
     format!("/{}", name.trim_start_matches('/'))
 }
-
-//~ of>new asks_elsewhere>has_external_auth

@@ -9,13 +9,13 @@ fn roles(parent: Element<'_>) -> impl Iterator<Item = Element<'_>> {
 }
 
 /// Whether the comma-separated list in `attribute` contains one of `words`.
-fn lists(role: Element<'_>, attribute: &str, words: &[&str]) -> bool {
+fn list_contains(role: Element<'_>, attribute: &str, words: &[&str]) -> bool {
     let list = role.attribute(attribute).unwrap_or_default().to_ascii_lowercase();
     list.split(',').any(|word| words.contains(&word.trim()))
 }
 
 /// The username and password for sources, from a `<mount>` or from the root element.
-pub(super) fn of_source(parent: Element<'_>) -> Option<(&str, &str)> {
+pub(super) fn source_credentials(parent: Element<'_>) -> Option<(&str, &str)> {
     let own = text(parent, "password").map(|password| (text(parent, "username").unwrap_or("source"), password));
     let shared = children(parent, "authentication").chain([parent]).find_map(|it| text(it, "source-password"));
     let by_role = roles(parent).filter(|role| role.attribute("type") == Some("static") && is_for_sources(*role));
@@ -24,19 +24,19 @@ pub(super) fn of_source(parent: Element<'_>) -> Option<(&str, &str)> {
 }
 
 fn is_for_sources(role: Element<'_>) -> bool {
-    let names_them =
-        |it| ["allow-method", "match-method", "method"].iter().any(|list| lists(it, list, &["source", "put"]));
-    names_them(role) || children(role, "acl").any(names_them)
+    let names_source_method =
+        |it| ["allow-method", "match-method", "method"].iter().any(|list| list_contains(it, list, &["source", "put"]));
+    names_source_method(role) || children(role, "acl").any(names_source_method)
 }
 
 /// Whether the element restricts who may listen. An unknown type of role counts as a restriction.
 pub(super) fn restricts_listeners(parent: Element<'_>) -> bool {
     let denies = |it: Element<'_>| {
-        it.has_attribute("deny-all") || it.has_attribute("deny-web") || lists(it, "deny-method", &["get"])
+        it.has_attribute("deny-all") || it.has_attribute("deny-web") || list_contains(it, "deny-method", &["get"])
     };
-    let meets_them =
-        |role: &Element<'_>| !role.has_attribute("match-method") || lists(*role, "match-method", &["get", "*"]);
-    roles(parent).filter(meets_them).any(|role| match role.attribute("type") {
+    let applies_to_listeners =
+        |role: &Element<'_>| !role.has_attribute("match-method") || list_contains(*role, "match-method", &["get", "*"]);
+    roles(parent).filter(applies_to_listeners).any(|role| match role.attribute("type") {
         Some("static") => false,
         Some("anonymous") => denies(role) || children(role, "acl").any(denies),
         Some("url") => option(role, "listener_add").or(option(role, "client_add")).is_some(),
@@ -45,8 +45,6 @@ pub(super) fn restricts_listeners(parent: Element<'_>) -> bool {
 }
 
 /// Whether any role authenticates against an external program or file.
-pub(super) fn asks_elsewhere(parent: Element<'_>) -> bool {
+pub(super) fn has_external_auth(parent: Element<'_>) -> bool {
     roles(parent).any(|role| !matches!(role.attribute("type"), Some("static" | "anonymous")))
 }
-
-//~ lists>list_contains of_source>source_credentials names_them>names_source_method meets_them>applies_to_listeners asks_elsewhere>has_external_auth

@@ -24,7 +24,7 @@ use self::{
 use super::mounts_file;
 
 /// Elements of `<mount>` whose text is copied unchanged, each with the name of its setting.
-const SAME: &[(&str, &str)] = &[
+const COPIED_ELEMENTS: &[(&str, &str)] = &[
     ("stream-name", "title"),
     ("stream-description", "description"),
     ("stream-url", "url"),
@@ -32,10 +32,10 @@ const SAME: &[(&str, &str)] = &[
     ("charset", "charset"),
 ];
 /// The other elements of `<mount>` that are imported.
-const READ: [&str; 8] =
+const CONVERTED_ELEMENTS: [&str; 8] =
     ["mount-name", "username", "password", "authentication", "public", "max-listeners", "fallback-mount", "relay"];
 /// Elements that are never imported, each with advice on what to use instead.
-const INSTEAD: [(&[&str], &str); 8] = [
+const UNSUPPORTED_ELEMENTS: [(&[&str], &str); 8] = [
     (&["burst-size"], "the burst is a duration, 5 s or more by default; change it with edit-mount --burst"),
     (&["on-connect", "on-disconnect", "event-bindings"], "see radioctl hook add"),
     (&["fallback-override"], "listeners always return to the source when it reconnects"),
@@ -46,30 +46,30 @@ const INSTEAD: [(&[&str], &str); 8] = [
     (&["alias", "resource", "directory", "yp-directory", "deny-ip", "allow-ip"], "autoradio has no equivalent"),
 ];
 /// The well-known password from Icecast's example configuration.
-const KNOWN_PASSWORD: &str = "hackme";
+const EXAMPLE_PASSWORD: &str = "hackme";
 
 /// The result of an import.
 #[derive(Debug, Default)]
-pub(super) struct Imported {
+pub(super) struct Import {
     pub(super) mounts: Vec<WantedMount>,
     /// Messages about what is skipped or will behave differently.
     pub(super) notes: Vec<String>,
 }
 
 /// Imports the mounts that the file mentions and those in `more`, without those in `except`.
-pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<Imported, String> {
+pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<Import, String> {
     let file = document::decode(bytes);
     let document = document::parse(&file)?;
     let root = document.root_element();
     if !root.has_tag_name("icecast") {
         return Err("the file is not an Icecast configuration: its root element must be <icecast>".into());
     }
-    let config = Config::of(root)?;
+    let config = Config::new(root)?;
     let mut names: BTreeSet<String> = config.names.iter().chain(more).map(|name| path(name)).collect();
     mounts_file::check_count(names.len())?;
-    let mut imported = Imported::default();
+    let mut imported = Import::default();
     names.retain(|name| {
-        let why = match name {
+        let reason = match name {
             _ if except.contains(name) => return false,
             _ if name.contains(WILDCARDS) => "it is a pattern; name each mount with --mount",
             _ if config.restricts_listeners || config.layers(name).into_iter().any(login::restricts_listeners) => {
@@ -77,7 +77,7 @@ pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<I
             }
             _ => return true,
         };
-        imported.notes.push(format!("{name} is left out: {why}."));
+        imported.notes.push(format!("{name} is left out: {reason}."));
         false
     });
     let mut bytes = 0;
@@ -94,9 +94,9 @@ pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<I
             ));
         }
     }
-    for (elements, instead) in INSTEAD {
+    for (elements, advice) in UNSUPPORTED_ELEMENTS {
         let found = elements.iter().filter(|name| root.descendants().any(|it| it.has_tag_name(name)));
-        imported.notes.extend(found.map(|name| format!("<{name}> is not imported: {instead}.")));
+        imported.notes.extend(found.map(|name| format!("<{name}> is not imported: {advice}.")));
     }
     if more.is_empty() {
         imported
@@ -106,7 +106,7 @@ pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<I
     Ok(imported)
 }
 
-impl Imported {
+impl Import {
     fn add(&mut self, config: &Config<'_>, name: &str, all: &BTreeSet<String>) -> Result<(), String> {
         let layers = config.layers(name);
         let given = |element| layers.iter().find_map(|mount| text(*mount, element));
@@ -115,16 +115,18 @@ impl Imported {
         let relayed = relay
             .map(|it| relay::settings(it, config.relays_on_demand))
             .transpose()
-            .map_err(|why| format!("{name}: {why}"))?;
+            .map_err(|reason| format!("{name}: {reason}"))?;
         let mut table: Table = relayed.unwrap_or_default();
         if config.fallbacks.contains(name) && table.remove("relay-on-demand") == Some(true.into()) {
             note("the relay runs permanently instead of on demand, because it is a fallback");
         }
         let one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-        table.extend(SAME.iter().filter_map(|&(element, key)| Some((key.into(), one_line(given(element)?).into()))));
+        table.extend(
+            COPIED_ELEMENTS.iter().filter_map(|&(element, key)| Some((key.into(), one_line(given(element)?).into()))),
+        );
         table.insert("public".into(), given("public").is_some_and(is_true).into());
-        if let Some(most) = given("max-listeners").and_then(|most| most.parse::<u32>().ok()) {
-            table.insert("max-listeners".into(), most.into());
+        if let Some(max) = given("max-listeners").and_then(|max| max.parse::<u32>().ok()) {
+            table.insert("max-listeners".into(), max.into());
         }
         match given("fallback-mount").map(path).filter(|other| other != name) {
             Some(other) if all.contains(&other) => drop(table.insert("fallback".into(), other.into())),
@@ -138,11 +140,12 @@ impl Imported {
         let unknown: BTreeSet<_> = elements.map(Element::name).filter(|it| !is_known(it)).collect();
         unknown.into_iter().for_each(|element| note(&format!("<{element}> is not imported")));
         let logins = || layers.iter().copied();
-        if config.asks_elsewhere || logins().any(login::asks_elsewhere) {
+        if config.has_external_auth || logins().any(login::has_external_auth) {
             note("the URLs and files of <authentication> are not imported");
         }
-        let (user, mut password) = logins().find_map(login::of_source).or(config.source_login).unwrap_or_default();
-        if password == KNOWN_PASSWORD {
+        let (user, mut password) =
+            logins().find_map(login::source_credentials).or(config.source_login).unwrap_or_default();
+        if password == EXAMPLE_PASSWORD {
             note("the password from Icecast's example configuration is replaced with a new one");
             password = "";
         }
@@ -156,9 +159,7 @@ impl Imported {
 }
 
 fn is_known(element: &str) -> bool {
-    READ.contains(&element)
-        || SAME.iter().any(|(name, _)| *name == element)
-        || INSTEAD.iter().any(|(names, _)| names.contains(&element))
+    CONVERTED_ELEMENTS.contains(&element)
+        || COPIED_ELEMENTS.iter().any(|(name, _)| *name == element)
+        || UNSUPPORTED_ELEMENTS.iter().any(|(names, _)| names.contains(&element))
 }
-
-//~ SAME>COPIED_ELEMENTS READ>CONVERTED_ELEMENTS INSTEAD>UNSUPPORTED_ELEMENTS KNOWN_PASSWORD>EXAMPLE_PASSWORD Imported>Import why>reason instead>advice most>max

@@ -6,7 +6,7 @@ use super::*;
 
 fn imported(inner: &str, more: &[&str]) -> (Vec<String>, Vec<MountSettings>, String) {
     let more: Vec<_> = more.iter().map(ToString::to_string).collect();
-    let Imported { mounts, notes } = read(format!("<icecast>{inner}</icecast>").as_bytes(), &more, &[]).unwrap();
+    let Import { mounts, notes } = read(format!("<icecast>{inner}</icecast>").as_bytes(), &more, &[]).unwrap();
     let logins = mounts.iter().map(|it| format!("{} {}:{}", it.name, it.username, it.password)).collect();
     (logins, mounts.into_iter().filter_map(|it| it.settings).collect(), notes.join("\n"))
 }
@@ -49,7 +49,7 @@ fn version_2_5() {
 }
 
 #[test]
-fn what_was_closed_to_listeners_is_not_opened() {
+fn mounts_with_listener_authentication_are_skipped() {
     for guard in [
         r#"<authentication type="htpasswd"/>"#,
         r#"<authentication type="url"><option name="listener_add" value="http://a.test"/></authentication>"#,
@@ -101,7 +101,7 @@ fn files_that_would_expand_without_bound_are_refused() {
     let default = |bytes| {
         format!("<icecast><mount type='default'><genre>{}</genre></mount>{mounts}</icecast>", "g".repeat(bytes))
     };
-    for (file, said) in [
+    for (file, expected) in [
         (entity(&"x".repeat(100_000), 1_000), "entities may expand"),
         (entity(&"&e;".repeat(100), 1_000), "entities may expand"),
         (format!("<!DOCTYPE a [{chain}]><icecast>{}</icecast>", "&e0;".repeat(1_000)), "entities may expand"),
@@ -113,10 +113,8 @@ fn files_that_would_expand_without_bound_are_refused() {
         (format!("<icecast><relay><mount>/a</mount>{}</relay></icecast>", "<upstream/>".repeat(17)), "upstreams"),
     ] {
         let error = read(file.as_bytes(), &[], &[]).unwrap_err();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(expected), "{error}");
     }
     let deep = format!("{}{}", "<a>".repeat(50_000), "</a>".repeat(50_000));
     assert!(imported(&deep, &[]).0.is_empty(), "deep nesting must not overflow the stack");
 }
-
-//~ what_was_closed_to_listeners_is_not_opened>mounts_with_listener_authentication_are_skipped said>expected

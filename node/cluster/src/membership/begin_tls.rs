@@ -7,9 +7,9 @@ use tonic::Status;
 
 use super::{certificates::time_s, join::unavailable};
 use crate::{
-    caller::Asker,
+    caller::Requester,
     raft::RaftHandle,
-    trust::{Authority, CERTIFICATE_LIFE, Credentials, PeerName, TrustError, Wire},
+    trust::{Authority, CERTIFICATE_LIFETIME, Credentials, PeerName, TlsMode, TrustError},
 };
 
 /// Creates a CA, issues this node's certificate and records the start of the migration in the Raft log. Does nothing if
@@ -17,10 +17,10 @@ use crate::{
 ///
 /// # Errors
 /// Fails if the proposal is not committed or the keys cannot be written to disk.
-pub fn begin_tls<'a>(raft: &'a RaftHandle, asker: &'a Asker) -> BoxFuture<'a, Result<(), Status>> {
+pub fn begin_tls<'a>(raft: &'a RaftHandle, requester: &'a Requester) -> BoxFuture<'a, Result<(), Status>> {
     Box::pin(async move {
         let keyring = raft.peers().keyring();
-        if keyring.wire() == Wire::Tls || raft.read(|machine| machine.trust().change.is_some()) {
+        if keyring.tls_mode() == TlsMode::Tls || raft.read(|machine| machine.trust().change.is_some()) {
             return Ok(());
         }
         let failed = |error: TrustError| Status::internal(error.to_string());
@@ -32,10 +32,11 @@ pub fn begin_tls<'a>(raft: &'a RaftHandle, asker: &'a Asker) -> BoxFuture<'a, Re
                 let authority = Authority::create(raft.cluster_id()).map_err(failed)?;
                 let name = PeerName { cluster_id: raft.cluster_id(), node_id: raft.node_id() };
                 let key = KeyPair::generate().map_err(|error| Status::internal(error.to_string()))?;
-                let issued = authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFE).map_err(failed)?;
+                let issued =
+                    authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME).map_err(failed)?;
                 let ca = authority.certificate().clone();
                 let credentials = Credentials::new(&key, issued, ca.clone()).map_err(failed)?;
-                let installed = keyring.on_disk(move |keyring| {
+                let installed = keyring.run_blocking(move |keyring| {
                     keyring.install(credentials)?;
                     keyring.install_authority(authority)
                 });
@@ -44,10 +45,8 @@ pub fn begin_tls<'a>(raft: &'a RaftHandle, asker: &'a Asker) -> BoxFuture<'a, Re
             }
         };
         let begin = TrustCommand::BeginTls { ca: ca.to_vec().into(), holder: raft.node_id() };
-        raft.propose_as(asker, Command::Trust(begin)).await.map_err(|error| unavailable(&error))?;
+        raft.propose_as(requester, Command::Trust(begin)).await.map_err(|error| unavailable(&error))?;
         tracing::info!("started migrating the cluster to TLS");
         Ok(())
     })
 }
-
-//~ asker>requester

@@ -9,31 +9,31 @@ use rcgen::KeyPair;
 use rustls_pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
 
-use super::certificates::{self, NobodyDid};
+use super::certificates::{self, MemberRequestError};
 use crate::{
     raft::{RaftError, RaftHandle},
     trust::{
-        Authority, CERTIFICATE_LIFE, Credentials, KeyProof, Keyring, NoTime, PeerName, TrustError, Wire, random,
-        sign_key,
+        Authority, CERTIFICATE_LIFETIME, ClusterTimeUnknown, Credentials, KeyProof, Keyring, PeerName, TlsMode,
+        TrustError, random, sign_key,
     },
 };
 
 /// How often the task checks whether a step is due.
-const TICK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Minimum and maximum backoff after a failed step.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
 /// The inputs from which [`next_step`] decides.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Picture {
-    wire: Wire,
+struct TrustState {
+    wire: TlsMode,
     /// Whether this node has a certificate from the expected CA.
-    has_right_certificate: bool,
+    has_expected_certificate: bool,
     is_due: bool,
     has_authority: bool,
     is_voter: bool,
-    leads: bool,
+    is_leader: bool,
     change: Option<TlsChange>,
     /// Whether the peer URLs of all members use TLS.
     all_by_tls: bool,
@@ -46,24 +46,24 @@ enum Step {
     /// Fetch the CA key.
     Authority,
     /// Record in the Raft log that all members use TLS.
-    EndChange(bytes::Bytes),
+    FinishMigration(bytes::Bytes),
     /// Reject plaintext connections.
     RefusePlain,
 }
 
-fn next_step(now: &Picture) -> Option<Step> {
+fn next_step(now: &TrustState) -> Option<Step> {
     if let Some(change) = &now.change {
-        if !now.has_right_certificate {
+        if !now.has_expected_certificate {
             return Some(Step::Certificate(Some(change.holder)));
         }
-        if change.done && now.wire == Wire::Both {
+        if change.done && now.wire == TlsMode::Both {
             return Some(Step::RefusePlain);
         }
-        if !change.done && now.leads && now.all_by_tls && now.wire == Wire::Both {
-            return Some(Step::EndChange(change.ca.clone()));
+        if !change.done && now.is_leader && now.all_by_tls && now.wire == TlsMode::Both {
+            return Some(Step::FinishMigration(change.ca.clone()));
         }
     }
-    if now.wire == Wire::Plain {
+    if now.wire == TlsMode::Plain {
         return None;
     }
     if now.is_due {
@@ -78,7 +78,7 @@ impl fmt::Display for Step {
             Self::Certificate(None) => f.write_str("obtain a certificate"),
             Self::Certificate(Some(node)) => write!(f, "obtain a certificate, trying node {} first", hex_id(*node)),
             Self::Authority => f.write_str("fetch the CA key"),
-            Self::EndChange(_) => f.write_str("record that all members use TLS"),
+            Self::FinishMigration(_) => f.write_str("record that all members use TLS"),
             Self::RefusePlain => f.write_str("reject plaintext connections"),
         }
     }
@@ -88,30 +88,30 @@ impl fmt::Display for Step {
 #[derive(Debug, thiserror::Error)]
 enum StepError {
     #[error(transparent)]
-    Nobody(#[from] NobodyDid),
+    NoIssuer(#[from] MemberRequestError),
     #[error(transparent)]
     Trust(#[from] TrustError),
     #[error(transparent)]
     Raft(#[from] RaftError),
     #[error(transparent)]
-    NoTime(#[from] NoTime),
+    NoTime(#[from] ClusterTimeUnknown),
     #[error("the received certificate was not issued by this cluster's CA")]
-    OtherCa,
+    WrongCa,
     #[error("the received certificate is not valid now; check the clock of the node that issued it")]
-    NotNow,
+    NotValidNow,
 }
 
 /// Renews the certificate, fetches the CA key and advances the TLS migration as needed, until `stop`.
-pub fn keep_trust(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
+pub fn maintain_trust(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         // If the RNG fails, all nodes renew at the same time, which is harmless.
-        let dice = random::<1>().map_or(128, |[dice]| dice);
+        let jitter = random::<1>().map_or(128, |[jitter]| jitter);
         let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         loop {
-            let wait = match next_step(&picture(&raft, dice)) {
-                None => aligned::next(TICK) - tokio::time::Instant::now(),
+            let wait = match next_step(&trust_state(&raft, jitter)) {
+                None => aligned::next(POLL_INTERVAL) - tokio::time::Instant::now(),
                 Some(step) => {
-                    let Some(done) = stop.run_until_cancelled(carry_out(&raft, &step)).await else { return };
+                    let Some(done) = stop.run_until_cancelled(apply_step(&raft, &step)).await else { return };
                     match done {
                         Ok(()) => {
                             backoff.reset();
@@ -120,7 +120,7 @@ pub fn keep_trust(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'stati
                         }
                         Err(error) => {
                             tracing::warn!(%step, %error, "peer TLS maintenance step failed; retrying");
-                            backoff.step()
+                            backoff.next_delay()
                         }
                     }
                 }
@@ -132,7 +132,7 @@ pub fn keep_trust(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'stati
     })
 }
 
-fn picture(raft: &RaftHandle, dice: u8) -> Picture {
+fn trust_state(raft: &RaftHandle, jitter: u8) -> TrustState {
     let keyring = raft.peers().keyring();
     let (credentials, authority) = (keyring.credentials(), keyring.authority());
     let change = raft.read(|machine| machine.trust().change.clone());
@@ -141,13 +141,13 @@ fn picture(raft: &RaftHandle, dice: u8) -> Picture {
     };
     let members = raft.catalog().members;
     let by_tls = |url: &String| url.starts_with("https://");
-    Picture {
-        wire: keyring.wire(),
-        has_right_certificate: credentials.as_deref().is_some_and(is_right),
-        is_due: is_due(credentials.as_deref(), keyring.time().agreed_ms(), dice),
+    TrustState {
+        wire: keyring.tls_mode(),
+        has_expected_certificate: credentials.as_deref().is_some_and(is_right),
+        is_due: is_due(credentials.as_deref(), keyring.time().agreed_ms(), jitter),
         has_authority: authority.is_some(),
         is_voter: raft.status().voters.contains(&raft.node_id()),
-        leads: raft.leads(),
+        is_leader: raft.is_leader(),
         all_by_tls: !members.is_empty() && members.values().all(|member| member.peer_urls.iter().all(by_tls)),
         change,
     }
@@ -155,25 +155,25 @@ fn picture(raft: &RaftHandle, dice: u8) -> Picture {
 
 /// Whether the certificate is due for renewal by the cluster time. False while that time is unknown, because a briefly
 /// wrong local clock can make every certificate look expired.
-fn is_due(credentials: Option<&Credentials>, agreed_ms: Option<u64>, dice: u8) -> bool {
+fn is_due(credentials: Option<&Credentials>, agreed_ms: Option<u64>, jitter: u8) -> bool {
     let (Some(credentials), Some(now_ms)) = (credentials, agreed_ms) else { return false };
-    credentials.validity().is_due(now_ms / 1_000, dice)
+    credentials.validity().is_due(now_ms / 1_000, jitter)
 }
 
-async fn carry_out(raft: &RaftHandle, step: &Step) -> Result<(), StepError> {
+async fn apply_step(raft: &RaftHandle, step: &Step) -> Result<(), StepError> {
     match step {
         Step::Certificate(first) => renew(raft, *first).await,
         Step::Authority => {
             let Some(credentials) = raft.peers().keyring().credentials() else { return Ok(()) };
-            let key = certificates::hand_over(raft.peers(), raft.status().leader).await?;
+            let key = certificates::fetch_ca_key(raft.peers(), raft.status().leader).await?;
             let authority = Authority::from_key(raft.cluster_id(), &key, credentials.ca().clone())?;
-            Ok(raft.peers().keyring().on_disk(move |keyring| keyring.install_authority(authority)).await?)
+            Ok(raft.peers().keyring().run_blocking(move |keyring| keyring.install_authority(authority)).await?)
         }
-        Step::EndChange(ca) => {
+        Step::FinishMigration(ca) => {
             raft.propose(Command::Trust(TrustCommand::EndTls { ca: ca.clone() })).await?;
             Ok(())
         }
-        Step::RefusePlain => Ok(raft.peers().keyring().on_disk(Keyring::refuse_plain).await?),
+        Step::RefusePlain => Ok(raft.peers().keyring().run_blocking(Keyring::refuse_plain).await?),
     }
 }
 
@@ -191,7 +191,7 @@ async fn renew(raft: &RaftHandle, first: Option<NodeId>) -> Result<(), StepError
     let own = keyring.authority().filter(|authority| wanted.as_ref() == Some(authority.certificate()));
     let (issued, ca) = match own {
         Some(authority) => {
-            let issued = authority.issue(name, public_key, now_s, CERTIFICATE_LIFE)?;
+            let issued = authority.issue(name, public_key, now_s, CERTIFICATE_LIFETIME)?;
             (issued, authority.certificate().clone())
         }
         None => {
@@ -202,67 +202,67 @@ async fn renew(raft: &RaftHandle, first: Option<NodeId>) -> Result<(), StepError
         }
     };
     if wanted.is_some_and(|wanted| wanted != ca) {
-        return Err(StepError::OtherCa);
+        return Err(StepError::WrongCa);
     }
-    if !issued.validity.holds(now_s) {
-        return Err(StepError::NotNow);
+    if !issued.validity.contains_time(now_s) {
+        return Err(StepError::NotValidNow);
     }
     let credentials = Credentials::new(&key, issued, ca)?;
     if credentials.name() != name {
-        return Err(StepError::OtherCa);
+        return Err(StepError::WrongCa);
     }
-    Ok(keyring.on_disk(move |keyring| keyring.install(credentials)).await?)
+    Ok(keyring.run_blocking(move |keyring| keyring.install(credentials)).await?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn settled() -> Picture {
-        Picture {
-            wire: Wire::Tls,
-            has_right_certificate: true,
+    fn settled() -> TrustState {
+        TrustState {
+            wire: TlsMode::Tls,
+            has_expected_certificate: true,
             is_due: false,
             has_authority: true,
             is_voter: true,
-            leads: true,
+            is_leader: true,
             change: None,
             all_by_tls: true,
         }
     }
 
     #[test]
-    fn a_settled_node_does_nothing_and_what_is_due_is_done() {
+    fn step_is_chosen_only_when_due() {
         assert_eq!(next_step(&settled()), None);
-        let plain = Picture { wire: Wire::Plain, has_right_certificate: false, has_authority: false, ..settled() };
+        let plain =
+            TrustState { wire: TlsMode::Plain, has_expected_certificate: false, has_authority: false, ..settled() };
         assert_eq!(next_step(&plain), None, "a plaintext cluster stays plaintext");
-        assert_eq!(next_step(&Picture { is_due: true, ..settled() }), Some(Step::Certificate(None)));
-        assert_eq!(next_step(&Picture { has_authority: false, ..settled() }), Some(Step::Authority));
-        assert_eq!(next_step(&Picture { has_authority: false, is_voter: false, ..settled() }), None, "voters only");
+        assert_eq!(next_step(&TrustState { is_due: true, ..settled() }), Some(Step::Certificate(None)));
+        assert_eq!(next_step(&TrustState { has_authority: false, ..settled() }), Some(Step::Authority));
+        assert_eq!(next_step(&TrustState { has_authority: false, is_voter: false, ..settled() }), None, "voters only");
     }
 
     #[test]
-    fn a_change_goes_from_certificates_by_all_members_to_the_end() {
+    fn tls_migration_steps_run_in_order() {
         let ca = bytes::Bytes::from_static(b"ca");
         let change = |done| Some(TlsChange { ca: ca.clone(), holder: 3, done });
-        let begun = Picture {
-            wire: Wire::Plain,
-            has_right_certificate: false,
+        let begun = TrustState {
+            wire: TlsMode::Plain,
+            has_expected_certificate: false,
             has_authority: false,
             all_by_tls: false,
             change: change(false),
             ..settled()
         };
         assert_eq!(next_step(&begun), Some(Step::Certificate(Some(3))));
-        let certified = Picture { wire: Wire::Both, has_right_certificate: true, has_authority: true, ..begun };
+        let certified =
+            TrustState { wire: TlsMode::Both, has_expected_certificate: true, has_authority: true, ..begun };
         assert_eq!(next_step(&certified), None, "other members do not use TLS yet");
-        let all = Picture { all_by_tls: true, ..certified };
-        assert_eq!(next_step(&all), Some(Step::EndChange(ca.clone())));
-        assert_eq!(next_step(&Picture { leads: false, ..all.clone() }), None);
-        let ended = Picture { change: change(true), ..all };
+        let all = TrustState { all_by_tls: true, ..certified };
+        assert_eq!(next_step(&all), Some(Step::FinishMigration(ca.clone())));
+        assert_eq!(next_step(&TrustState { is_leader: false, ..all.clone() }), None);
+        let ended = TrustState { change: change(true), ..all };
         assert_eq!(next_step(&ended), Some(Step::RefusePlain));
-        assert_eq!(next_step(&Picture { wire: Wire::Tls, ..ended }), None);
+        assert_eq!(next_step(&TrustState { wire: TlsMode::Tls, ..ended }), None);
     }
 }
-
-//~ Picture>TrustState picture>trust_state keep_trust>maintain_trust carry_out>apply_step dice>jitter Nobody>NoIssuer NotNow>NotValidNow OtherCa>WrongCa EndChange>FinishMigration TICK>POLL_INTERVAL leads>is_leader has_right_certificate>has_expected_certificate a_settled_node_does_nothing_and_what_is_due_is_done>step_is_chosen_only_when_due a_change_goes_from_certificates_by_all_members_to_the_end>tls_migration_steps_run_in_order

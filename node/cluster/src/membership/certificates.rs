@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
-use autoradio_placement::host::is_called;
+use autoradio_placement::host::matches_host;
 use autoradio_proto::peer::{
     CertifyReply, CertifyRequest, CertifyServerRequest, HandOverReply, HandOverRequest, SealingKeyReply,
     SealingKeyRequest,
@@ -18,12 +18,13 @@ use crate::{
     peer::{Client, Lane, PeerError, Peers},
     raft::RaftHandle,
     trust::{
-        Authority, CERTIFICATE_LIFE, Issued, KeyProof, PeerName, SealingKey, TrustError, Validity, check_key, sign_key,
+        Authority, CERTIFICATE_LIFETIME, IssuedCertificate, KeyProof, PeerName, SealingKey, TrustError, Validity,
+        check_key, sign_key,
     },
 };
 
 /// Timeout for the request to each member.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn authority(raft: &RaftHandle) -> Result<Arc<Authority>, Status> {
     let authority = raft.peers().keyring().authority();
@@ -37,7 +38,11 @@ pub(crate) async fn time_s(raft: &RaftHandle) -> Result<u64, Status> {
 
 /// Handles a certificate request. A node may request one for itself, or for a member that was added but has not
 /// started.
-pub(crate) async fn answer(raft: &RaftHandle, from: NodeId, request: &CertifyRequest) -> Result<CertifyReply, Status> {
+pub(crate) async fn handle_certify(
+    raft: &RaftHandle,
+    from: NodeId,
+    request: &CertifyRequest,
+) -> Result<CertifyReply, Status> {
     let authority = authority(raft)?;
     let members = raft.catalog().members;
     let Some(member) = members.get(&request.node_id) else {
@@ -59,7 +64,7 @@ pub(crate) async fn answer(raft: &RaftHandle, from: NodeId, request: &CertifyReq
 }
 
 /// Handles a member's request for a server certificate for its client port.
-pub(crate) async fn answer_server(
+pub(crate) async fn handle_certify_server(
     raft: &RaftHandle,
     from: NodeId,
     request: &CertifyServerRequest,
@@ -72,12 +77,12 @@ pub(crate) async fn answer_server(
     if !check_key(&proof, &request.key_proof) {
         return Err(Status::permission_denied("the request is not signed with its key"));
     }
-    let hosts: Vec<_> = request.hosts.iter().filter(|host| is_called(member, host)).cloned().collect();
+    let hosts: Vec<_> = request.hosts.iter().filter(|host| matches_host(member, host)).cloned().collect();
     if hosts.is_empty() {
         let text = format!("{from:x} is known by none of these host names: {}", request.hosts.join(", "));
         return Err(Status::permission_denied(text));
     }
-    let issued = authority.issue_server(&hosts, &request.public_key, time_s(raft).await?, CERTIFICATE_LIFE);
+    let issued = authority.issue_server(&hosts, &request.public_key, time_s(raft).await?, CERTIFICATE_LIFETIME);
     let issued = issued.map_err(|error| Status::invalid_argument(error.to_string()))?;
     tracing::info!(node = %format_args!("{from:x}"), ?hosts, "issued a certificate for the client port");
     Ok(reply(issued, authority.certificate()))
@@ -91,13 +96,13 @@ pub(crate) async fn issue(
     public_key: &[u8],
 ) -> Result<CertifyReply, Status> {
     let name = PeerName { cluster_id: raft.cluster_id(), node_id };
-    let issued = authority.issue(name, public_key, time_s(raft).await?, CERTIFICATE_LIFE);
+    let issued = authority.issue(name, public_key, time_s(raft).await?, CERTIFICATE_LIFETIME);
     let issued = issued.map_err(|error| Status::internal(error.to_string()))?;
     tracing::info!(node = %format_args!("{node_id:x}"), "issued a node certificate");
     Ok(reply(issued, authority.certificate()))
 }
 
-pub(crate) fn reply(issued: Issued, ca: &CertificateDer<'_>) -> CertifyReply {
+pub(crate) fn reply(issued: IssuedCertificate, ca: &CertificateDer<'_>) -> CertifyReply {
     CertifyReply {
         certificate: issued.certificate.to_vec().into(),
         ca: ca.to_vec().into(),
@@ -107,14 +112,17 @@ pub(crate) fn reply(issued: Issued, ca: &CertificateDer<'_>) -> CertifyReply {
 }
 
 /// Returns the issued certificate and the CA certificate.
-pub(crate) fn read(reply: CertifyReply) -> (Issued, CertificateDer<'static>) {
+pub(crate) fn parse_reply(reply: CertifyReply) -> (IssuedCertificate, CertificateDer<'static>) {
     let CertifyReply { certificate, ca, not_before_s, not_after_s } = reply;
     let certificate = CertificateDer::from(certificate.to_vec());
-    (Issued { certificate, validity: Validity { not_before_s, not_after_s } }, CertificateDer::from(ca.to_vec()))
+    (
+        IssuedCertificate { certificate, validity: Validity { not_before_s, not_after_s } },
+        CertificateDer::from(ca.to_vec()),
+    )
 }
 
 /// Handles a voter's request for the CA key.
-pub(crate) fn answer_hand_over(raft: &RaftHandle, from: NodeId, is_tls: bool) -> Result<HandOverReply, Status> {
+pub(crate) fn handle_hand_over(raft: &RaftHandle, from: NodeId, is_tls: bool) -> Result<HandOverReply, Status> {
     if !is_tls {
         return Err(Status::permission_denied("the CA key is only sent over TLS"));
     }
@@ -129,10 +137,14 @@ pub(crate) fn answer_hand_over(raft: &RaftHandle, from: NodeId, is_tls: bool) ->
 /// No member fulfilled a request for a certificate or key. Holds the last error.
 #[derive(Debug, thiserror::Error)]
 #[error("the request failed on every member tried; last error: {0}")]
-pub struct NobodyDid(String);
+pub struct MemberRequestError(String);
 
 /// Tries the members in turn, starting with `first`, until one succeeds or denies permission.
-async fn ask_in_turn<T, F>(peers: &Peers, first: Option<NodeId>, ask: impl Fn(Client) -> F) -> Result<T, NobodyDid>
+async fn try_members<T, F>(
+    peers: &Peers,
+    first: Option<NodeId>,
+    send: impl Fn(Client) -> F,
+) -> Result<T, MemberRequestError>
 where
     F: Future<Output = Result<T, Status>>,
 {
@@ -148,17 +160,17 @@ where
                 continue;
             }
         };
-        let limit = peers.consensus_timeout(ANSWER_TIMEOUT);
-        match timeout(limit, ask(client)).await {
+        let limit = peers.consensus_timeout(RESPONSE_TIMEOUT);
+        match timeout(limit, send(client)).await {
             Ok(Ok(reply)) => return Ok(reply),
             Ok(Err(status)) if status.code() == Code::PermissionDenied => {
-                return Err(NobodyDid(status.message().to_owned()));
+                return Err(MemberRequestError(status.message().to_owned()));
             }
             Ok(Err(status)) => last = format!("{node:x}: {}", status.message()),
             Err(_) => last = format!("{node:x}: no response within {limit:.1?}"),
         }
     }
-    Err(NobodyDid(last))
+    Err(MemberRequestError(last))
 }
 
 /// Requests a node certificate from the members, starting with `first`. Returns it with the CA certificate.
@@ -171,13 +183,13 @@ pub(crate) async fn certify(
     node_id: NodeId,
     public_key: Vec<u8>,
     key_proof: Vec<u8>,
-) -> Result<(Issued, CertificateDer<'static>), NobodyDid> {
+) -> Result<(IssuedCertificate, CertificateDer<'static>), MemberRequestError> {
     let request = CertifyRequest { node_id, public_key: public_key.into(), key_proof: key_proof.into() };
-    let ask = |mut client: Client| {
+    let send = |mut client: Client| {
         let request = request.clone();
         async move { client.certify(request).await }
     };
-    ask_in_turn(peers, first, ask).await.map(|reply| read(reply.into_inner()))
+    try_members(peers, first, send).await.map(|reply| parse_reply(reply.into_inner()))
 }
 
 /// Why this node could not obtain a certificate for its client port.
@@ -185,7 +197,7 @@ pub(crate) async fn certify(
 pub enum ServerCertificateError {
     /// No member issued a certificate.
     #[error(transparent)]
-    Nobody(#[from] NobodyDid),
+    NoIssuer(#[from] MemberRequestError),
     /// The request could not be signed.
     #[error(transparent)]
     Trust(#[from] TrustError),
@@ -200,17 +212,17 @@ pub fn certify_server<'a>(
     raft: &'a RaftHandle,
     key: &'a KeyPair,
     hosts: &'a [String],
-) -> BoxFuture<'a, Result<(Issued, CertificateDer<'static>), ServerCertificateError>> {
+) -> BoxFuture<'a, Result<(IssuedCertificate, CertificateDer<'static>), ServerCertificateError>> {
     Box::pin(async move {
         let public_key = key.public_key_raw();
         let proof = KeyProof { cluster_id: raft.cluster_id(), node_id: raft.node_id(), public_key };
         let key_proof = sign_key(key, &proof)?.into();
         let request = CertifyServerRequest { public_key: public_key.to_vec().into(), key_proof, hosts: hosts.to_vec() };
-        let ask = |mut client: Client| {
+        let send = |mut client: Client| {
             let request = request.clone();
             async move { client.certify_server(request).await }
         };
-        Ok(ask_in_turn(raft.peers(), raft.status().leader, ask).await.map(|reply| read(reply.into_inner()))?)
+        Ok(try_members(raft.peers(), raft.status().leader, send).await.map(|reply| parse_reply(reply.into_inner()))?)
     })
 }
 
@@ -218,14 +230,15 @@ pub fn certify_server<'a>(
 ///
 /// # Errors
 /// Fails if no member sends the key.
-pub(crate) async fn hand_over(peers: &Peers, first: Option<NodeId>) -> Result<String, NobodyDid> {
-    let ask = |mut client: Client| async move { client.hand_over(HandOverRequest {}).await };
-    let reply = ask_in_turn(peers, first, ask).await?.into_inner();
-    String::from_utf8(reply.ca_key.to_vec()).map_err(|_| NobodyDid("the received key is not valid UTF-8".into()))
+pub(crate) async fn fetch_ca_key(peers: &Peers, first: Option<NodeId>) -> Result<String, MemberRequestError> {
+    let send = |mut client: Client| async move { client.hand_over(HandOverRequest {}).await };
+    let reply = try_members(peers, first, send).await?.into_inner();
+    String::from_utf8(reply.ca_key.to_vec())
+        .map_err(|_| MemberRequestError("the received key is not valid UTF-8".into()))
 }
 
 /// Handles a member's request for the key that encrypts secrets in the store.
-pub(crate) fn answer_sealing_key(raft: &RaftHandle, from: NodeId, is_tls: bool) -> Result<SealingKeyReply, Status> {
+pub(crate) fn handle_sealing_key(raft: &RaftHandle, from: NodeId, is_tls: bool) -> Result<SealingKeyReply, Status> {
     if !is_tls || !raft.catalog().members.contains_key(&from) {
         return Err(Status::permission_denied("the sealing key is only sent to members, over TLS"));
     }
@@ -236,15 +249,16 @@ pub(crate) fn answer_sealing_key(raft: &RaftHandle, from: NodeId, is_tls: bool) 
 ///
 /// # Errors
 /// Fails if no member sends the key.
-pub fn sealing_key(raft: &RaftHandle) -> BoxFuture<'_, Result<SealingKey, NobodyDid>> {
+pub fn sealing_key(raft: &RaftHandle) -> BoxFuture<'_, Result<SealingKey, MemberRequestError>> {
     Box::pin(async move {
         if let Some(authority) = raft.peers().keyring().authority() {
             return Ok(authority.sealing_key());
         }
-        let ask = |mut client: Client| async move { client.sealing_key(SealingKeyRequest {}).await };
-        let reply = ask_in_turn(raft.peers(), raft.status().leader, ask).await?.into_inner();
-        reply.key[..].try_into().map(SealingKey).map_err(|_| NobodyDid("the received key has the wrong length".into()))
+        let send = |mut client: Client| async move { client.sealing_key(SealingKeyRequest {}).await };
+        let reply = try_members(raft.peers(), raft.status().leader, send).await?.into_inner();
+        reply.key[..]
+            .try_into()
+            .map(SealingKey)
+            .map_err(|_| MemberRequestError("the received key has the wrong length".into()))
     })
 }
-
-//~ NobodyDid>MemberRequestError Nobody>NoIssuer ANSWER_TIMEOUT>RESPONSE_TIMEOUT answer>handle_certify answer_server>handle_certify_server answer_hand_over>handle_hand_over answer_sealing_key>handle_sealing_key ask_in_turn>try_members ask>send read>parse_reply hand_over#0>fetch_ca_key

@@ -36,7 +36,7 @@ pub fn first_release_peers<'a>(
     let probe = move |node_id: NodeId, url: &'a String| async move {
         let at: PeerUrl = url.parse().ok()?;
         let channel = match keyring.clock_config(PeerName { node_id, ..keyring.name() }).filter(|_| at.tls()) {
-            Some(config) => at.over(at.connect_tls(config).await.ok()?).await.ok()?,
+            Some(config) => at.channel_over(at.connect_tls(config).await.ok()?).await.ok()?,
             None => at.plain(),
         };
         runs_first_release(channel).await.then(|| url.clone())

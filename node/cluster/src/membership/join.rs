@@ -14,18 +14,18 @@ use futures_util::future::BoxFuture;
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
 use super::{
-    FIRST_RELEASE_UPGRADE, first_release::runs_first_release, join_limits::JoinLimits, missing_voters::silent_voters,
-    token_join,
+    FIRST_RELEASE_UPGRADE, first_release::runs_first_release, join_limits::JoinLimits,
+    missing_voters::describe_unreachable_voters, token_join,
 };
 use crate::{
-    caller::Asker,
-    peer::{PeerUrl, stream::Met, wire},
+    caller::Requester,
+    peer::{PeerUrl, stream::ConnectionInfo, wire},
     raft::{RaftError, RaftHandle},
     trust::now_ms,
 };
 
 /// Timeout for a join request. It covers connecting and one proposal at the longest supported round trip.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Timeout for probing a listed peer. It covers connecting and one request at the longest supported round trip.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -51,7 +51,7 @@ pub enum JoinError {
     },
     /// The member responded but cannot admit nodes at the moment. A retry may succeed.
     #[error("{url} cannot admit this node yet: {reason}")]
-    NotNow {
+    Unavailable {
         /// The member's peer URL.
         url: String,
         /// The member's explanation, which names any unreachable voters.
@@ -59,7 +59,7 @@ pub enum JoinError {
     },
     /// A member already has this node's name or peer URL. A retry only helps if that cluster is about to shut down.
     #[error("{url} refused: {reason}")]
-    Taken {
+    Conflict {
         /// The member's peer URL.
         url: String,
         /// The member's explanation.
@@ -67,7 +67,7 @@ pub enum JoinError {
     },
     /// The server's certificate failed verification.
     #[error("{url}: {reason}; the join request was not sent")]
-    Distrusted {
+    Untrusted {
         /// The server's URL.
         url: String,
         /// Why verification failed.
@@ -110,8 +110,8 @@ pub enum JoinError {
 impl JoinError {
     /// Whether a retry may succeed.
     #[must_use]
-    pub fn is_for_now(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::NotNow { .. })
+    pub fn is_retryable(&self) -> bool {
+        matches!(self, Self::Unreachable { .. } | Self::Unavailable { .. })
     }
 }
 
@@ -130,7 +130,7 @@ pub struct Applicant {
 ///
 /// # Errors
 /// [`JoinError`].
-pub fn ask_to_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, Result<JoinReply, JoinError>> {
+pub fn request_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, Result<JoinReply, JoinError>> {
     Box::pin(async move {
         let url = url.to_owned();
         let Applicant { name, peer_urls, must_be_added } = applicant.clone();
@@ -140,11 +140,17 @@ pub fn ask_to_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, 
             return Err(JoinError::Url { url, reason });
         }
         let version = env!("CARGO_PKG_VERSION").into();
-        let request =
-            JoinRequest { name, peer_urls, version, must_be_added, level: Level::KNOWN.number(), ..Default::default() };
-        match ask(url, at.plain(), request).await {
+        let request = JoinRequest {
+            name,
+            peer_urls,
+            version,
+            must_be_added,
+            level: Level::LATEST.number(),
+            ..Default::default()
+        };
+        match send_join(url, at.plain(), request).await {
             Err(JoinError::Unreachable { url, reason }) => {
-                let tls = token_join::speaks_tls(&at).await;
+                let tls = token_join::uses_tls(&at).await;
                 Err(if tls { JoinError::Tls { url } } else { JoinError::Unreachable { url, reason } })
             }
             asked => asked,
@@ -153,11 +159,11 @@ pub fn ask_to_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, 
 }
 
 /// Sends the join request and classifies a failure as permanent or retryable.
-pub(crate) async fn ask(url: String, channel: Channel, request: JoinRequest) -> Result<JoinReply, JoinError> {
+pub(crate) async fn send_join(url: String, channel: Channel, request: JoinRequest) -> Result<JoinReply, JoinError> {
     if runs_first_release(channel.clone()).await {
         return Err(JoinError::FirstRelease { url });
     }
-    match tokio::time::timeout(ANSWER_TIMEOUT, JoinClient::new(channel).join(request)).await {
+    match tokio::time::timeout(RESPONSE_TIMEOUT, JoinClient::new(channel).join(request)).await {
         Ok(Ok(reply)) => Ok(reply.into_inner()),
         // A status with a source is a local transport error, not a response from the member.
         Ok(Err(status)) if status.code() == Code::Unimplemented || std::error::Error::source(&status).is_some() => {
@@ -166,12 +172,12 @@ pub(crate) async fn ask(url: String, channel: Channel, request: JoinRequest) -> 
         Ok(Err(status)) => {
             let reason = status.message().into();
             Err(match status.code() {
-                Code::Unavailable | Code::DeadlineExceeded => JoinError::NotNow { url, reason },
-                Code::AlreadyExists => JoinError::Taken { url, reason },
+                Code::Unavailable | Code::DeadlineExceeded => JoinError::Unavailable { url, reason },
+                Code::AlreadyExists => JoinError::Conflict { url, reason },
                 _ => JoinError::Refused { url, reason },
             })
         }
-        Err(_) => Err(JoinError::Unreachable { url, reason: format!("no response within {ANSWER_TIMEOUT:?}") }),
+        Err(_) => Err(JoinError::Unreachable { url, reason: format!("no response within {RESPONSE_TIMEOUT:?}") }),
     }
 }
 
@@ -199,30 +205,32 @@ pub fn probe(url: &str) -> BoxFuture<'_, Option<bool>> {
 #[derive(Clone)]
 pub(crate) struct JoinService {
     pub(crate) raft: RaftHandle,
-    pub(crate) gate: JoinLimits,
+    pub(crate) limits: JoinLimits,
 }
 
 #[tonic::async_trait]
 impl Join for JoinService {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinReply>, Status> {
-        let met = Met::of(request.extensions()).cloned();
-        let Met { caller, guest, .. } =
+        let met = ConnectionInfo::of(request.extensions()).cloned();
+        let ConnectionInfo { caller, permit: guest, .. } =
             met.ok_or_else(|| Status::internal("the request has no connection information"))?;
-        let _work = guest.work().ok_or_else(|| Status::unavailable("too many connections to this node; try again"))?;
+        let _work =
+            guest.begin_request().ok_or_else(|| Status::unavailable("too many connections to this node; try again"))?;
         let request = request.into_inner();
         self.check_level(&request)?;
         if let Some(tls) = caller.tls {
             return self.by_token(request, caller.addr.ip(), &tls.exporter).await.map(Response::new);
         }
-        let begun = || self.raft.read(|machine| machine.cluster_id()).is_some();
+        let has_started = || self.raft.read(|machine| machine.cluster_id()).is_some();
         // Validate before the barrier, so that a probe detects a running cluster at once, even during an election.
         let peer_urls = match check(&request) {
-            Err(reason) if begun() => return Err(Status::invalid_argument(reason)),
+            Err(reason) if has_started() => return Err(Status::invalid_argument(reason)),
             checked => checked,
         };
         self.barrier().await?;
-        if !begun() {
-            let waits = silent_voters(&self.raft).map_or_else(String::new, |silent| format!(": {silent}"));
+        if !has_started() {
+            let waits =
+                describe_unreachable_voters(&self.raft).map_or_else(String::new, |missing| format!(": {missing}"));
             return Err(Status::unavailable(format!("its cluster has not started yet{waits}")));
         }
         let peer_urls = peer_urls.map_err(Status::invalid_argument)?;
@@ -242,7 +250,7 @@ impl Join for JoinService {
 impl JoinService {
     /// Rejects a node whose version does not support the cluster's feature level.
     fn check_level(&self, request: &JoinRequest) -> Result<(), Status> {
-        let (level, knows) = (self.raft.read(Machine::level), Level::of(request.level));
+        let (level, supported_level) = (self.raft.read(Machine::level), Level::of(request.level));
         // The new node would not know that it must keep a member of the first release out.
         if level == Level::FIRST && self.raft.consensus().is_upgraded_from_first_release && !request.name.is_empty() {
             return Err(Status::unavailable(
@@ -252,12 +260,12 @@ impl JoinService {
         }
         // A request without a name is a probe and must fail with `InvalidArgument`. Otherwise the prober concludes that
         // there is no cluster and creates one.
-        if knows >= level || request.name.is_empty() {
+        if supported_level >= level || request.name.is_empty() {
             return Ok(());
         }
         let theirs = if request.version.is_empty() { "(unknown version)" } else { &request.version };
         Err(Status::failed_precondition(format!(
-            "autoradio {theirs} is too old for this cluster: it supports feature level {knows}, and the members are at {level}. \
+            "autoradio {theirs} is too old for this cluster: it supports feature level {supported_level}, and the members are at {level}. \
             Install the version that they run ({}), and join again",
             env!("CARGO_PKG_VERSION")
         )))
@@ -267,8 +275,8 @@ impl JoinService {
     pub(crate) async fn barrier(&self) -> Result<(), Status> {
         self.raft.barrier().await.map_err(|error| {
             let status = unavailable(&error);
-            match silent_voters(&self.raft).filter(|_| status.code() == Code::Unavailable) {
-                Some(silent) => Status::unavailable(format!("its cluster has no majority: {silent}")),
+            match describe_unreachable_voters(&self.raft).filter(|_| status.code() == Code::Unavailable) {
+                Some(missing) => Status::unavailable(format!("its cluster has no majority: {missing}")),
                 None => status,
             }
         })
@@ -282,8 +290,8 @@ impl JoinService {
 
     async fn add(&self, name: String, peer_urls: Vec<String>) -> Result<NodeId, Status> {
         let add = MemberAdd { name, peer_urls: peer_urls.clone(), learner: false };
-        let asker = Asker::trusted("a node that joins without TLS", peer_urls.join(" "));
-        match self.raft.propose_as(&asker, Command::MemberAdd(add)).await {
+        let requester = Requester::trusted("a node that joins without TLS", peer_urls.join(" "));
+        match self.raft.propose_as(&requester, Command::MemberAdd(add)).await {
             Ok(proposed) => match proposed.response {
                 Answer::Member(Member { id, .. }) => Ok(id),
                 other => Err(Status::internal(format!("unexpected response to adding a member: {other:?}"))),
@@ -380,27 +388,27 @@ mod tests {
         Catalog { members: members.into_iter().map(|m| (m.id, Arc::new(m))).collect(), ..Catalog::default() }
     }
 
-    fn ask(name: &str, host: &str) -> Result<Option<NodeId>, String> {
+    fn find_id(name: &str, host: &str) -> Result<Option<NodeId>, String> {
         find(&catalog(), name, &[format!("http://{host}:2380")])
     }
 
     #[test]
     fn a_request_repeated_before_the_first_start_gets_the_same_id() {
-        assert_eq!(ask("host4", "host4"), Ok(None));
-        assert_eq!(ask("host2", "host2"), Ok(Some(2)));
-        assert_eq!(ask("host3", "host3"), Ok(Some(3)), "added by its URL only");
+        assert_eq!(find_id("host4", "host4"), Ok(None));
+        assert_eq!(find_id("host2", "host2"), Ok(Some(2)));
+        assert_eq!(find_id("host3", "host3"), Ok(Some(3)), "added by its URL only");
     }
 
     #[test]
-    fn names_and_urls_in_use_are_refused_with_a_way_out() {
-        let run = ask("host1", "host1").unwrap_err();
+    fn duplicate_name_or_url_is_rejected_with_a_fix() {
+        let run = find_id("host1", "host1").unwrap_err();
         assert!(run.starts_with("member 1 has already been bootstrapped") && run.contains("remove it"), "{run}");
-        assert!(ask("host1", "host9").unwrap_err().contains("choose another --name"));
-        assert!(ask("other", "host2").unwrap_err().contains("--name=host2"));
+        assert!(find_id("host1", "host9").unwrap_err().contains("choose another --name"));
+        assert!(find_id("other", "host2").unwrap_err().contains("--name=host2"));
     }
 
     #[test]
-    fn a_request_must_be_whole() {
+    fn request_needs_name_and_valid_peer_url() {
         let request = |name: &str, url: &str| JoinRequest {
             name: name.into(),
             peer_urls: vec![url.into()],
@@ -412,5 +420,3 @@ mod tests {
         assert!(check(&JoinRequest { name: "a".into(), ..JoinRequest::default() }).is_err());
     }
 }
-
-//~ ANSWER_TIMEOUT>RESPONSE_TIMEOUT NotNow>Unavailable Taken>Conflict Distrusted>Untrusted is_for_now>is_retryable ask_to_join>request_join ask#1>send_join ask#2>find_id gate>limits knows>supported_level begun>has_started silent>missing asker>requester names_and_urls_in_use_are_refused_with_a_way_out>duplicate_name_or_url_is_rejected_with_a_fix a_request_must_be_whole>request_needs_name_and_valid_peer_url

@@ -7,14 +7,15 @@ use crate::raft::RaftHandle;
 
 /// A clause that names the voters this node cannot reach and suggests a fix. `None` if all voters are reachable.
 #[must_use]
-pub fn silent_voters(raft: &RaftHandle) -> Option<String> {
-    let unreached = raft.peers().doors().unreached();
-    let silent: Vec<NodeId> = raft.status().voters.into_iter().filter(|voter| unreached.contains_key(voter)).collect();
-    sentence(&raft.catalog(), &silent)
+pub fn describe_unreachable_voters(raft: &RaftHandle) -> Option<String> {
+    let unreached = raft.peers().reachability().unreached();
+    let unreachable_voters: Vec<NodeId> =
+        raft.status().voters.into_iter().filter(|voter| unreached.contains_key(voter)).collect();
+    sentence(&raft.catalog(), &unreachable_voters)
 }
 
-fn sentence(catalog: &Catalog, silent: &[NodeId]) -> Option<String> {
-    let mut names: Vec<String> = silent.iter().map(|id| label(catalog, *id)).collect();
+fn sentence(catalog: &Catalog, unreachable_voters: &[NodeId]) -> Option<String> {
+    let mut names: Vec<String> = unreachable_voters.iter().map(|id| label(catalog, *id)).collect();
     names.sort_by(|a, b| compare_names(a, b));
     let (verb, there) = if names.len() == 1 { ("does", "there") } else { ("do", "on them") };
     (!names.is_empty()).then(|| {
@@ -43,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_waited_for_is_named() {
+    fn unreachable_voters_are_named() {
         let member = |id, name: &str| Member {
             id,
             name: name.into(),
@@ -61,5 +62,3 @@ mod tests {
         assert_eq!(label(&catalog, 10), "a");
     }
 }
-
-//~ silent_voters>describe_unreachable_voters silent>unreachable_voters who_is_waited_for_is_named>unreachable_voters_are_named

@@ -5,22 +5,22 @@ use std::time::Duration;
 
 use autoradio_machine::{Command, Member, MemberUpdate, PublicFace};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     raft::{RaftError, RaftHandle},
-    trust::Wire,
+    trust::TlsMode,
 };
 
 /// How long to wait for an update that the leader has accepted to be applied on this node.
-const APPLIED_LIMIT: Duration = Duration::from_secs(1);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The values that a node publishes about itself in the member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Entry {
+pub struct MemberEntry {
     /// The node's name.
     pub name: String,
     /// The URLs at which other nodes reach this node.
@@ -32,26 +32,26 @@ pub struct Entry {
 }
 
 /// Keeps this node's entry in the member list equal to `own`, until `stop`.
-pub fn publish_self(raft: RaftHandle, own: Entry, stop: CancellationToken) -> BoxFuture<'static, ()> {
+pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut catalog = raft.watch_catalog();
-        let mut wire = raft.peers().keyring().watch_wire();
+        let mut wire = raft.peers().keyring().watch_tls_mode();
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
-        let mut told = false;
+        let mut options_checked = false;
         loop {
             let peer_urls = peer_urls(&own, wire.latest());
             let known = catalog.latest().members.get(&raft.node_id()).cloned();
-            let elsewhere = known.as_ref().is_some_and(|member| is_elsewhere(&member.peer_urls, &peer_urls));
-            if let Some(member) = known.as_ref().filter(|_| !told) {
-                told = true;
-                if let Some(other) = other_options(member, &own.public) {
+            let address_changed = known.as_ref().is_some_and(|member| addresses_differ(&member.peer_urls, &peer_urls));
+            if let Some(member) = known.as_ref().filter(|_| !options_checked) {
+                options_checked = true;
+                if let Some(other) = changed_options_warning(member, &own.public) {
                     tracing::warn!("{other}");
                 }
             }
-            let (me, level) = (raft.node_id(), raft.consensus().level_known());
+            let (me, level) = (raft.node_id(), raft.consensus().supported_level());
             let changed = known.and_then(|member| difference(&member, &own, &peer_urls)).map(Command::MemberUpdate);
-            let level_is_news = || raft.read(|machine| machine.is_news_of(me, level));
-            let Some(command) = changed.or_else(|| level_is_news().then_some(Command::MemberLevel { id: me, level }))
+            let level_changed = || raft.read(|machine| machine.needs_level_report(me, level));
+            let Some(command) = changed.or_else(|| level_changed().then_some(Command::MemberLevel { id: me, level }))
             else {
                 tokio::select! {
                     () = stop.cancelled() => return,
@@ -59,19 +59,19 @@ pub fn publish_self(raft: RaftHandle, own: Entry, stop: CancellationToken) -> Bo
                     Ok(()) = catalog.changed() => continue,
                 }
             };
-            let Some(done) = stop.run_until_cancelled(publish(&raft, command, elsewhere)).await else { return };
+            let Some(done) = stop.run_until_cancelled(publish(&raft, command, address_changed)).await else { return };
             match done {
                 Ok(()) => {
                     backoff.reset();
                     // An update proposed through another member may not be applied here yet. If it never arrives, the
                     // loop proposes it again.
                     let _applied = stop
-                        .run_until_cancelled(timeout(raft.peers().consensus_timeout(APPLIED_LIMIT), catalog.changed()))
+                        .run_until_cancelled(timeout(raft.peers().consensus_timeout(APPLY_TIMEOUT), catalog.changed()))
                         .await;
                 }
                 Err(error) => {
                     tracing::warn!(%error, "cannot update this node's entry in the member list; retrying");
-                    if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
+                    if stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await.is_none() {
                         return;
                     }
                 }
@@ -80,33 +80,33 @@ pub fn publish_self(raft: RaftHandle, own: Entry, stop: CancellationToken) -> Bo
     })
 }
 
-async fn publish(raft: &RaftHandle, command: Command, elsewhere: bool) -> Result<(), RaftError> {
+async fn publish(raft: &RaftHandle, command: Command, address_changed: bool) -> Result<(), RaftError> {
     let is_readdressed = matches!(&command, Command::MemberUpdate(update) if update.peer_urls.is_some());
-    if is_readdressed && elsewhere {
+    if is_readdressed && address_changed {
         // The leader still sends heartbeats to the old address. Publish the new one before this node times out and
         // starts an election, because its higher term would depose the leader.
-        match raft.propose_by_hearsay(&command).await {
+        match raft.propose_via_members(&command).await {
             Err(RaftError::NoLeader) => {}
             done => return done,
         }
     }
     match raft.propose(command.clone()).await {
         Ok(_) => Ok(()),
-        Err(RaftError::NoLeader) if is_readdressed => raft.propose_by_hearsay(&command).await,
+        Err(RaftError::NoLeader) if is_readdressed => raft.propose_via_members(&command).await,
         Err(error) => Err(error),
     }
 }
 
 /// Whether the URLs differ in more than their scheme.
-fn is_elsewhere(known: &[String], now: &[String]) -> bool {
-    let place = |url: &String| url.split_once("://").map_or_else(|| url.clone(), |(_, rest)| rest.to_owned());
-    !known.iter().map(place).eq(now.iter().map(place))
+fn addresses_differ(known: &[String], now: &[String]) -> bool {
+    let without_scheme = |url: &String| url.split_once("://").map_or_else(|| url.clone(), |(_, rest)| rest.to_owned());
+    !known.iter().map(without_scheme).eq(now.iter().map(without_scheme))
 }
 
 /// This node's peer URLs, with the scheme that the cluster uses now. The configured scheme only matters when the
 /// cluster is created, and may be out of date after a migration to TLS.
-fn peer_urls(own: &Entry, wire: Wire) -> Vec<String> {
-    let scheme = if wire == Wire::Plain { "http" } else { "https" };
+fn peer_urls(own: &MemberEntry, wire: TlsMode) -> Vec<String> {
+    let scheme = if wire == TlsMode::Plain { "http" } else { "https" };
     let with =
         |url: &String| url.split_once("://").map_or_else(|| url.clone(), |(_, rest)| format!("{scheme}://{rest}"));
     own.peer_urls.iter().map(with).collect()
@@ -114,7 +114,7 @@ fn peer_urls(own: &Entry, wire: Wire) -> Vec<String> {
 
 /// A warning if options that affect listeners differ from the last run. Options that were only given on the command
 /// line of `init` are lost at the next start.
-fn other_options(member: &Member, now: &PublicFace) -> Option<String> {
+fn changed_options_warning(member: &Member, now: &PublicFace) -> Option<String> {
     let before = &member.public;
     let ips = |face: &PublicFace| face.ips.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
     let options = [
@@ -125,18 +125,18 @@ fn other_options(member: &Member, now: &PublicFace) -> Option<String> {
     let differing = || options.iter().filter(|(_, before, now)| before != now && !before.is_empty() && !now.is_empty());
     let all: Vec<_> = differing().map(|(name, before, now)| format!("--{name} {before}, and now {now}")).collect();
     let variable = |name: &str| name.replace('-', "_").to_uppercase();
-    let lasting = differing().map(|(name, before, _)| format!("AUTORADIO_{}={before}", variable(name)));
+    let assignments = differing().map(|(name, before, _)| format!("AUTORADIO_{}={before}", variable(name)));
     (!member.client_urls.is_empty() && !all.is_empty()).then(|| {
         format!(
             "options changed since the last run, which had {}. To keep the previous values, add to /etc/default/autoradio: {}",
             all.join("; "),
-            lasting.collect::<Vec<_>>().join(" ")
+            assignments.collect::<Vec<_>>().join(" ")
         )
     })
 }
 
 /// The update that makes `member` match this node's configuration, if one is needed.
-fn difference(member: &Member, own: &Entry, peer_urls: &[String]) -> Option<MemberUpdate> {
+fn difference(member: &Member, own: &MemberEntry, peer_urls: &[String]) -> Option<MemberUpdate> {
     let mut public = own.public.clone();
     // A node that finds no address started before its network was up, so it keeps its previous addresses.
     if public.ips.is_empty() {
@@ -169,7 +169,7 @@ fn has_moved(member: &Member, peer_urls: &[String]) -> bool {
 mod tests {
     use super::*;
 
-    fn known() -> (Member, Entry) {
+    fn known() -> (Member, MemberEntry) {
         let public = PublicFace {
             ips: vec!["203.0.113.7".parse().unwrap()],
             max_clients: 5_000,
@@ -178,13 +178,13 @@ mod tests {
         };
         let urls = |port| vec![format!("https://192.0.2.1:{port}")];
         let member = Member { peer_urls: urls(2380), client_urls: urls(2379), public, ..Member::default() };
-        let own = Entry { peer_urls: urls(2380), client_urls: urls(2379), ..Entry::default() };
+        let own = MemberEntry { peer_urls: urls(2380), client_urls: urls(2379), ..MemberEntry::default() };
         (member, own)
     }
 
     /// Otherwise the node would be missing from DNS responses after a reboot, until its next restart.
     #[test]
-    fn a_node_that_was_started_before_its_network_keeps_its_place() {
+    fn node_started_before_its_network_keeps_its_addresses() {
         let (member, mut own) = known();
         own.peer_urls = vec!["https://127.0.0.1:2380".into()];
         let update = difference(&member, &own, &own.peer_urls).unwrap();
@@ -197,19 +197,17 @@ mod tests {
     /// After `init --public-ip`, a reboot and `run`, listeners are sent to a private address. The operator needs a
     /// warning.
     #[test]
-    fn options_that_were_typed_once_are_missed_when_they_are_gone() {
+    fn changed_options_produce_a_warning() {
         let (member, _) = known();
         let mut now = PublicFace { ips: Vec::new(), ..member.public.clone() };
-        assert_eq!(other_options(&member, &now), None, "a missing address is not a change");
+        assert_eq!(changed_options_warning(&member, &now), None, "a missing address is not a change");
         (now.ips, now.max_clients) = (vec!["10.0.0.7".parse().unwrap()], 1_000);
-        let said = other_options(&member, &now).unwrap();
+        let warning = changed_options_warning(&member, &now).unwrap();
         assert!(
-            said.contains("--public-ip 203.0.113.7, and now 10.0.0.7; --max-clients 5000, and now 1000."),
-            "{said}"
+            warning.contains("--public-ip 203.0.113.7, and now 10.0.0.7; --max-clients 5000, and now 1000."),
+            "{warning}"
         );
         let new = Member { client_urls: Vec::new(), ..member };
-        assert_eq!(other_options(&new, &now), None, "the node has not run before");
+        assert_eq!(changed_options_warning(&new, &now), None, "the node has not run before");
     }
 }
-
-//~ APPLIED_LIMIT>APPLY_TIMEOUT Entry>MemberEntry told>options_checked level_is_news>level_changed is_elsewhere>addresses_differ elsewhere>address_changed place>without_scheme other_options>changed_options_warning lasting>assignments said>warning a_node_that_was_started_before_its_network_keeps_its_place>node_started_before_its_network_keeps_its_addresses options_that_were_typed_once_are_missed_when_they_are_gone>changed_options_produce_a_warning

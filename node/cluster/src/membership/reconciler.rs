@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::{Command, NodeId, hex_id};
 use autoradio_placement::{
-    membership::{RaftPicture, Step, next_step},
+    membership::{RaftMembership, Step, next_step},
     reach::better_leader,
 };
 use autoradio_runtime::{aligned, backoff::Backoff};
@@ -16,17 +16,17 @@ use tokio_util::sync::CancellationToken;
 use crate::{peer::Loads, raft::RaftHandle, view};
 
 /// Polling is needed because a learner catches up without changing the catalog.
-const TICK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Minimum time between two checks. The Raft status changes with every applied entry, which is too often to check each
 /// time.
-const SETTLE: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(50);
 
 /// Timeout for one membership change.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout for a leadership transfer, which blocks writes. It is ten times the usual duration.
-const HAND_ON_LIMIT: Duration = Duration::from_secs(1);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Makes the voters and learners match the member list while this node is the leader, until `stop`.
 /// If the other nodes cannot reach this node, it transfers leadership and lets them stand for election first.
@@ -38,8 +38,10 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
             catalog.mark_unchanged();
             status.mark_unchanged();
             reports.mark_unchanged();
-            if let Some(better) = better(&raft, &loads) {
-                let Some(done) = stop.run_until_cancelled(raft.hand_over(Some(better), HAND_ON_LIMIT)).await else {
+            if let Some(better) = transfer_target(&raft, &loads) {
+                let Some(done) =
+                    stop.run_until_cancelled(raft.transfer_leadership(Some(better), TRANSFER_TIMEOUT)).await
+                else {
                     return;
                 };
                 match done {
@@ -47,12 +49,12 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
                         tracing::warn!(to = %hex_id(to), "other nodes cannot reach this node; transferred leadership")
                     }
                     // The new leader cannot reach this node to confirm the transfer.
-                    Err(_) if !raft.leads() => {
+                    Err(_) if !raft.is_leader() => {
                         tracing::warn!("other nodes cannot reach this node; stepped down as leader")
                     }
                     Err(error) => {
                         tracing::warn!(to = %hex_id(better), %error, "other nodes cannot reach this node, and the leadership transfer failed");
-                        if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
+                        if stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await.is_none() {
                             return;
                         }
                     }
@@ -61,8 +63,8 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
             if stop.run_until_cancelled(raise_level(&raft)).await.is_none() {
                 return;
             }
-            if let Some(step) = wanted(&raft, &loads) {
-                let Some(done) = stop.run_until_cancelled(carry_out(&raft, &step)).await else { return };
+            if let Some(step) = due_step(&raft, &loads) {
+                let Some(done) = stop.run_until_cancelled(apply_step(&raft, &step)).await else { return };
                 match done {
                     Ok(()) => {
                         tracing::info!(?step, "membership changed");
@@ -72,7 +74,7 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
                     Err(ConsensusError::NotLeader { .. }) => {}
                     Err(error) => {
                         tracing::warn!(?step, %error, "membership change failed; retrying");
-                        if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
+                        if stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await.is_none() {
                             return;
                         }
                     }
@@ -80,12 +82,12 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
             }
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = aligned::sleep(TICK) => continue,
+                () = aligned::sleep(POLL_INTERVAL) => continue,
                 Ok(()) = catalog.changed() => {}
                 Ok(()) = status.changed() => {}
                 Ok(()) = reports.changed() => {}
             }
-            if stop.run_until_cancelled(tokio::time::sleep(SETTLE)).await.is_none() {
+            if stop.run_until_cancelled(tokio::time::sleep(CHECK_INTERVAL_MIN)).await.is_none() {
                 return;
             }
         }
@@ -94,16 +96,16 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
 
 /// The node to transfer leadership to, if this node is the leader and is unreachable. An unreachable node also delays
 /// its candidacy in the next election.
-fn better(raft: &RaftHandle, loads: &Loads) -> Option<NodeId> {
-    let better = better_leader(&view::picture(raft, loads), &raft.status().matched);
+fn transfer_target(raft: &RaftHandle, loads: &Loads) -> Option<NodeId> {
+    let better = better_leader(&view::build_view(raft, loads), &raft.status().matched);
     raft.consensus().set_reluctant(better.is_some());
-    better.filter(|_| raft.leads())
+    better.filter(|_| raft.is_leader())
 }
 
 /// Raises the cluster's feature level once every member supports the next one.
 async fn raise_level(raft: &RaftHandle) {
-    let known = raft.consensus().level_known();
-    let Some(to) = raft.read(|machine| machine.next_level(known)).filter(|_| raft.leads()) else { return };
+    let known = raft.consensus().supported_level();
+    let Some(to) = raft.read(|machine| machine.next_level(known)).filter(|_| raft.is_leader()) else { return };
     match raft.propose(Command::Raise { to }).await {
         Ok(_) => tracing::info!(level = %to, "raised the cluster's feature level; every member supports it"),
         // The next poll retries within half a second.
@@ -112,9 +114,9 @@ async fn raise_level(raft: &RaftHandle) {
 }
 
 /// The next membership change, if this node is the leader and one is due.
-fn wanted(raft: &RaftHandle, loads: &Loads) -> Option<Step> {
+fn due_step(raft: &RaftHandle, loads: &Loads) -> Option<Step> {
     // Before `Init` the member list is empty, which must not cause the voters to be removed.
-    if !raft.leads() || raft.read(|machine| machine.cluster_id()).is_none() {
+    if !raft.is_leader() || raft.read(|machine| machine.cluster_id()).is_none() {
         return None;
     }
     let status = raft.status();
@@ -124,17 +126,22 @@ fn wanted(raft: &RaftHandle, loads: &Loads) -> Option<Step> {
         return None;
     }
     // A node that sends reports but accepts no connections receives no entries, so it counts as unreachable.
-    let unreached = raft.peers().doors().unreached();
-    let age_ms =
-        |node, heard_ms: u64| unreached.get(&node).map_or(heard_ms, |unreached| unreached.for_ms.max(heard_ms));
-    let heard: BTreeMap<NodeId, u64> =
-        loads.heard().into_iter().map(|(node, heard)| (node, age_ms(node, heard.net_age_ms(status.node_id)))).collect();
-    let picture = RaftPicture { autopilot: raft.settings().autopilot, listened_ms: raft.now_ms(), ..picture(status) };
+    let unreached = raft.peers().reachability().unreached();
+    let age_ms = |node, last_seen_ms: u64| {
+        unreached.get(&node).map_or(last_seen_ms, |unreached| unreached.for_ms.max(last_seen_ms))
+    };
+    let heard: BTreeMap<NodeId, u64> = loads
+        .reports()
+        .into_iter()
+        .map(|(node, heard)| (node, age_ms(node, heard.net_age_ms(status.node_id))))
+        .collect();
+    let picture =
+        RaftMembership { autopilot: raft.settings().autopilot, observed_for_ms: raft.now_ms(), ..picture(status) };
     next_step(&raft.catalog().members, &picture, &heard)
 }
 
-fn picture(status: RaftStatus) -> RaftPicture {
-    RaftPicture {
+fn picture(status: RaftStatus) -> RaftMembership {
+    RaftMembership {
         me: status.node_id,
         unfinished: status.unfinished_voters(),
         voters: status.voters,
@@ -142,17 +149,17 @@ fn picture(status: RaftStatus) -> RaftPicture {
         matched: status.matched,
         last_log_index: status.last_log_index,
         addresses: status.addresses,
-        ..RaftPicture::default()
+        ..RaftMembership::default()
     }
 }
 
-async fn carry_out(raft: &RaftHandle, step: &Step) -> Result<(), ConsensusError> {
+async fn apply_step(raft: &RaftHandle, step: &Step) -> Result<(), ConsensusError> {
     let (consensus, limit) = (raft.consensus(), raft.peers().consensus_timeout(STEP_TIMEOUT));
     match step.clone() {
         Step::SetLearner { id, addr } => consensus.set_learner(id, addr, limit).await,
         Step::SetVoters(voters) if !voters.contains(&raft.node_id()) => {
             // Leave this step to a successor, so that the cluster does not have to wait for an election timeout.
-            match consensus.hand_over(None, STEP_TIMEOUT).await {
+            match consensus.transfer_leadership(None, STEP_TIMEOUT).await {
                 Ok(_) => Ok(()),
                 Err(error) => {
                     tracing::warn!(%error, "cannot transfer leadership before leaving the voters");
@@ -164,5 +171,3 @@ async fn carry_out(raft: &RaftHandle, step: &Step) -> Result<(), ConsensusError>
         Step::RemoveLearners(nodes) => consensus.remove_learners(nodes, limit).await,
     }
 }
-
-//~ TICK>POLL_INTERVAL SETTLE>CHECK_INTERVAL_MIN HAND_ON_LIMIT>TRANSFER_TIMEOUT better#4>transfer_target wanted>due_step carry_out>apply_step heard_ms>last_seen_ms

@@ -10,7 +10,7 @@ const REMOVED: &str = "the member has been permanently removed from the cluster"
 
 /// Rejects a removed member once it has also left the Raft membership.
 pub(crate) fn refuse(raft: &RaftHandle, node: NodeId) -> Result<(), Status> {
-    if raft.is_gone(node) { Err(status(node, raft.cluster_id())) } else { Ok(()) }
+    if raft.is_removed(node) { Err(status(node, raft.cluster_id())) } else { Ok(()) }
 }
 
 fn status(node: NodeId, cluster: ClusterId) -> Status {
@@ -18,7 +18,7 @@ fn status(node: NodeId, cluster: ClusterId) -> Status {
 }
 
 /// Whether `status` means that this node has been removed from the cluster.
-pub(crate) fn is_told(status: &Status) -> bool {
+pub(crate) fn is_removal(status: &Status) -> bool {
     status.code() == Code::FailedPrecondition && status.message().starts_with(REMOVED)
 }
 
@@ -27,11 +27,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_told_from_other_refusals() {
-        assert!(is_told(&status(1, 2)));
-        assert!(!is_told(&Status::failed_precondition("etcdserver: cluster ID mismatch")));
-        assert!(!is_told(&Status::unavailable(REMOVED)));
+    fn removal_is_distinguished_from_other_errors() {
+        assert!(is_removal(&status(1, 2)));
+        assert!(!is_removal(&Status::failed_precondition("etcdserver: cluster ID mismatch")));
+        assert!(!is_removal(&Status::unavailable(REMOVED)));
     }
 }
-
-//~ is_told>is_removal it_is_told_from_other_refusals>removal_is_distinguished_from_other_errors

@@ -11,10 +11,10 @@ use std::{
 };
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{Load, reach::Unreached};
+use autoradio_placement::{Load, reach::ConnectFailure};
 use autoradio_proto::peer::{LoadReport, ReportReply};
-use autoradio_runtime::{backoff::Backoff, supervisor::Lasting};
-use autoradio_watched::{News, Watched};
+use autoradio_runtime::{backoff::Backoff, supervisor::Supervisor};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio_stream::{StreamExt, wrappers::WatchStream};
@@ -27,10 +27,10 @@ use crate::{
     trust::{TrustError, random},
 };
 
-const EVERY: Duration = Duration::from_secs(1);
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The shortest time between two reports. A change of claims is reported at once, but many changes share one report.
-const SPACING: Duration = Duration::from_millis(100);
+const REPORT_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 /// Minimum and maximum backoff before reconnecting to a member.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
@@ -46,21 +46,22 @@ pub async fn refresh_own_load(
     leaving: CancellationToken,
     stop: CancellationToken,
 ) {
-    let mut tick = tokio::time::interval(EVERY);
+    let mut tick = tokio::time::interval(REPORT_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let (mut said_good_bye, mut claims, mut gathered) = (false, raft.claims().watch_own(), tokio::time::Instant::now());
+    let (mut reported_leaving, mut claims, mut gathered) =
+        (false, raft.claims().watch_own(), tokio::time::Instant::now());
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
-            () = leaving.cancelled(), if !said_good_bye => said_good_bye = true,
+            () = leaving.cancelled(), if !reported_leaving => reported_leaving = true,
             _ = tick.tick() => {}
-            Ok(()) = claims.changed() => tokio::time::sleep_until(gathered + SPACING).await,
+            Ok(()) = claims.changed() => tokio::time::sleep_until(gathered + REPORT_INTERVAL_MIN).await,
         }
         claims.mark_unchanged();
         gathered = tokio::time::Instant::now();
         let load = Arc::new(gather());
         loads.put(raft.node_id(), load.clone());
-        let next = sender.value().then(load);
+        let next = sender.value().followed_by(load);
         sender.send_replace(Arc::new(next));
     }
 }
@@ -72,8 +73,8 @@ pub fn report_to_all(
     raft: RaftHandle,
     loads: Loads,
     own: watch::Receiver<Arc<OwnLoad>>,
-    process: Process,
-    lasting: Lasting,
+    process: ProcessInstance,
+    supervisor: Supervisor,
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
@@ -99,8 +100,9 @@ pub fn report_to_all(
                     let end = stop.child_token();
                     let (me, peers, loads) = (raft.node_id(), peers.clone(), loads.clone());
                     let from = Reporter { peers, loads, me, own: own.clone(), process: process.clone() };
-                    let reports = lasting.until(end.clone());
-                    reports.keep("reports to a member", from, move |from, stop| Box::pin(from.report_to(node, stop)));
+                    let reports = supervisor.until(end.clone());
+                    reports
+                        .supervise("reports to a member", from, move |from, stop| Box::pin(from.report_to(node, stop)));
                     (at, end)
                 });
             }
@@ -114,23 +116,23 @@ pub fn report_to_all(
 
 /// Distinguishes this process from any other process that uses the same node id.
 #[derive(Clone, Debug)]
-pub struct Process {
+pub struct ProcessInstance {
     instance: u64,
-    has_twin: CancellationToken,
+    duplicate_found: CancellationToken,
 }
 
-impl Process {
+impl ProcessInstance {
     /// Picks a random instance number.
     ///
     /// # Errors
     /// Fails if the system's random number generator fails.
     pub fn new() -> Result<Self, TrustError> {
-        Ok(Self { instance: u64::from_be_bytes(random()?), has_twin: CancellationToken::new() })
+        Ok(Self { instance: u64::from_be_bytes(random()?), duplicate_found: CancellationToken::new() })
     }
 
     /// Waits until a member reports that another process is running with this node's id.
-    pub async fn has_twin(&self) {
-        self.has_twin.cancelled().await;
+    pub async fn wait_for_duplicate(&self) {
+        self.duplicate_found.cancelled().await;
     }
 }
 
@@ -139,7 +141,7 @@ struct Reporter {
     loads: Loads,
     me: NodeId,
     own: watch::Receiver<Arc<OwnLoad>>,
-    process: Process,
+    process: ProcessInstance,
 }
 
 impl Reporter {
@@ -153,7 +155,7 @@ impl Reporter {
                 Some(Ok(())) => {
                     tracing::debug!(node = %format_args!("{node:x}"), "load report stream closed by the peer")
                 }
-                Some(Err(status)) if removed_member::is_told(&status) => self.peers.tell_removed(),
+                Some(Err(status)) if removed_member::is_removal(&status) => self.peers.mark_removed(),
                 Some(Err(status)) => {
                     tracing::debug!(node = %format_args!("{node:x}"), %status, "load report stream failed")
                 }
@@ -161,7 +163,7 @@ impl Reporter {
             if began.elapsed() > RETRY.1 {
                 backoff.reset();
             }
-            if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
+            if stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await.is_none() {
                 return;
             }
         }
@@ -172,28 +174,29 @@ impl Reporter {
         let mut client = client.map_err(|error| tonic::Status::internal(error.to_string()))?;
         // The echo is per stream, because counts from a peer that has since restarted are meaningless.
         let echo = Arc::new(AtomicU64::new(0));
-        let meter = self.peers.doors().meters.of(node);
+        let meter = self.peers.reachability().meters.of(node);
         meter.reports_restarted();
         let reports = {
-            let (doors, echo, instance) = (self.peers.doors().clone(), echo.clone(), self.process.instance);
+            let (reachability, echo, instance) =
+                (self.peers.reachability().clone(), echo.clone(), self.process.instance);
             let (node_id, meter, mut last) = (self.me, meter.clone(), None);
             WatchStream::new(self.own.clone()).map(move |own| {
-                doors.called(node);
-                let (load, after) = own.after(last.replace(own.sequence()));
+                reachability.record_request(node);
+                let (load, after) = own.payload_after(last.replace(own.sequence()));
                 meter.report_sent(load.len());
                 LoadReport { node_id, load, instance, echo: echo.load(Ordering::Relaxed), after }
             })
         };
         // Count the attempt here too, because no report is sent if connecting fails.
-        self.peers.doors().called(node);
+        self.peers.reachability().record_request(node);
         let mut replies = client.report(reports).await?.into_inner();
         while let Some(reply) = replies.message().await? {
             meter.response_received();
-            self.peers.doors().answered(node);
-            self.loads.answered(node, &unreached(&reply));
+            self.peers.reachability().record_response(node);
+            self.loads.record_response(node, &unreached(&reply));
             echo.store(reply.seen, Ordering::Relaxed);
             if reply.has_twin {
-                self.process.has_twin.cancel();
+                self.process.duplicate_found.cancel();
             }
         }
         Ok(())
@@ -202,12 +205,10 @@ impl Reporter {
 
 /// The nodes that the responder cannot reach. An unreadable list comes from a later version, and is ignored to keep the
 /// stream open.
-fn unreached(reply: &ReportReply) -> BTreeMap<NodeId, Unreached> {
+fn unreached(reply: &ReportReply) -> BTreeMap<NodeId, ConnectFailure> {
     if reply.unreached.is_empty() {
         BTreeMap::new()
     } else {
         serde_json::from_slice(&reply.unreached).unwrap_or_default()
     }
 }
-
-//~ EVERY>REPORT_INTERVAL SPACING>REPORT_INTERVAL_MIN Process>ProcessInstance has_twin#0>duplicate_found has_twin#2>wait_for_duplicate lasting>supervisor said_good_bye>reported_leaving doors#1>reachability

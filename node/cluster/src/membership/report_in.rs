@@ -18,7 +18,7 @@ use super::removed_member;
 use crate::{peer::Loads, raft::RaftHandle};
 
 /// Stream of responses to incoming load reports. It ends when the reports end or this node stops.
-pub(crate) struct Reports {
+pub(crate) struct ReportReceiver {
     from: NodeId,
     reports: Streaming<LoadReport>,
     raft: RaftHandle,
@@ -28,7 +28,7 @@ pub(crate) struct Reports {
     stop: Pin<Box<WaitForCancellationFutureOwned>>,
 }
 
-impl Reports {
+impl ReportReceiver {
     pub(crate) fn new(
         from: NodeId,
         reports: Streaming<LoadReport>,
@@ -39,7 +39,7 @@ impl Reports {
         Self { from, reports, raft, loads, last: None, stop: Box::pin(stop.cancelled_owned()) }
     }
 
-    fn take_in(&mut self, report: &LoadReport) -> Result<ReportReply, Status> {
+    fn handle(&mut self, report: &LoadReport) -> Result<ReportReply, Status> {
         let from = self.from;
         removed_member::refuse(&self.raft, from)?;
         if report.node_id != from {
@@ -48,7 +48,7 @@ impl Reports {
         let load = Arc::new(read(report, self.last.as_deref())?);
         self.last = Some(load.clone());
         self.loads.put(from, load);
-        let (seen, has_twin) = self.loads.twins().note(from, report.instance, report.echo);
+        let (seen, has_twin) = self.loads.copy_detector().record(from, report.instance, report.echo);
         if has_twin {
             tracing::error!(
                 node = %format_args!("{from:x}"),
@@ -61,7 +61,7 @@ impl Reports {
     /// The nodes that this node cannot reach, as JSON. They may include the sender, because a link can fail in one
     /// direction only.
     fn unreached(&self) -> Bytes {
-        let unreached = self.raft.peers().doors().unreached();
+        let unreached = self.raft.peers().reachability().unreached();
         if unreached.is_empty() {
             return Bytes::new();
         }
@@ -79,7 +79,7 @@ fn read(report: &LoadReport, last: Option<&Load>) -> Result<Load, Status> {
     Ok(change.apply(before))
 }
 
-impl Stream for Reports {
+impl Stream for ReportReceiver {
     type Item = Result<ReportReply, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
@@ -87,7 +87,7 @@ impl Stream for Reports {
             return Poll::Ready(None);
         }
         match Pin::new(&mut self.reports).poll_next(cx) {
-            Poll::Ready(Some(Ok(report))) => Poll::Ready(Some(self.take_in(&report))),
+            Poll::Ready(Some(Ok(report))) => Poll::Ready(Some(self.handle(&report))),
             Poll::Ready(Some(Err(status))) => Poll::Ready(Some(Err(status))),
             Poll::Ready(None) => Poll::Ready(None),
             Poll::Pending => Poll::Pending,
@@ -101,12 +101,12 @@ mod tests {
     use crate::peer::OwnLoad;
 
     #[test]
-    fn a_change_is_read_by_who_has_what_it_changes() {
+    fn delta_needs_the_previous_report() {
         let load = |sequence, listeners| Arc::new(Load { sequence, listeners, ..Load::default() });
         let (first, second) = (load(4, 1), load(5, 2));
-        let sent = OwnLoad::default().then(first.clone()).then(second.clone());
+        let sent = OwnLoad::default().followed_by(first.clone()).followed_by(second.clone());
         let report = |last| {
-            let (load, after) = sent.after(last);
+            let (load, after) = sent.payload_after(last);
             LoadReport { load, after, ..LoadReport::default() }
         };
         assert_eq!(read(&report(Some(4)), Some(&first)).unwrap(), *second);
@@ -118,5 +118,3 @@ mod tests {
         assert!(read(&bad, None).is_err());
     }
 }
-
-//~ Reports>ReportReceiver take_in>handle a_change_is_read_by_who_has_what_it_changes>delta_needs_the_previous_report

@@ -16,21 +16,21 @@ use super::{
     join::{self, JoinService},
 };
 use crate::{
-    caller::Asker,
+    caller::Requester,
     peer::PeerUrl,
     trust::{
-        EXPORTER_BYTES, EXPORTER_LABEL, Issued, JoinClaim, JoinToken, JoinVerifier, KeyProof, check_join, check_key,
-        distrust, explain, key_hash, sign_key,
+        EXPORTER_BYTES, EXPORTER_LABEL, IssuedCertificate, JoinClaim, JoinToken, JoinVerifier, KeyProof, check_join,
+        check_key, explain, key_hash, sign_key, verify_error,
     },
 };
 
 /// The result of a successful join.
 #[derive(Debug)]
-pub struct Joined {
+pub struct JoinOutcome {
     /// The new node's id and the member list.
     pub reply: JoinReply,
     /// The new node's certificate.
-    pub issued: Issued,
+    pub issued: IssuedCertificate,
     /// The cluster's CA certificate.
     pub ca: CertificateDer<'static>,
 }
@@ -46,7 +46,7 @@ pub fn join_by_token<'a>(
     applicant: &'a Applicant,
     token: &'a JoinToken,
     key: &'a KeyPair,
-) -> BoxFuture<'a, Result<Joined, JoinError>> {
+) -> BoxFuture<'a, Result<JoinOutcome, JoinError>> {
     Box::pin(async move {
         let at: PeerUrl = url.parse().map_err(|reason| JoinError::Url { url: url.into(), reason })?;
         let unreachable = |reason: String| JoinError::Unreachable { url: url.into(), reason };
@@ -54,8 +54,8 @@ pub fn join_by_token<'a>(
         let verifier = JoinVerifier::new(token.ca_hash());
         let stream = match at.connect_tls(verifier.client_config()).await {
             Ok(stream) => stream,
-            Err(error) if distrust(&error).is_some() => {
-                return Err(JoinError::Distrusted { url: url.into(), reason: explain(&error) });
+            Err(error) if verify_error(&error).is_some() => {
+                return Err(JoinError::Untrusted { url: url.into(), reason: explain(&error) });
             }
             Err(error) => {
                 let plain = join::probe(url).await == Some(true);
@@ -85,24 +85,24 @@ pub fn join_by_token<'a>(
             key_proof: key_proof.into(),
             token: token.id(),
             token_proof: token.sign(&claim).into(),
-            level: Level::KNOWN.number(),
+            level: Level::LATEST.number(),
         };
-        let channel = at.over(stream).await.map_err(|error| unreachable(error.to_string()))?;
-        let mut reply = join::ask(url.into(), channel, request).await?;
+        let channel = at.channel_over(stream).await.map_err(|error| unreachable(error.to_string()))?;
+        let mut reply = join::send_join(url.into(), channel, request).await?;
         let given = reply.certificate.take().ok_or_else(|| refused("the response contains no certificate".into()))?;
-        let (issued, _) = certificates::read(given);
+        let (issued, _) = certificates::parse_reply(given);
         if reply.cluster_id != name.cluster_id {
             return Err(refused("the server's certificate and its response name different clusters".into()));
         }
-        Ok(Joined { reply, issued, ca })
+        Ok(JoinOutcome { reply, issued, ca })
     })
 }
 
 /// Whether the node at `at` uses TLS. No request is sent.
-pub(crate) async fn speaks_tls(at: &PeerUrl) -> bool {
+pub(crate) async fn uses_tls(at: &PeerUrl) -> bool {
     // No CA has this hash, so the handshake fails as soon as the server presents its certificate.
     let verifier = JoinVerifier::new([0; 16]);
-    at.connect_tls(verifier.client_config()).await.is_err_and(|error| distrust(&error).is_some())
+    at.connect_tls(verifier.client_config()).await.is_err_and(|error| verify_error(&error).is_some())
 }
 
 impl JoinService {
@@ -122,12 +122,12 @@ impl JoinService {
             let text = "this cluster requires a join token; create one on a member: radioctl token create";
             return Err(Status::failed_precondition(text));
         }
-        let _permit = self.gate.enter(from, Instant::now())?;
+        let _permit = self.limits.acquire(from, Instant::now())?;
         self.barrier().await?;
         // Issuing a certificate needs the cluster time, so check for it before the token is consumed.
         certificates::time_s(&self.raft).await?;
         if let Err(status) = self.check_proofs(&request, exporter) {
-            self.gate.failed(from, Instant::now());
+            self.limits.record_failure(from, Instant::now());
             tracing::warn!(%from, name = %request.name.escape_debug(), "rejected a join request: {}", status.message());
             return Err(status);
         }
@@ -140,8 +140,8 @@ impl JoinService {
             now_ms: self.raft.peers().keyring().time().now_ms(),
             add: MemberAdd { name: request.name, peer_urls, learner: false },
         };
-        let asker = Asker::trusted(format!("join token {:016x}", join.token), from.to_string());
-        let node_id = match self.raft.propose_as(&asker, Command::Trust(TrustCommand::Join(join))).await {
+        let requester = Requester::trusted(format!("join token {:016x}", join.token), from.to_string());
+        let node_id = match self.raft.propose_as(&requester, Command::Trust(TrustCommand::Join(join))).await {
             Ok(proposed) => match proposed.response {
                 Answer::Member(member) => member.id,
                 other => return Err(Status::internal(format!("unexpected response to a join: {other:?}"))),
@@ -198,5 +198,3 @@ impl JoinService {
 fn denied(refusal: &TrustRefusal) -> Status {
     Status::permission_denied(refusal.to_string())
 }
-
-//~ Joined>JoinOutcome speaks_tls>uses_tls asker>requester

@@ -6,90 +6,90 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_runtime::connection_limits::Block;
+use autoradio_runtime::connection_limits::NetworkPrefix;
 use ring::{digest::SHA256_OUTPUT_LEN, hmac};
 
 /// How long a verified password stays cached after its last use. Encoders send it with every title update and every
 /// reconnect.
-const RIGHT_FOR: Duration = Duration::from_secs(600);
+const PASSWORD_TTL: Duration = Duration::from_secs(600);
 /// How long the network of a successful login is remembered.
-const PLACE_FOR: Duration = Duration::from_secs(24 * 3_600);
+const NETWORK_TTL: Duration = Duration::from_secs(24 * 3_600);
 /// Maximum number of entries in each map. The least recently used entry is evicted.
-const REMEMBERED_MAX: usize = 4_096;
+const ENTRIES_MAX: usize = 4_096;
 
-type Mark = [u8; SHA256_OUTPUT_LEN];
+type CacheKey = [u8; SHA256_OUTPUT_LEN];
 
 /// Recently verified passwords, and the networks that they came from.
 #[derive(Debug)]
-pub(super) struct Known {
+pub(super) struct PasswordCache {
     key: hmac::Key,
-    right: BTreeMap<Mark, Instant>,
-    places: BTreeMap<Mark, Instant>,
+    passwords: BTreeMap<CacheKey, Instant>,
+    networks: BTreeMap<CacheKey, Instant>,
 }
 
 /// The cache keys of one login: HMACs of (hash, password) and of (hash, network).
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Marks {
-    password: Mark,
-    place: Mark,
+pub(super) struct LoginKeys {
+    password: CacheKey,
+    network: CacheKey,
 }
 
-impl Known {
+impl PasswordCache {
     /// An empty cache that computes its HMACs with `key`.
     pub(super) fn new(key: &[u8]) -> Self {
         let key = hmac::Key::new(hmac::HMAC_SHA256, key);
-        Self { key, right: BTreeMap::new(), places: BTreeMap::new() }
+        Self { key, passwords: BTreeMap::new(), networks: BTreeMap::new() }
     }
 
     /// Computes the cache keys of a login. Both include the hash, so changing the password invalidates them.
-    pub(super) fn marks(&self, hash: &str, password: &str, from: Option<Block>) -> Marks {
+    pub(super) fn keys(&self, hash: &str, password: &str, from: Option<NetworkPrefix>) -> LoginKeys {
         let mark = |what: &[u8], value: &[u8]| {
             let mut context = hmac::Context::with_key(&self.key);
             [hash.as_bytes(), b"\0", what, b"\0", value].iter().for_each(|part| context.update(part));
-            let (mut mark, tag) = (Mark::default(), context.sign());
+            let (mut mark, tag) = (CacheKey::default(), context.sign());
             mark.copy_from_slice(tag.as_ref());
             mark
         };
-        let place = from.map_or_else(String::new, |block| block.to_string());
-        Marks { password: mark(b"password", password.as_bytes()), place: mark(b"place", place.as_bytes()) }
+        let network = from.map_or_else(String::new, |block| block.to_string());
+        LoginKeys { password: mark(b"password", password.as_bytes()), network: mark(b"place", network.as_bytes()) }
     }
 
     /// Whether the password was verified recently. A hit renews the entry.
-    pub(super) fn is_right(&mut self, marks: &Marks, now: Instant) -> bool {
-        let used = self.right.get_mut(&marks.password).filter(|used| now.duration_since(**used) < RIGHT_FOR);
-        let is_right = used.is_some();
+    pub(super) fn is_verified(&mut self, keys: &LoginKeys, now: Instant) -> bool {
+        let used = self.passwords.get_mut(&keys.password).filter(|used| now.duration_since(**used) < PASSWORD_TTL);
+        let is_verified = used.is_some();
         if let Some(used) = used {
             *used = now;
         }
-        is_right
+        is_verified
     }
 
     /// Whether a login for this hash recently succeeded from the same network.
-    pub(super) fn is_known(&self, marks: &Marks, now: Instant) -> bool {
-        self.places.get(&marks.place).is_some_and(|used| now.duration_since(*used) < PLACE_FOR)
+    pub(super) fn is_known_network(&self, keys: &LoginKeys, now: Instant) -> bool {
+        self.networks.get(&keys.network).is_some_and(|used| now.duration_since(*used) < NETWORK_TTL)
     }
 
     /// Records the result of a check. One failure removes the network from the known ones.
-    pub(super) fn found(&mut self, marks: &Marks, right: bool, now: Instant) {
-        if right {
-            remember(&mut self.right, marks.password, RIGHT_FOR, now);
-            remember(&mut self.places, marks.place, PLACE_FOR, now);
+    pub(super) fn record(&mut self, keys: &LoginKeys, is_valid: bool, now: Instant) {
+        if is_valid {
+            remember(&mut self.passwords, keys.password, PASSWORD_TTL, now);
+            remember(&mut self.networks, keys.network, NETWORK_TTL, now);
         } else {
-            self.places.remove(&marks.place);
+            self.networks.remove(&keys.network);
         }
     }
 }
 
-fn remember(marks: &mut BTreeMap<Mark, Instant>, mark: Mark, life: Duration, now: Instant) {
-    if marks.len() >= REMEMBERED_MAX {
-        marks.retain(|_, used| now.duration_since(*used) < life);
+fn remember(keys: &mut BTreeMap<CacheKey, Instant>, mark: CacheKey, ttl: Duration, now: Instant) {
+    if keys.len() >= ENTRIES_MAX {
+        keys.retain(|_, used| now.duration_since(*used) < ttl);
     }
-    if marks.len() >= REMEMBERED_MAX
-        && let Some(first) = marks.iter().min_by_key(|(_, used)| **used).map(|(mark, _)| *mark)
+    if keys.len() >= ENTRIES_MAX
+        && let Some(first) = keys.iter().min_by_key(|(_, used)| **used).map(|(mark, _)| *mark)
     {
-        marks.remove(&first);
+        keys.remove(&first);
     }
-    marks.insert(mark, now);
+    keys.insert(mark, now);
 }
 
 #[cfg(test)]
@@ -97,36 +97,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_right_is_known_for_a_while_and_only_with_the_same_hash() {
-        let (mut known, now) = (Known::new(b"key"), Instant::now());
-        let home = Some(Block::site([192, 0, 2, 1].into()));
-        let marks = known.marks("hash", "secret", home);
-        assert!(!known.is_right(&marks, now) && !known.is_known(&marks, now));
-        known.found(&marks, true, now);
-        assert!(known.is_right(&marks, now) && known.is_known(&marks, now));
-        for other in [known.marks("other", "secret", home), known.marks("hash", "Secret", home)] {
-            assert!(!known.is_right(&other, now));
+    fn verified_password_is_cached_per_hash_until_it_expires() {
+        let (mut cache, now) = (PasswordCache::new(b"key"), Instant::now());
+        let home = Some(NetworkPrefix::site([192, 0, 2, 1].into()));
+        let keys = cache.keys("hash", "secret", home);
+        assert!(!cache.is_verified(&keys, now) && !cache.is_known_network(&keys, now));
+        cache.record(&keys, true, now);
+        assert!(cache.is_verified(&keys, now) && cache.is_known_network(&keys, now));
+        for other in [cache.keys("other", "secret", home), cache.keys("hash", "Secret", home)] {
+            assert!(!cache.is_verified(&other, now));
         }
-        assert!(!known.is_known(&known.marks("hash", "secret", None), now), "a different network");
+        assert!(!cache.is_known_network(&cache.keys("hash", "secret", None), now), "a different network");
         // Each use renews the entry.
-        let later = now + RIGHT_FOR - Duration::from_secs(1);
-        assert!(known.is_right(&marks, later) && known.is_right(&marks, later + Duration::from_secs(2)));
-        assert!(!known.is_right(&marks, later + 2 * RIGHT_FOR));
-        let guess = known.marks("hash", "guess", home);
-        known.found(&guess, false, now);
-        assert!(!known.is_known(&marks, now), "a wrong guess came from this network");
+        let later = now + PASSWORD_TTL - Duration::from_secs(1);
+        assert!(cache.is_verified(&keys, later) && cache.is_verified(&keys, later + Duration::from_secs(2)));
+        assert!(!cache.is_verified(&keys, later + 2 * PASSWORD_TTL));
+        let guess = cache.keys("hash", "guess", home);
+        cache.record(&guess, false, now);
+        assert!(!cache.is_known_network(&keys, now), "a wrong guess came from this network");
     }
 
     #[test]
-    fn a_bounded_number_is_remembered() {
-        let (mut known, now) = (Known::new(b"key"), Instant::now());
-        for number in 0..REMEMBERED_MAX + 10 {
-            let marks = known.marks("hash", &number.to_string(), None);
-            known.found(&marks, true, now + Duration::from_millis(number as u64));
+    fn cache_size_is_bounded() {
+        let (mut cache, now) = (PasswordCache::new(b"key"), Instant::now());
+        for number in 0..ENTRIES_MAX + 10 {
+            let keys = cache.keys("hash", &number.to_string(), None);
+            cache.record(&keys, true, now + Duration::from_millis(number as u64));
         }
-        assert_eq!((known.right.len(), known.places.len()), (REMEMBERED_MAX, 1));
-        assert!(!known.is_right(&known.marks("hash", "0", None), now), "the oldest entry is evicted");
+        assert_eq!((cache.passwords.len(), cache.networks.len()), (ENTRIES_MAX, 1));
+        assert!(!cache.is_verified(&cache.keys("hash", "0", None), now), "the oldest entry is evicted");
     }
 }
-
-//~ RIGHT_FOR>PASSWORD_TTL PLACE_FOR>NETWORK_TTL REMEMBERED_MAX>ENTRIES_MAX Mark>CacheKey Marks>LoginKeys Known>PasswordCache known>cache right#0>passwords right#3>is_valid places>networks place>network marks>keys is_right>is_verified is_known>is_known_network found>record life>ttl what_was_right_is_known_for_a_while_and_only_with_the_same_hash>verified_password_is_cached_per_hash_until_it_expires a_bounded_number_is_remembered>cache_size_is_bounded

@@ -11,15 +11,15 @@ use std::{
 };
 
 use argon2::Block as Memory;
-use autoradio_runtime::connection_limits::Block;
+use autoradio_runtime::connection_limits::NetworkPrefix;
 use tokio::{sync::oneshot, time::timeout};
 
-use super::{cache::Known, phc_format::Form, queue::Line};
+use super::{cache::PasswordCache, phc_format::ParsedHash, queue::CheckQueue};
 
 /// Each check takes 19 MiB and about 20 ms of CPU time. The thread count also limits how fast passwords can be guessed.
 const THREADS: usize = 2;
 /// How long a caller waits for a queued check before it gets [`Busy`].
-const TURN_LIMIT: Duration = Duration::from_secs(10);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Length of the cache's HMAC key.
 const KEY_BYTES: usize = 32;
 
@@ -30,21 +30,21 @@ pub struct Busy;
 
 type Job = Box<dyn FnOnce(&mut Vec<Memory>) + Send>;
 
-static CHECKS: LazyLock<Checks> = LazyLock::new(Checks::new);
+static POOL: LazyLock<HashPool> = LazyLock::new(HashPool::new);
 
-struct Checks {
-    line: Mutex<Waiting>,
+struct HashPool {
+    state: Mutex<PoolState>,
     job: Condvar,
-    known: Mutex<Known>,
+    cache: Mutex<PasswordCache>,
 }
 
 #[derive(Default)]
-struct Waiting {
-    line: Line<Job>,
+struct PoolState {
+    queue: CheckQueue<Job>,
     threads: usize,
 }
 
-impl Checks {
+impl HashPool {
     fn new() -> Self {
         let mut key = [0; KEY_BYTES];
         if let Err(error) = getrandom::fill(&mut key) {
@@ -52,26 +52,26 @@ impl Checks {
             // with those of another process.
             tracing::warn!(%error, "cannot generate a random key for the password cache");
         }
-        Self { line: Mutex::default(), job: Condvar::new(), known: Mutex::new(Known::new(&key)) }
+        Self { state: Mutex::default(), job: Condvar::new(), cache: Mutex::new(PasswordCache::new(&key)) }
     }
 
-    fn line(&self) -> MutexGuard<'_, Waiting> {
-        self.line.lock().expect("the queue lock is not poisoned")
+    fn lock_state(&self) -> MutexGuard<'_, PoolState> {
+        self.state.lock().expect("the queue lock is not poisoned")
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().expect("the cache lock is not poisoned")
+    fn lock_cache(&self) -> MutexGuard<'_, PasswordCache> {
+        self.cache.lock().expect("the cache lock is not poisoned")
     }
 
     /// Queues a job. Returns false if the queue is full.
-    fn submit(&'static self, network: Option<Block>, known: bool, job: Job) -> bool {
-        let mut waiting = self.line();
-        if !waiting.line.push(network, known, job) {
+    fn submit(&'static self, network: Option<NetworkPrefix>, known: bool, job: Job) -> bool {
+        let mut waiting = self.lock_state();
+        if !waiting.queue.push(network, known, job) {
             return false;
         }
         if waiting.threads < THREADS {
             match std::thread::Builder::new().name("passwords".into()).spawn(|| self.work()) {
-                Ok(_works_on) => waiting.threads += 1,
+                Ok(_detached) => waiting.threads += 1,
                 Err(error) => tracing::error!(%error, "cannot start a thread for password checks"),
             }
         }
@@ -84,8 +84,8 @@ impl Checks {
     fn work(&self) {
         let mut memory = Vec::new();
         loop {
-            let waiting = self.job.wait_while(self.line(), |waiting| waiting.line.is_empty());
-            let job = waiting.expect("the queue lock is not poisoned").line.next();
+            let waiting = self.job.wait_while(self.lock_state(), |waiting| waiting.queue.is_empty());
+            let job = waiting.expect("the queue lock is not poisoned").queue.next();
             // Catch panics, because losing a thread would slow down every login.
             if let Some(job) = job
                 && catch_unwind(AssertUnwindSafe(|| job(&mut memory))).is_err()
@@ -97,38 +97,36 @@ impl Checks {
 }
 
 /// Runs `work` on a hashing thread with that thread's buffer. Jobs from a `known` network have priority.
-pub(super) async fn in_turn<T: Send + 'static>(
-    network: Option<Block>,
+pub(super) async fn run_queued<T: Send + 'static>(
+    network: Option<NetworkPrefix>,
     known: bool,
     work: impl FnOnce(&mut Vec<Memory>) -> T + Send + 'static,
 ) -> Result<T, Busy> {
-    let (answer, answered) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     let job = move |memory: &mut Vec<Memory>| {
         // Skip the work if the caller has stopped waiting.
-        if !answer.is_closed() {
-            let _told = answer.send(work(memory));
+        if !sender.is_closed() {
+            let _sent = sender.send(work(memory));
         }
     };
-    if !CHECKS.submit(network, known, Box::new(job)) {
+    if !POOL.submit(network, known, Box::new(job)) {
         return Err(Busy);
     }
-    match timeout(TURN_LIMIT, answered).await {
+    match timeout(QUEUE_TIMEOUT, receiver).await {
         Ok(Ok(done)) => Ok(done),
         _ => Err(Busy),
     }
 }
 
 /// Verifies a password against a slow hash, using the cache if possible.
-pub(super) async fn check(hash: &str, form: Form, password: &str, from: Option<IpAddr>) -> Result<bool, Busy> {
-    let network = from.map(Block::site);
-    let (marks, now) = (CHECKS.known().marks(hash, password, network), Instant::now());
-    if CHECKS.known().is_right(&marks, now) {
+pub(super) async fn check(hash: &str, form: ParsedHash, password: &str, from: Option<IpAddr>) -> Result<bool, Busy> {
+    let network = from.map(NetworkPrefix::site);
+    let (keys, now) = (POOL.lock_cache().keys(hash, password, network), Instant::now());
+    if POOL.lock_cache().is_verified(&keys, now) {
         return Ok(true);
     }
-    let (known, password) = (CHECKS.known().is_known(&marks, now), password.to_owned());
-    let right = in_turn(network, known, move |memory| form.is_of(password.as_bytes(), memory)).await?;
-    CHECKS.known().found(&marks, right, Instant::now());
-    Ok(right)
+    let (known, password) = (POOL.lock_cache().is_known_network(&keys, now), password.to_owned());
+    let is_valid = run_queued(network, known, move |memory| form.verify(password.as_bytes(), memory)).await?;
+    POOL.lock_cache().record(&keys, is_valid, Instant::now());
+    Ok(is_valid)
 }
-
-//~ TURN_LIMIT>QUEUE_TIMEOUT Checks>HashPool CHECKS>POOL Waiting>PoolState line#0>state line#3>lock_state line#1>queue known#0>cache known#2>lock_cache in_turn>run_queued answer>sender answered>receiver _told>_sent _works_on>_detached marks#0>keys right>is_valid

@@ -7,11 +7,11 @@ mod queue;
 
 use std::{collections::BTreeSet, net::IpAddr, sync::LazyLock};
 
-use autoradio_runtime::connection_limits::Seldom;
+use autoradio_runtime::connection_limits::LogThrottle;
 use tonic::Status;
 
 pub use self::checks::Busy;
-use self::phc_format::Form;
+use self::phc_format::ParsedHash;
 
 /// Letters and digits that are hard to confuse when read aloud or copied from a screen.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzACDEFGHJKLMNPQRTUVWXYZ234679";
@@ -20,7 +20,7 @@ const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzACDEFGHJKLMNPQRTUVWXYZ234679";
 const LENGTH: usize = 20;
 
 /// Nearly all generated passwords have at least this many distinct characters, and few chosen ones do.
-const DIFFERENT_MIN: usize = 12;
+const DISTINCT_MIN: usize = 12;
 
 /// The longest password that is hashed, in bytes.
 const PASSWORD_BYTES_MAX: usize = 512;
@@ -30,7 +30,7 @@ fn failed(reason: impl std::fmt::Display) -> Status {
 }
 
 /// Generates a password. Returns it with its hash as a PHC string.
-pub fn make() -> Result<(String, String), Status> {
+pub fn generate() -> Result<(String, String), Status> {
     let password = random(LENGTH).map_err(failed)?;
     let hash = phc_format::quick(&password).map_err(failed)?;
     Ok((password, hash))
@@ -42,7 +42,7 @@ pub async fn hash(password: String) -> Result<String, Status> {
         return Err(Status::invalid_argument(format!("a password has at most {PASSWORD_BYTES_MAX} bytes")));
     }
     // The caller is already authenticated, so the job gets priority.
-    let made = checks::in_turn(None, true, move |memory| phc_format::slow(&password, memory)).await;
+    let made = checks::run_queued(None, true, move |memory| phc_format::slow(&password, memory)).await;
     made.map_err(|busy| Status::resource_exhausted(busy.to_string()))?.map_err(failed)
 }
 
@@ -51,17 +51,17 @@ pub async fn hash(password: String) -> Result<String, Status> {
 /// # Errors
 /// `Busy` if too many checks are queued.
 pub async fn check(hash: &str, password: &str, from: Option<IpAddr>) -> Result<bool, Busy> {
-    static TOLD: LazyLock<Seldom> = LazyLock::new(Seldom::default);
+    static LOG_THROTTLE: LazyLock<LogThrottle> = LazyLock::new(LogThrottle::default);
     if password.len() > PASSWORD_BYTES_MAX {
         return Ok(false);
     }
-    match Form::parse(hash) {
-        Ok(quick @ Form::Quick { .. }) => Ok(quick.is_of(password.as_bytes(), &mut Vec::new())),
+    match ParsedHash::parse(hash) {
+        Ok(quick @ ParsedHash::Quick { .. }) => Ok(quick.verify(password.as_bytes(), &mut Vec::new())),
         Ok(slow) => checks::check(hash, slow, password, from).await,
         // A user without a password.
         Err(_) if hash.is_empty() => Ok(false),
         Err(reason) => {
-            if TOLD.is_due() {
+            if LOG_THROTTLE.is_due() {
                 tracing::warn!("a stored password cannot be used to log in: its hash {reason}");
             }
             Ok(false)
@@ -74,32 +74,32 @@ pub async fn check(hash: &str, password: &str, from: Option<IpAddr>) -> Result<b
 /// # Errors
 /// A message that explains the problem and the accepted values.
 pub(crate) fn check_hash(hash: &str) -> Result<(), String> {
-    Form::parse(hash).map(drop)
+    ParsedHash::parse(hash).map(drop)
 }
 
 /// Whether the hash is cheap enough to verify without queueing.
 pub fn is_quick(hash: &str) -> bool {
-    matches!(Form::parse(hash), Ok(Form::Quick { .. }))
+    matches!(ParsedHash::parse(hash), Ok(ParsedHash::Quick { .. }))
 }
 
 /// Returns a fast hash to replace a slow one, if the password looks generated. The caller must have verified the
 /// password.
-pub fn renewed(hash: &str, password: &str) -> Option<String> {
-    if !is_ours(password) || is_quick(hash) {
+pub fn rehash_if_generated(hash: &str, password: &str) -> Option<String> {
+    if !looks_generated(password) || is_quick(hash) {
         return None;
     }
     phc_format::quick(password).ok()
 }
 
 /// Whether the password has the length, alphabet and variety of a generated one.
-fn is_ours(password: &str) -> bool {
+fn looks_generated(password: &str) -> bool {
     let has = |kind: fn(&u8) -> bool| password.bytes().any(|byte| kind(&byte));
     password.len() == LENGTH
         && password.bytes().all(|byte| ALPHABET.contains(&byte))
         && has(u8::is_ascii_lowercase)
         && has(u8::is_ascii_uppercase)
         && has(u8::is_ascii_digit)
-        && password.bytes().collect::<BTreeSet<_>>().len() >= DIFFERENT_MIN
+        && password.bytes().collect::<BTreeSet<_>>().len() >= DISTINCT_MIN
 }
 
 /// Generates `length` random characters from [`ALPHABET`].
@@ -109,17 +109,15 @@ fn is_ours(password: &str) -> bool {
 pub(crate) fn random(length: usize) -> Result<String, String> {
     let mut password = String::with_capacity(length);
     // Discard bytes above the last whole multiple of the alphabet's size, to avoid modulo bias.
-    let fair = 256 - 256 % ALPHABET.len();
+    let unbiased = 256 - 256 % ALPHABET.len();
     while password.len() < length {
         let mut bytes = [0; LENGTH];
         getrandom::fill(&mut bytes).map_err(|error| error.to_string())?;
-        let fair = bytes.iter().map(|&byte| usize::from(byte)).filter(|&byte| byte < fair);
-        password.extend(fair.map(|byte| char::from(ALPHABET[byte % ALPHABET.len()])).take(length - password.len()));
+        let unbiased = bytes.iter().map(|&byte| usize::from(byte)).filter(|&byte| byte < unbiased);
+        password.extend(unbiased.map(|byte| char::from(ALPHABET[byte % ALPHABET.len()])).take(length - password.len()));
     }
     Ok(password)
 }
 
 #[cfg(test)]
 mod tests;
-
-//~ DIFFERENT_MIN>DISTINCT_MIN make>generate TOLD>LOG_THROTTLE renewed>rehash_if_generated is_ours>looks_generated fair>unbiased

@@ -43,16 +43,16 @@ const TEXT_BYTES_MAX: usize = 512;
 
 /// A parsed hash whose cost is within the limits.
 #[derive(Clone, Debug)]
-pub(super) enum Form {
+pub(super) enum ParsedHash {
     /// PBKDF2, for generated passwords. Verified without queueing.
     Quick { rounds: NonZeroU32, salt: Salt, key: Output },
     /// argon2id, for user-chosen passwords. Slow and memory-hard.
     Slow { argon2: Argon2<'static>, salt: Salt, key: Output },
     /// bcrypt, imported from an etcd snapshot. Slow.
-    Etcds { hash: String },
+    Bcrypt { hash: String },
 }
 
-impl Form {
+impl ParsedHash {
     /// Parses a PHC string or a bcrypt hash.
     ///
     /// # Errors
@@ -60,15 +60,16 @@ impl Form {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         if let Ok(parts) = text.parse::<HashParts>() {
             return if parts.get_cost() <= BCRYPT_COST_MAX {
-                Ok(Self::Etcds { hash: text.to_owned() })
+                Ok(Self::Bcrypt { hash: text.to_owned() })
             } else {
                 Err(format!("costs too much to check: bcrypt's cost may be up to {BCRYPT_COST_MAX}"))
             };
         }
-        let unlike = || "is not a password hash: create one with radioctl ($argon2id$… or $pbkdf2-sha256$…)".to_owned();
+        let invalid =
+            || "is not a password hash: create one with radioctl ($argon2id$… or $pbkdf2-sha256$…)".to_owned();
         let phc = Some(text).filter(|text| text.len() <= TEXT_BYTES_MAX).and_then(|text| PasswordHash::new(text).ok());
-        let phc = phc.ok_or_else(unlike)?;
-        let (salt, key) = (phc.salt.ok_or_else(unlike)?, phc.hash.ok_or_else(unlike)?);
+        let phc = phc.ok_or_else(invalid)?;
+        let (salt, key) = (phc.salt.ok_or_else(invalid)?, phc.hash.ok_or_else(invalid)?);
         match phc.algorithm.as_str() {
             PBKDF2 => {
                 let rounds =
@@ -79,7 +80,7 @@ impl Form {
                 Ok(Self::Quick { rounds, salt, key })
             }
             "argon2id" => {
-                let params = Params::try_from(&phc).map_err(|_| unlike())?;
+                let params = Params::try_from(&phc).map_err(|_| invalid())?;
                 let work = u64::from(params.m_cost()) * u64::from(params.t_cost());
                 if params.m_cost() > MEMORY_KIB_MAX || work > WORK_KIB_MAX {
                     return Err(format!(
@@ -90,15 +91,15 @@ impl Form {
                         COST.2
                     ));
                 }
-                let version = phc.version.map_or(Ok(Version::V0x13), Version::try_from).map_err(|_| unlike())?;
+                let version = phc.version.map_or(Ok(Version::V0x13), Version::try_from).map_err(|_| invalid())?;
                 Ok(Self::Slow { argon2: Argon2::new(Algorithm::Argon2id, version, params), salt, key })
             }
-            _ => Err(unlike()),
+            _ => Err(invalid()),
         }
     }
 
     /// Whether `password` matches this hash. `memory` is argon2's working buffer and grows as needed.
-    pub(super) fn is_of(&self, password: &[u8], memory: &mut Vec<Block>) -> bool {
+    pub(super) fn verify(&self, password: &[u8], memory: &mut Vec<Block>) -> bool {
         match self {
             Self::Quick { rounds, salt, key } => {
                 pbkdf2::verify(pbkdf2::PBKDF2_HMAC_SHA256, *rounds, salt, password, key.as_bytes()).is_ok()
@@ -106,16 +107,16 @@ impl Form {
             Self::Slow { argon2, salt, key } => {
                 let mut found = [0; Output::MAX_LENGTH];
                 let found = &mut found[..key.len()];
-                work(argon2, password, salt, found, memory).is_ok() && bool::from(found.ct_eq(key.as_bytes()))
+                run_argon2(argon2, password, salt, found, memory).is_ok() && bool::from(found.ct_eq(key.as_bytes()))
             }
-            Self::Etcds { hash } => bcrypt::verify(password, hash).unwrap_or(false),
+            Self::Bcrypt { hash } => bcrypt::verify(password, hash).unwrap_or(false),
         }
     }
 }
 
 /// Runs argon2 into `out`. A hash that needs more memory than [`COST`] gets a temporary buffer, so that `memory` stays
 /// small.
-fn work(
+fn run_argon2(
     argon2: &Argon2<'_>,
     password: &[u8],
     salt: &[u8],
@@ -150,7 +151,7 @@ pub(super) fn slow(password: &str, memory: &mut Vec<Block>) -> Result<String, St
     let params = Params::new(COST.0, COST.1, COST.2, None).map_err(text)?;
     let (salt, mut key) = (salt()?, [0; Params::DEFAULT_OUTPUT_LEN]);
     let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
-    work(&argon2, password.as_bytes(), &salt, &mut key, memory).map_err(text)?;
+    run_argon2(&argon2, password.as_bytes(), &salt, &mut key, memory).map_err(text)?;
     let key = Output::new(&key).map_err(|error| error.to_string())?;
     let (m, t, p) = COST;
     Ok(format!("$argon2id$v=19$m={m},t={t},p={p}${}${key}", salt.to_salt_string()))
@@ -160,20 +161,20 @@ pub(super) fn slow(password: &str, memory: &mut Vec<Block>) -> Result<String, St
 mod tests {
     use super::*;
 
-    fn is_of(hash: &str, password: &str) -> bool {
-        Form::parse(hash).expect("the hash is valid").is_of(password.as_bytes(), &mut Vec::new())
+    fn verify(hash: &str, password: &str) -> bool {
+        ParsedHash::parse(hash).expect("the hash is valid").verify(password.as_bytes(), &mut Vec::new())
     }
 
     #[test]
-    fn both_forms_are_of_their_password_and_of_no_other() {
+    fn both_hashes_match_only_their_password() {
         let mut memory = Vec::new();
         let (quick, slow) = (quick("secret").unwrap(), slow("secret", &mut memory).unwrap());
         assert!(quick.starts_with("$pbkdf2-sha256$i=1,l=32$") && slow.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"));
         for hash in [quick, slow] {
-            let form = Form::parse(&hash).unwrap();
+            let parsed = ParsedHash::parse(&hash).unwrap();
             // The buffer still holds the data of the previous check.
-            assert!(form.is_of(b"secret", &mut memory) && !form.is_of(b"Secret", &mut memory), "{hash}");
-            assert!(form.is_of(b"secret", &mut memory));
+            assert!(parsed.verify(b"secret", &mut memory) && !parsed.verify(b"Secret", &mut memory), "{hash}");
+            assert!(parsed.verify(b"secret", &mut memory));
         }
         assert_eq!(memory.len(), 19_456);
     }
@@ -181,8 +182,8 @@ mod tests {
     /// The hashes come from Python's hashlib, Debian's argon2 and etcd.
     #[test]
     fn hashes_of_other_programs_are_read() {
-        for hash in [PYTHONS, DEBIANS[0], DEBIANS[1], ETCDS] {
-            assert!(is_of(hash, "secret") && !is_of(hash, "secre"), "{hash}");
+        for hash in [PYTHON_HASH, DEBIAN_HASHES[0], DEBIAN_HASHES[1], ETCD_HASH] {
+            assert!(verify(hash, "secret") && !verify(hash, "secre"), "{hash}");
         }
     }
 
@@ -191,35 +192,34 @@ mod tests {
         let (salt, key) = ("A".repeat(22), "A".repeat(43));
         let argon2 = |cost: &str| format!("$argon2id$v=19${cost}${salt}${key}");
         for good in ["m=19456,t=2,p=1", "m=65536,t=3,p=4", "m=4096,t=3,p=1", "m=47104,t=1,p=1"] {
-            assert!(Form::parse(&argon2(good)).is_ok(), "{good}");
+            assert!(ParsedHash::parse(&argon2(good)).is_ok(), "{good}");
         }
         for bad in ["m=65537,t=1,p=1", "m=65536,t=4,p=1", "m=8,t=4294967295,p=1", "m=4294967295,t=1,p=1"] {
-            assert!(Form::parse(&argon2(bad)).unwrap_err().contains("costs too much"), "{bad}");
+            assert!(ParsedHash::parse(&argon2(bad)).unwrap_err().contains("costs too much"), "{bad}");
         }
-        assert!(Form::parse(&ETCDS.replace("$10$", "$12$")).unwrap_err().contains("costs too much"));
+        assert!(ParsedHash::parse(&ETCD_HASH.replace("$10$", "$12$")).unwrap_err().contains("costs too much"));
         let rounds = |i: &str| format!("$pbkdf2-sha256$i={i},l=32${salt}${key}");
-        assert!(Form::parse(&rounds("500")).is_ok());
+        assert!(ParsedHash::parse(&rounds("500")).is_ok());
         for bad in ["0", "501", "4294967295", "99999999999"] {
-            assert!(Form::parse(&rounds(bad)).is_err(), "{bad}");
+            assert!(ParsedHash::parse(&rounds(bad)).is_err(), "{bad}");
         }
     }
 
     #[test]
-    fn what_is_no_hash_is_refused() {
-        let (long, other) = (DEBIANS[0].repeat(9), DEBIANS[0].replace("argon2id", "argon2d"));
+    fn malformed_hash_is_rejected() {
+        let (long, other) = (DEBIAN_HASHES[0].repeat(9), DEBIAN_HASHES[0].replace("argon2id", "argon2d"));
         for bad in
             ["", "secret", "$argon2id$x", "$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHRzYWx0", "$2b$12$abc", &other, &long]
         {
-            assert!(Form::parse(bad).is_err(), "{bad}");
+            assert!(ParsedHash::parse(bad).is_err(), "{bad}");
         }
     }
 
-    const PYTHONS: &str = "$pbkdf2-sha256$i=1,l=32$AAECAwQFBgcICQoLDA0ODw$dymYOiMt7BVBQyyWWh7lOXtoXNgPCmDY6yd/AntUUx4";
-    const ETCDS: &str = "$2a$10$S4qcH5d5hCzO1VhfqclxqOGzfV9HTe1KPQ5qqTUkA.o6K5e5AjzoK";
-    const DEBIANS: [&str; 2] = [
+    const PYTHON_HASH: &str =
+        "$pbkdf2-sha256$i=1,l=32$AAECAwQFBgcICQoLDA0ODw$dymYOiMt7BVBQyyWWh7lOXtoXNgPCmDY6yd/AntUUx4";
+    const ETCD_HASH: &str = "$2a$10$S4qcH5d5hCzO1VhfqclxqOGzfV9HTe1KPQ5qqTUkA.o6K5e5AjzoK";
+    const DEBIAN_HASHES: [&str; 2] = [
         "$argon2id$v=19$m=4096,t=3,p=2$c2FsdHNhbHRzYWx0$U6N4zi1ZdRFb4wC3QrUB+0ZfncoeTXGKW9dp1Z7lhLg",
         "$argon2id$v=16$m=4096,t=3,p=2$c2FsdHNhbHRzYWx0$GGCf1z85jK25LIkgqeMXxw",
     ];
 }
-
-//~ Form>ParsedHash form>parsed Etcds>Bcrypt is_of>verify unlike>invalid work#3>run_argon2 PYTHONS>PYTHON_HASH ETCDS>ETCD_HASH DEBIANS>DEBIAN_HASHES both_forms_are_of_their_password_and_of_no_other>both_hashes_match_only_their_password what_is_no_hash_is_refused>malformed_hash_is_rejected

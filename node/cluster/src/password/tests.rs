@@ -1,8 +1,8 @@
 use super::*;
 
 #[tokio::test]
-async fn the_hash_is_of_the_password_and_of_no_other() {
-    let (password, quick) = make().unwrap();
+async fn hash_matches_only_its_password() {
+    let (password, quick) = generate().unwrap();
     assert_eq!(password.len(), LENGTH);
     assert!(password.bytes().all(|byte| ALPHABET.contains(&byte)), "{password}");
     let slow = hash(password.clone()).await.unwrap();
@@ -13,24 +13,25 @@ async fn the_hash_is_of_the_password_and_of_no_other() {
     }
     assert_eq!(check("", "", None).await, Ok(false), "an empty hash matches no password");
     assert!(super::hash("x".repeat(513)).await.is_err());
-    assert_ne!(make().unwrap().0, password);
+    assert_ne!(generate().unwrap().0, password);
 }
 
 #[tokio::test]
-async fn only_those_that_we_made_get_a_hash_that_is_checked_at_once() {
-    let ours = std::iter::repeat_with(|| make().unwrap().0).find(|password| is_ours(password)).unwrap();
-    let slow = hash(ours.clone()).await.unwrap();
-    let renewed = renewed(&slow, &ours).expect("the password looks generated");
-    assert!(is_quick(&renewed) && check(&renewed, &ours, None).await == Ok(true));
-    assert_eq!(super::renewed(&renewed, &ours), None, "the hash is already fast");
+async fn only_generated_passwords_get_a_fast_hash() {
+    let generated =
+        std::iter::repeat_with(|| generate().unwrap().0).find(|password| looks_generated(password)).unwrap();
+    let slow = hash(generated.clone()).await.unwrap();
+    let renewed = rehash_if_generated(&slow, &generated).expect("the password looks generated");
+    assert!(is_quick(&renewed) && check(&renewed, &generated, None).await == Ok(true));
+    assert_eq!(super::rehash_if_generated(&renewed, &generated), None, "the hash is already fast");
     for chosen in ["hunter2", "thisismypasswurdyeah", "AdamAdamAdam22AdamAd", &"aB2".repeat(7)[..20]] {
-        assert_eq!(super::renewed(&slow, chosen), None, "{chosen}");
+        assert_eq!(super::rehash_if_generated(&slow, chosen), None, "{chosen}");
     }
 }
 
 /// A user with rights to one mount must not be able to block all logins by storing a very expensive hash.
 #[tokio::test]
-async fn a_hash_that_would_take_for_ever_is_not_checked() {
+async fn too_expensive_hash_is_not_checked() {
     let endless =
         "$argon2id$v=19$m=65536,t=4294967295,p=1$c2FsdHNhbHRzYWx0$U6N4zi1ZdRFb4wC3QrUB+0ZfncoeTXGKW9dp1Z7lhLg";
     let hash = hash("secret".into()).await.unwrap();
@@ -62,12 +63,10 @@ async fn wrong_passwords_leave_no_more_than_two_buffers() {
 }
 
 #[test]
-fn the_alphabet_has_no_twins() {
+fn alphabet_has_no_duplicates_or_lookalikes() {
     let mut seen = ALPHABET.to_vec();
     seen.sort_unstable();
     seen.dedup();
     assert_eq!(seen.len(), ALPHABET.len());
     assert!(!b"0OolI1S5B8".iter().any(|twin| *twin != b'o' && ALPHABET.contains(twin)));
 }
-
-//~ ours>generated the_hash_is_of_the_password_and_of_no_other>hash_matches_only_its_password only_those_that_we_made_get_a_hash_that_is_checked_at_once>only_generated_passwords_get_a_fast_hash a_hash_that_would_take_for_ever_is_not_checked>too_expensive_hash_is_not_checked the_alphabet_has_no_twins>alphabet_has_no_duplicates_or_lookalikes

@@ -29,7 +29,7 @@ use crate::peer::wire;
 const QUEUE_MAX: usize = 256;
 
 /// Timeout for opening the stream on a LAN.
-pub(super) const OPEN_LIMIT: Duration = Duration::from_secs(2);
+pub(super) const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Minimum and maximum backoff before the stream is reopened.
 const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
@@ -37,33 +37,33 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_
 const UNPOISONED: &str = "the lock is not poisoned";
 
 /// Holds the call stream to one node and opens it on demand. Dropping the slot closes the stream.
-pub(crate) struct Slot(Arc<Mutex<State>>);
+pub(crate) struct CallStreamSlot(Arc<Mutex<State>>);
 
 enum State {
     Closed { until: Instant, backoff: Backoff },
     Opening(Backoff),
-    Open(Line),
+    Open(CallStream),
 }
 
-fn fresh() -> Backoff {
+fn new_backoff() -> Backoff {
     Backoff::new(RETRY.0, RETRY.1)
 }
 
-impl Default for Slot {
+impl Default for CallStreamSlot {
     fn default() -> Self {
-        Self(Arc::new(Mutex::new(State::Closed { until: Instant::now(), backoff: fresh() })))
+        Self(Arc::new(Mutex::new(State::Closed { until: Instant::now(), backoff: new_backoff() })))
     }
 }
 
-impl Slot {
+impl CallStreamSlot {
     /// Returns the stream if it is open. Otherwise starts opening it for later calls, with the client and timeout from
     /// `opener`.
-    pub(crate) fn line(&self, opener: impl FnOnce() -> (Client, Duration)) -> Option<Line> {
+    pub(crate) fn stream(&self, opener: impl FnOnce() -> (Client, Duration)) -> Option<CallStream> {
         let mut state = self.0.lock().expect(UNPOISONED);
         match &mut *state {
-            State::Open(line) => return Some(line.clone()),
+            State::Open(stream) => return Some(stream.clone()),
             State::Closed { until, backoff } if *until <= Instant::now() => {
-                *state = State::Opening(std::mem::replace(backoff, fresh()));
+                *state = State::Opening(std::mem::replace(backoff, new_backoff()));
                 // The task ends with the RPC, which ends when the slot is dropped or the connection closes.
                 tokio::spawn(run(opener(), Arc::downgrade(&self.0)));
             }
@@ -73,67 +73,67 @@ impl Slot {
     }
 }
 
-fn open(slot: &Mutex<State>, line: Line) {
-    *slot.lock().expect(UNPOISONED) = State::Open(line);
+fn open(slot: &Mutex<State>, stream: CallStream) {
+    *slot.lock().expect(UNPOISONED) = State::Open(stream);
 }
 
 /// Marks the stream as closed. The delay before reopening grows with each failed attempt.
 fn close(slot: &Mutex<State>) {
     let mut state = slot.lock().expect(UNPOISONED);
-    let mut backoff = match std::mem::replace(&mut *state, State::Opening(fresh())) {
+    let mut backoff = match std::mem::replace(&mut *state, State::Opening(new_backoff())) {
         State::Opening(backoff) | State::Closed { backoff, .. } => backoff,
-        State::Open(_) => fresh(),
+        State::Open(_) => new_backoff(),
     };
-    *state = State::Closed { until: Instant::now() + backoff.step(), backoff };
+    *state = State::Closed { until: Instant::now() + backoff.next_delay(), backoff };
 }
 
 /// Closes the stream when its task ends, even by a panic. Otherwise the slot could stay in `Opening` for ever.
-struct Running {
+struct CloseGuard {
     slot: std::sync::Weak<Mutex<State>>,
-    asked: Arc<Asked>,
+    in_flight: Arc<InFlightCalls>,
 }
 
-impl Drop for Running {
+impl Drop for CloseGuard {
     fn drop(&mut self) {
         if let Some(slot) = self.slot.upgrade() {
             close(&slot);
         }
-        self.asked.hang_up();
+        self.in_flight.fail_all();
     }
 }
 
 /// Opens the stream and dispatches responses until it ends.
 async fn run((mut client, limit): (Client, Duration), slot: std::sync::Weak<Mutex<State>>) {
-    let asked = Arc::<Asked>::default();
-    let _running = Running { slot: slot.clone(), asked: asked.clone() };
+    let in_flight = Arc::<InFlightCalls>::default();
+    let _guard = CloseGuard { slot: slot.clone(), in_flight: in_flight.clone() };
     let (queue, calls) = mpsc::channel(QUEUE_MAX);
     let opened = timeout(limit, client.calls(ReceiverStream::new(calls))).await;
     if let Ok(Ok(opened)) = opened {
         let mut answers = opened.into_inner();
         // The slot owns the queue's sender, so dropping the slot ends the RPC.
         match slot.upgrade() {
-            Some(slot) => open(&slot, Line { queue, asked: asked.clone() }),
+            Some(slot) => open(&slot, CallStream { queue, in_flight: in_flight.clone() }),
             None => return,
         }
         while let Ok(Some(answer)) = answers.message().await {
-            asked.answer(answer);
+            in_flight.deliver(answer);
         }
     }
 }
 
 /// An open call stream. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Line {
+pub(crate) struct CallStream {
     queue: mpsc::Sender<Call>,
-    asked: Arc<Asked>,
+    in_flight: Arc<InFlightCalls>,
 }
 
-impl Line {
+impl CallStream {
     /// Queues a request. Returns it as the error if the stream is full or closed.
-    pub(crate) fn call(&self, what: call::What) -> Result<Pending, call::What> {
-        let Some((number, answer)) = self.asked.ask() else { return Err(what) };
-        let pending = Pending { number, answer, asked: self.asked.clone() };
-        match self.queue.try_send(Call { number, what: Some(what) }) {
+    pub(crate) fn call(&self, request: call::What) -> Result<PendingCall, call::What> {
+        let Some((number, answer)) = self.in_flight.register() else { return Err(request) };
+        let pending = PendingCall { number, answer, in_flight: self.in_flight.clone() };
+        match self.queue.try_send(Call { number, what: Some(request) }) {
             Ok(()) => Ok(pending),
             Err(mpsc::error::TrySendError::Full(call) | mpsc::error::TrySendError::Closed(call)) => {
                 Err(call.what.expect("the request was set above"))
@@ -143,18 +143,18 @@ impl Line {
 }
 
 /// A call in flight. Dropping it discards the response.
-pub(crate) struct Pending {
+pub(crate) struct PendingCall {
     number: u64,
     answer: oneshot::Receiver<answer::What>,
-    asked: Arc<Asked>,
+    in_flight: Arc<InFlightCalls>,
 }
 
-impl Pending {
+impl PendingCall {
     /// Waits for the response.
     ///
     /// # Errors
     /// The peer's error, or `Unavailable` if the stream broke. In that case the request may or may not have arrived.
-    pub(crate) async fn answer(mut self) -> Result<answer::What, Status> {
+    pub(crate) async fn response(mut self) -> Result<answer::What, Status> {
         match (&mut self.answer).await {
             Ok(answer::What::Refused(refused)) => Err(wire::from_refused(refused)),
             Ok(what) => Ok(what),
@@ -163,26 +163,26 @@ impl Pending {
     }
 }
 
-impl Drop for Pending {
+impl Drop for PendingCall {
     fn drop(&mut self) {
-        self.asked.forget(self.number);
+        self.in_flight.forget(self.number);
     }
 }
 
 /// The callers that wait for a response, by call number. `waiting` is `None` once the stream has ended.
-struct Asked {
+struct InFlightCalls {
     next: AtomicU64,
     waiting: Mutex<Option<HashMap<u64, oneshot::Sender<answer::What>>>>,
 }
 
-impl Default for Asked {
+impl Default for InFlightCalls {
     fn default() -> Self {
         Self { next: AtomicU64::new(1), waiting: Mutex::new(Some(HashMap::new())) }
     }
 }
 
-impl Asked {
-    fn ask(&self) -> Option<(u64, oneshot::Receiver<answer::What>)> {
+impl InFlightCalls {
+    fn register(&self) -> Option<(u64, oneshot::Receiver<answer::What>)> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let (sender, receiver) = oneshot::channel();
         self.waiting.lock().expect(UNPOISONED).as_mut()?.insert(number, sender);
@@ -198,13 +198,13 @@ impl Asked {
     }
 
     /// Delivers a response, or discards it if the caller has stopped waiting.
-    fn answer(&self, answer: Answer) {
+    fn deliver(&self, answer: Answer) {
         if let (Some(waiter), Some(what)) = (self.take(answer.number), answer.what) {
             let _late = waiter.send(what);
         }
     }
 
-    fn hang_up(&self) {
+    fn fail_all(&self) {
         let waited = self.waiting.lock().expect(UNPOISONED).take();
         // Dropping the senders wakes the callers, so do it after the lock is released.
         drop(waited);
@@ -217,12 +217,12 @@ mod tests {
 
     use super::*;
 
-    fn line() -> (Line, mpsc::Receiver<Call>) {
+    fn stream() -> (CallStream, mpsc::Receiver<Call>) {
         let (queue, calls) = mpsc::channel(2);
-        (Line { queue, asked: Arc::default() }, calls)
+        (CallStream { queue, in_flight: Arc::default() }, calls)
     }
 
-    fn what(payload: &'static str) -> call::What {
+    fn raft_request(payload: &'static str) -> call::What {
         call::What::Raft(RaftRequest { kind: 1, payload: payload.into() })
     }
 
@@ -231,46 +231,45 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn each_gets_its_own_answer_in_whatever_order_they_come() {
-        let (line, mut calls) = line();
-        let (first, second) = (line.call(what("a")).ok().unwrap(), line.call(what("b")).ok().unwrap());
+    async fn responses_are_matched_out_of_order() {
+        let (stream, mut calls) = stream();
+        let (first, second) =
+            (stream.call(raft_request("a")).ok().unwrap(), stream.call(raft_request("b")).ok().unwrap());
         let numbers = [calls.recv().await.unwrap().number, calls.recv().await.unwrap().number];
-        line.asked.answer(reply(numbers[1], "to b"));
-        line.asked.answer(reply(99, "to nobody"));
-        line.asked.answer(reply(numbers[0], "to a"));
+        stream.in_flight.deliver(reply(numbers[1], "to b"));
+        stream.in_flight.deliver(reply(99, "to nobody"));
+        stream.in_flight.deliver(reply(numbers[0], "to a"));
         let text = |answer| match answer {
             Ok(answer::What::Raft(reply)) => reply.payload,
             other => panic!("{other:?}"),
         };
-        assert_eq!((text(first.answer().await), text(second.answer().await)), ("to a".into(), "to b".into()));
+        assert_eq!((text(first.response().await), text(second.response().await)), ("to a".into(), "to b".into()));
     }
 
     #[tokio::test]
-    async fn what_a_line_does_not_take_is_given_back_and_what_it_took_may_have_arrived() {
-        let (line, calls) = line();
-        let pending: Vec<_> = (0..2).map(|_| line.call(what("x")).ok().unwrap()).collect();
-        assert_eq!(line.call(what("full")).err(), Some(what("full")));
+    async fn rejected_call_is_returned_and_queued_call_may_have_arrived() {
+        let (stream, calls) = stream();
+        let pending: Vec<_> = (0..2).map(|_| stream.call(raft_request("x")).ok().unwrap()).collect();
+        assert_eq!(stream.call(raft_request("full")).err(), Some(raft_request("full")));
         assert_eq!(
-            line.asked.waiting.lock().unwrap().as_ref().map(HashMap::len),
+            stream.in_flight.waiting.lock().unwrap().as_ref().map(HashMap::len),
             Some(2),
             "the rejected call is not registered"
         );
-        line.asked.hang_up();
+        stream.in_flight.fail_all();
         drop(calls);
         for pending in pending {
-            let status = pending.answer().await.unwrap_err();
+            let status = pending.response().await.unwrap_err();
             assert!(status.code() == tonic::Code::Unavailable && !wire::was_never_sent(&status), "{status}");
         }
-        assert_eq!(line.call(what("later")).err(), Some(what("later")));
+        assert_eq!(stream.call(raft_request("later")).err(), Some(raft_request("later")));
     }
 
     #[tokio::test]
-    async fn who_gives_up_is_forgotten() {
-        let (line, _calls) = line();
-        let pending = line.call(what("x")).ok().unwrap();
+    async fn dropped_call_is_unregistered() {
+        let (stream, _calls) = stream();
+        let pending = stream.call(raft_request("x")).ok().unwrap();
         drop(pending);
-        assert_eq!(line.asked.waiting.lock().unwrap().as_ref().map(HashMap::len), Some(0));
+        assert_eq!(stream.in_flight.waiting.lock().unwrap().as_ref().map(HashMap::len), Some(0));
     }
 }
-
-//~ OPEN_LIMIT>OPEN_TIMEOUT Line>CallStream line>stream Slot>CallStreamSlot Running>CloseGuard _running>_guard Asked>InFlightCalls asked>in_flight ask>register hang_up>fail_all Pending>PendingCall fresh>new_backoff answer#8>response answer#15>deliver what#0>request what#10>raft_request each_gets_its_own_answer_in_whatever_order_they_come>responses_are_matched_out_of_order what_a_line_does_not_take_is_given_back_and_what_it_took_may_have_arrived>rejected_call_is_returned_and_queued_call_may_have_arrived who_gives_up_is_forgotten>dropped_call_is_unregistered

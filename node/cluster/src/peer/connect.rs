@@ -19,8 +19,8 @@ use super::{
     stream::{Monitored, Stream},
 };
 use crate::{
-    gathered_writes::Gathered,
-    trust::{Keyring, PeerName, Wire, explain},
+    gathered_writes::CoalescingStream,
+    trust::{Keyring, PeerName, TlsMode, explain},
 };
 
 /// The largest message in either direction. It fits a snapshot chunk (3 MiB) or a batch of frames, with room to spare.
@@ -82,8 +82,8 @@ impl PeerUrl {
 
     fn endpoint(&self) -> Endpoint {
         Endpoint::from(self.uri.clone())
-            .http2_keep_alive_interval(KeepAlive::USUAL.interval)
-            .keep_alive_timeout(KeepAlive::USUAL.timeout_max())
+            .http2_keep_alive_interval(KeepAlive::DEFAULT.interval)
+            .keep_alive_timeout(KeepAlive::DEFAULT.timeout_max())
             .keep_alive_while_idle(true)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
@@ -121,10 +121,10 @@ impl PeerUrl {
     ///
     /// # Errors
     /// Fails if the HTTP/2 handshake fails.
-    pub(crate) async fn over(&self, stream: TlsStream<TcpStream>) -> Result<Channel, tonic::transport::Error> {
+    pub(crate) async fn channel_over(&self, stream: TlsStream<TcpStream>) -> Result<Channel, tonic::transport::Error> {
         let mut stream = Some(Stream::Tls(Box::new(stream.into())));
         let connector = tower::service_fn(move |_: Uri| {
-            let stream = stream.take().map(|stream| TokioIo::new(Gathered::new(stream)));
+            let stream = stream.take().map(|stream| TokioIo::new(CoalescingStream::new(stream)));
             std::future::ready(stream.ok_or_else(|| io::Error::other("the connection was lost")))
         });
         self.endpoint().connect_with_connector(connector).await
@@ -139,40 +139,51 @@ impl PeerUrl {
     /// A channel to the node `expected`. It connects at the first request, reconnects as needed, and records connection
     /// errors in `reachability`.
     #[must_use]
-    pub fn channel(&self, keyring: &Keyring, meant: PeerName, doors: &Reachability) -> Channel {
-        self.to(KeepAlive::USUAL, keyring, meant, doors)
+    pub fn channel(&self, keyring: &Keyring, expected: PeerName, reachability: &Reachability) -> Channel {
+        self.lazy_channel(KeepAlive::DEFAULT, keyring, expected, reachability)
     }
 
     /// Like [`Self::channel`], with the shorter keep-alive of control connections.
-    pub(crate) fn urgent_channel(&self, keyring: &Keyring, meant: PeerName, doors: &Reachability) -> Channel {
-        self.to(KeepAlive::CONTROL, keyring, meant, doors)
+    pub(crate) fn control_channel(
+        &self,
+        keyring: &Keyring,
+        expected: PeerName,
+        reachability: &Reachability,
+    ) -> Channel {
+        self.lazy_channel(KeepAlive::CONTROL, keyring, expected, reachability)
     }
 
-    fn to(&self, keep_alive: KeepAlive, keyring: &Keyring, meant: PeerName, doors: &Reachability) -> Channel {
+    fn lazy_channel(
+        &self,
+        keep_alive: KeepAlive,
+        keyring: &Keyring,
+        expected: PeerName,
+        reachability: &Reachability,
+    ) -> Channel {
         let endpoint =
             self.endpoint().http2_keep_alive_interval(keep_alive.interval).keep_alive_timeout(keep_alive.timeout_max());
-        let (url, keyring, doors) = (self.clone(), keyring.clone(), doors.clone());
+        let (url, keyring, reachability) = (self.clone(), keyring.clone(), reachability.clone());
         let connector = tower::service_fn(move |_: Uri| {
-            let (url, keyring, doors) = (url.clone(), keyring.clone(), doors.clone());
+            let (url, keyring, reachability) = (url.clone(), keyring.clone(), reachability.clone());
             async move {
-                let meter = doors.meters.of(meant.node_id);
-                let connected = url.connect(&keyring, meant, &meter).await;
-                let stream = connected.inspect_err(|error| doors.failed(meant.node_id, error))?;
+                let meter = reachability.meters.of(expected.node_id);
+                let connected = url.connect(&keyring, expected, &meter).await;
+                let stream = connected.inspect_err(|error| reachability.record_failure(expected.node_id, error))?;
                 let monitor = Monitor::new(Arc::new(meter.into()), keep_alive);
-                Ok::<_, io::Error>(TokioIo::new(Gathered::new(Monitored { stream, monitor })))
+                Ok::<_, io::Error>(TokioIo::new(CoalescingStream::new(Monitored { stream, monitor })))
             }
         });
         endpoint.connect_with_connector_lazy(connector)
     }
 
-    async fn connect(&self, keyring: &Keyring, meant: PeerName, meter: &LinkMeter) -> io::Result<Stream> {
-        match keyring.client_config(meant).filter(|_| self.tls) {
+    async fn connect(&self, keyring: &Keyring, expected: PeerName, meter: &LinkMeter) -> io::Result<Stream> {
+        match keyring.client_config(expected).filter(|_| self.tls) {
             Some(config) => {
                 let connected = self.connect_tls_metered(config, meter).await;
                 let stream = connected.map_err(|error| io::Error::new(error.kind(), explain(&error)))?;
                 Ok(Stream::Tls(Box::new(stream.into())))
             }
-            None if keyring.wire() == Wire::Tls => {
+            None if keyring.tls_mode() == TlsMode::Tls => {
                 Err(io::Error::other("the node's peer URL begins with http://, but this cluster requires TLS"))
             }
             None => Ok(Stream::Plain(self.tcp(meter).await?)),
@@ -185,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_urls_that_name_a_host_by_http_are_taken() {
+    fn peer_url_needs_http_scheme_and_host() {
         let parse = |url: &str| url.parse::<PeerUrl>();
         assert!(!parse("http://host1:2380").unwrap().tls());
         assert!(parse("https://host1:2380").unwrap().tls());
@@ -196,5 +207,3 @@ mod tests {
         }
     }
 }
-
-//~ meant>expected doors>reachability urgent_channel>control_channel to>lazy_channel over>channel_over only_urls_that_name_a_host_by_http_are_taken>peer_url_needs_http_scheme_and_host

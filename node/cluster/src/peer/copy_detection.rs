@@ -20,18 +20,18 @@ const INSTANCES_MAX: usize = 4;
 
 /// Tracks the instances that have reported for each node. Clones share the state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct CopiedFolders {
+pub(crate) struct CopyDetector {
     inner: Arc<Mutex<Inner>>,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
     count: u64,
-    nodes: BTreeMap<NodeId, Vec<Seen>>,
+    nodes: BTreeMap<NodeId, Vec<Instance>>,
 }
 
 #[derive(Debug)]
-struct Seen {
+struct Instance {
     instance: u64,
     /// The counter at the instance's first report.
     first: u64,
@@ -39,9 +39,9 @@ struct Seen {
     echo: u64,
 }
 
-impl CopiedFolders {
+impl CopyDetector {
     /// Records a report. Returns the counter for the response, and whether another instance of the node is also alive.
-    pub(crate) fn note(&self, node: NodeId, instance: u64, echo: u64) -> (u64, bool) {
+    pub(crate) fn record(&self, node: NodeId, instance: u64, echo: u64) -> (u64, bool) {
         let mut inner = self.inner.lock().expect("the lock is not poisoned");
         inner.count += 1;
         let count = inner.count;
@@ -52,12 +52,13 @@ impl CopiedFolders {
                 if seen.len() == INSTANCES_MAX {
                     seen.remove(0);
                 }
-                seen.push(Seen { instance, first: count, echo });
+                seen.push(Instance { instance, first: count, echo });
             }
         }
         let me = seen.iter().find(|seen| seen.instance == instance).expect("the instance was inserted above");
-        let lives_too = |other: &&Seen| other.instance != instance && me.echo >= other.first && other.echo >= me.first;
-        (count, seen.iter().any(|other| lives_too(&other)))
+        let is_concurrent =
+            |other: &&Instance| other.instance != instance && me.echo >= other.first && other.echo >= me.first;
+        (count, seen.iter().any(|other| is_concurrent(&other)))
     }
 
     /// Forgets nodes that are no longer members.
@@ -83,61 +84,59 @@ mod tests {
             Self { instance, echo: 0 }
         }
 
-        fn report(&mut self, twins: &CopiedFolders) -> bool {
-            let (count, found) = twins.note(NODE, self.instance, self.echo);
+        fn report(&mut self, detector: &CopyDetector) -> bool {
+            let (count, found) = detector.record(NODE, self.instance, self.echo);
             self.echo = count;
             found
         }
     }
 
     #[test]
-    fn two_that_live_at_the_same_time_are_found_in_three_rounds() {
-        let twins = CopiedFolders::default();
+    fn concurrent_instances_are_detected_in_three_rounds() {
+        let detector = CopyDetector::default();
         let (mut a, mut b) = (Process::new(1), Process::new(2));
         let mut found = Vec::new();
         for _ in 0..3 {
-            found.extend([a.report(&twins), b.report(&twins)]);
+            found.extend([a.report(&detector), b.report(&detector)]);
         }
         assert_eq!(found, [false, false, false, false, true, true]);
     }
 
     #[test]
-    fn a_restart_is_none_however_late_the_first_ones_reports_come() {
-        let twins = CopiedFolders::default();
+    fn restart_with_late_reports_is_not_a_copy() {
+        let detector = CopyDetector::default();
         let mut before = Process::new(1);
-        (0..3).for_each(|_| assert!(!before.report(&twins)));
+        (0..3).for_each(|_| assert!(!before.report(&detector)));
         let echo = before.echo;
         let mut after = Process::new(2);
         for _ in 0..5 {
-            assert!(!after.report(&twins));
+            assert!(!after.report(&detector));
             // A late report from the old process, which echoes only counters from before it exited.
-            assert!(!twins.note(NODE, 1, echo).1);
+            assert!(!detector.record(NODE, 1, echo).1);
         }
     }
 
     #[test]
-    fn reports_of_a_process_that_ended_unheard_are_none() {
-        let twins = CopiedFolders::default();
+    fn queued_reports_of_an_exited_process_are_not_a_copy() {
+        let detector = CopyDetector::default();
         // Reports from both processes were queued. The old process's report is read first.
-        assert!(!twins.note(NODE, 1, 0).1);
+        assert!(!detector.record(NODE, 1, 0).1);
         let mut after = Process::new(2);
-        (0..5).for_each(|_| assert!(!after.report(&twins)));
-        assert!(!twins.note(NODE, 1, 0).1);
+        (0..5).for_each(|_| assert!(!after.report(&detector)));
+        assert!(!detector.record(NODE, 1, 0).1);
     }
 
     #[test]
-    fn doubled_connections_and_other_nodes_are_none_and_memory_is_bounded() {
-        let twins = CopiedFolders::default();
+    fn duplicate_connections_are_not_a_copy_and_memory_is_bounded() {
+        let detector = CopyDetector::default();
         for n in 0..5 {
-            assert!(!twins.note(NODE, 1, n).1);
-            assert!(!twins.note(NODE, 1, n).1);
-            assert!(!twins.note(8, 2, n).1);
+            assert!(!detector.record(NODE, 1, n).1);
+            assert!(!detector.record(NODE, 1, n).1);
+            assert!(!detector.record(8, 2, n).1);
         }
-        (0..100).for_each(|instance| assert!(!twins.note(NODE, instance, 0).1));
-        assert_eq!(twins.inner.lock().unwrap().nodes[&NODE].len(), INSTANCES_MAX);
-        twins.retain(|node| node == 8);
-        assert_eq!(twins.inner.lock().unwrap().nodes.len(), 1);
+        (0..100).for_each(|instance| assert!(!detector.record(NODE, instance, 0).1));
+        assert_eq!(detector.inner.lock().unwrap().nodes[&NODE].len(), INSTANCES_MAX);
+        detector.retain(|node| node == 8);
+        assert_eq!(detector.inner.lock().unwrap().nodes.len(), 1);
     }
 }
-
-//~ CopiedFolders>CopyDetector Seen>Instance note>record twins>detector lives_too>is_concurrent two_that_live_at_the_same_time_are_found_in_three_rounds>concurrent_instances_are_detected_in_three_rounds a_restart_is_none_however_late_the_first_ones_reports_come>restart_with_late_reports_is_not_a_copy reports_of_a_process_that_ended_unheard_are_none>queued_reports_of_an_exited_process_are_not_a_copy doubled_connections_and_other_nodes_are_none_and_memory_is_bounded>duplicate_connections_are_not_a_copy_and_memory_is_bounded

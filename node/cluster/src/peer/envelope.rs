@@ -6,7 +6,7 @@ use autoradio_machine::{ClusterId, NodeId};
 use autoradio_store::Identity;
 use tonic::{Request, Status, metadata::AsciiMetadataValue, service::Interceptor};
 
-use super::{Caller, stream::Met};
+use super::{Caller, stream::ConnectionInfo};
 use crate::trust::PeerName;
 
 const CLUSTER: &str = "autoradio-cluster";
@@ -99,7 +99,7 @@ impl Interceptor for CheckEnvelope {
                 "this cluster was upgraded from the first release, and the caller runs an earlier version; upgrade it",
             ));
         }
-        let caller = Met::of(request.extensions()).map(|met| met.caller);
+        let caller = ConnectionInfo::of(request.extensions()).map(|met| met.caller);
         check_caller(caller, PeerName { cluster_id: cluster, node_id: from })?;
         request.extensions_mut().insert(CallFrom(from));
         Ok(request)
@@ -107,14 +107,14 @@ impl Interceptor for CheckEnvelope {
 }
 
 /// Checks that the certificate matches the claimed sender. `accept` decides whether plaintext connections are allowed.
-fn check_caller(caller: Option<Caller>, says: PeerName) -> Result<(), Status> {
+fn check_caller(caller: Option<Caller>, claimed: PeerName) -> Result<(), Status> {
     let caller = caller.ok_or_else(|| Status::internal("the request has no connection information"))?;
     match caller.tls.map(|tls| tls.name) {
         None => Ok(()),
-        Some(Some(name)) if name == says => Ok(()),
+        Some(Some(name)) if name == claimed => Ok(()),
         Some(Some(name)) => {
-            tracing::warn!(from = %caller.addr.ip(), "rejected a request that claims to be from {says} but has the certificate of {name}");
-            let text = format!("the request claims to be from {says}, but the certificate belongs to {name}");
+            tracing::warn!(from = %caller.addr.ip(), "rejected a request that claims to be from {claimed} but has the certificate of {name}");
+            let text = format!("the request claims to be from {claimed}, but the certificate belongs to {name}");
             Err(Status::permission_denied(text))
         }
         Some(None) => Err(Status::unauthenticated(
@@ -135,10 +135,10 @@ mod tests {
 
     async fn check(caller: Identity, target: NodeId) -> Result<CallFrom, String> {
         let mut request = Envelope::new(&caller, target).call(Request::new(())).unwrap();
-        let guest = autoradio_runtime::connection_limits::ConnectionLimits::new(1).enter(None).await.unwrap().into();
-        request.extensions_mut().insert(Met {
+        let permit = autoradio_runtime::connection_limits::ConnectionLimiter::new(1).admit(None).await.unwrap().into();
+        request.extensions_mut().insert(ConnectionInfo {
             caller: Caller { addr: ADDR, tls: None },
-            guest,
+            permit,
             meter: Default::default(),
         });
         let checked = CHECK.clone().call(request);
@@ -172,16 +172,14 @@ mod tests {
     }
 
     #[test]
-    fn with_tls_the_certificate_must_be_of_the_node_that_the_call_says() {
-        let says = PeerName { cluster_id: 0xc1, node_id: 1 };
+    fn certificate_must_match_the_claimed_sender() {
+        let claimed = PeerName { cluster_id: 0xc1, node_id: 1 };
         let tls = |name| Some(Caller { addr: ADDR, tls: Some(super::super::TlsCaller { name, exporter: [0; 32] }) });
-        assert!(check_caller(tls(Some(says)), says).is_ok());
-        let code = |caller| check_caller(caller, says).unwrap_err().code();
-        assert_eq!(code(tls(Some(PeerName { node_id: 2, ..says }))), tonic::Code::PermissionDenied);
-        assert_eq!(code(tls(Some(PeerName { cluster_id: 2, ..says }))), tonic::Code::PermissionDenied);
+        assert!(check_caller(tls(Some(claimed)), claimed).is_ok());
+        let code = |caller| check_caller(caller, claimed).unwrap_err().code();
+        assert_eq!(code(tls(Some(PeerName { node_id: 2, ..claimed }))), tonic::Code::PermissionDenied);
+        assert_eq!(code(tls(Some(PeerName { cluster_id: 2, ..claimed }))), tonic::Code::PermissionDenied);
         assert_eq!(code(tls(None)), tonic::Code::Unauthenticated);
         assert_eq!(code(None), tonic::Code::Internal);
     }
 }
-
-//~ says>claimed guest#0>permit with_tls_the_certificate_must_be_of_the_node_that_the_call_says>certificate_must_match_the_claimed_sender

@@ -8,15 +8,15 @@ use std::{
 
 use autoradio_machine::NodeId;
 use autoradio_placement::{
-    Heard, Load,
-    fitness::HEARD_LIMIT_MS,
-    load_change::is_news,
-    reach::{Told, Unreached},
+    Load, LoadReport,
+    fitness::LIVENESS_TIMEOUT_MS,
+    load_change::has_urgent_change,
+    reach::{ConnectFailure, ReachabilityReport},
 };
 use tokio::sync::watch;
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
-use super::copy_detection::CopiedFolders;
+use super::copy_detection::CopyDetector;
 
 /// The loads of all nodes. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ struct Inner {
     me: NodeId,
     table: Mutex<BTreeMap<NodeId, Entry>>,
     changes: watch::Sender<u64>,
-    twins: CopiedFolders,
+    copy_detector: CopyDetector,
 }
 
 #[derive(Debug)]
@@ -39,19 +39,19 @@ struct Entry {
     /// The node's latest report and its arrival time.
     report: Option<(Instant, Arc<Load>)>,
     /// When a report or response last updated `unreached`.
-    told: Instant,
-    unreached: Arc<BTreeMap<NodeId, Unreached>>,
+    unreached_updated: Instant,
+    unreached: Arc<BTreeMap<NodeId, ConnectFailure>>,
 }
 
 impl Entry {
     fn new() -> Self {
         let now = Instant::now();
-        Self { first: now, report: None, told: now, unreached: Arc::default() }
+        Self { first: now, report: None, unreached_updated: now, unreached: Arc::default() }
     }
 
     /// Records which peers the node cannot reach. Returns whether that set has changed.
-    fn tell(&mut self, unreached: &BTreeMap<NodeId, Unreached>) -> bool {
-        self.told = Instant::now();
+    fn set_unreached(&mut self, unreached: &BTreeMap<NodeId, ConnectFailure>) -> bool {
+        self.unreached_updated = Instant::now();
         let is_news = !self.unreached.keys().eq(unreached.keys());
         if *self.unreached != *unreached {
             self.unreached = Arc::new(unreached.clone());
@@ -69,7 +69,7 @@ impl Loads {
     #[must_use]
     pub fn new(me: NodeId) -> Self {
         let changes = watch::Sender::new(0);
-        Self { inner: Arc::new(Inner { me, table: Mutex::default(), changes, twins: CopiedFolders::default() }) }
+        Self { inner: Arc::new(Inner { me, table: Mutex::default(), changes, copy_detector: CopyDetector::default() }) }
     }
 
     /// Records a report that has just arrived.
@@ -77,21 +77,22 @@ impl Loads {
         let is_news = {
             let mut table = self.lock();
             let entry = table.entry(node).or_insert_with(Entry::new);
-            let told = entry.tell(&load.unreached);
-            let silence = Duration::from_millis(HEARD_LIMIT_MS);
+            let unreached_changed = entry.set_unreached(&load.unreached);
+            let report_timeout = Duration::from_millis(LIVENESS_TIMEOUT_MS);
             let known = entry.report.replace((Instant::now(), load.clone()));
-            told || known.is_none_or(|(at, before)| at.elapsed() >= silence || is_news(&before, &load))
+            unreached_changed
+                || known.is_none_or(|(at, before)| at.elapsed() >= report_timeout || has_urgent_change(&before, &load))
         };
-        self.tell_change(is_news);
+        self.notify_if(is_news);
     }
 
     /// Records a response that has just arrived, which lists the peers that `node` cannot reach.
-    pub(crate) fn answered(&self, node: NodeId, unreached: &BTreeMap<NodeId, Unreached>) {
-        let is_news = self.lock().entry(node).or_insert_with(Entry::new).tell(unreached);
-        self.tell_change(is_news);
+    pub(crate) fn record_response(&self, node: NodeId, unreached: &BTreeMap<NodeId, ConnectFailure>) {
+        let is_news = self.lock().entry(node).or_insert_with(Entry::new).set_unreached(unreached);
+        self.notify_if(is_news);
     }
 
-    fn tell_change(&self, is_news: bool) {
+    fn notify_if(&self, is_news: bool) {
         if is_news {
             self.inner.changes.send_modify(|count| *count = count.wrapping_add(1));
         }
@@ -99,33 +100,40 @@ impl Loads {
 
     /// All reports with their ages.
     #[must_use]
-    pub fn heard(&self) -> BTreeMap<NodeId, Heard> {
-        let heard = |(&node, entry): (&NodeId, &Entry)| {
+    pub fn reports(&self) -> BTreeMap<NodeId, LoadReport> {
+        let to_report = |(&node, entry): (&NodeId, &Entry)| {
             let (at, load) = entry.report.as_ref()?;
             let age_ms = if node == self.inner.me { 0 } else { age_ms(*at) };
-            Some((node, Heard { age_ms, load: load.clone() }))
+            Some((node, LoadReport { age_ms, load: load.clone() }))
         };
-        self.lock().iter().filter_map(heard).collect()
+        self.lock().iter().filter_map(to_report).collect()
     }
 
     /// The peers that each node last reported as unreachable.
     #[must_use]
-    pub fn told(&self) -> BTreeMap<NodeId, Told> {
-        let told = |(&node, entry): (&NodeId, &Entry)| {
+    pub fn reachability_reports(&self) -> BTreeMap<NodeId, ReachabilityReport> {
+        let to_report = |(&node, entry): (&NodeId, &Entry)| {
             let silent_ms = age_ms(entry.report.as_ref().map_or(entry.first, |(at, _)| *at));
-            (node, Told { age_ms: age_ms(entry.told), silent_ms, unreached: entry.unreached.clone() })
+            (
+                node,
+                ReachabilityReport {
+                    age_ms: age_ms(entry.unreached_updated),
+                    since_request_ms: silent_ms,
+                    unreached: entry.unreached.clone(),
+                },
+            )
         };
-        self.lock().iter().map(told).collect()
+        self.lock().iter().map(to_report).collect()
     }
 
     /// Forgets nodes that are no longer members.
     pub fn retain(&self, keep: impl Fn(NodeId) -> bool) {
-        self.inner.twins.retain(&keep);
+        self.inner.copy_detector.retain(&keep);
         self.lock().retain(|&node, _| keep(node));
     }
 
-    pub(crate) fn twins(&self) -> &CopiedFolders {
-        &self.inner.twins
+    pub(crate) fn copy_detector(&self) -> &CopyDetector {
+        &self.inner.copy_detector
     }
 
     /// Notifies of significant changes in a report. Counters that change all the time do not trigger it.
@@ -144,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_news_wake_and_answers_tell_of_who_does_not_call() {
+    fn only_significant_changes_notify_and_responses_update_reachability() {
         let loads = Loads::new(1);
         let mut changes = loads.watch();
         let mut put = |load: Load| {
@@ -156,14 +164,12 @@ mod tests {
         assert!(put(Load::default()), "the first report of a node is a change");
         assert!(!put(Load { listeners: 7, ..Load::default() }));
         assert!(put(Load { ready: true, ..Load::default() }));
-        let unreached = BTreeMap::from([(1, Unreached::default())]);
-        loads.answered(3, &unreached);
+        let unreached = BTreeMap::from([(1, ConnectFailure::default())]);
+        loads.record_response(3, &unreached);
         assert!(changes.has_changed().expect("the sender is alive"));
-        assert!(!loads.heard().contains_key(&3), "node 3 has sent no report");
-        assert_eq!(*loads.told()[&3].unreached, unreached);
+        assert!(!loads.reports().contains_key(&3), "node 3 has sent no report");
+        assert_eq!(*loads.reachability_reports()[&3].unreached, unreached);
         loads.retain(|node| node == 2);
-        assert_eq!(loads.told().len(), 1);
+        assert_eq!(loads.reachability_reports().len(), 1);
     }
 }
-
-//~ twins>copy_detector told#0>unreached_updated told#3>unreached_changed told#5>reachability_reports told#6>to_report tell>set_unreached tell_change>notify_if answered>record_response heard#0>reports heard#1>to_report silence>report_timeout only_news_wake_and_answers_tell_of_who_does_not_call>only_significant_changes_notify_and_responses_update_reachability

@@ -23,4 +23,4 @@ pub use own_load::OwnLoad;
 pub use pool::{Client, Lane, PeerError, Peers};
 pub use reachability::Reachability;
 pub use stream::{Caller, TlsCaller};
-pub use urgent::Urgent;
+pub use urgent::ControlClient;

@@ -20,7 +20,7 @@ use tokio::{
 use super::{link_meter::LinkMeter, socket};
 
 /// How often a connection that sends reads its TCP statistics.
-const SAMPLE_EVERY: Duration = Duration::from_secs(1);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// When a connection is pinged, and when it is closed.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +33,7 @@ pub(crate) struct KeepAlive {
 
 impl KeepAlive {
     /// For all but control connections.
-    pub(crate) const USUAL: Self = Self { interval: Duration::from_secs(5), timeout: Duration::from_secs(5) };
+    pub(crate) const DEFAULT: Self = Self { interval: Duration::from_secs(5), timeout: Duration::from_secs(5) };
 
     /// For control connections. After an outage, reconnecting is faster than waiting for TCP's retransmission backoff.
     pub(crate) const CONTROL: Self = Self { interval: Duration::from_secs(1), timeout: Duration::from_secs(2) };
@@ -85,7 +85,7 @@ impl Monitor {
     pub(super) fn before_write(&mut self, stream: &TcpStream, cx: &mut Context<'_>) -> io::Result<()> {
         let now = Instant::now();
         if now >= self.next_sample {
-            self.next_sample = now + SAMPLE_EVERY;
+            self.next_sample = now + SAMPLE_INTERVAL;
             self.sample(stream)?;
         }
         if self.deadline.is_none() && now >= self.last_read + self.keep_alive.interval {
@@ -158,5 +158,3 @@ mod tests {
         assert!(connection.monitor.deadline.is_none());
     }
 }
-
-//~ USUAL>DEFAULT SAMPLE_EVERY>SAMPLE_INTERVAL

@@ -14,7 +14,7 @@ use std::{
 use tokio::{net::TcpStream, sync::Semaphore, time::timeout};
 
 /// How long to wait for a lookup before using the cached addresses. A nearby name server takes a few milliseconds.
-const FRESH_LIMIT: Duration = Duration::from_millis(300);
+const LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A host name and port. Clones share the cached addresses.
 #[derive(Clone, Debug)]
@@ -26,14 +26,14 @@ pub(crate) struct Host {
 struct Inner {
     name: String,
     port: u16,
-    known: Mutex<Vec<SocketAddr>>,
-    turn: Arc<Semaphore>,
+    cached: Mutex<Vec<SocketAddr>>,
+    lookup_permits: Arc<Semaphore>,
 }
 
 impl Host {
     pub(crate) fn new(name: &str, port: u16) -> Self {
-        let turn = Arc::new(Semaphore::new(1));
-        Self { inner: Arc::new(Inner { name: name.to_owned(), port, known: Mutex::default(), turn }) }
+        let lookup_permits = Arc::new(Semaphore::new(1));
+        Self { inner: Arc::new(Inner { name: name.to_owned(), port, cached: Mutex::default(), lookup_permits }) }
     }
 
     pub(crate) async fn connect(&self) -> io::Result<TcpStream> {
@@ -49,14 +49,14 @@ impl Host {
         &self,
         look_up: impl FnOnce(&Inner) -> io::Result<I> + Send + 'static,
     ) -> io::Result<Vec<SocketAddr>> {
-        let known = self.known();
-        let turn = match self.inner.turn.clone().try_acquire_owned() {
-            Ok(turn) => turn,
-            Err(_) if !known.is_empty() => return Ok(known),
+        let cached = self.cached();
+        let permit = match self.inner.lookup_permits.clone().try_acquire_owned() {
+            Ok(permit) => permit,
+            Err(_) if !cached.is_empty() => return Ok(cached),
             Err(_) => {
-                let turn = self.inner.turn.clone().acquire_owned().await.map_err(io::Error::other)?;
-                match self.known() {
-                    found if found.is_empty() => turn,
+                let permit = self.inner.lookup_permits.clone().acquire_owned().await.map_err(io::Error::other)?;
+                match self.cached() {
+                    found if found.is_empty() => permit,
                     found => return Ok(found),
                 }
             }
@@ -64,25 +64,25 @@ impl Host {
         let inner = self.inner.clone();
         // The lookup outlives a caller that stops waiting, and holds the permit until it finishes.
         let looked_up = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
+            let _permit = permit;
             let found: Vec<_> = look_up(&inner)?.collect();
             if found.is_empty() {
                 return Err(io::Error::new(io::ErrorKind::NotFound, format!("{} has no address", inner.name)));
             }
-            inner.known.lock().expect(UNPOISONED).clone_from(&found);
+            inner.cached.lock().expect(UNPOISONED).clone_from(&found);
             Ok(found)
         });
-        if known.is_empty() {
+        if cached.is_empty() {
             return looked_up.await.map_err(io::Error::other)?;
         }
-        match timeout(FRESH_LIMIT, looked_up).await {
+        match timeout(LOOKUP_TIMEOUT, looked_up).await {
             Ok(Ok(Ok(found))) => Ok(found),
-            _ => Ok(known),
+            _ => Ok(cached),
         }
     }
 
-    fn known(&self) -> Vec<SocketAddr> {
-        self.inner.known.lock().expect(UNPOISONED).clone()
+    fn cached(&self) -> Vec<SocketAddr> {
+        self.inner.cached.lock().expect(UNPOISONED).clone()
     }
 }
 
@@ -97,7 +97,7 @@ mod tests {
 
     use super::*;
 
-    const LIMIT: Duration = Duration::from_secs(20);
+    const TIMEOUT: Duration = Duration::from_secs(20);
 
     fn at(last: u8) -> SocketAddr {
         ([192, 0, 2, last], 2380).into()
@@ -105,13 +105,13 @@ mod tests {
 
     /// Without a reachable name server, retries to an unreachable node must not exhaust the blocking thread pool.
     #[tokio::test]
-    async fn a_resolver_that_hangs_has_one_thread_and_the_host_is_where_it_was() {
+    async fn hanging_resolver_uses_one_thread_and_cached_addresses() {
         let host = Host::new("host2", 2380);
         let found = host.addresses(|_| Ok([at(2)].into_iter())).await.unwrap();
         assert_eq!(found, [at(2)]);
         let (release, hanging) = channel();
         let hangs = move |_: &Inner| {
-            hanging.recv_timeout(LIMIT).map_err(io::Error::other)?;
+            hanging.recv_timeout(TIMEOUT).map_err(io::Error::other)?;
             Ok([at(3)].into_iter())
         };
         assert_eq!(host.addresses(hangs).await.unwrap(), [at(2)]);
@@ -127,18 +127,18 @@ mod tests {
         assert_eq!(others.load(Relaxed), 0, "only one lookup runs at a time");
         release.send(()).unwrap();
         let next = async {
-            while host.known() == [at(2)] {
+            while host.cached() == [at(2)] {
                 tokio::task::yield_now().await;
             }
         };
-        timeout(LIMIT, next).await.expect("a late result is cached");
-        assert_eq!(host.known(), [at(3)]);
+        timeout(TIMEOUT, next).await.expect("a late result is cached");
+        assert_eq!(host.cached(), [at(3)]);
         let fails = |_: &Inner| Err::<std::vec::IntoIter<SocketAddr>, _>(io::ErrorKind::TimedOut.into());
         assert_eq!(host.addresses(fails).await.unwrap(), [at(3)]);
     }
 
     #[tokio::test]
-    async fn a_host_that_was_never_found_is_an_error_and_an_address_is_itself() {
+    async fn unknown_host_fails_and_ip_address_needs_no_lookup() {
         let unknown = Host::new("host2", 2380);
         let none = unknown.addresses(|_| Ok(std::iter::empty())).await.unwrap_err();
         assert!(none.to_string().contains("host2"), "{none}");
@@ -147,5 +147,3 @@ mod tests {
         Host::new("127.0.0.1", port).connect().await.unwrap();
     }
 }
-
-//~ FRESH_LIMIT>LOOKUP_TIMEOUT LIMIT>TIMEOUT known>cached turn#0>lookup_permits turn#1>lookup_permits turn#3>permit turn#5>permit turn#7>permit _turn>_permit a_resolver_that_hangs_has_one_thread_and_the_host_is_where_it_was>hanging_resolver_uses_one_thread_and_cached_addresses a_host_that_was_never_found_is_an_error_and_an_address_is_itself>unknown_host_fails_and_ip_address_needs_no_lookup

@@ -19,14 +19,14 @@ pub struct OwnLoad {
 impl OwnLoad {
     /// Builds the report that follows this one.
     #[must_use]
-    pub fn then(&self, load: Arc<Load>) -> Self {
+    pub fn followed_by(&self, load: Arc<Load>) -> Self {
         let change = json(&LoadChange::between(&self.load, &load));
         Self { load, change: Some((self.load.sequence, change)), whole: OnceLock::new() }
     }
 
     /// The payload for a peer whose latest report is `last`. Returns a delta with its base sequence number if possible,
     /// and the complete report otherwise.
-    pub(crate) fn after(&self, last: Option<u64>) -> (Bytes, Option<u64>) {
+    pub(crate) fn payload_after(&self, last: Option<u64>) -> (Bytes, Option<u64>) {
         match &self.change {
             Some((before, change)) if last == Some(*before) => (change.clone(), last),
             _ => (self.whole.get_or_init(|| json(&*self.load)).clone(), None),
@@ -51,14 +51,12 @@ mod tests {
     }
 
     #[test]
-    fn who_missed_one_gets_the_next_whole() {
-        let third = OwnLoad::default().then(load(1)).then(load(2)).then(load(3));
-        assert_eq!(third.after(Some(2)).1, Some(2));
+    fn peer_that_missed_a_report_gets_a_complete_one() {
+        let third = OwnLoad::default().followed_by(load(1)).followed_by(load(2)).followed_by(load(3));
+        assert_eq!(third.payload_after(Some(2)).1, Some(2));
         for last in [None, Some(1), Some(3)] {
-            let (whole, after) = third.after(last);
+            let (whole, after) = third.payload_after(last);
             assert_eq!((serde_json::from_slice::<Load>(&whole).unwrap(), after), ((*load(3)).clone(), None));
         }
     }
 }
-
-//~ then>followed_by after#0>payload_after who_missed_one_gets_the_next_whole>peer_that_missed_a_report_gets_a_complete_one

@@ -13,13 +13,13 @@ use autoradio_machine::{Catalog, NodeId};
 use autoradio_placement::link::{self, Link};
 use autoradio_proto::peer::peer_client::PeerClient;
 use autoradio_store::Identity;
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 use tonic::{service::interceptor::InterceptedService, transport::Channel};
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
-use super::{Envelope, MESSAGE_MAX_BYTES, PeerUrl, Reachability, call_stream::Slot};
-use crate::trust::{Keyring, PeerName, Wire};
+use super::{Envelope, MESSAGE_MAX_BYTES, PeerUrl, Reachability, call_stream::CallStreamSlot};
+use crate::trust::{Keyring, PeerName, TlsMode};
 
 /// One round trip to the leader, one for the append in flight, one for this append, and one for a lost packet.
 const CONSENSUS_ROUND_TRIPS: u32 = 4;
@@ -46,10 +46,10 @@ struct Inner {
     me: Identity,
     keyring: Keyring,
     /// The peer URLs to use until the catalog has been replicated to this node.
-    first: BTreeMap<NodeId, String>,
+    initial_urls: BTreeMap<NodeId, String>,
     catalog: watch::Receiver<Catalog>,
     lanes: Mutex<BTreeMap<NodeId, Arc<Lanes>>>,
-    doors: Reachability,
+    reachability: Reachability,
     /// Whether a member has reported that this node was removed.
     removed: watch::Sender<bool>,
     excludes_earlier_releases: AtomicBool,
@@ -60,10 +60,10 @@ pub(crate) struct Lanes {
     url: String,
     at: PeerUrl,
     /// The TLS mode when the channels were created. They are replaced when the mode changes.
-    wire: Wire,
+    wire: TlsMode,
     pub(crate) control: Channel,
     data: Channel,
-    pub(crate) line: Slot,
+    pub(crate) call_stream: CallStreamSlot,
 }
 
 /// Why no client can be created for a node.
@@ -90,13 +90,22 @@ impl Peers {
     pub fn new(
         me: Identity,
         keyring: Keyring,
-        first: BTreeMap<NodeId, String>,
+        initial_urls: BTreeMap<NodeId, String>,
         catalog: watch::Receiver<Catalog>,
     ) -> Self {
-        let (lanes, doors, removed) = (Mutex::default(), Reachability::default(), watch::Sender::new(false));
+        let (lanes, reachability, removed) = (Mutex::default(), Reachability::default(), watch::Sender::new(false));
         let excludes_earlier_releases = AtomicBool::new(false);
         Self {
-            inner: Arc::new(Inner { me, keyring, first, catalog, lanes, doors, removed, excludes_earlier_releases }),
+            inner: Arc::new(Inner {
+                me,
+                keyring,
+                initial_urls,
+                catalog,
+                lanes,
+                reachability,
+                removed,
+                excludes_earlier_releases,
+            }),
         }
     }
 
@@ -113,20 +122,20 @@ impl Peers {
 
     /// Which other nodes this node can reach.
     #[must_use]
-    pub fn doors(&self) -> &Reachability {
-        &self.inner.doors
+    pub fn reachability(&self) -> &Reachability {
+        &self.inner.reachability
     }
 
     /// The round-trip time to `node`, unaffected by a stall or a busy CPU. Zero until the first connection to it.
     #[must_use]
     pub fn round_trip(&self, node: NodeId) -> Duration {
-        self.inner.doors.meters.round_trip(node)
+        self.inner.reachability.meters.round_trip(node)
     }
 
     /// The round-trip time to the most distant peer.
     #[must_use]
     pub fn longest_round_trip(&self) -> Duration {
-        self.inner.doors.meters.longest_round_trip()
+        self.inner.reachability.meters.longest_round_trip()
     }
 
     /// The timeout for one request to `node` that is `base` on a LAN.
@@ -144,7 +153,7 @@ impl Peers {
     /// The links to the peers, for the load report.
     #[must_use]
     pub fn links(&self) -> BTreeMap<NodeId, Link> {
-        self.inner.doors.meters.links()
+        self.inner.reachability.meters.links()
     }
 
     /// The peer URL of each member but this node.
@@ -152,7 +161,7 @@ impl Peers {
     pub fn urls(&self) -> BTreeMap<NodeId, String> {
         let members = self.inner.catalog.value().members;
         let mut urls: BTreeMap<NodeId, String> = if members.is_empty() {
-            self.inner.first.clone()
+            self.inner.initial_urls.clone()
         } else {
             members.values().filter_map(|member| Some((member.id, member.peer_urls.first()?.clone()))).collect()
         };
@@ -167,7 +176,7 @@ impl Peers {
         }
         let catalog = self.inner.catalog.value();
         if catalog.members.is_empty() {
-            return self.inner.first.get(&node).cloned();
+            return self.inner.initial_urls.get(&node).cloned();
         }
         catalog.members.get(&node)?.peer_urls.first().cloned()
     }
@@ -196,8 +205,8 @@ impl Peers {
     /// # Errors
     /// As [`Peers::client`].
     pub fn new_audio_connection(&self, node: NodeId) -> Result<Client, PeerError> {
-        let meant = PeerName { cluster_id: self.inner.me.cluster_id, node_id: node };
-        let channel = self.lanes(node)?.at.channel(&self.inner.keyring, meant, &self.inner.doors);
+        let expected = PeerName { cluster_id: self.inner.me.cluster_id, node_id: node };
+        let channel = self.lanes(node)?.at.channel(&self.inner.keyring, expected, &self.inner.reachability);
         Ok(self.client_over(channel, node))
     }
 
@@ -226,22 +235,24 @@ impl Peers {
 
     pub(crate) fn lanes_at(&self, node: NodeId, url: &str) -> Result<Arc<Lanes>, PeerError> {
         let mut pool = self.lock();
-        let wire = self.inner.keyring.wire();
+        let wire = self.inner.keyring.tls_mode();
         if let Some(lanes) = pool.get(&node).filter(|lanes| lanes.url == url && lanes.wire == wire) {
             return Ok(lanes.clone());
         }
         let unusable = |reason| PeerError::Url { node, url: url.into(), reason };
         let at: PeerUrl = url.parse().map_err(unusable)?;
-        let meant = PeerName { cluster_id: self.inner.me.cluster_id, node_id: node };
-        let (keyring, doors) = (&self.inner.keyring, &self.inner.doors);
-        let (control, data) = (at.urgent_channel(keyring, meant, doors), at.channel(keyring, meant, doors));
-        let lanes = Arc::new(Lanes { url: url.into(), at, wire, control, data, line: Slot::default() });
+        let expected = PeerName { cluster_id: self.inner.me.cluster_id, node_id: node };
+        let (keyring, reachability) = (&self.inner.keyring, &self.inner.reachability);
+        let (control, data) =
+            (at.control_channel(keyring, expected, reachability), at.channel(keyring, expected, reachability));
+        let lanes =
+            Arc::new(Lanes { url: url.into(), at, wire, control, data, call_stream: CallStreamSlot::default() });
         pool.insert(node, lanes.clone());
         Ok(lanes)
     }
 
     /// Records that a member has reported this node as removed.
-    pub(crate) fn tell_removed(&self) {
+    pub(crate) fn mark_removed(&self) {
         self.inner.removed.send_if_modified(|removed| !std::mem::replace(removed, true));
     }
 
@@ -256,7 +267,7 @@ impl Peers {
         let members = self.inner.catalog.value().members;
         if !members.is_empty() {
             self.lock().retain(|node, _| members.contains_key(node));
-            self.inner.doors.retain(|node| members.contains_key(&node));
+            self.inner.reachability.retain(|node| members.contains_key(&node));
         }
     }
 
@@ -264,5 +275,3 @@ impl Peers {
         self.inner.lanes.lock().expect("the pool lock is not poisoned")
     }
 }
-
-//~ doors>reachability meant>expected tell_removed>mark_removed first>initial_urls line>call_stream

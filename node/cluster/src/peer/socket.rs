@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 const USER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Idle time before a TCP keep-alive probe, and between two probes.
-const PROBE_EVERY: Duration = Duration::from_secs(5);
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What is known of a connection right after the TCP handshake.
 pub(crate) struct Handshake {
@@ -25,7 +25,7 @@ pub(crate) struct Handshake {
 pub(crate) fn prepare(stream: &TcpStream) -> io::Result<Handshake> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
-    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE_EVERY).with_interval(PROBE_EVERY))?;
+    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE_INTERVAL).with_interval(PROBE_INTERVAL))?;
     // The kernel refuses this to an unprivileged process unless the administrator has allowed BBR. Its default then stays.
     let uses_bbr = socket.set_tcp_congestion(b"bbr").is_ok();
     let round_trip = Duration::from_micros(tcp_info(stream).map_or(0, |info| info.tcpi_rtt).into());
@@ -37,5 +37,3 @@ pub(crate) fn prepare(stream: &TcpStream) -> io::Result<Handshake> {
 pub(super) fn set_round_trip(stream: &TcpStream, round_trip: Duration) -> io::Result<()> {
     SockRef::from(stream).set_tcp_user_timeout(Some(link::timeout(USER_TIMEOUT, round_trip, LOSSY_ROUND_TRIPS)))
 }
-
-//~ PROBE_EVERY>PROBE_INTERVAL

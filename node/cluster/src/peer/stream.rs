@@ -8,7 +8,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use autoradio_runtime::connection_limits::Guest;
+use autoradio_runtime::connection_limits::ConnectionPermit;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
@@ -50,37 +50,37 @@ pub struct TlsCaller {
 
 /// Request extension that describes the connection on which the request arrived.
 #[derive(Clone, Debug)]
-pub(crate) struct Met {
+pub(crate) struct ConnectionInfo {
     pub(crate) caller: Caller,
     /// The connection's permit. It cannot be evicted once the caller has made a request as a member.
-    pub(crate) guest: Arc<Guest>,
+    pub(crate) permit: Arc<ConnectionPermit>,
     pub(crate) meter: MeterSlot,
 }
 
-impl Met {
+impl ConnectionInfo {
     pub(crate) fn of(extensions: &Extensions) -> Option<&Self> {
         extensions.get()
     }
 }
 
 /// An incoming connection.
-pub(crate) struct Accepted {
+pub(crate) struct IncomingConnection {
     pub(crate) stream: Monitored,
-    pub(crate) met: Met,
+    pub(crate) info: ConnectionInfo,
     /// Closes the connection if it is evicted or rejected later.
-    pub(crate) cut: Cut,
+    pub(crate) close_signal: CloseSignal,
 }
 
 /// A signal that forces a connection to close.
-pub(crate) struct Cut(Option<Pin<Box<dyn Future<Output = ()> + Send>>>);
+pub(crate) struct CloseSignal(Option<Pin<Box<dyn Future<Output = ()> + Send>>>);
 
-impl Cut {
+impl CloseSignal {
     pub(crate) fn new(when: impl Future<Output = ()> + Send + 'static) -> Self {
         Self(Some(Box::pin(when)))
     }
 
     /// Whether the signal has fired. If not, the task is woken when it does.
-    fn is_due(&mut self, cx: &mut Context<'_>) -> bool {
+    fn has_fired(&mut self, cx: &mut Context<'_>) -> bool {
         if self.0.as_mut().is_some_and(|when| when.as_mut().poll(cx).is_ready()) {
             self.0 = None;
         }
@@ -88,17 +88,17 @@ impl Cut {
     }
 }
 
-impl Connected for Accepted {
-    type ConnectInfo = Met;
+impl Connected for IncomingConnection {
+    type ConnectInfo = ConnectionInfo;
 
-    fn connect_info(&self) -> Met {
-        self.met.clone()
+    fn connect_info(&self) -> ConnectionInfo {
+        self.info.clone()
     }
 }
 
-impl AsyncRead for Accepted {
+impl AsyncRead for IncomingConnection {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if self.cut.is_due(cx) {
+        if self.close_signal.has_fired(cx) {
             // Report end of file, as if the peer had closed the connection.
             return Poll::Ready(Ok(()));
         }
@@ -184,16 +184,20 @@ impl Monitored {
     }
 }
 
-impl Accepted {
+impl IncomingConnection {
     /// Writes check the close signal too, because HTTP/2 does not read while it is blocked on a peer that never reads.
     fn writable(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut dyn Write>> {
-        if self.cut.is_due(cx) { Err(io::ErrorKind::ConnectionAborted.into()) } else { self.stream.writable(cx) }
+        if self.close_signal.has_fired(cx) {
+            Err(io::ErrorKind::ConnectionAborted.into())
+        } else {
+            self.stream.writable(cx)
+        }
     }
 }
 
 write_through!(Stream, |stream, cx| stream.inner());
 write_through!(Monitored, |monitored, cx| monitored.writable(cx));
-write_through!(Accepted, |accepted, cx| accepted.writable(cx));
+write_through!(IncomingConnection, |accepted, cx| accepted.writable(cx));
 
 #[cfg(test)]
 mod tests {
@@ -202,27 +206,29 @@ mod tests {
     use tokio::{io::AsyncWriteExt, net::TcpListener, time::timeout};
 
     use super::*;
-    use autoradio_runtime::connection_limits::ConnectionLimits;
+    use autoradio_runtime::connection_limits::ConnectionLimiter;
 
     /// HTTP/2 does not read while it is blocked on a write. A peer that never reads could otherwise keep its permit for
     /// ever and lock others out of port 2380.
     #[tokio::test]
-    async fn who_takes_no_answer_gives_way_to_others() {
+    async fn peer_that_never_reads_is_evicted() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let (client, accepted) = tokio::join!(TcpStream::connect(listener.local_addr().unwrap()), listener.accept());
         let (_never_reads, (stream, addr)) = (client.unwrap(), accepted.unwrap());
-        let door = ConnectionLimits::new(1);
-        let guest = Arc::new(door.enter(Some(addr.ip())).await.unwrap());
-        let (silent, caller) = (guest.clone(), Caller { addr, tls: None });
-        let cut = Cut::new(async move { silent.must_go().await });
-        let monitor = Monitor::new(MeterSlot::default(), crate::peer::monitor::KeepAlive::USUAL);
+        let limits = ConnectionLimiter::new(1);
+        let permit = Arc::new(limits.admit(Some(addr.ip())).await.unwrap());
+        let (idle_permit, caller) = (permit.clone(), Caller { addr, tls: None });
+        let close_signal = CloseSignal::new(async move { idle_permit.evicted().await });
+        let monitor = Monitor::new(MeterSlot::default(), crate::peer::monitor::KeepAlive::DEFAULT);
         let stream = Monitored { stream: Stream::Plain(stream), monitor };
-        let mut accepted = Accepted { stream, met: Met { caller, guest, meter: MeterSlot::default() }, cut };
+        let mut accepted = IncomingConnection {
+            stream,
+            info: ConnectionInfo { caller, permit, meter: MeterSlot::default() },
+            close_signal,
+        };
         let writing = tokio::spawn(async move { while accepted.write_all(&[0; 1 << 16]).await.is_ok() {} });
         // Whether this gets a permit in time depends on the machine's load, so it is not asserted.
-        let _place = door.enter(Some(Ipv4Addr::LOCALHOST.into())).await;
+        let _second_permit = limits.admit(Some(Ipv4Addr::LOCALHOST.into())).await;
         timeout(Duration::from_secs(20), writing).await.expect("the connection is evicted").expect("no panic");
     }
 }
-
-//~ Met>ConnectionInfo met>info guest>permit Accepted>IncomingConnection Cut>CloseSignal cut>close_signal is_due>has_fired door>limits silent>idle_permit _place>_second_permit who_takes_no_answer_gives_way_to_others>peer_that_never_reads_is_evicted

@@ -10,18 +10,18 @@ use tonic::Status;
 
 use super::{
     Client, PeerError, Peers,
-    call_stream::{Line, OPEN_LIMIT, Pending},
+    call_stream::{CallStream, OPEN_TIMEOUT, PendingCall},
     pool::Lanes,
 };
 
 /// A client for the latency-sensitive RPCs to one node.
-pub struct Urgent<'a> {
+pub struct ControlClient<'a> {
     peers: &'a Peers,
     node: NodeId,
     lanes: Arc<Lanes>,
 }
 
-fn mixed_up() -> Status {
+fn mismatched_response() -> Status {
     Status::internal("the node's response does not match the type of the request")
 }
 
@@ -30,39 +30,39 @@ impl Peers {
     ///
     /// # Errors
     /// As [`Peers::client`].
-    pub fn urgent(&self, node: NodeId) -> Result<Urgent<'_>, PeerError> {
-        Ok(Urgent { peers: self, node, lanes: self.lanes(node)? })
+    pub fn control_client(&self, node: NodeId) -> Result<ControlClient<'_>, PeerError> {
+        Ok(ControlClient { peers: self, node, lanes: self.lanes(node)? })
     }
 
     /// A client for latency-sensitive RPCs to `node`, at `url` instead of the URL in the catalog.
     ///
     /// # Errors
     /// Fails if the URL is invalid.
-    pub fn urgent_at(&self, node: NodeId, url: &str) -> Result<Urgent<'_>, PeerError> {
-        Ok(Urgent { peers: self, node, lanes: self.lanes_at(node, url)? })
+    pub fn control_client_at(&self, node: NodeId, url: &str) -> Result<ControlClient<'_>, PeerError> {
+        Ok(ControlClient { peers: self, node, lanes: self.lanes_at(node, url)? })
     }
 }
 
-impl Urgent<'_> {
+impl ControlClient<'_> {
     fn client(&self) -> Client {
         self.peers.client_over(self.lanes.control.clone(), self.node)
     }
 
-    fn line(&self) -> Option<Line> {
-        self.lanes.line.line(|| (self.client(), self.peers.request_timeout(self.node, OPEN_LIMIT)))
+    fn call_stream(&self) -> Option<CallStream> {
+        self.lanes.call_stream.stream(|| (self.client(), self.peers.request_timeout(self.node, OPEN_TIMEOUT)))
     }
 
     /// Whether the call stream to the node is open. If not, starts opening it for later calls.
     #[must_use]
-    pub fn has_line(&self) -> bool {
-        self.line().is_some()
+    pub fn has_call_stream(&self) -> bool {
+        self.call_stream().is_some()
     }
 
     /// Queues the request on the call stream, or returns it to be sent as a unary RPC.
-    fn call(&self, what: call::What) -> Result<Pending, call::What> {
-        match self.line() {
-            Some(line) => line.call(what),
-            None => Err(what),
+    fn call(&self, request: call::What) -> Result<PendingCall, call::What> {
+        match self.call_stream() {
+            Some(stream) => stream.call(request),
+            None => Err(request),
         }
     }
 
@@ -72,12 +72,12 @@ impl Urgent<'_> {
     /// The peer's error, or a connection error.
     pub async fn raft(&self, request: RaftRequest) -> Result<RaftReply, Status> {
         match self.call(call::What::Raft(request)) {
-            Ok(pending) => match pending.answer().await? {
+            Ok(pending) => match pending.response().await? {
                 answer::What::Raft(reply) => Ok(reply),
-                _ => Err(mixed_up()),
+                _ => Err(mismatched_response()),
             },
             Err(call::What::Raft(request)) => Ok(self.client().raft(request).await?.into_inner()),
-            Err(_) => Err(mixed_up()),
+            Err(_) => Err(mismatched_response()),
         }
     }
 
@@ -87,12 +87,12 @@ impl Urgent<'_> {
     /// As [`Urgent::raft`].
     pub async fn propose(&self, request: ProposeRequest) -> Result<ProposeReply, Status> {
         match self.call(call::What::Propose(request)) {
-            Ok(pending) => match pending.answer().await? {
+            Ok(pending) => match pending.response().await? {
                 answer::What::Propose(reply) => Ok(reply),
-                _ => Err(mixed_up()),
+                _ => Err(mismatched_response()),
             },
             Err(call::What::Propose(request)) => Ok(self.client().propose(request).await?.into_inner()),
-            Err(_) => Err(mixed_up()),
+            Err(_) => Err(mismatched_response()),
         }
     }
 
@@ -102,14 +102,12 @@ impl Urgent<'_> {
     /// As [`Urgent::raft`].
     pub async fn read_index(&self, request: ReadIndexRequest) -> Result<ReadIndexReply, Status> {
         match self.call(call::What::ReadIndex(request)) {
-            Ok(pending) => match pending.answer().await? {
+            Ok(pending) => match pending.response().await? {
                 answer::What::ReadIndex(reply) => Ok(reply),
-                _ => Err(mixed_up()),
+                _ => Err(mismatched_response()),
             },
             Err(call::What::ReadIndex(request)) => Ok(self.client().read_index(request).await?.into_inner()),
-            Err(_) => Err(mixed_up()),
+            Err(_) => Err(mismatched_response()),
         }
     }
 }
-
-//~ Urgent>ControlClient urgent>control_client urgent_at>control_client_at mixed_up>mismatched_response line#0>call_stream line#5>stream has_line>has_call_stream what>request

@@ -35,9 +35,9 @@ pub fn decode_result(bytes: &[u8]) -> Result<Result<Response, Refusal>, String> 
 #[must_use]
 pub fn to_status(error: &ConsensusError) -> Status {
     match error {
-        ConsensusError::NotLeader { leader } => elsewhere(error, *leader),
+        ConsensusError::NotLeader { leader } => not_leader_status(error, *leader),
         // A leader without a quorum may be replaced soon, so the peer should look for another.
-        ConsensusError::NoQuorum => elsewhere(error, None),
+        ConsensusError::NoQuorum => not_leader_status(error, None),
         ConsensusError::NoSpace(why) => Status::resource_exhausted(why.clone()),
         ConsensusError::TooLarge { .. } => Status::invalid_argument(error.to_string()),
         ConsensusError::Timeout(_) => Status::deadline_exceeded(error.to_string()),
@@ -47,12 +47,12 @@ pub fn to_status(error: &ConsensusError) -> Status {
     }
 }
 
-fn elsewhere(error: &ConsensusError, leader: Option<NodeId>) -> Status {
-    not_leading(Status::unavailable(error.to_string()), leader)
+fn not_leader_status(error: &ConsensusError, leader: Option<NodeId>) -> Status {
+    mark_not_leader(Status::unavailable(error.to_string()), leader)
 }
 
 /// Marks `status` as a not-leader error, with the leader's id if known.
-fn not_leading(mut status: Status, leader: Option<NodeId>) -> Status {
+fn mark_not_leader(mut status: Status, leader: Option<NodeId>) -> Status {
     let value = format!("{:x}", leader.unwrap_or(0));
     let value = AsciiMetadataValue::try_from(value).expect("hex digits are a header value");
     status.metadata_mut().insert(NOT_LEADER, value);
@@ -79,7 +79,7 @@ pub fn to_refused(status: &Status) -> Refused {
 pub fn from_refused(refused: Refused) -> Status {
     let status = Status::new(Code::from_i32(refused.code), refused.message);
     match refused.not_leader {
-        Some(leader) => not_leading(status, (leader != 0).then_some(leader)),
+        Some(leader) => mark_not_leader(status, (leader != 0).then_some(leader)),
         None => status,
     }
 }
@@ -102,21 +102,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn results_come_back_as_they_were() {
+    fn results_round_trip() {
         for result in [Ok(Response::Lease { id: 7, ttl_s: 10 }), Err(Refusal::LeaseNotFound), Ok(Response::Done)] {
             assert_eq!(decode_result(&encode_result(&result)), Ok(result));
         }
     }
 
     #[test]
-    fn a_newer_format_says_what_to_do() {
+    fn newer_format_asks_for_an_upgrade() {
         assert!(decode_result(&[9, 0]).unwrap_err().contains("upgrade"));
         assert!(decode_result(&[]).is_err());
         assert!(decode_result(&[FORMAT, 250, 1]).is_err());
     }
 
     #[test]
-    fn not_leading_is_told_with_the_leader() {
+    fn not_leader_status_carries_the_leader() {
         let status = to_status(&ConsensusError::NotLeader { leader: Some(0xab) });
         assert_eq!(not_leader(&status), Some(Some(0xab)));
         assert_eq!(not_leader(&to_status(&ConsensusError::NotLeader { leader: None })), Some(None));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_closed_port_was_never_sent_to_and_may_be_tried_again() {
+    async fn request_to_a_closed_port_counts_as_never_sent() {
         // Bind and release a port to get one that is closed.
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", taken.local_addr().unwrap());
@@ -144,5 +144,3 @@ mod tests {
         assert!(!was_never_sent(&Status::unavailable("broke off")), "a request that may have been sent is not retried");
     }
 }
-
-//~ elsewhere>not_leader_status not_leading>mark_not_leader results_come_back_as_they_were>results_round_trip a_newer_format_says_what_to_do>newer_format_asks_for_an_upgrade not_leading_is_told_with_the_leader>not_leader_status_carries_the_leader a_closed_port_was_never_sent_to_and_may_be_tried_again>request_to_a_closed_port_counts_as_never_sent

@@ -11,14 +11,14 @@ use super::{RaftError, RaftHandle};
 use crate::password;
 
 /// Maximum number of attempts when users change while the password is being checked.
-const TRIES: usize = 5;
+const ATTEMPTS_MAX: usize = 5;
 
 /// 30 characters give 171 bits.
 const TOKEN_LENGTH: usize = 30;
 
 /// A dummy hash, verified when the user does not exist or has a fast hash, so that every failed login takes equally
 /// long.
-const NOBODYS: &str =
+const DUMMY_HASH: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
 fn refused(refusal: AuthRefusal) -> RaftError {
@@ -38,7 +38,7 @@ impl RaftHandle {
         from: Option<IpAddr>,
     ) -> BoxFuture<'a, Result<(String, Revision), RaftError>> {
         Box::pin(async move {
-            for _ in 0..TRIES {
+            for _ in 0..ATTEMPTS_MAX {
                 let checked_revision = self.check_password(name, password, from).await?;
                 let secret = password::random(TOKEN_LENGTH).map_err(|_| RaftError::Busy)?;
                 let token = Sha256::digest(&secret).into();
@@ -82,11 +82,9 @@ impl RaftHandle {
                 return Ok(revision);
             }
             if hash.is_empty() || password::is_quick(&hash) {
-                check(NOBODYS).await?;
+                check(DUMMY_HASH).await?;
             }
             Err(refused(AuthRefusal::Failed))
         })
     }
 }
-
-//~ NOBODYS>DUMMY_HASH TRIES>ATTEMPTS_MAX

@@ -2,31 +2,33 @@
 
 use std::time::{Duration, Instant};
 
-use autoradio_machine::{Asked, AuthRefusal, Command, Credentials, Machine, MountName, Refusal, Right, TokenHash, Who};
+use autoradio_machine::{
+    AttributedCommand, AuthRefusal, CallerIdentity, Command, Credentials, Machine, MountName, Refusal, Right, TokenHash,
+};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_store::{ConsensusError, Proposed};
+use autoradio_store::{ConsensusError, ProposalResult};
 use futures_util::future::BoxFuture;
 
 use super::{PROPOSE_TIMEOUT, RaftError, RaftHandle, value_check};
-use crate::caller::Asker;
+use crate::caller::Requester;
 
 /// Minimum and maximum backoff before retrying a command that raced with a change of users or roles.
-const AGAIN: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));
+const RETRY: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));
 
 /// Keeps a token from expiring while a streaming RPC is open, until dropped.
-pub struct HeldToken {
+pub struct TokenGuard {
     raft: RaftHandle,
     token: TokenHash,
 }
 
-impl Drop for HeldToken {
+impl Drop for TokenGuard {
     fn drop(&mut self) {
         self.raft.tokens().closed(&self.token);
     }
 }
 
 /// How long to wait for the log entry of a token that another node has just issued.
-const TOKEN_LIMIT: Duration = Duration::from_secs(2);
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(2);
 
 fn refused(refusal: Refusal) -> RaftError {
     ConsensusError::Refused(refusal).into()
@@ -37,10 +39,10 @@ impl RaftHandle {
     ///
     /// # Errors
     /// `InvalidToken`.
-    pub async fn identify(&self, asker: &Asker) -> Result<Who, Refusal> {
-        self.await_token(asker).await;
-        let who = self.read(|machine| machine.identify(&asker.credentials))?;
-        self.note_use(asker, &who);
+    pub async fn identify(&self, requester: &Requester) -> Result<CallerIdentity, Refusal> {
+        self.await_token(requester).await;
+        let who = self.read(|machine| machine.identify(&requester.credentials))?;
+        self.record_use(requester, &who);
         Ok(who)
     }
 
@@ -50,25 +52,29 @@ impl RaftHandle {
     ///
     /// # Errors
     /// [`RaftError`].
-    pub fn propose_as<'a>(&'a self, asker: &'a Asker, command: Command) -> BoxFuture<'a, Result<Proposed, RaftError>> {
+    pub fn propose_as<'a>(
+        &'a self,
+        requester: &'a Requester,
+        command: Command,
+    ) -> BoxFuture<'a, Result<ProposalResult, RaftError>> {
         Box::pin(async move {
             command.check().map_err(refused)?;
-            let who = self.permit(asker, &command).await?;
-            let mut asked = Command::As(Box::new(Asked { caller: asker.caller(who), command }));
+            let who = self.permit(requester, &command).await?;
+            let mut request = Command::As(Box::new(AttributedCommand { caller: requester.caller(who), command }));
             let (deadline, mut backoff) =
-                (Instant::now() + self.peers().consensus_timeout(PROPOSE_TIMEOUT), Backoff::new(AGAIN.0, AGAIN.1));
+                (Instant::now() + self.peers().consensus_timeout(PROPOSE_TIMEOUT), Backoff::new(RETRY.0, RETRY.1));
             loop {
-                match self.propose_ref(&asked).await {
+                match self.propose_ref(&request).await {
                     Err(error)
                         if error.refusal() == Some(&Refusal::Auth(AuthRefusal::OldRevision))
                             && Instant::now() < deadline =>
                     {
                         // Back off to avoid racing with the next change, then catch up with the change that caused the
                         // rejection.
-                        tokio::time::sleep(backoff.step()).await;
+                        tokio::time::sleep(backoff.next_delay()).await;
                         self.barrier().await?;
-                        if let Command::As(asked) = &mut asked {
-                            asked.caller.who = self.permit(asker, &asked.command).await?;
+                        if let Command::As(request) = &mut request {
+                            request.caller.who = self.permit(requester, &request.command).await?;
                         }
                     }
                     ended => return ended,
@@ -81,38 +87,38 @@ impl RaftHandle {
     ///
     /// # Errors
     /// [`Refusal::MountRight`]; `InvalidToken`.
-    pub async fn permit_right(&self, asker: &Asker, mount: &MountName, right: &Right) -> Result<(), Refusal> {
-        let permit = |machine: &Machine, who: &Who| {
+    pub async fn permit_right(&self, requester: &Requester, mount: &MountName, right: &Right) -> Result<(), Refusal> {
+        let permit = |machine: &Machine, who: &CallerIdentity| {
             machine.permit_right(who, mount, right)?;
-            asker.permit_in_scope(machine, mount, right)
+            requester.permit_in_scope(machine, mount, right)
         };
-        self.read_as(asker, permit).await
+        self.read_as(requester, permit).await
     }
 
     /// Identifies the caller, and checks their rights and the values that they write. The commands of all interfaces
     /// pass through here (invariant 12). This node's state may lag, so it catches up before it denies a right.
-    async fn permit(&self, asker: &Asker, command: &Command) -> Result<Who, RaftError> {
-        self.await_token(asker).await;
-        let look = || {
+    async fn permit(&self, requester: &Requester, command: &Command) -> Result<CallerIdentity, RaftError> {
+        self.await_token(requester).await;
+        let authorise = || {
             self.read(|machine| {
-                let who = machine.identify(&asker.credentials)?;
+                let who = machine.identify(&requester.credentials)?;
                 machine.permit_command(&who, command)?;
                 value_check::check(machine, command)?;
                 machine.permit_mount_changes(&who, command)?;
-                machine.each_mount_right(command, |mount, right| asker.permit_in_scope(machine, mount, right))?;
+                machine.each_mount_right(command, |mount, right| requester.permit_in_scope(machine, mount, right))?;
                 Ok(who)
             })
         };
-        let who = match look() {
+        let who = match authorise() {
             Ok(who) => who,
             // An invalid value needs no barrier, so it is rejected even without a majority.
             Err(refusal @ Refusal::Invalid { .. }) => return Err(refused(refusal)),
             Err(_) => {
                 self.barrier().await?;
-                look().map_err(refused)?
+                authorise().map_err(refused)?
             }
         };
-        self.note_use(asker, &who);
+        self.record_use(requester, &who);
         Ok(who)
     }
 
@@ -123,11 +129,11 @@ impl RaftHandle {
     /// `InvalidToken`, or the error from `read`.
     pub async fn read_as<R>(
         &self,
-        asker: &Asker,
-        read: impl FnOnce(&Machine, &Who) -> Result<R, Refusal>,
+        requester: &Requester,
+        read: impl FnOnce(&Machine, &CallerIdentity) -> Result<R, Refusal>,
     ) -> Result<R, Refusal> {
-        self.await_token(asker).await;
-        let (who, found) = self.read(|machine| match machine.identify(&asker.credentials) {
+        self.await_token(requester).await;
+        let (who, found) = self.read(|machine| match machine.identify(&requester.credentials) {
             Ok(who) => {
                 let found = read(machine, &who);
                 (Some(who), found)
@@ -135,33 +141,31 @@ impl RaftHandle {
             Err(refusal) => (None, Err(refusal)),
         });
         if let Some(who) = who {
-            self.note_use(asker, &who);
+            self.record_use(requester, &who);
         }
         found
     }
 
     /// Keeps the caller's token from expiring for as long as the returned guard lives.
     #[must_use]
-    pub fn hold_token(&self, asker: &Asker) -> Option<HeldToken> {
-        let Credentials::Token(token) = asker.credentials else { return None };
+    pub fn hold_token(&self, requester: &Requester) -> Option<TokenGuard> {
+        let Credentials::Token(token) = requester.credentials else { return None };
         self.tokens().opened(token);
-        Some(HeldToken { raft: self.clone(), token })
+        Some(TokenGuard { raft: self.clone(), token })
     }
 
     /// Waits until this node has applied the log entry that issued the token.
-    async fn await_token(&self, asker: &Asker) {
-        if asker.token_index > self.consensus().applied_index() {
+    async fn await_token(&self, requester: &Requester) {
+        if requester.token_index > self.consensus().applied_index() {
             // A timeout needs no handling: a forged token is rejected as unknown afterwards.
-            let _known = self.wait_applied(asker.token_index, self.peers().consensus_timeout(TOKEN_LIMIT)).await;
+            let _known = self.wait_applied(requester.token_index, self.peers().consensus_timeout(TOKEN_TIMEOUT)).await;
         }
     }
 
-    fn note_use(&self, asker: &Asker, who: &Who) {
-        if let (Credentials::Token(hash), Who::User { .. }) = (&asker.credentials, who) {
+    fn record_use(&self, requester: &Requester, who: &CallerIdentity) {
+        if let (Credentials::Token(hash), CallerIdentity::User { .. }) = (&requester.credentials, who) {
             let now_ms = self.now_ms();
-            self.tokens().used(now_ms, *hash);
+            self.tokens().record_use(now_ms, *hash);
         }
     }
 }
-
-//~ AGAIN>RETRY HeldToken>TokenGuard TOKEN_LIMIT>TOKEN_TIMEOUT asker>requester asked>request look>authorise note_use>record_use

@@ -4,11 +4,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName, NodeId, Origin, SharedMap};
 use autoradio_placement::{
-    claims::{ClaimReport, ClaimReports, EXPIRY_MS, Reported, to_relay},
-    fitness::HEARD_LIMIT_MS,
+    claims::{ClaimInputs, ClaimReport, ClaimReports, EXPIRY_MS, to_relay},
+    fitness::LIVENESS_TIMEOUT_MS,
 };
 use autoradio_runtime::aligned;
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
@@ -18,7 +18,7 @@ use super::RaftHandle;
 use crate::peer::Loads;
 
 /// How often the age of reports is checked.
-const POLL_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A longer gap between two polls means that this process was paused. The pause does not count as time during which
 /// other nodes were unreachable.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
@@ -40,7 +40,7 @@ struct Shared {
 #[derive(Default)]
 struct Inputs {
     stored: Catalog,
-    reported: Reported,
+    reported: ClaimInputs,
 }
 
 impl ClaimTable {
@@ -131,7 +131,8 @@ impl ClaimTable {
                 && before.transcoders.ptr_eq(&stored.transcoders)
                 && before.created.ptr_eq(&stored.created);
             self.publish(if has_same_claims {
-                let (origins, transcoders) = self.0.catalog.look(|now| (now.origins.clone(), now.transcoders.clone()));
+                let (origins, transcoders) =
+                    self.0.catalog.with_value(|now| (now.origins.clone(), now.transcoders.clone()));
                 Catalog { origins, transcoders, ..stored }
             } else {
                 inputs.reported.apply(&stored)
@@ -139,7 +140,7 @@ impl ClaimTable {
         });
     }
 
-    fn set_reported(&self, mut reported: Reported) {
+    fn set_reported(&self, mut reported: ClaimInputs) {
         self.with_inputs(|inputs| {
             reported.reports.insert(self.0.me, self.own());
             if reported != inputs.reported {
@@ -189,7 +190,7 @@ fn share_if_equal<V: Clone + Eq>(old: &SharedMap<MountName, V>, new: &mut Shared
 /// Feeds the other nodes' claim reports into the table, and expires those of unreachable nodes, until `stop`.
 pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let (table, mut news, expiry) = (raft.claims(), loads.watch(), Duration::from_millis(EXPIRY_MS));
+        let (table, mut changes, expiry) = (raft.claims(), loads.watch(), Duration::from_millis(EXPIRY_MS));
         let (mut polled, mut awake_since, mut majority_seen) = (Instant::now(), Instant::now(), Instant::now());
         let mut relayed = BTreeMap::new();
         loop {
@@ -199,21 +200,28 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
             if raft.has_majority() {
                 majority_seen = polled;
             }
-            let (heard, awake, members) = (loads.heard(), awake_since.elapsed(), raft.catalog().members);
-            let age =
-                |node: &NodeId| heard.get(node).map_or(Duration::MAX, |heard| Duration::from_millis(heard.age_ms));
+            let (load_reports, awake, members) = (loads.reports(), awake_since.elapsed(), raft.catalog().members);
+            let age = |node: &NodeId| {
+                load_reports.get(node).map_or(Duration::MAX, |load_reports| Duration::from_millis(load_reports.age_ms))
+            };
             let others = || members.keys().copied().filter(|node| *node != raft.node_id());
-            let (reachable, unreachable): (Vec<_>, _) = others()
-                .partition(|node| heard.get(node).is_some_and(|heard| heard.is_within(HEARD_LIMIT_MS, raft.node_id())));
-            let now_relayed =
-                to_relay(&reachable.iter().filter_map(|node| Some((*node, heard.get(node)?.load.clone()))).collect());
+            let (reachable, unreachable): (Vec<_>, _) = others().partition(|node| {
+                load_reports
+                    .get(node)
+                    .is_some_and(|load_reports| load_reports.is_within(LIVENESS_TIMEOUT_MS, raft.node_id()))
+            });
+            let now_relayed = to_relay(
+                &reachable.iter().filter_map(|node| Some((*node, load_reports.get(node)?.load.clone()))).collect(),
+            );
             if now_relayed != relayed {
                 table.set_relayed(&now_relayed);
                 relayed = now_relayed;
             }
-            table.set_reported(Reported {
+            table.set_reported(ClaimInputs {
                 unreachable,
-                reports: others().filter_map(|node| Some((node, heard.get(&node)?.load.claims.clone()))).collect(),
+                reports: others()
+                    .filter_map(|node| Some((node, load_reports.get(&node)?.load.claims.clone())))
+                    .collect(),
                 expired: others().filter(|node| age(node).min(awake) >= expiry).collect(),
                 is_store_stale: majority_seen.elapsed() >= expiry,
             });
@@ -222,8 +230,8 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
             );
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = aligned::sleep(POLL_EVERY) => {}
-                Ok(()) = news.changed() => {}
+                () = aligned::sleep(POLL_INTERVAL) => {}
+                Ok(()) = changes.changed() => {}
             }
         }
     })
@@ -248,12 +256,10 @@ mod tests {
 
         catalogs.mark_unchanged();
         table.set_stored(Catalog { revision: 8, ..stored.clone() });
-        table.set_reported(Reported { expired: vec![2], ..Reported::default() });
+        table.set_reported(ClaimInputs { expired: vec![2], ..ClaimInputs::default() });
         assert!(!catalogs.has_changed().unwrap() && catalogs.value().origins.contains_key(&mount));
 
         table.set_stored(Catalog { created: SharedMap::unit(mount, 10), ..stored });
         assert!(catalogs.value().origins.is_empty(), "the mount was deleted and created again");
     }
 }
-
-//~ POLL_EVERY>POLL_INTERVAL news>changes heard>load_reports

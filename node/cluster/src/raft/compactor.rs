@@ -11,9 +11,9 @@ use super::{RaftError, RaftHandle};
 use crate::raft::retention::{Compactor, Retention};
 
 /// Compacts up to `revision` in bounded steps.
-async fn forget(raft: &RaftHandle, revision: Revision) -> Result<(), RaftError> {
+async fn compact_to(raft: &RaftHandle, revision: Revision) -> Result<(), RaftError> {
     loop {
-        let next = raft.read(|machine| machine.compaction(revision));
+        let next = raft.read(|machine| machine.compaction_step(revision));
         raft.propose(Command::Compact { revision: next }).await?;
         if next == revision {
             return Ok(());
@@ -22,7 +22,7 @@ async fn forget(raft: &RaftHandle, revision: Revision) -> Result<(), RaftError> 
 }
 
 /// Compacts the history while this node is the leader, until `stop`.
-pub fn compact_by_itself(raft: RaftHandle, retention: Retention, stop: CancellationToken) -> BoxFuture<'static, ()> {
+pub fn auto_compact(raft: RaftHandle, retention: Retention, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut compactor = Compactor::new(retention);
         let Some(step_ms) = compactor.step_ms() else { return };
@@ -30,9 +30,9 @@ pub fn compact_by_itself(raft: RaftHandle, retention: Retention, stop: Cancellat
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         while stop.run_until_cancelled(tick.tick()).await.is_some() {
             let (revision, compacted) = raft.read(|machine| (machine.revision(), machine.compacted_revision()));
-            let due = compactor.look(raft.now_ms(), revision, compacted);
-            let Some(revision) = due.filter(|_| raft.leads()) else { continue };
-            match stop.run_until_cancelled(forget(&raft, revision)).await {
+            let due = compactor.poll(raft.now_ms(), revision, compacted);
+            let Some(revision) = due.filter(|_| raft.is_leader()) else { continue };
+            match stop.run_until_cancelled(compact_to(&raft, revision)).await {
                 None => return,
                 Some(Ok(_)) => tracing::info!(revision, "compacted the history before this revision"),
                 // Another compaction got there first.
@@ -44,5 +44,3 @@ pub fn compact_by_itself(raft: RaftHandle, retention: Retention, stop: Cancellat
         }
     })
 }
-
-//~ forget>compact_to compact_by_itself>auto_compact

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_machine::{Command, LeaseId, LogIndex, NodeId};
 use autoradio_proto::peer::{KeepAliveRequest, LeaseLeftRequest, ProposeReply, ProposeRequest, ReadIndexRequest};
-use autoradio_store::{Consensus, ConsensusError, Proposed};
+use autoradio_store::{Consensus, ConsensusError, ProposalResult};
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
@@ -15,10 +15,10 @@ use crate::peer::{Lane, Peers, wire};
 const MARGIN: Duration = Duration::from_millis(250);
 
 /// Timeout for asking another node who the leader is.
-const HEARSAY_LIMIT: Duration = Duration::from_secs(1);
+const LEADER_QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 
-fn millis(left: Duration) -> u32 {
-    u32::try_from(left.as_millis()).unwrap_or(u32::MAX)
+fn millis(remaining: Duration) -> u32 {
+    u32::try_from(remaining.as_millis()).unwrap_or(u32::MAX)
 }
 
 fn failed(leader: NodeId, reason: impl Into<String>) -> RaftError {
@@ -31,53 +31,57 @@ pub(super) async fn propose(
     consensus: &Consensus,
     leader: NodeId,
     command: &Command,
-    left: Duration,
-) -> Result<Attempt<Proposed>, RaftError> {
-    let Ok(node) = peers.urgent(leader) else { return Ok(Attempt::Again) };
-    let request = ProposeRequest { command: command.encode().into(), timeout_ms: millis(left) };
+    remaining: Duration,
+) -> Result<Attempt<ProposalResult>, RaftError> {
+    let Ok(node) = peers.control_client(leader) else { return Ok(Attempt::Retry) };
+    let request = ProposeRequest { command: command.encode().into(), timeout_ms: millis(remaining) };
     let ProposeReply { index, term, revision, result, commit } =
-        match timeout(peers.request_timeout(leader, left + MARGIN), node.propose(request)).await {
+        match timeout(peers.request_timeout(leader, remaining + MARGIN), node.propose(request)).await {
             Ok(Ok(reply)) => reply,
             // Retry only if the proposal was certainly not applied.
             Ok(Err(status)) if wire::not_leader(&status).is_some() || wire::was_never_sent(&status) => {
-                return Ok(Attempt::Again);
+                return Ok(Attempt::Retry);
             }
-            Ok(Err(status)) => return Err(from_status(leader, left, &status)),
-            Err(_) => return Err(ConsensusError::Timeout(left).into()),
+            Ok(Err(status)) => return Err(from_status(leader, remaining, &status)),
+            Err(_) => return Err(ConsensusError::Timeout(remaining).into()),
         };
     let result = wire::decode_result(&result).map_err(|reason| failed(leader, reason))?;
     let response = result.map_err(ConsensusError::Refused)?;
     // A failure here is harmless, because the leader also announces the commit through replication.
     if !commit.is_empty()
-        && let Err(error) = consensus.take_commit_notice(index, commit).await
+        && let Err(error) = consensus.handle_commit_notice(index, commit).await
     {
         tracing::debug!(%error, index, "cannot apply the leader's commit notice");
     }
-    Ok(Attempt::Done(Proposed { index, term, revision, response }))
+    Ok(Attempt::Done(ProposalResult { index, term, revision, response }))
 }
 
 /// Asks `leader` for a read index.
-pub(super) async fn read_index(peers: &Peers, leader: NodeId, left: Duration) -> Result<Attempt<LogIndex>, RaftError> {
-    let Ok(node) = peers.urgent(leader) else { return Ok(Attempt::Again) };
+pub(super) async fn read_index(
+    peers: &Peers,
+    leader: NodeId,
+    remaining: Duration,
+) -> Result<Attempt<LogIndex>, RaftError> {
+    let Ok(node) = peers.control_client(leader) else { return Ok(Attempt::Retry) };
     match timeout(
-        peers.request_timeout(leader, left + MARGIN),
-        node.read_index(ReadIndexRequest { timeout_ms: millis(left) }),
+        peers.request_timeout(leader, remaining + MARGIN),
+        node.read_index(ReadIndexRequest { timeout_ms: millis(remaining) }),
     )
     .await
     {
         Ok(Ok(reply)) => Ok(Attempt::Done(reply.index)),
         // A read changes nothing, so it is always safe to retry.
-        Ok(Err(status)) if matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded) => Ok(Attempt::Again),
-        Ok(Err(status)) => Err(from_status(leader, left, &status)),
-        Err(_) => Ok(Attempt::Again),
+        Ok(Err(status)) if matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded) => Ok(Attempt::Retry),
+        Ok(Err(status)) => Err(from_status(leader, remaining, &status)),
+        Err(_) => Ok(Attempt::Retry),
     }
 }
 
 /// Asks `node` who the leader is.
-pub(super) async fn who_leads(peers: &Peers, node: NodeId) -> Option<NodeId> {
+pub(super) async fn query_leader(peers: &Peers, node: NodeId) -> Option<NodeId> {
     let mut client = peers.client_on(node, Lane::Control).ok()?;
-    let request = ReadIndexRequest { timeout_ms: millis(peers.request_timeout(node, HEARSAY_LIMIT)) };
-    match timeout(peers.consensus_timeout(HEARSAY_LIMIT + MARGIN), client.read_index(request)).await.ok()? {
+    let request = ReadIndexRequest { timeout_ms: millis(peers.request_timeout(node, LEADER_QUERY_TIMEOUT)) };
+    match timeout(peers.consensus_timeout(LEADER_QUERY_TIMEOUT + MARGIN), client.read_index(request)).await.ok()? {
         Ok(_) => Some(node),
         Err(status) => wire::not_leader(&status)?,
     }
@@ -103,14 +107,14 @@ pub(super) async fn keep_alive_once(
     peers: &Peers,
     leader: NodeId,
     lease_id: LeaseId,
-    left: Duration,
+    remaining: Duration,
 ) -> Result<Attempt<i64>, RaftError> {
-    let Ok(mut client) = peers.client_on(leader, Lane::Control) else { return Ok(Attempt::Again) };
-    match timeout(left, client.keep_alive(KeepAliveRequest { lease_id })).await {
+    let Ok(mut client) = peers.client_on(leader, Lane::Control) else { return Ok(Attempt::Retry) };
+    match timeout(remaining, client.keep_alive(KeepAliveRequest { lease_id })).await {
         Ok(Ok(reply)) => Ok(Attempt::Done(reply.into_inner().ttl_s)),
-        Ok(Err(status)) if status.code() == Code::Unavailable => Ok(Attempt::Again),
-        Ok(Err(status)) => Err(from_status(leader, left, &status)),
-        Err(_) => Err(ConsensusError::Timeout(left).into()),
+        Ok(Err(status)) if status.code() == Code::Unavailable => Ok(Attempt::Retry),
+        Ok(Err(status)) => Err(from_status(leader, remaining, &status)),
+        Err(_) => Err(ConsensusError::Timeout(remaining).into()),
     }
 }
 
@@ -119,14 +123,14 @@ pub(super) async fn lease_left(
     peers: &Peers,
     leader: NodeId,
     lease_id: LeaseId,
-    left: Duration,
+    remaining: Duration,
 ) -> Result<Attempt<Option<u64>>, RaftError> {
-    let Ok(mut client) = peers.client_on(leader, Lane::Control) else { return Ok(Attempt::Again) };
-    match timeout(left, client.lease_left(LeaseLeftRequest { lease_id })).await {
+    let Ok(mut client) = peers.client_on(leader, Lane::Control) else { return Ok(Attempt::Retry) };
+    match timeout(remaining, client.lease_left(LeaseLeftRequest { lease_id })).await {
         Ok(Ok(reply)) => Ok(Attempt::Done(reply.into_inner().left_ms)),
-        Ok(Err(status)) if status.code() == Code::Unavailable => Ok(Attempt::Again),
-        Ok(Err(status)) => Err(from_status(leader, left, &status)),
-        Err(_) => Err(ConsensusError::Timeout(left).into()),
+        Ok(Err(status)) if status.code() == Code::Unavailable => Ok(Attempt::Retry),
+        Ok(Err(status)) => Err(from_status(leader, remaining, &status)),
+        Err(_) => Err(ConsensusError::Timeout(remaining).into()),
     }
 }
 
@@ -137,5 +141,3 @@ fn from_status(leader: NodeId, limit: Duration, status: &Status) -> RaftError {
         _ => failed(leader, status.message()),
     }
 }
-
-//~ HEARSAY_LIMIT>LEADER_QUERY_TIMEOUT who_leads>query_leader left>remaining

@@ -6,14 +6,14 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, ClusterId, Command, LeaseId, LogIndex, Machine, NodeId, Settings};
-use autoradio_placement::{leases::LeaseKeeper, settings::ClusterSettings};
+use autoradio_placement::{leases::LeaseTracker, settings::ClusterSettings};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_store::{Consensus, ConsensusError, Identity, Proposed, RaftStatus, Space};
-use autoradio_watched::{News, Watched};
+use autoradio_store::{Consensus, ConsensusError, DiskSpace, Identity, ProposalResult, RaftStatus};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::timeout};
 
-use super::{ClaimTable, Proposals, RaftError, TokenKeeper, forward, reads::Reads};
+use super::{ClaimTable, ProposalCounters, RaftError, TokenTimers, forward, reads::ReadBatcher};
 use crate::peer::Peers;
 
 /// Timeout for a proposal or read on a LAN, after which its outcome is unknown. etcd allows 5 s plus an election.
@@ -23,7 +23,7 @@ pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(320));
 
 /// How long to keep waiting for a response from a leader that has been replaced.
-const LATE_ANSWER: Duration = Duration::from_millis(250);
+const LATE_RESPONSE_GRACE: Duration = Duration::from_millis(250);
 
 /// Reads and changes the replicated state from any node, forwarding to the leader as needed. Cheap to clone.
 #[derive(Clone)]
@@ -38,15 +38,15 @@ struct Inner {
     catalog: watch::Receiver<Catalog>,
     claims: ClaimTable,
     lease: watch::Sender<Option<LeaseId>>,
-    leases: Mutex<LeaseKeeper>,
-    tokens: Mutex<TokenKeeper>,
-    proposals: Proposals,
-    reads: Reads,
+    leases: Mutex<LeaseTracker>,
+    tokens: Mutex<TokenTimers>,
+    proposals: ProposalCounters,
+    reads: ReadBatcher,
     quota_bytes: u64,
     /// The cluster settings given in this node's options.
-    given: Settings,
+    configured_settings: Settings,
     /// When this handle was created, on the consensus clock.
-    began_ms: u64,
+    started_ms: u64,
 }
 
 /// The outcome of one attempt in a retry loop.
@@ -54,7 +54,7 @@ pub(super) enum Attempt<T> {
     /// The request succeeded.
     Done(T),
     /// The request had no effect and can be retried, possibly with another leader.
-    Again,
+    Retry,
 }
 
 impl RaftHandle {
@@ -66,15 +66,15 @@ impl RaftHandle {
         peers: Peers,
         claims: ClaimTable,
         quota_bytes: u64,
-        given: Settings,
+        configured_settings: Settings,
     ) -> Self {
         if consensus.is_upgraded_from_first_release {
             peers.exclude_earlier_releases();
         }
-        let began_ms = consensus.now_ms();
+        let started_ms = consensus.now_ms();
         let inner = Arc::new_cyclic(|inner: &Weak<Inner>| {
             let handle = inner.clone();
-            let reads = Reads::start(move || handle.upgrade().map(|inner| Self { inner }));
+            let reads = ReadBatcher::start(move || handle.upgrade().map(|inner| Self { inner }));
             Inner {
                 consensus,
                 identity,
@@ -84,11 +84,11 @@ impl RaftHandle {
                 lease: watch::Sender::new(None),
                 leases: Mutex::default(),
                 tokens: Mutex::default(),
-                proposals: Proposals::default(),
+                proposals: ProposalCounters::default(),
                 reads,
                 quota_bytes,
-                given,
-                began_ms,
+                configured_settings,
+                started_ms,
             }
         });
         Self { inner }
@@ -101,7 +101,7 @@ impl RaftHandle {
     ///
     /// # Errors
     /// [`RaftError`].
-    pub fn propose(&self, command: Command) -> BoxFuture<'_, Result<Proposed, RaftError>> {
+    pub fn propose(&self, command: Command) -> BoxFuture<'_, Result<ProposalResult, RaftError>> {
         Box::pin(async move { self.propose_ref(&command).await })
     }
 
@@ -109,7 +109,7 @@ impl RaftHandle {
     ///
     /// # Errors
     /// [`RaftError`]; `NotLeader` means that the command was certainly not applied.
-    pub(super) async fn propose_as_leader(&self, command: Command) -> Result<Proposed, RaftError> {
+    pub(super) async fn propose_as_leader(&self, command: Command) -> Result<ProposalResult, RaftError> {
         let pending = self.inner.proposals.begin();
         let proposed = self.inner.consensus.propose(&command, PROPOSE_TIMEOUT).await.map_err(RaftError::from);
         pending.end(proposed.as_ref().err());
@@ -117,30 +117,31 @@ impl RaftHandle {
     }
 
     /// Like [`RaftHandle::propose`], but borrows the command so that the caller can retry it.
-    pub(super) async fn propose_ref(&self, command: &Command) -> Result<Proposed, RaftError> {
+    pub(super) async fn propose_ref(&self, command: &Command) -> Result<ProposalResult, RaftError> {
         let pending = self.inner.proposals.begin();
         let proposed = self.propose_within_quota(command).await;
         pending.end(proposed.as_ref().err());
         proposed
     }
 
-    async fn propose_within_quota(&self, command: &Command) -> Result<Proposed, RaftError> {
+    async fn propose_within_quota(&self, command: &Command) -> Result<ProposalResult, RaftError> {
         self.admit(command).await?;
         self.propose_admitted(command).await
     }
 
     /// Like [`RaftHandle::propose`], but without the quota check.
-    pub(super) async fn propose_admitted(&self, command: &Command) -> Result<Proposed, RaftError> {
+    pub(super) async fn propose_admitted(&self, command: &Command) -> Result<ProposalResult, RaftError> {
         // If the leader is replaced before it responds, the outcome is unknown.
-        let late = || Err(RaftError::LeaderReplaced);
+        let on_replaced = || Err(RaftError::LeaderReplaced);
         let proposed = self
-            .with_leader(late, |leader, left| async move {
+            .with_leader(on_replaced, |leader, remaining| async move {
                 if leader != self.node_id() {
-                    return forward::propose(&self.inner.peers, &self.inner.consensus, leader, command, left).await;
+                    return forward::propose(&self.inner.peers, &self.inner.consensus, leader, command, remaining)
+                        .await;
                 }
-                match self.inner.consensus.propose(command, left).await {
+                match self.inner.consensus.propose(command, remaining).await {
                     Ok(proposed) => Ok(Attempt::Done(proposed)),
-                    Err(ConsensusError::NotLeader { .. } | ConsensusError::NoQuorum) => Ok(Attempt::Again),
+                    Err(ConsensusError::NotLeader { .. } | ConsensusError::NoQuorum) => Ok(Attempt::Retry),
                     Err(error) => Err(error.into()),
                 }
             })
@@ -154,23 +155,23 @@ impl RaftHandle {
     /// # Errors
     /// [`RaftError`].
     pub fn barrier(&self) -> BoxFuture<'_, Result<(), RaftError>> {
-        Box::pin(async move { self.inner.reads.pass(self.peers().consensus_timeout(PROPOSE_TIMEOUT)).await })
+        Box::pin(async move { self.inner.reads.barrier(self.peers().consensus_timeout(PROPOSE_TIMEOUT)).await })
     }
 
     /// Asks the leader for a read index, and waits until it is applied here.
     pub(super) async fn read_round(&self) -> Result<(), RaftError> {
         // A read changes nothing, so it can be retried with the next leader.
-        let late = || Ok(Attempt::Again);
+        let on_replaced = || Ok(Attempt::Retry);
         let index = self
-            .with_leader(late, |leader, left| async move {
+            .with_leader(on_replaced, |leader, remaining| async move {
                 if leader != self.node_id() {
-                    return forward::read_index(&self.inner.peers, leader, left).await;
+                    return forward::read_index(&self.inner.peers, leader, remaining).await;
                 }
-                match self.inner.consensus.read_index(left).await {
+                match self.inner.consensus.read_index(remaining).await {
                     Ok(index) => Ok(Attempt::Done(index)),
                     // Retry after a timeout too, so that the caller gets the more informative `NoLeader`.
                     Err(ConsensusError::NotLeader { .. } | ConsensusError::NoQuorum | ConsensusError::Timeout(_)) => {
-                        Ok(Attempt::Again)
+                        Ok(Attempt::Retry)
                     }
                     Err(error) => Err(error.into()),
                 }
@@ -184,7 +185,7 @@ impl RaftHandle {
     /// partition causes no error.
     pub(super) async fn with_leader<T, F>(
         &self,
-        late: impl Fn() -> Result<Attempt<T>, RaftError>,
+        on_replaced: impl Fn() -> Result<Attempt<T>, RaftError>,
         attempt: impl Fn(NodeId, Duration) -> F,
     ) -> Result<T, RaftError>
     where
@@ -194,8 +195,8 @@ impl RaftHandle {
         let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         let mut leaders = self.inner.consensus.watch_leader();
         loop {
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            if remaining.is_zero() {
                 return Err(RaftError::NoLeader);
             }
             leaders.mark_unchanged();
@@ -204,40 +205,41 @@ impl RaftHandle {
                 return Err(ConsensusError::Stopped(reason).into());
             }
             if let Some(leader) = leader {
-                let ended = tokio::select! {
-                    ended = attempt(leader, left) => ended?,
-                    () = self.replaced(leader) => late()?,
+                let outcome = tokio::select! {
+                    outcome = attempt(leader, remaining) => outcome?,
+                    () = self.replaced(leader) => on_replaced()?,
                 };
-                if let Attempt::Done(done) = ended {
+                if let Attempt::Done(done) = outcome {
                     return Ok(done);
                 }
             }
             // Wait for a leader change or the backoff, whichever comes first. If the channel is closed, the deadline
             // ends the loop.
-            let _news = timeout(backoff.step().min(left), leaders.changed()).await;
+            let _changed = timeout(backoff.next_delay().min(remaining), leaders.changed()).await;
         }
     }
 
     /// Waits until `leader_id` has been replaced as leader, plus a grace period for a response in flight.
     /// Never returns if `leader_id` is this node, because a local request always completes.
-    async fn replaced(&self, asked: NodeId) {
-        if asked == self.node_id() {
+    async fn replaced(&self, leader_id: NodeId) {
+        if leader_id == self.node_id() {
             std::future::pending::<()>().await;
         }
         let mut leaders = self.inner.consensus.watch_leader();
-        if leaders.until(|leader| leader.is_some_and(|leader| leader != asked)).await.is_err() {
+        if leaders.until(|leader| leader.is_some_and(|leader| leader != leader_id)).await.is_err() {
             std::future::pending::<()>().await;
         }
-        tokio::time::sleep(self.peers().request_timeout(asked, LATE_ANSWER)).await;
+        tokio::time::sleep(self.peers().request_timeout(leader_id, LATE_RESPONSE_GRACE)).await;
     }
 
     /// Proposes a command to the leader that the other members name. This is for a node that has changed its address,
     /// and so receives nothing from the leader.
     /// Does not wait until the command is applied locally.
-    pub(crate) async fn propose_by_hearsay(&self, command: &Command) -> Result<(), RaftError> {
+    pub(crate) async fn propose_via_members(&self, command: &Command) -> Result<(), RaftError> {
         let peers = &self.inner.peers;
         for node in peers.urls().into_keys() {
-            let Some(leader) = forward::who_leads(peers, node).await.filter(|leader| *leader != self.node_id()) else {
+            let Some(leader) = forward::query_leader(peers, node).await.filter(|leader| *leader != self.node_id())
+            else {
                 continue;
             };
             if let Attempt::Done(_) =
@@ -251,7 +253,7 @@ impl RaftHandle {
 
     /// Counters of this node's pending and failed proposals.
     #[must_use]
-    pub fn proposals(&self) -> &Proposals {
+    pub fn proposals(&self) -> &ProposalCounters {
         &self.inner.proposals
     }
 
@@ -280,8 +282,8 @@ impl RaftHandle {
     }
 
     /// Runs `f` on the catalog without cloning it, for per-request lookups. Catalog updates block until it returns.
-    pub fn with_catalog<R>(&self, look: impl FnOnce(&Catalog) -> R) -> R {
-        self.inner.catalog.look(look)
+    pub fn with_catalog<R>(&self, f: impl FnOnce(&Catalog) -> R) -> R {
+        self.inner.catalog.with_value(f)
     }
 
     /// Subscribes to the catalog.
@@ -298,7 +300,7 @@ impl RaftHandle {
 
     /// The disk space available to this node.
     #[must_use]
-    pub fn space(&self) -> Space {
+    pub fn space(&self) -> DiskSpace {
         self.inner.consensus.space()
     }
 
@@ -322,7 +324,7 @@ impl RaftHandle {
 
     /// Whether this node is the leader and has recently heard from a majority.
     #[must_use]
-    pub fn leads(&self) -> bool {
+    pub fn is_leader(&self) -> bool {
         self.inner.consensus.leads()
     }
 
@@ -330,8 +332,12 @@ impl RaftHandle {
     ///
     /// # Errors
     /// [`RaftError`].
-    pub fn hand_over(&self, target: Option<NodeId>, limit: Duration) -> BoxFuture<'_, Result<NodeId, RaftError>> {
-        Box::pin(async move { Ok(self.inner.consensus.hand_over(target, limit).await?) })
+    pub fn transfer_leadership(
+        &self,
+        target: Option<NodeId>,
+        limit: Duration,
+    ) -> BoxFuture<'_, Result<NodeId, RaftError>> {
+        Box::pin(async move { Ok(self.inner.consensus.transfer_leadership(target, limit).await?) })
     }
 
     /// This node's id.
@@ -343,9 +349,10 @@ impl RaftHandle {
     /// Whether `node` was removed from both the member list and the Raft membership. Until then, its RPCs are still
     /// needed.
     #[must_use]
-    pub fn is_gone(&self, node: NodeId) -> bool {
-        let knows = || self.inner.consensus.watch_status().look(|status| status.addresses.contains_key(&node));
-        self.read(|machine| machine.was_removed(node)) && !knows()
+    pub fn is_removed(&self, node: NodeId) -> bool {
+        let in_raft_membership =
+            || self.inner.consensus.watch_status().with_value(|status| status.addresses.contains_key(&node));
+        self.read(|machine| machine.was_removed(node)) && !in_raft_membership()
     }
 
     /// The cluster's id.
@@ -378,25 +385,25 @@ impl RaftHandle {
     }
 
     /// The lease timers. Never hold the guard across an await.
-    pub(super) fn leases(&self) -> std::sync::MutexGuard<'_, LeaseKeeper> {
+    pub(super) fn leases(&self) -> std::sync::MutexGuard<'_, LeaseTracker> {
         self.inner.leases.lock().expect("the lease lock is not poisoned")
     }
 
     /// The token timers. Never hold the guard across an await.
-    pub(super) fn tokens(&self) -> std::sync::MutexGuard<'_, TokenKeeper> {
+    pub(super) fn tokens(&self) -> std::sync::MutexGuard<'_, TokenTimers> {
         self.inner.tokens.lock().expect("the token lock is not poisoned")
     }
 
     /// The cluster settings currently in effect on this node.
     #[must_use]
     pub fn settings(&self) -> Arc<ClusterSettings> {
-        Arc::new(ClusterSettings::of(&self.catalog().settings, &self.inner.given))
+        Arc::new(ClusterSettings::of(&self.catalog().settings, &self.inner.configured_settings))
     }
 
     /// The cluster settings given in this node's options.
     #[must_use]
-    pub fn given(&self) -> &Settings {
-        &self.inner.given
+    pub fn configured_settings(&self) -> &Settings {
+        &self.inner.configured_settings
     }
 
     pub(super) fn quota_bytes(&self) -> u64 {
@@ -412,7 +419,7 @@ impl RaftHandle {
     /// This node's uptime in milliseconds, on the consensus clock.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
-        self.inner.consensus.now_ms().saturating_sub(self.inner.began_ms)
+        self.inner.consensus.now_ms().saturating_sub(self.inner.started_ms)
     }
 
     /// Waits until this node has applied `index`.
@@ -423,5 +430,3 @@ impl RaftHandle {
         Ok(self.inner.consensus.wait_applied(index, timeout).await?)
     }
 }
-
-//~ LATE_ANSWER>LATE_RESPONSE_GRACE given>configured_settings began_ms>started_ms Again>Retry late>on_replaced left>remaining asked>leader_id propose_by_hearsay>propose_via_members look>f leads>is_leader hand_over>transfer_leadership is_gone>is_removed knows>in_raft_membership ended>outcome _news>_changed

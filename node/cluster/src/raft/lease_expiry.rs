@@ -11,20 +11,20 @@ use tokio_util::sync::CancellationToken;
 use super::{RaftError, RaftHandle};
 
 /// A lease outlives its TTL by at most this interval plus one proposal.
-const TICK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Limits revocations per tick, so that a thousand leases that expire together do not starve other proposals.
 const REVOKES_PER_TICK: usize = 64;
 
 /// Revokes expired leases while this node is the leader, until `stop`.
-pub fn keep_leases(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
+pub fn expire_leases(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let mut tick = aligned::interval(TICK);
+        let mut tick = aligned::interval(POLL_INTERVAL);
         while stop.run_until_cancelled(tick.tick()).await.is_some() {
             for id in raft.sync_leases().into_iter().take(REVOKES_PER_TICK) {
                 // Check again, because the earlier revocations took time. Never forward a revocation: a new leader
                 // restarts all timers.
-                if !raft.has_run_out(id) {
+                if !raft.is_lease_expired(id) {
                     continue;
                 }
                 let revoke = raft.propose_as_leader(Command::LeaseRevoke { id });
@@ -43,5 +43,3 @@ pub fn keep_leases(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'stat
         }
     })
 }
-
-//~ keep_leases>expire_leases TICK>POLL_INTERVAL

@@ -15,12 +15,12 @@ use super::{RaftError, RaftHandle, forward};
 const TTL_S: i64 = 10;
 
 /// With this interval, four renewals can fail before the lease expires.
-const KEEP_EVERY: Duration = Duration::from_secs(2);
+const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Delay before retrying a failed renewal.
-const KEEP_AGAIN: Duration = Duration::from_millis(500);
+const RENEW_RETRY_DELAY: Duration = Duration::from_millis(500);
 
-const KEEP_TIMEOUT: Duration = Duration::from_millis(1_500);
+const RENEW_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// How long shutdown waits for the lease to be revoked. After that, the lease is left to expire.
 const REVOKE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -35,7 +35,7 @@ pub fn hold_node_lease(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'
                 Ok(id) => {
                     backoff.reset();
                     raft.set_node_lease(Some(id));
-                    let lost = stop.run_until_cancelled(keep(&raft, id)).await;
+                    let lost = stop.run_until_cancelled(renew_until_lost(&raft, id)).await;
                     let is_abandoned = raft.node_lease().is_none();
                     raft.set_node_lease(None);
                     if lost.is_none() {
@@ -48,7 +48,7 @@ pub fn hold_node_lease(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'
                 }
                 Err(error) => {
                     tracing::debug!(%error, "no lease for this node yet");
-                    if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
+                    if stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await.is_none() {
                         return;
                     }
                 }
@@ -81,16 +81,16 @@ async fn grant(raft: &RaftHandle) -> Result<LeaseId, RaftError> {
 /// Errors do not end the loop. Only a leader revokes leases, and a new leader restarts every timer, so the claims on
 /// this lease stay valid while there is no leader.
 /// If the lease is revoked while this node is partitioned, the node finds out when it next reaches a leader.
-async fn keep(raft: &RaftHandle, id: LeaseId) {
+async fn renew_until_lost(raft: &RaftHandle, id: LeaseId) {
     let mut leaders = raft.watch_leader();
     loop {
         leaders.mark_unchanged();
-        let next = match keep_once(raft, id).await {
-            Ok(ttl_s) if ttl_s > 0 => KEEP_EVERY,
+        let next = match renew(raft, id).await {
+            Ok(ttl_s) if ttl_s > 0 => RENEW_INTERVAL,
             Ok(_) => return,
             Err(error) => {
                 tracing::debug!(lease = id, %error, "cannot renew this node's lease");
-                KEEP_AGAIN
+                RENEW_RETRY_DELAY
             }
         };
         // Renew at once when the leader changes.
@@ -100,12 +100,12 @@ async fn keep(raft: &RaftHandle, id: LeaseId) {
     }
 }
 
-async fn keep_once(raft: &RaftHandle, id: LeaseId) -> Result<i64, RaftError> {
+async fn renew(raft: &RaftHandle, id: LeaseId) -> Result<i64, RaftError> {
     match raft.status().leader {
         None => Err(RaftError::NoLeader),
-        Some(leader) if leader == raft.node_id() => Ok(raft.keep_lease(id).await?),
+        Some(leader) if leader == raft.node_id() => Ok(raft.renew_lease(id).await?),
         Some(leader) => {
-            forward::keep_alive(raft.peers(), leader, id, raft.peers().consensus_timeout(KEEP_TIMEOUT)).await
+            forward::keep_alive(raft.peers(), leader, id, raft.peers().consensus_timeout(RENEW_TIMEOUT)).await
         }
     }
 }
@@ -117,5 +117,3 @@ async fn revoke(raft: &RaftHandle, id: LeaseId) {
         Err(_) => tracing::info!(lease = id, "revoking this node's lease timed out; leaving it to expire"),
     }
 }
-
-//~ KEEP_EVERY>RENEW_INTERVAL KEEP_AGAIN>RENEW_RETRY_DELAY KEEP_TIMEOUT>RENEW_TIMEOUT keep>renew_until_lost keep_once>renew

@@ -6,17 +6,17 @@ use super::RaftError;
 
 /// Counts this node's pending and failed proposals.
 #[derive(Debug, Default)]
-pub struct Proposals {
+pub struct ProposalCounters {
     pending: AtomicU64,
     failed: AtomicU64,
 }
 
 /// Guard that counts a proposal as pending until it is dropped.
-pub(super) struct Pending<'a> {
-    proposals: &'a Proposals,
+pub(super) struct PendingGuard<'a> {
+    proposals: &'a ProposalCounters,
 }
 
-impl Proposals {
+impl ProposalCounters {
     /// The number of proposals in flight.
     #[must_use]
     pub fn pending(&self) -> u64 {
@@ -30,13 +30,13 @@ impl Proposals {
         self.failed.load(Relaxed)
     }
 
-    pub(super) fn begin(&self) -> Pending<'_> {
+    pub(super) fn begin(&self) -> PendingGuard<'_> {
         self.pending.fetch_add(1, Relaxed);
-        Pending { proposals: self }
+        PendingGuard { proposals: self }
     }
 }
 
-impl Pending<'_> {
+impl PendingGuard<'_> {
     pub(super) fn end(self, error: Option<&RaftError>) {
         if error.is_some_and(|error| error.refusal().is_none()) {
             self.proposals.failed.fetch_add(1, Relaxed);
@@ -44,7 +44,7 @@ impl Pending<'_> {
     }
 }
 
-impl Drop for Pending<'_> {
+impl Drop for PendingGuard<'_> {
     fn drop(&mut self) {
         self.proposals.pending.fetch_sub(1, Relaxed);
     }
@@ -58,8 +58,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_no_failure_and_what_is_given_up_is_not_pending() {
-        let proposals = Proposals::default();
+    fn rejection_is_not_a_failure_and_dropped_proposal_is_not_pending() {
+        let proposals = ProposalCounters::default();
         let refused = RaftError::Consensus(ConsensusError::Refused(Refusal::EmptyKey));
         proposals.begin().end(Some(&refused));
         proposals.begin().end(None);
@@ -71,5 +71,3 @@ mod tests {
         assert_eq!((proposals.pending(), proposals.failed()), (0, 1));
     }
 }
-
-//~ Proposals>ProposalCounters Pending>PendingGuard a_refusal_is_no_failure_and_what_is_given_up_is_not_pending>rejection_is_not_a_failure_and_dropped_proposal_is_not_pending

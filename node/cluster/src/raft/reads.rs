@@ -14,21 +14,21 @@ use super::{RaftError, RaftHandle};
 /// Capacity of the queue of readers. It exceeds a node's connection limit; further readers wait for a slot.
 const WAITERS_MAX: usize = 65_536;
 
-fn broken() -> RaftError {
+fn panicked() -> RaftError {
     ConsensusError::Stopped("a read panicked, which is a bug".into()).into()
 }
 
-type Answer = Result<(), Arc<RaftError>>;
+type RoundResult = Result<(), Arc<RaftError>>;
 
 /// Queues readers for the next round. The background task ends when the last `RaftHandle` is dropped.
-pub(super) struct Reads {
-    waiters: mpsc::Sender<oneshot::Sender<Answer>>,
+pub(super) struct ReadBatcher {
+    waiters: mpsc::Sender<oneshot::Sender<RoundResult>>,
 }
 
-impl Reads {
+impl ReadBatcher {
     /// Starts the background task. `handle` returns `None` once the `RaftHandle` has been dropped.
     pub(super) fn start(handle: impl Fn() -> Option<RaftHandle> + Send + 'static) -> Self {
-        let (waiters, mut receiver) = mpsc::channel::<oneshot::Sender<Answer>>(WAITERS_MAX);
+        let (waiters, mut receiver) = mpsc::channel::<oneshot::Sender<RoundResult>>(WAITERS_MAX);
         tokio::spawn(async move {
             while let Some(first) = receiver.recv().await {
                 // Let other ready readers queue up first. Otherwise the first reader of a burst gets a round to itself,
@@ -40,11 +40,11 @@ impl Reads {
                 }
                 let Some(raft) = handle() else { return };
                 // A panic must fail only this round, not all later reads.
-                let ended = AssertUnwindSafe(raft.read_round()).catch_unwind().await;
-                let answer = ended.unwrap_or_else(|_| Err(broken())).map_err(Arc::new);
+                let outcome = AssertUnwindSafe(raft.read_round()).catch_unwind().await;
+                let result = outcome.unwrap_or_else(|_| Err(panicked())).map_err(Arc::new);
                 for waiter in waiting {
                     // The reader may have stopped waiting.
-                    drop(waiter.send(answer.clone()));
+                    drop(waiter.send(result.clone()));
                 }
             }
         });
@@ -52,7 +52,7 @@ impl Reads {
     }
 
     /// Waits until a read of the local state is linearizable.
-    pub(super) async fn pass(&self, limit: Duration) -> Result<(), RaftError> {
+    pub(super) async fn barrier(&self, limit: Duration) -> Result<(), RaftError> {
         let (sender, receiver) = oneshot::channel();
         let stopped = || RaftError::from(ConsensusError::Stopped("reads are no longer served".into()));
         let wait = async {
@@ -62,5 +62,3 @@ impl Reads {
         tokio::time::timeout(limit, wait).await.map_err(|_| RaftError::NoLeader)?
     }
 }
-
-//~ Reads>ReadBatcher Answer>RoundResult answer>result broken>panicked pass>barrier ended>outcome

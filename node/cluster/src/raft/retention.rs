@@ -31,7 +31,7 @@ impl Default for Retention {
 const HOUR_MS: u64 = 3_600_000;
 
 /// The interval of compaction by number of revisions (etcd's `revInterval`).
-const REVISIONS_EVERY_MS: u64 = 300_000;
+const REVISION_INTERVAL_MS: u64 = 300_000;
 
 /// Revisions are sampled this many times per retention period, or per hour if that is shorter (etcd's `retryDivisor`).
 const STEPS: u64 = 10;
@@ -42,15 +42,15 @@ const STEPS: u64 = 10;
 pub struct Compactor {
     retention: Retention,
     /// The time and the revision at each step, oldest first.
-    seen: VecDeque<(u64, Revision)>,
-    looked_ms: Option<u64>,
+    samples: VecDeque<(u64, Revision)>,
+    sampled_at_ms: Option<u64>,
 }
 
 impl Compactor {
     /// Creates a compactor without samples.
     #[must_use]
     pub fn new(retention: Retention) -> Self {
-        Self { retention, seen: VecDeque::new(), looked_ms: None }
+        Self { retention, samples: VecDeque::new(), sampled_at_ms: None }
     }
 
     /// The interval at which to call [`Compactor::poll`], in milliseconds; `None` if history is kept forever.
@@ -59,36 +59,36 @@ impl Compactor {
         match self.retention {
             Retention::Forever => None,
             Retention::Periodic { keep_ms } => Some((keep_ms.min(HOUR_MS) / STEPS).max(1)),
-            Retention::Revisions { .. } => Some(REVISIONS_EVERY_MS),
+            Retention::Revisions { .. } => Some(REVISION_INTERVAL_MS),
         }
     }
 
     /// Records the current revision, and returns the revision to compact to if it is above `compacted`. `now_ms` is
     /// monotonic.
-    pub fn look(&mut self, now_ms: u64, revision: Revision, compacted: Revision) -> Option<Revision> {
+    pub fn poll(&mut self, now_ms: u64, revision: Revision, compacted: Revision) -> Option<Revision> {
         let due = match self.retention {
             Retention::Forever => None,
             Retention::Revisions { keep } => Some(revision.saturating_sub(keep)),
-            Retention::Periodic { keep_ms } => self.old_enough(now_ms, revision, keep_ms),
+            Retention::Periodic { keep_ms } => self.newest_expired(now_ms, revision, keep_ms),
         };
         due.filter(|due| *due > compacted.max(0))
     }
 
-    fn old_enough(&mut self, now_ms: u64, revision: Revision, keep_ms: u64) -> Option<Revision> {
+    fn newest_expired(&mut self, now_ms: u64, revision: Revision, keep_ms: u64) -> Option<Revision> {
         let step = self.step_ms().unwrap_or(1);
         // Keep at most one sample per step, however often the caller polls.
-        if self.looked_ms.is_none_or(|at| now_ms.saturating_sub(at) >= step) {
-            self.looked_ms = Some(now_ms);
-            self.seen.push_back((now_ms, revision));
+        if self.sampled_at_ms.is_none_or(|at| now_ms.saturating_sub(at) >= step) {
+            self.sampled_at_ms = Some(now_ms);
+            self.samples.push_back((now_ms, revision));
         }
         let horizon = now_ms.checked_sub(keep_ms)?;
         // Keep the newest sample that is old enough, and drop the ones before it.
         let mut found = None;
-        while self.seen.front().is_some_and(|(at, _)| *at <= horizon) {
-            found = self.seen.pop_front();
+        while self.samples.front().is_some_and(|(at, _)| *at <= horizon) {
+            found = self.samples.pop_front();
         }
         if let Some(found) = found {
-            self.seen.push_front(found);
+            self.samples.push_front(found);
         }
         found.map(|(_, revision)| revision)
     }
@@ -102,36 +102,36 @@ mod tests {
     const MINUTE_MS: u64 = 60_000;
 
     #[test]
-    fn by_age_what_is_older_goes() {
+    fn periodic_retention_compacts_old_revisions() {
         let mut compactor = Compactor::new(Retention::Periodic { keep_ms: HOUR_MS });
         let step = compactor.step_ms().unwrap();
         assert_eq!(step, 6 * MINUTE_MS);
         let mut last = None;
         for minute in (0..180).step_by(6) {
             // One revision per minute.
-            last = compactor.look(minute * MINUTE_MS, Revision::try_from(minute).unwrap() + 1, -1);
+            last = compactor.poll(minute * MINUTE_MS, Revision::try_from(minute).unwrap() + 1, -1);
             if minute < 60 {
                 assert_eq!(last, None, "nothing is an hour old");
             }
         }
         assert_eq!(last, Some(174 - 60 + 1));
-        assert_eq!(compactor.look(174 * MINUTE_MS, 175, 115), None, "already compacted");
-        assert!(compactor.seen.len() <= 12);
+        assert_eq!(compactor.poll(174 * MINUTE_MS, 175, 115), None, "already compacted");
+        assert!(compactor.samples.len() <= 12);
     }
 
     #[test]
-    fn by_number_all_but_the_newest_go() {
+    fn revision_retention_keeps_the_newest() {
         let mut compactor = Compactor::new(Retention::Revisions { keep: 100 });
-        assert_eq!(compactor.look(0, 50, -1), None);
-        assert_eq!(compactor.look(1, 1_000, -1), Some(900));
-        assert_eq!(compactor.look(2, 1_000, 900), None);
+        assert_eq!(compactor.poll(0, 50, -1), None);
+        assert_eq!(compactor.poll(1, 1_000, -1), Some(900));
+        assert_eq!(compactor.poll(2, 1_000, 900), None);
         assert_eq!(Compactor::new(Retention::Forever).step_ms(), None);
-        assert_eq!(Compactor::new(Retention::Forever).look(0, 9, -1), None);
+        assert_eq!(Compactor::new(Retention::Forever).poll(0, 9, -1), None);
     }
 
     proptest! {
         #[test]
-        fn nothing_younger_than_the_retention_goes_and_the_list_is_bounded(
+        fn recent_revisions_are_kept_and_samples_are_bounded(
             gaps in prop::collection::vec(0..20 * MINUTE_MS, 1..200),
             keep_ms in 1..5 * HOUR_MS,
         ) {
@@ -141,14 +141,12 @@ mod tests {
                 now += gap;
                 revision += 1;
                 history.push((now, revision));
-                if let Some(due) = compactor.look(now, revision, -1) {
+                if let Some(due) = compactor.poll(now, revision, -1) {
                     let at = history.iter().find(|(_, r)| *r == due).expect("the revision was sampled").0;
                     prop_assert!(at + keep_ms <= now);
                 }
-                prop_assert!(compactor.seen.len() as u64 <= keep_ms / compactor.step_ms().unwrap() + 3);
+                prop_assert!(compactor.samples.len() as u64 <= keep_ms / compactor.step_ms().unwrap() + 3);
             }
         }
     }
 }
-
-//~ look>poll seen>samples looked_ms>sampled_at_ms old_enough>newest_expired REVISIONS_EVERY_MS>REVISION_INTERVAL_MS by_age_what_is_older_goes>periodic_retention_compacts_old_revisions by_number_all_but_the_newest_go>revision_retention_keeps_the_newest nothing_younger_than_the_retention_goes_and_the_list_is_bounded>recent_revisions_are_kept_and_samples_are_bounded

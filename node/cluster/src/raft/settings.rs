@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use autoradio_machine::{Command, Compare, CompareResult, CompareTarget, Op, PutRequest, Settings, TxnRequest};
-use autoradio_placement::settings::{differences, undecided};
+use autoradio_placement::settings::{differences, not_stored};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
@@ -15,13 +15,13 @@ use tokio_util::sync::CancellationToken;
 use super::{RaftError, RaftHandle};
 
 /// How long the node that creates a cluster has to store all settings, before a leader treats missing ones as unset.
-const FOUNDERS_TIME: Duration = Duration::from_secs(1);
+const BOOTSTRAP_GRACE: Duration = Duration::from_secs(1);
 
 /// Stores settings that have never been set. Writes nothing if any of them has been set in the meantime.
 ///
 /// # Errors
 /// [`RaftError`].
-pub fn decide<'a>(raft: &'a RaftHandle, settings: &'a Settings) -> BoxFuture<'a, Result<(), RaftError>> {
+pub fn init_settings<'a>(raft: &'a RaftHandle, settings: &'a Settings) -> BoxFuture<'a, Result<(), RaftError>> {
     Box::pin(async move {
         let is_new = |key: Bytes| Compare {
             key,
@@ -43,29 +43,29 @@ pub fn decide<'a>(raft: &'a RaftHandle, settings: &'a Settings) -> BoxFuture<'a,
 
 /// Warns about options that differ from the stored settings, until `stop`. On the leader, it also stores the options
 /// whose settings are still unset.
-pub fn keep_settings(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
+pub fn reconcile_settings(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let (mut catalog, mut status) = (raft.watch_catalog(), raft.watch_status());
         let mut backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30));
-        let (mut told, mut is_old) = (Vec::new(), false);
+        let (mut logged, mut grace_elapsed) = (Vec::new(), false);
         loop {
-            let kept = catalog.latest().settings;
-            let differing = differences(&kept, raft.given());
-            for difference in differing.iter().filter(|difference| !told.contains(*difference)) {
+            let stored = catalog.latest().settings;
+            let differing = differences(&stored, raft.configured_settings());
+            for difference in differing.iter().filter(|difference| !logged.contains(*difference)) {
                 tracing::warn!("{difference}");
             }
-            told = differing;
-            let open = undecided(&kept, raft.given());
+            logged = differing;
+            let open = not_stored(&stored, raft.configured_settings());
             // The node that creates the cluster stores all settings, so wait until the cluster exists.
-            let is_begun = raft.read(|machine| machine.cluster_id()).is_some();
-            if !open.is_empty() && is_begun && raft.leads() {
-                if !std::mem::replace(&mut is_old, true) {
-                    if stop.run_until_cancelled(tokio::time::sleep(FOUNDERS_TIME)).await.is_none() {
+            let is_initialised = raft.read(|machine| machine.cluster_id()).is_some();
+            if !open.is_empty() && is_initialised && raft.is_leader() {
+                if !std::mem::replace(&mut grace_elapsed, true) {
+                    if stop.run_until_cancelled(tokio::time::sleep(BOOTSTRAP_GRACE)).await.is_none() {
                         return;
                     }
                     continue;
                 }
-                let Some(done) = stop.run_until_cancelled(decide(&raft, &open)).await else { return };
+                let Some(done) = stop.run_until_cancelled(init_settings(&raft, &open)).await else { return };
                 match done {
                     Ok(()) => {
                         tracing::info!(
@@ -78,19 +78,17 @@ pub fn keep_settings(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'st
                         tracing::warn!(%error, "cannot store the cluster settings; retrying")
                     }
                 }
-                if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
+                if stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await.is_none() {
                     return;
                 }
                 continue;
             }
-            let waits = !open.is_empty() && !raft.leads();
+            let awaits_leadership = !open.is_empty() && !raft.is_leader();
             tokio::select! {
                 () = stop.cancelled() => return,
                 Ok(()) = catalog.changed() => {}
-                Ok(_) = status.until(|status| status.leader == Some(status.node_id)), if waits => {}
+                Ok(_) = status.until(|status| status.leader == Some(status.node_id)), if awaits_leadership => {}
             }
         }
     })
 }
-
-//~ FOUNDERS_TIME>BOOTSTRAP_GRACE decide>init_settings keep_settings>reconcile_settings told>logged is_old>grace_elapsed kept>stored is_begun>is_initialised waits>awaits_leadership

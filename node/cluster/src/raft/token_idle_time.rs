@@ -10,14 +10,14 @@ use std::collections::BTreeMap;
 use autoradio_machine::{LogIndex, TokenHash};
 
 /// Use is reported at most this many times per TTL. A token may therefore outlive its TTL by that fraction.
-const PARTS: u64 = 4;
+const REPORTS_PER_TTL: u64 = 4;
 
 /// Maximum number of used tokens recorded between polls. Further tokens are recorded at a later use.
 const USES_MAX: usize = 10_000;
 
 /// The actions that one poll of the timers calls for.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Found {
+pub struct TokenActions {
     /// The tokens whose use must be reported.
     pub used: Vec<TokenHash>,
     /// On the leader, the expired tokens, each with the log index of its last reported use.
@@ -26,23 +26,23 @@ pub struct Found {
 
 /// Tracks when each token's use was last reported, by this node's clock, and which tokens were used here since.
 #[derive(Debug, Default)]
-pub struct TokenKeeper {
+pub struct TokenTimers {
     leading: bool,
-    seen: BTreeMap<TokenHash, Seen>,
+    seen: BTreeMap<TokenHash, Timer>,
     used: BTreeMap<TokenHash, u64>,
     /// The number of open streaming RPCs per token. A token is in use while it has any.
     open: BTreeMap<TokenHash, usize>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Seen {
+struct Timer {
     touched: LogIndex,
     at_ms: u64,
 }
 
-impl TokenKeeper {
+impl TokenTimers {
     /// Records a use of `token` on this node.
-    pub fn used(&mut self, now_ms: u64, token: TokenHash) {
+    pub fn record_use(&mut self, now_ms: u64, token: TokenHash) {
         if self.used.len() < USES_MAX || self.used.contains_key(&token) {
             self.used.insert(token, now_ms);
         }
@@ -64,29 +64,29 @@ impl TokenKeeper {
     }
 
     /// Updates the timers from the stored `tokens` and this node's role, and returns the actions that are due.
-    pub fn look(&mut self, now_ms: u64, ttl_ms: u64, leading: bool, tokens: &[(TokenHash, LogIndex)]) -> Found {
+    pub fn poll(&mut self, now_ms: u64, ttl_ms: u64, leading: bool, tokens: &[(TokenHash, LogIndex)]) -> TokenActions {
         if leading && !self.leading {
             self.seen.clear();
         }
         self.leading = leading;
         let mut next = BTreeMap::new();
-        let mut found = Found::default();
+        let mut actions = TokenActions::default();
         for (hash, touched) in tokens {
             let seen = self.seen.get(hash).filter(|seen| seen.touched == *touched).copied();
-            let seen = seen.unwrap_or(Seen { touched: *touched, at_ms: now_ms });
+            let seen = seen.unwrap_or(Timer { touched: *touched, at_ms: now_ms });
             next.insert(*hash, seen);
             let age_ms = now_ms.saturating_sub(seen.at_ms);
             let used = self.used.get(hash).is_some_and(|used| *used >= seen.at_ms);
-            if (used || self.open.contains_key(hash)) && age_ms >= ttl_ms / PARTS {
-                found.used.push(*hash);
-            } else if leading && age_ms >= ttl_ms + ttl_ms / PARTS {
-                found.expired.push((*hash, *touched));
+            if (used || self.open.contains_key(hash)) && age_ms >= ttl_ms / REPORTS_PER_TTL {
+                actions.used.push(*hash);
+            } else if leading && age_ms >= ttl_ms + ttl_ms / REPORTS_PER_TTL {
+                actions.expired.push((*hash, *touched));
             }
         }
         self.seen = next;
         // Drop uses that have been reported, and those of deleted tokens.
         self.used.retain(|hash, used| self.seen.get(hash).is_some_and(|seen| *used >= seen.at_ms));
-        found
+        actions
     }
 }
 
@@ -98,57 +98,55 @@ mod tests {
     const B: TokenHash = [2; 32];
 
     #[test]
-    fn what_is_not_used_ends_on_the_leader_and_what_is_used_anywhere_lives() {
-        let (mut leader, mut other) = (TokenKeeper::default(), TokenKeeper::default());
+    fn leader_expires_only_tokens_that_no_node_uses() {
+        let (mut leader, mut other) = (TokenTimers::default(), TokenTimers::default());
         let tokens = [(A, 5), (B, 6)];
-        assert_eq!(leader.look(0, 1_000, true, &tokens), Found::default());
-        assert_eq!(other.look(7_000, 1_000, false, &tokens), Found::default());
+        assert_eq!(leader.poll(0, 1_000, true, &tokens), TokenActions::default());
+        assert_eq!(other.poll(7_000, 1_000, false, &tokens), TokenActions::default());
         // The follower sees a use, and reports it after a quarter of the TTL.
-        other.used(7_100, A);
-        assert_eq!(other.look(7_200, 1_000, false, &tokens), Found::default());
-        assert_eq!(other.look(7_250, 1_000, false, &tokens).used, [A]);
+        other.record_use(7_100, A);
+        assert_eq!(other.poll(7_200, 1_000, false, &tokens), TokenActions::default());
+        assert_eq!(other.poll(7_250, 1_000, false, &tokens).used, [A]);
         // Once the report is applied, the leader restarts the timer.
-        let told = [(A, 9), (B, 6)];
-        assert_eq!(leader.look(300, 1_000, true, &told), Found::default());
-        assert_eq!(leader.look(1_250, 1_000, true, &told).expired, [(B, 6)]);
-        assert_eq!(leader.look(1_549, 1_000, true, &told).expired, [(B, 6)]);
-        assert_eq!(leader.look(1_550, 1_000, true, &told).expired, [(A, 9), (B, 6)]);
-        assert_eq!(other.look(9_999, 1_000, false, &told).expired, []);
+        let reported = [(A, 9), (B, 6)];
+        assert_eq!(leader.poll(300, 1_000, true, &reported), TokenActions::default());
+        assert_eq!(leader.poll(1_250, 1_000, true, &reported).expired, [(B, 6)]);
+        assert_eq!(leader.poll(1_549, 1_000, true, &reported).expired, [(B, 6)]);
+        assert_eq!(leader.poll(1_550, 1_000, true, &reported).expired, [(A, 9), (B, 6)]);
+        assert_eq!(other.poll(9_999, 1_000, false, &reported).expired, []);
     }
 
     #[test]
-    fn a_new_leader_gives_full_time_anew_and_gone_tokens_are_forgotten() {
-        let mut keeper = TokenKeeper::default();
-        keeper.look(0, 1_000, false, &[(A, 1)]);
-        assert_eq!(keeper.look(5_000, 1_000, true, &[(A, 1)]).expired, []);
-        assert_eq!(keeper.look(6_250, 1_000, true, &[(A, 1)]).expired, [(A, 1)]);
-        keeper.used(6_300, A);
-        assert_eq!(keeper.look(6_400, 1_000, true, &[]), Found::default());
-        assert!(keeper.used.is_empty() && keeper.seen.is_empty());
+    fn new_leader_restarts_timers_and_deleted_tokens_are_dropped() {
+        let mut timers = TokenTimers::default();
+        timers.poll(0, 1_000, false, &[(A, 1)]);
+        assert_eq!(timers.poll(5_000, 1_000, true, &[(A, 1)]).expired, []);
+        assert_eq!(timers.poll(6_250, 1_000, true, &[(A, 1)]).expired, [(A, 1)]);
+        timers.record_use(6_300, A);
+        assert_eq!(timers.poll(6_400, 1_000, true, &[]), TokenActions::default());
+        assert!(timers.used.is_empty() && timers.seen.is_empty());
     }
 
     #[test]
-    fn a_use_on_the_leader_that_is_not_told_yet_keeps_it() {
-        let mut keeper = TokenKeeper::default();
-        keeper.look(0, 1_000, true, &[(A, 1)]);
-        keeper.used(1_200, A);
-        let found = keeper.look(1_300, 1_000, true, &[(A, 1)]);
-        assert_eq!((found.used, found.expired), (vec![A], vec![]));
+    fn unreported_use_on_the_leader_prevents_expiry() {
+        let mut timers = TokenTimers::default();
+        timers.poll(0, 1_000, true, &[(A, 1)]);
+        timers.record_use(1_200, A);
+        let actions = timers.poll(1_300, 1_000, true, &[(A, 1)]);
+        assert_eq!((actions.used, actions.expired), (vec![A], vec![]));
     }
 
     #[test]
     fn a_token_with_an_open_call_is_in_use() {
-        let mut keeper = TokenKeeper::default();
-        keeper.opened(A);
-        keeper.opened(A);
-        keeper.look(0, 1_000, true, &[(A, 1), (B, 1)]);
-        keeper.closed(&A);
-        let found = keeper.look(1_250, 1_000, true, &[(A, 1), (B, 1)]);
-        assert_eq!((found.used, found.expired), (vec![A], vec![(B, 1)]));
-        keeper.closed(&A);
-        assert_eq!(keeper.look(1_300, 1_000, true, &[(A, 1)]).expired, [(A, 1)]);
-        assert!(keeper.open.is_empty());
+        let mut timers = TokenTimers::default();
+        timers.opened(A);
+        timers.opened(A);
+        timers.poll(0, 1_000, true, &[(A, 1), (B, 1)]);
+        timers.closed(&A);
+        let actions = timers.poll(1_250, 1_000, true, &[(A, 1), (B, 1)]);
+        assert_eq!((actions.used, actions.expired), (vec![A], vec![(B, 1)]));
+        timers.closed(&A);
+        assert_eq!(timers.poll(1_300, 1_000, true, &[(A, 1)]).expired, [(A, 1)]);
+        assert!(timers.open.is_empty());
     }
 }
-
-//~ PARTS>REPORTS_PER_TTL Found>TokenActions found>actions TokenKeeper>TokenTimers keeper>timers Seen>Timer used#2>record_use look>poll told>reported what_is_not_used_ends_on_the_leader_and_what_is_used_anywhere_lives>leader_expires_only_tokens_that_no_node_uses a_new_leader_gives_full_time_anew_and_gone_tokens_are_forgotten>new_leader_restarts_timers_and_deleted_tokens_are_dropped a_use_on_the_leader_that_is_not_told_yet_keeps_it>unreported_use_on_the_leader_prevents_expiry

@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 use crate::peer::{PeerError, Peers};
 
 /// The largest payload sent on the control connection, which also carries heartbeats. It takes 50 ms at 10 Mbit/s.
-const URGENT_BYTES_MAX: usize = 64 * 1024;
+const CONTROL_BYTES_MAX: usize = 64 * 1024;
 
 /// Sends Raft RPCs through `Peer.Raft`.
 pub struct PeerTransport {
@@ -38,11 +38,11 @@ impl PeerTransport {
         let request = RaftRequest { kind: u32::from(kind as u8), payload };
         let call = async {
             // Large payloads use the data connection, so that they do not delay heartbeats.
-            if matches!(kind, RpcKind::Snapshot | RpcKind::Fetch) || request.payload.len() > URGENT_BYTES_MAX {
+            if matches!(kind, RpcKind::Snapshot | RpcKind::Fetch) || request.payload.len() > CONTROL_BYTES_MAX {
                 let mut client = self.peers.client_at(target, addr).map_err(|e| unusable(&e))?;
                 return Ok(client.raft(request).await?.into_inner());
             }
-            self.peers.urgent_at(target, addr).map_err(|e| unusable(&e))?.raft(request).await
+            self.peers.control_client_at(target, addr).map_err(|e| unusable(&e))?.raft(request).await
         };
         match tokio::time::timeout(timeout, call).await {
             Ok(Ok(reply)) => Ok(reply.payload),
@@ -75,5 +75,3 @@ impl Transport for PeerTransport {
         self.peers.round_trip(target).min(ROUND_TRIP_MAX)
     }
 }
-
-//~ URGENT_BYTES_MAX>CONTROL_BYTES_MAX

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use crate::password;
 
 #[derive(Deserialize)]
-struct Written {
+struct MountPassword {
     password_hash: String,
 }
 
@@ -22,7 +22,7 @@ fn check_put(put: &PutRequest) -> Result<(), Refusal> {
         return Ok(());
     }
     // A put with `ignore_value` has no value to parse.
-    let Ok(Written { password_hash }) = serde_json::from_slice(&put.value) else { return Ok(()) };
+    let Ok(MountPassword { password_hash }) = serde_json::from_slice(&put.value) else { return Ok(()) };
     password::check_hash(&password_hash).map_err(|reason| Refusal::Invalid {
         key: String::from_utf8_lossy(&put.key).into_owned(),
         reason: format!("password_hash {reason}"),
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hashes_are_looked_at_wherever_they_are_written() {
+    fn hashes_are_checked_in_puts_and_nested_transactions() {
         let put = |key: &str, cost: &str| {
             let hash = format!("$argon2id$v=19${cost}$c2FsdHNhbHRzYWx0$U6N4zi1ZdRFb4wC3QrUB+0ZfncoeTXGKW9dp1Z7lhLg");
             let value = format!(r#"{{"username":"source","password_hash":"{hash}"}}"#).into();
@@ -53,5 +53,3 @@ mod tests {
         assert_eq!(check(&Command::Txn(outer)), Err(refused));
     }
 }
-
-//~ Written>MountPassword hashes_are_looked_at_wherever_they_are_written>hashes_are_checked_in_puts_and_nested_transactions

@@ -5,10 +5,10 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_runtime::{
-    accept_errors::Accepting,
-    connection_limits::{ConnectionLimits, Guest, Seldom},
+    accept_errors::AcceptErrorHandler,
+    connection_limits::{ConnectionLimiter, ConnectionPermit, LogThrottle},
 };
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::mpsc,
@@ -21,37 +21,37 @@ use crate::{
     peer::{
         monitor::{KeepAlive, MeterSlot, Monitor},
         socket,
-        stream::{Accepted, Caller, Cut, Met, Monitored, Stream, TlsCaller},
+        stream::{Caller, CloseSignal, ConnectionInfo, IncomingConnection, Monitored, Stream, TlsCaller},
     },
-    trust::{EXPORTER_BYTES, EXPORTER_LABEL, Keyring, PeerName, Wire, explain},
+    trust::{EXPORTER_BYTES, EXPORTER_LABEL, Keyring, PeerName, TlsMode, explain},
 };
 
 /// Capacity of each queue of accepted connections.
 const WAITING_MAX: usize = 64;
 
 /// Timeout on a LAN for the first byte, and again for the TLS handshake.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum lifetime of a connection that has made no request as a member. Joining takes a few seconds.
-const STRANGER_MAX: Duration = Duration::from_secs(30);
+const NON_MEMBER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The first byte of TLS: a handshake record (RFC 8446, 5.1). Plaintext HTTP/2 starts with a letter.
 const HANDSHAKE: u8 = 0x16;
 
 /// A queue of accepted connections for a server.
-pub(super) type Incoming = mpsc::Receiver<io::Result<Accepted>>;
+pub(super) type Incoming = mpsc::Receiver<io::Result<IncomingConnection>>;
 
 /// The state shared by the accept loop and the handshake tasks.
 #[derive(Clone)]
-struct Porter {
+struct Acceptor {
     keyring: Keyring,
-    door: ConnectionLimits,
+    limits: ConnectionLimiter,
     /// Cancelled once plaintext connections are no longer allowed.
     plain: CancellationToken,
-    members: mpsc::Sender<io::Result<Accepted>>,
-    strangers: mpsc::Sender<io::Result<Accepted>>,
+    members: mpsc::Sender<io::Result<IncomingConnection>>,
+    anonymous: mpsc::Sender<io::Result<IncomingConnection>>,
     /// Throttles the log lines for rejected connections, because any remote host can cause them.
-    told: Arc<Seldom>,
+    log_throttle: Arc<LogThrottle>,
 }
 
 /// Returns two queues of connections, and the future that fills them until `stop` or until the members' queue is
@@ -65,16 +65,19 @@ struct Porter {
 pub(super) fn accept(
     listener: Arc<TcpListener>,
     keyring: Keyring,
-    door: ConnectionLimits,
+    limits: ConnectionLimiter,
     stop: CancellationToken,
 ) -> (Incoming, Incoming, impl Future<Output = ()> + Send) {
-    let ((members, known), (strangers, unknown)) = (mpsc::channel(WAITING_MAX), mpsc::channel(WAITING_MAX));
-    let (plain, told) = (CancellationToken::new(), Arc::default());
-    let porter = Porter { keyring, door, plain, members, strangers, told };
+    let ((members, known), (anonymous, unknown)) = (mpsc::channel(WAITING_MAX), mpsc::channel(WAITING_MAX));
+    let (plain, log_throttle) = (CancellationToken::new(), Arc::default());
+    let acceptor = Acceptor { keyring, limits, plain, members, anonymous, log_throttle };
     let accepting = async move {
-        let (tasks, served) = (TaskTracker::new(), porter.members.clone());
+        let (tasks, served) = (TaskTracker::new(), acceptor.members.clone());
         let accepted = async {
-            tokio::join!(cut_plain(porter.keyring.clone(), &porter.plain), porter.accept(&listener, &stop, &tasks))
+            tokio::join!(
+                close_plaintext(acceptor.keyring.clone(), &acceptor.plain),
+                acceptor.accept(&listener, &stop, &tasks)
+            )
         };
         tokio::select! {
             () = stop.cancelled() => {}
@@ -88,97 +91,106 @@ pub(super) fn accept(
 }
 
 /// Closes all plaintext connections once the cluster has migrated to TLS.
-async fn cut_plain(keyring: Keyring, plain: &CancellationToken) {
-    let mut wire = keyring.watch_wire();
-    if wire.until(|wire| *wire == Wire::Tls).await.is_ok() {
+async fn close_plaintext(keyring: Keyring, plain: &CancellationToken) {
+    let mut wire = keyring.watch_tls_mode();
+    if wire.until(|wire| *wire == TlsMode::Tls).await.is_ok() {
         plain.cancel();
     }
 }
 
-impl Porter {
+impl Acceptor {
     async fn accept(&self, listener: &TcpListener, stop: &CancellationToken, tasks: &TaskTracker) {
-        let mut accepting = Accepting::new("other nodes");
+        let mut accepting = AcceptErrorHandler::new("other nodes");
         loop {
             match listener.accept().await {
-                Ok((stream, addr)) => match self.door.enter(Some(addr.ip())).await {
-                    Ok(guest) => {
-                        let greeting = self.clone().let_in(stream, addr, Arc::new(guest));
-                        tasks.spawn(stop.clone().run_until_cancelled_owned(greeting));
+                Ok((stream, addr)) => match self.limits.admit(Some(addr.ip())).await {
+                    Ok(permit) => {
+                        let admission = self.clone().admit(stream, addr, Arc::new(permit));
+                        tasks.spawn(stop.clone().run_until_cancelled_owned(admission));
                     }
-                    Err(full) => self.tell(addr, &full.to_string()),
+                    Err(full) => self.log_rejection(addr, &full.to_string()),
                 },
-                Err(error) => accepting.failed(&error).await,
+                Err(error) => accepting.on_error(&error).await,
             }
         }
     }
 
-    async fn let_in(self, stream: TcpStream, addr: SocketAddr, guest: Arc<Guest>) {
-        let greeted = tokio::select! {
-            greeted = self.greet(stream, addr, guest.clone()) => greeted,
-            () = guest.must_go() => Err("the client was idle, and its slot was needed for another connection".into()),
+    async fn admit(self, stream: TcpStream, addr: SocketAddr, permit: Arc<ConnectionPermit>) {
+        let negotiated = tokio::select! {
+            negotiated = self.negotiate(stream, addr, permit.clone()) => negotiated,
+            () = permit.evicted() => Err("the client was idle, and its slot was needed for another connection".into()),
         };
-        match greeted {
+        match negotiated {
             // Sending fails only if the server has stopped.
             Ok(accepted) => {
-                let is_stranger = accepted.met.caller.tls.is_some_and(|tls| tls.name.is_none());
-                let server = if is_stranger { &self.strangers } else { &self.members };
+                let is_anonymous = accepted.info.caller.tls.is_some_and(|tls| tls.name.is_none());
+                let server = if is_anonymous { &self.anonymous } else { &self.members };
                 drop(server.send(Ok(accepted)).await);
             }
-            Err(reason) => self.tell(addr, &reason),
+            Err(reason) => self.log_rejection(addr, &reason),
         }
     }
 
-    fn tell(&self, addr: SocketAddr, reason: &str) {
-        if self.told.is_due() {
+    fn log_rejection(&self, addr: SocketAddr, reason: &str) {
+        if self.log_throttle.is_due() {
             tracing::warn!(from = %addr.ip(), "rejected a connection to the peer port: {reason}");
         } else {
             tracing::debug!(from = %addr.ip(), "rejected a connection to the peer port: {reason}");
         }
     }
 
-    async fn greet(&self, stream: TcpStream, addr: SocketAddr, guest: Arc<Guest>) -> Result<Accepted, String> {
+    async fn negotiate(
+        &self,
+        stream: TcpStream,
+        addr: SocketAddr,
+        permit: Arc<ConnectionPermit>,
+    ) -> Result<IncomingConnection, String> {
         let round_trip = socket::prepare(&stream).map_err(|error| error.to_string())?.round_trip;
-        let limit = link::timeout(GREETING_TIMEOUT, round_trip, LOSSY_ROUND_TRIPS);
+        let limit = link::timeout(HANDSHAKE_TIMEOUT, round_trip, LOSSY_ROUND_TRIPS);
         let mut first = [0];
-        let said = timeout(limit, stream.peek(&mut first)).await;
-        let said = said.map_err(|_| "the client sent no data")?.map_err(|error| error.to_string())?;
-        let (stream, tls, plain) = match (said == 1 && first[0] == HANDSHAKE, self.keyring.wire()) {
-            (true, Wire::Both | Wire::Tls) => {
+        let peeked = timeout(limit, stream.peek(&mut first)).await;
+        let peeked = peeked.map_err(|_| "the client sent no data")?.map_err(|error| error.to_string())?;
+        let (stream, tls, plain) = match (peeked == 1 && first[0] == HANDSHAKE, self.keyring.tls_mode()) {
+            (true, TlsMode::Both | TlsMode::Tls) => {
                 let (stream, tls) = handshake(stream, &self.keyring, limit).await?;
                 // This token is never cancelled, because a TLS connection survives the migration.
                 (stream, Some(tls), CancellationToken::new())
             }
-            (true, Wire::Plain) => return Err("the client uses TLS, but this cluster was created without it".into()),
-            (false, Wire::Tls) => return Err("the client does not use TLS".into()),
-            (false, Wire::Plain | Wire::Both) => (Stream::Plain(stream), None, self.plain.clone()),
+            (true, TlsMode::Plain) => return Err("the client uses TLS, but this cluster was created without it".into()),
+            (false, TlsMode::Tls) => return Err("the client does not use TLS".into()),
+            (false, TlsMode::Plain | TlsMode::Both) => (Stream::Plain(stream), None, self.plain.clone()),
         };
-        let cut = Cut::new(cut(plain, guest.clone()));
+        let cut = CloseSignal::new(wait_for_close(plain, permit.clone()));
         let meter = MeterSlot::default();
-        let stream = Monitored { stream, monitor: Monitor::new(meter.clone(), KeepAlive::USUAL) };
-        Ok(Accepted { stream, met: Met { caller: Caller { addr, tls }, guest, meter }, cut })
+        let stream = Monitored { stream, monitor: Monitor::new(meter.clone(), KeepAlive::DEFAULT) };
+        Ok(IncomingConnection {
+            stream,
+            info: ConnectionInfo { caller: Caller { addr, tls }, permit, meter },
+            close_signal: cut,
+        })
     }
 }
 
 /// Returns when a connection must close. A plaintext connection closes when the cluster requires TLS. A non-member's
 /// connection closes after a timeout, or when it is evicted.
-async fn cut(plain: CancellationToken, guest: Arc<Guest>) {
-    let stays_too_long = async {
-        sleep(STRANGER_MAX).await;
-        if guest.stays() {
+async fn wait_for_close(plain: CancellationToken, permit: Arc<ConnectionPermit>) {
+    let non_member_timeout = async {
+        sleep(NON_MEMBER_TIMEOUT).await;
+        if permit.is_pinned() {
             std::future::pending::<()>().await;
         }
     };
     tokio::select! {
         () = plain.cancelled() => {}
-        () = guest.must_go() => {}
-        () = stays_too_long => {}
+        () = permit.evicted() => {}
+        () = non_member_timeout => {}
     }
 }
 
 async fn handshake(stream: TcpStream, keyring: &Keyring, limit: Duration) -> Result<(Stream, TlsCaller), String> {
     let config = keyring.server_config().ok_or("this node has no certificate")?;
-    let greeted = timeout(limit, TlsAcceptor::from(config).accept(stream)).await;
-    let stream = greeted.map_err(|_| "the TLS handshake timed out")?.map_err(|error| explain(&error))?;
+    let negotiated = timeout(limit, TlsAcceptor::from(config).accept(stream)).await;
+    let stream = negotiated.map_err(|_| "the TLS handshake timed out")?.map_err(|error| explain(&error))?;
     let connection = stream.get_ref().1;
     let exporter = connection
         .export_keying_material([0; EXPORTER_BYTES], EXPORTER_LABEL, None)
@@ -189,5 +201,3 @@ async fn handshake(stream: TcpStream, keyring: &Keyring, limit: Duration) -> Res
     };
     Ok((Stream::Tls(Box::new(TlsStream::from(stream))), TlsCaller { name, exporter }))
 }
-
-//~ Porter>Acceptor porter>acceptor door>limits guest>permit told>log_throttle tell>log_rejection let_in>admit greet>negotiate greeted>negotiated greeting>admission GREETING_TIMEOUT>HANDSHAKE_TIMEOUT STRANGER_MAX>NON_MEMBER_TIMEOUT strangers>anonymous is_stranger>is_anonymous said>peeked cut_plain>close_plaintext cut#3>wait_for_close stays_too_long>non_member_timeout

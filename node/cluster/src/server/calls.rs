@@ -18,31 +18,31 @@ use super::service::PeerService;
 use crate::{membership::removed_member, peer::wire};
 
 /// Maximum number of concurrent calls per stream. Further calls are not read until one finishes.
-const UNDER_WAY_MAX: usize = 1_024;
+const IN_FLIGHT_MAX: usize = 1_024;
 
 /// Handles calls concurrently until the stream ends or the node stops. They all run in the task that sends the
 /// responses, because spawning a task would dominate the cost of a call.
-pub(super) struct Calls {
+pub(super) struct CallServer {
     from: NodeId,
     calls: Streaming<Call>,
     service: Arc<PeerService>,
-    under_way: FuturesUnordered<BoxFuture<'static, Answer>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, Answer>>,
     ended: bool,
     stop: Pin<Box<WaitForCancellationFutureOwned>>,
 }
 
-impl Calls {
+impl CallServer {
     pub(super) fn new(from: NodeId, calls: Streaming<Call>, service: PeerService) -> Self {
         let stop = Box::pin(service.stop.clone().cancelled_owned());
-        Self { from, calls, service: Arc::new(service), under_way: FuturesUnordered::new(), ended: false, stop }
+        Self { from, calls, service: Arc::new(service), in_flight: FuturesUnordered::new(), ended: false, stop }
     }
 
     /// Starts the calls that have arrived, up to the limit.
-    fn take_in(&mut self, cx: &mut Context<'_>) {
-        while !self.ended && self.under_way.len() < UNDER_WAY_MAX {
+    fn start_calls(&mut self, cx: &mut Context<'_>) {
+        while !self.ended && self.in_flight.len() < IN_FLIGHT_MAX {
             match Pin::new(&mut self.calls).poll_next(cx) {
                 Poll::Ready(Some(Ok(call))) => {
-                    self.under_way.push(Box::pin(answer(self.service.clone(), self.from, call)));
+                    self.in_flight.push(Box::pin(dispatch(self.service.clone(), self.from, call)));
                 }
                 // After a disconnect or a decoding error, the peer opens a new stream.
                 Poll::Ready(Some(Err(_)) | None) => self.ended = true,
@@ -52,15 +52,15 @@ impl Calls {
     }
 }
 
-impl Stream for Calls {
+impl Stream for CallServer {
     type Item = Result<Answer, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if self.stop.as_mut().poll(cx).is_ready() {
             return Poll::Ready(None);
         }
-        self.take_in(cx);
-        match Pin::new(&mut self.under_way).poll_next(cx) {
+        self.start_calls(cx);
+        match Pin::new(&mut self.in_flight).poll_next(cx) {
             Poll::Ready(Some(answer)) => Poll::Ready(Some(Ok(answer))),
             Poll::Ready(None) if self.ended => Poll::Ready(None),
             Poll::Ready(None) | Poll::Pending => Poll::Pending,
@@ -68,20 +68,18 @@ impl Stream for Calls {
     }
 }
 
-async fn answer(service: Arc<PeerService>, from: NodeId, call: Call) -> Answer {
-    let answered = async {
+async fn dispatch(service: Arc<PeerService>, from: NodeId, call: Call) -> Answer {
+    let result = async {
         removed_member::refuse(&service.raft, from)?;
         match call.what {
-            Some(call::What::Raft(request)) => service.answer_raft(request).await.map(answer::What::Raft),
-            Some(call::What::Propose(request)) => service.answer_propose(request).await.map(answer::What::Propose),
+            Some(call::What::Raft(request)) => service.handle_raft(request).await.map(answer::What::Raft),
+            Some(call::What::Propose(request)) => service.handle_propose(request).await.map(answer::What::Propose),
             Some(call::What::ReadIndex(request)) => {
-                service.answer_read_index(request).await.map(answer::What::ReadIndex)
+                service.handle_read_index(request).await.map(answer::What::ReadIndex)
             }
             None => Err(Status::unimplemented("this node does not support the request; upgrade autoradio on it")),
         }
     };
-    let what = answered.await.unwrap_or_else(|status| answer::What::Refused(wire::to_refused(&status)));
+    let what = result.await.unwrap_or_else(|status| answer::What::Refused(wire::to_refused(&status)));
     Answer { number: call.number, what: Some(what) }
 }
-
-//~ UNDER_WAY_MAX>IN_FLIGHT_MAX under_way>in_flight Calls>CallServer take_in>start_calls answer#4>dispatch answered>result

@@ -14,7 +14,7 @@ pub type BatchStream = Pin<Box<dyn Stream<Item = Result<FrameBatch, Status>> + S
 
 /// Handles other nodes' RPCs about mounts. The peer service has already checked the envelope.
 #[tonic::async_trait]
-pub trait FabricService: Send + Sync + 'static {
+pub trait ReplicationService: Send + Sync + 'static {
     /// Streams a mount's log from the requested position.
     async fn subscribe(&self, request: SubscribeRequest) -> Result<BatchStream, Status>;
     /// Returns the end of this node's log for a mount, and whether the mount's source is alive.
@@ -24,5 +24,3 @@ pub trait FabricService: Send + Sync + 'static {
     /// Sets a mount's title, on its origin.
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status>;
 }
-
-//~ FabricService>ReplicationService

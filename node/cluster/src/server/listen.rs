@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use autoradio_proto::peer::{join_server::JoinServer, peer_server::PeerServer};
-use autoradio_runtime::connection_limits::ConnectionLimits;
+use autoradio_runtime::connection_limits::ConnectionLimiter;
 use futures_util::future::BoxFuture;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
@@ -12,12 +12,12 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 
 use super::{
-    FabricService, Inspector,
+    Inspector, ReplicationService,
     accept::{Incoming, accept},
     service::PeerService,
 };
 use crate::{
-    gathered_writes::Gathered,
+    gathered_writes::CoalescingStream,
     membership::{join::JoinService, join_limits::JoinLimits},
     peer::{Loads, MESSAGE_MAX_BYTES, envelope::CheckEnvelope, monitor::KeepAlive},
     raft::RaftHandle,
@@ -33,9 +33,9 @@ const BACKLOG: i32 = 1_024;
 const WINDOW_BYTES: (u32, u32) = (4 << 20, 16 << 20);
 
 /// The stream limit for clients without a certificate, which can only ask to join.
-const STRANGERS_STREAMS_MAX: u32 = 4;
+const ANONYMOUS_STREAMS_MAX: u32 = 4;
 /// Both flow control windows for clients without a certificate.
-const STRANGERS_WINDOW_BYTES: u32 = 64 << 10;
+const ANONYMOUS_WINDOW_BYTES: u32 = 64 << 10;
 
 /// Binds a listener. An IPv6 socket is IPv6-only, so that the IPv4 wildcard can be bound separately.
 ///
@@ -61,9 +61,9 @@ pub fn serve(
     listener: Arc<TcpListener>,
     raft: RaftHandle,
     loads: Loads,
-    fabric: Arc<dyn FabricService>,
+    replication: Arc<dyn ReplicationService>,
     inspector: Arc<dyn Inspector>,
-    door: ConnectionLimits,
+    limits: ConnectionLimiter,
     stop: CancellationToken,
 ) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
     Box::pin(async move {
@@ -72,18 +72,18 @@ pub fn serve(
             node_id: raft.node_id(),
             excludes_earlier_releases: raft.consensus().is_upgraded_from_first_release,
         };
-        let service = PeerService { raft: raft.clone(), loads, fabric, inspector, stop: stop.clone() };
+        let service = PeerService { raft: raft.clone(), loads, replication, inspector, stop: stop.clone() };
         let peer = PeerServer::new(service)
             .max_decoding_message_size(MESSAGE_MAX_BYTES)
             .max_encoding_message_size(MESSAGE_MAX_BYTES);
         let peer = tonic::service::interceptor::InterceptedService::new(peer, check);
-        let (members, strangers, accepting) = accept(listener, raft.peers().keyring().clone(), door, stop.clone());
-        let join = JoinServer::new(JoinService { raft, gate: JoinLimits::default() });
+        let (members, anonymous, accepting) = accept(listener, raft.peers().keyring().clone(), limits, stop.clone());
+        let join = JoinServer::new(JoinService { raft, limits: JoinLimits::default() });
         let serve = |incoming: Incoming, streams: u32, (stream, connection): (u32, u32)| {
-            let incoming = ReceiverStream::new(incoming).map(|accepted| accepted.map(Gathered::new));
+            let incoming = ReceiverStream::new(incoming).map(|accepted| accepted.map(CoalescingStream::new));
             Server::builder()
-                .http2_keepalive_interval(Some(KeepAlive::USUAL.interval))
-                .http2_keepalive_timeout(Some(KeepAlive::USUAL.timeout_max()))
+                .http2_keepalive_interval(Some(KeepAlive::DEFAULT.interval))
+                .http2_keepalive_timeout(Some(KeepAlive::DEFAULT.timeout_max()))
                 .max_concurrent_streams(streams)
                 .initial_stream_window_size(stream)
                 .initial_connection_window_size(connection)
@@ -91,14 +91,12 @@ pub fn serve(
                 .add_service(join.clone())
                 .serve_with_incoming_shutdown(incoming, stop.clone().cancelled_owned())
         };
-        let few = (STRANGERS_WINDOW_BYTES, STRANGERS_WINDOW_BYTES);
-        let (members, strangers, ()) = tokio::join!(
+        let small_windows = (ANONYMOUS_WINDOW_BYTES, ANONYMOUS_WINDOW_BYTES);
+        let (members, anonymous, ()) = tokio::join!(
             serve(members, STREAMS_MAX, WINDOW_BYTES),
-            serve(strangers, STRANGERS_STREAMS_MAX, few),
+            serve(anonymous, ANONYMOUS_STREAMS_MAX, small_windows),
             accepting
         );
-        members.and(strangers)
+        members.and(anonymous)
     })
 }
-
-//~ STRANGERS_STREAMS_MAX>ANONYMOUS_STREAMS_MAX STRANGERS_WINDOW_BYTES>ANONYMOUS_WINDOW_BYTES strangers>anonymous door>limits fabric>replication few>small_windows

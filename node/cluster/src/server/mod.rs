@@ -7,6 +7,6 @@ mod inspector;
 mod listen;
 mod service;
 
-pub use fabric_service::{BatchStream, FabricService};
+pub use fabric_service::{BatchStream, ReplicationService};
 pub use inspector::{Announcements, Inspector};
 pub use listen::{bind, serve};

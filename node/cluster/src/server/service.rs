@@ -10,19 +10,19 @@ use autoradio_proto::peer::{
     RaftRequest, ReadIndexReply, ReadIndexRequest, SealingKeyReply, SealingKeyRequest, SetTitleReply, SetTitleRequest,
     SubscribeRequest, peer_server::Peer,
 };
-use autoradio_store::{ConsensusError, Proposed, RpcKind};
+use autoradio_store::{ConsensusError, ProposalResult, RpcKind};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Announcements, BatchStream, FabricService, Inspector, calls::Calls};
+use super::{Announcements, BatchStream, Inspector, ReplicationService, calls::CallServer};
 use crate::{
-    membership::{certificates, removed_member, report_in::Reports},
-    peer::{CallFrom, Loads, stream::Met, wire},
+    membership::{certificates, removed_member, report_in::ReportReceiver},
+    peer::{CallFrom, Loads, stream::ConnectionInfo, wire},
     raft::{PROPOSE_TIMEOUT, RaftHandle},
 };
 
 /// The timeout that the caller requested, capped at `PROPOSE_TIMEOUT`.
-fn limit(timeout_ms: u32) -> Duration {
+fn capped_timeout(timeout_ms: u32) -> Duration {
     Duration::from_millis(timeout_ms.into()).min(PROPOSE_TIMEOUT)
 }
 
@@ -37,36 +37,36 @@ fn call_from<T>(request: &Request<T>) -> Result<NodeId, Status> {
 pub(super) struct PeerService {
     pub(super) raft: RaftHandle,
     pub(super) loads: Loads,
-    pub(super) fabric: Arc<dyn FabricService>,
+    pub(super) replication: Arc<dyn ReplicationService>,
     pub(super) inspector: Arc<dyn Inspector>,
     pub(super) stop: CancellationToken,
 }
 
 impl PeerService {
     /// Returns the caller's id and protects its connection from eviction. Rejects a removed member.
-    fn let_in<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
+    fn admit<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
         let from = call_from(request)?;
         removed_member::refuse(&self.raft, from)?;
-        if let Some(met) = Met::of(request.extensions()) {
-            met.meter.get_or_init(|| self.raft.peers().doors().meters.of(from));
-            if !met.guest.stays() {
+        if let Some(info) = ConnectionInfo::of(request.extensions()) {
+            info.meter.get_or_init(|| self.raft.peers().reachability().meters.of(from));
+            if !info.permit.is_pinned() {
                 // If the connection is already being evicted, the peer reconnects.
-                met.guest.stay();
+                info.permit.pin();
             }
         }
         Ok(from)
     }
 
-    pub(super) async fn answer_raft(&self, request: RaftRequest) -> Result<RaftReply, Status> {
+    pub(super) async fn handle_raft(&self, request: RaftRequest) -> Result<RaftReply, Status> {
         let RaftRequest { kind, payload } = request;
         let kind = match kind {
             1 => RpcKind::Append,
             2 => RpcKind::Vote,
             3 => RpcKind::Snapshot,
-            4 => RpcKind::HandedVote,
+            4 => RpcKind::TransferVote,
             5 => RpcKind::TakeOver,
             6 => RpcKind::Fetch,
-            7 => RpcKind::Pulse,
+            7 => RpcKind::Heartbeat,
             8 => RpcKind::PreVote,
             other => return Err(Status::invalid_argument(format!("unknown Raft RPC kind {other}"))),
         };
@@ -74,13 +74,13 @@ impl PeerService {
         Ok(RaftReply { payload })
     }
 
-    pub(super) async fn answer_propose(&self, request: ProposeRequest) -> Result<ProposeReply, Status> {
+    pub(super) async fn handle_propose(&self, request: ProposeRequest) -> Result<ProposeReply, Status> {
         let command = Command::decode(&request.command).map_err(|error| Status::invalid_argument(error.to_string()))?;
-        let proposed = self.raft.consensus().propose(&command, limit(request.timeout_ms)).await;
+        let proposed = self.raft.consensus().propose(&command, capped_timeout(request.timeout_ms)).await;
         match proposed {
             Ok(proposed) => {
                 let commit = self.raft.consensus().commit_notice(&proposed).map_err(|error| wire::to_status(&error))?;
-                let Proposed { index, term, revision, response } = proposed;
+                let ProposalResult { index, term, revision, response } = proposed;
                 let result = wire::encode_result(&Ok(response)).into();
                 Ok(ProposeReply { index, term, revision, result, commit })
             }
@@ -94,8 +94,8 @@ impl PeerService {
         }
     }
 
-    pub(super) async fn answer_read_index(&self, request: ReadIndexRequest) -> Result<ReadIndexReply, Status> {
-        let limit = limit(request.timeout_ms);
+    pub(super) async fn handle_read_index(&self, request: ReadIndexRequest) -> Result<ReadIndexReply, Status> {
+        let limit = capped_timeout(request.timeout_ms);
         let index = self.raft.consensus().read_index(limit).await.map_err(|error| wire::to_status(&error))?;
         Ok(ReadIndexReply { index })
     }
@@ -103,48 +103,51 @@ impl PeerService {
 
 #[tonic::async_trait]
 impl Peer for PeerService {
-    type CallsStream = Calls;
+    type CallsStream = CallServer;
     type SubscribeStream = BatchStream;
-    type ReportStream = Reports;
+    type ReportStream = ReportReceiver;
     type AnnouncementsStream = Announcements;
 
-    async fn calls(&self, request: Request<Streaming<Call>>) -> Result<Response<Calls>, Status> {
-        let from = self.let_in(&request)?;
-        Ok(Response::new(Calls::new(from, request.into_inner(), self.clone())))
+    async fn calls(&self, request: Request<Streaming<Call>>) -> Result<Response<CallServer>, Status> {
+        let from = self.admit(&request)?;
+        Ok(Response::new(CallServer::new(from, request.into_inner(), self.clone())))
     }
 
     async fn raft(&self, request: Request<RaftRequest>) -> Result<Response<RaftReply>, Status> {
-        self.let_in(&request)?;
-        self.answer_raft(request.into_inner()).await.map(Response::new)
+        self.admit(&request)?;
+        self.handle_raft(request.into_inner()).await.map(Response::new)
     }
 
     async fn propose(&self, request: Request<ProposeRequest>) -> Result<Response<ProposeReply>, Status> {
-        self.let_in(&request)?;
-        self.answer_propose(request.into_inner()).await.map(Response::new)
+        self.admit(&request)?;
+        self.handle_propose(request.into_inner()).await.map(Response::new)
     }
 
     async fn read_index(&self, request: Request<ReadIndexRequest>) -> Result<Response<ReadIndexReply>, Status> {
-        self.let_in(&request)?;
-        self.answer_read_index(request.into_inner()).await.map(Response::new)
+        self.admit(&request)?;
+        self.handle_read_index(request.into_inner()).await.map(Response::new)
     }
 
     async fn keep_alive(&self, request: Request<KeepAliveRequest>) -> Result<Response<KeepAliveReply>, Status> {
-        self.let_in(&request)?;
+        self.admit(&request)?;
         let ttl_s =
-            self.raft.keep_lease(request.into_inner().lease_id).await.map_err(|error| wire::to_status(&error))?;
+            self.raft.renew_lease(request.into_inner().lease_id).await.map_err(|error| wire::to_status(&error))?;
         Ok(Response::new(KeepAliveReply { ttl_s }))
     }
 
     async fn lease_left(&self, request: Request<LeaseLeftRequest>) -> Result<Response<LeaseLeftReply>, Status> {
-        self.let_in(&request)?;
-        let left_ms =
-            self.raft.lease_left(request.into_inner().lease_id).await.map_err(|error| wire::to_status(&error))?;
+        self.admit(&request)?;
+        let left_ms = self
+            .raft
+            .lease_remaining_ms(request.into_inner().lease_id)
+            .await
+            .map_err(|error| wire::to_status(&error))?;
         Ok(Response::new(LeaseLeftReply { left_ms }))
     }
 
-    async fn report(&self, request: Request<Streaming<LoadReport>>) -> Result<Response<Reports>, Status> {
-        let from = self.let_in(&request)?;
-        Ok(Response::new(Reports::new(
+    async fn report(&self, request: Request<Streaming<LoadReport>>) -> Result<Response<ReportReceiver>, Status> {
+        let from = self.admit(&request)?;
+        Ok(Response::new(ReportReceiver::new(
             from,
             request.into_inner(),
             self.raft.clone(),
@@ -154,54 +157,52 @@ impl Peer for PeerService {
     }
 
     async fn examine(&self, request: Request<ExamineRequest>) -> Result<Response<ExamineReply>, Status> {
-        self.let_in(&request)?;
+        self.admit(&request)?;
         Ok(Response::new(self.inspector.examine().await))
     }
 
     async fn announcements(&self, request: Request<AnnouncementsRequest>) -> Result<Response<Announcements>, Status> {
-        self.let_in(&request)?;
+        self.admit(&request)?;
         Ok(Response::new(self.inspector.events()))
     }
 
     async fn subscribe(&self, request: Request<SubscribeRequest>) -> Result<Response<BatchStream>, Status> {
-        self.let_in(&request)?;
-        Ok(Response::new(self.fabric.subscribe(request.into_inner()).await?))
+        self.admit(&request)?;
+        Ok(Response::new(self.replication.subscribe(request.into_inner()).await?))
     }
 
     async fn head(&self, request: Request<HeadRequest>) -> Result<Response<HeadReply>, Status> {
-        self.let_in(&request)?;
-        Ok(Response::new(self.fabric.head(request.into_inner()).await?))
+        self.admit(&request)?;
+        Ok(Response::new(self.replication.head(request.into_inner()).await?))
     }
 
     async fn certify(&self, request: Request<CertifyRequest>) -> Result<Response<CertifyReply>, Status> {
-        let from = self.let_in(&request)?;
-        certificates::answer(&self.raft, from, &request.into_inner()).await.map(Response::new)
+        let from = self.admit(&request)?;
+        certificates::handle_certify(&self.raft, from, &request.into_inner()).await.map(Response::new)
     }
 
     async fn certify_server(&self, request: Request<CertifyServerRequest>) -> Result<Response<CertifyReply>, Status> {
-        let from = self.let_in(&request)?;
-        certificates::answer_server(&self.raft, from, &request.into_inner()).await.map(Response::new)
+        let from = self.admit(&request)?;
+        certificates::handle_certify_server(&self.raft, from, &request.into_inner()).await.map(Response::new)
     }
 
     async fn sealing_key(&self, request: Request<SealingKeyRequest>) -> Result<Response<SealingKeyReply>, Status> {
-        let is_tls = Met::of(request.extensions()).is_some_and(|met| met.caller.tls.is_some());
-        certificates::answer_sealing_key(&self.raft, self.let_in(&request)?, is_tls).map(Response::new)
+        let is_tls = ConnectionInfo::of(request.extensions()).is_some_and(|info| info.caller.tls.is_some());
+        certificates::handle_sealing_key(&self.raft, self.admit(&request)?, is_tls).map(Response::new)
     }
 
     async fn hand_over(&self, request: Request<HandOverRequest>) -> Result<Response<HandOverReply>, Status> {
-        let is_tls = Met::of(request.extensions()).is_some_and(|met| met.caller.tls.is_some());
-        certificates::answer_hand_over(&self.raft, self.let_in(&request)?, is_tls).map(Response::new)
+        let is_tls = ConnectionInfo::of(request.extensions()).is_some_and(|info| info.caller.tls.is_some());
+        certificates::handle_hand_over(&self.raft, self.admit(&request)?, is_tls).map(Response::new)
     }
 
     async fn listeners(&self, request: Request<ListenersRequest>) -> Result<Response<ListenersReply>, Status> {
-        self.let_in(&request)?;
-        Ok(Response::new(self.fabric.listeners(request.into_inner()).await?))
+        self.admit(&request)?;
+        Ok(Response::new(self.replication.listeners(request.into_inner()).await?))
     }
 
     async fn set_title(&self, request: Request<SetTitleRequest>) -> Result<Response<SetTitleReply>, Status> {
-        self.let_in(&request)?;
-        Ok(Response::new(self.fabric.set_title(request.into_inner()).await?))
+        self.admit(&request)?;
+        Ok(Response::new(self.replication.set_title(request.into_inner()).await?))
     }
 }
-
-//~ fabric>replication let_in>admit answer_raft>handle_raft answer_propose>handle_propose answer_read_index>handle_read_index met>info limit#0>capped_timeout

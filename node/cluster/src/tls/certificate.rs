@@ -5,7 +5,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 /// Selected fields of an X.509 certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Facts {
+pub struct CertificateInfo {
     /// The subject's common name, or empty if there is none.
     pub common_name: String,
     /// Start of the validity period, in seconds since 1970.
@@ -18,12 +18,12 @@ pub struct Facts {
 
 /// Parses a certificate. `None` if it is malformed.
 #[must_use]
-pub fn facts(certificate: &CertificateDer<'_>) -> Option<Facts> {
+pub fn certificate_info(certificate: &CertificateDer<'_>) -> Option<CertificateInfo> {
     let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
     let common_name = parsed.subject().iter_common_name().next().and_then(|name| name.as_str().ok());
     let validity = parsed.validity();
     let usage = parsed.extended_key_usage().ok()?;
-    Some(Facts {
+    Some(CertificateInfo {
         common_name: common_name.unwrap_or_default().to_owned(),
         not_before_s: validity.not_before.timestamp(),
         not_after_s: validity.not_after.timestamp(),
@@ -43,13 +43,11 @@ mod tests {
         params.distinguished_name.push(DnType::CommonName, "root");
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         let own = KeyPair::generate().unwrap();
-        let found = facts(params.self_signed(&own).unwrap().der()).unwrap();
+        let found = certificate_info(params.self_signed(&own).unwrap().der()).unwrap();
         assert_eq!((found.common_name.as_str(), found.for_servers), ("root", false));
         assert!(found.not_before_s < found.not_after_s);
         params.extended_key_usages.clear();
-        assert!(facts(params.self_signed(&own).unwrap().der()).unwrap().for_servers);
-        assert_eq!(facts(&CertificateDer::from(vec![1, 2, 3])), None);
+        assert!(certificate_info(params.self_signed(&own).unwrap().der()).unwrap().for_servers);
+        assert_eq!(certificate_info(&CertificateDer::from(vec![1, 2, 3])), None);
     }
 }
-
-//~ Facts>CertificateInfo facts>certificate_info

@@ -15,7 +15,7 @@ pub enum TlsError {
     },
     /// A file does not have the expected content.
     #[error("{path} has no {wanted}: {reason}")]
-    Unusable {
+    InvalidContent {
         /// The file's path.
         path: PathBuf,
         /// The expected content, such as "private key".
@@ -25,7 +25,7 @@ pub enum TlsError {
     },
     /// The certificate and key do not match, or use an unsupported algorithm.
     #[error("certificate {cert} and key {key} cannot be used: {reason}")]
-    Unfit {
+    InvalidKeyPair {
         /// The certificate's file.
         cert: PathBuf,
         /// The key's file.
@@ -34,5 +34,3 @@ pub enum TlsError {
         reason: String,
     },
 }
-
-//~ Unusable>InvalidContent Unfit>InvalidKeyPair

@@ -33,9 +33,7 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
 }
 
 /// The key file's path, if the file is world-readable.
-pub(super) fn open_to_all(files: &TlsFiles) -> Option<&PathBuf> {
+pub(super) fn world_readable_key(files: &TlsFiles) -> Option<&PathBuf> {
     let mode = std::fs::metadata(&files.key).ok()?.permissions().mode();
     (mode & 0o004 != 0).then_some(&files.key)
 }
-
-//~ open_to_all>world_readable_key

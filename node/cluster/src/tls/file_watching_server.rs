@@ -6,27 +6,27 @@ use arc_swap::ArcSwap;
 use rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
 
-use super::{Facts, TlsError, TlsFiles, file_contents, file_contents::Contents, server};
+use super::{CertificateInfo, TlsError, TlsFiles, file_contents, file_contents::Contents, server};
 
 /// How often the files are checked. Their contents are compared, because renewal tools may preserve timestamps, swap
 /// symbolic links or write in place.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A replaceable TLS server configuration. New connections use the latest one, and existing connections are not
 /// affected.
-pub struct LiveServer {
+pub struct ReloadableTls {
     config: ArcSwap<ServerConfig>,
 }
 
 /// Watches the TLS files and updates a [`ReloadableTls`] when they change.
-pub struct Follower {
-    live: Arc<LiveServer>,
+pub struct TlsFileWatcher {
+    live: Arc<ReloadableTls>,
     files: TlsFiles,
     seen: Contents,
-    told: String,
+    last_error: String,
 }
 
-impl LiveServer {
+impl ReloadableTls {
     /// A configuration without files. Change it with [`ReloadableTls::replace`].
     #[must_use]
     pub fn new(config: ServerConfig) -> Arc<Self> {
@@ -37,14 +37,14 @@ impl LiveServer {
     ///
     /// # Errors
     /// [`TlsError`] for the first file that cannot be used.
-    pub fn open(files: TlsFiles) -> Result<Follower, TlsError> {
+    pub fn open(files: TlsFiles) -> Result<TlsFileWatcher, TlsError> {
         let seen = Contents::read(&files)?;
-        let (config, own) = server::configuration(&seen, &files)?;
-        if let Some(key) = file_contents::open_to_all(&files) {
+        let (config, info) = server::configuration(&seen, &files)?;
+        if let Some(key) = file_contents::world_readable_key(&files) {
             tracing::warn!(key = %key.display(), "the TLS key is world-readable; run chmod o-r on it");
         }
-        complain_of(&own, &files);
-        Ok(Follower { live: Self::new(config), files, seen, told: String::new() })
+        warn_about(&info, &files);
+        Ok(TlsFileWatcher { live: Self::new(config), files, seen, last_error: String::new() })
     }
 
     /// Sets the configuration for new connections.
@@ -54,63 +54,63 @@ impl LiveServer {
 
     /// The configuration for a new connection.
     #[must_use]
-    pub fn now(&self) -> Arc<ServerConfig> {
+    pub fn current(&self) -> Arc<ServerConfig> {
         self.config.load_full()
     }
 }
 
-impl Follower {
+impl TlsFileWatcher {
     /// The configuration that this watcher updates.
     #[must_use]
-    pub fn live(&self) -> &Arc<LiveServer> {
+    pub fn live(&self) -> &Arc<ReloadableTls> {
         &self.live
     }
 
     /// Reloads changed files until `stop`. Unusable files leave the configuration unchanged and are logged once.
-    pub async fn follow(&mut self, stop: CancellationToken) {
-        while stop.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.is_some() {
+    pub async fn watch(&mut self, stop: CancellationToken) {
+        while stop.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await.is_some() {
             let files = self.files.clone();
             let Ok(read) = tokio::task::spawn_blocking(move || Contents::read(&files)).await else { return };
-            if let Some(complaint) = self.look(read) {
-                tracing::error!("cannot load the new TLS files; keeping the previous ones: {complaint}");
+            if let Some(message) = self.reload(read) {
+                tracing::error!("cannot load the new TLS files; keeping the previous ones: {message}");
             }
         }
     }
 
     /// Applies the contents if they are new and valid. Returns the error to log, unless it repeats the previous one.
-    fn look(&mut self, read: Result<Contents, TlsError>) -> Option<String> {
-        let taken = match read {
+    fn reload(&mut self, read: Result<Contents, TlsError>) -> Option<String> {
+        let applied = match read {
             Ok(contents) if contents == self.seen => return None,
             Ok(contents) => {
                 self.seen = contents;
-                self.take()
+                self.apply()
             }
             Err(error) => Err(error),
         };
-        let complaint = taken.err().map(|error| error.to_string()).unwrap_or_default();
-        let is_new = !complaint.is_empty() && complaint != self.told;
-        self.told.clone_from(&complaint);
-        is_new.then_some(complaint)
+        let message = applied.err().map(|error| error.to_string()).unwrap_or_default();
+        let is_new = !message.is_empty() && message != self.last_error;
+        self.last_error.clone_from(&message);
+        is_new.then_some(message)
     }
 
-    fn take(&self) -> Result<(), TlsError> {
-        let (config, own) = server::configuration(&self.seen, &self.files)?;
+    fn apply(&self) -> Result<(), TlsError> {
+        let (config, info) = server::configuration(&self.seen, &self.files)?;
         self.live.replace(config);
-        tracing::info!(cert = %self.files.cert.display(), name = own.common_name, "the new TLS files are in use");
-        complain_of(&own, &self.files);
+        tracing::info!(cert = %self.files.cert.display(), name = info.common_name, "the new TLS files are in use");
+        warn_about(&info, &self.files);
         Ok(())
     }
 }
 
 /// Warns about properties of the certificate that make clients reject it.
-fn complain_of(own: &Facts, files: &TlsFiles) {
+fn warn_about(info: &CertificateInfo, files: &TlsFiles) {
     let (cert, now_s) = (files.cert.display(), jiff::Timestamp::now().as_second());
-    if own.not_after_s <= now_s {
+    if info.not_after_s <= now_s {
         tracing::warn!(%cert, "the certificate has expired; renew it (no restart is needed)");
-    } else if own.not_before_s > now_s {
+    } else if info.not_before_s > now_s {
         tracing::warn!(%cert, "the certificate is not valid yet; check this machine's clock");
     }
-    if !own.for_servers {
+    if !info.for_servers {
         tracing::warn!(%cert, "the certificate's extended key usage does not allow servers; most clients will reject it");
     }
 }
@@ -137,25 +137,23 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_used_changes_nothing_and_is_told_once() {
+    fn unusable_files_are_ignored_and_reported_once() {
         let (dir, first, second) = (tempfile::tempdir().unwrap(), pair(), pair());
         let files = write(dir.path(), &first.0, &first.1);
-        let mut follower = LiveServer::open(files.clone()).unwrap();
-        let live = follower.live().clone();
-        let mut look = || follower.look(Contents::read(&files));
-        let before = live.now();
-        assert_eq!(look(), None, "the files are unchanged");
+        let mut watcher = ReloadableTls::open(files.clone()).unwrap();
+        let live = watcher.live().clone();
+        let mut reload = || watcher.reload(Contents::read(&files));
+        let before = live.current();
+        assert_eq!(reload(), None, "the files are unchanged");
         write(dir.path(), &second.0, &first.1);
-        assert!(look().unwrap().contains("cannot be used"), "the key belongs to another certificate");
-        assert_eq!(look(), None, "the error is reported only once");
+        assert!(reload().unwrap().contains("cannot be used"), "the key belongs to another certificate");
+        assert_eq!(reload(), None, "the error is reported only once");
         std::fs::remove_file(&files.cert).unwrap();
-        assert!(look().unwrap().contains("cannot be read"));
-        assert_eq!(look(), None, "the error is reported only once");
-        assert!(Arc::ptr_eq(&before, &live.now()), "the first certificate stays in use");
+        assert!(reload().unwrap().contains("cannot be read"));
+        assert_eq!(reload(), None, "the error is reported only once");
+        assert!(Arc::ptr_eq(&before, &live.current()), "the first certificate stays in use");
         write(dir.path(), &second.0, &second.1);
-        assert_eq!(look(), None);
-        assert!(!Arc::ptr_eq(&before, &live.now()), "the second certificate is in use");
+        assert_eq!(reload(), None);
+        assert!(!Arc::ptr_eq(&before, &live.current()), "the second certificate is in use");
     }
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL LiveServer>ReloadableTls Follower>TlsFileWatcher follower>watcher follow>watch told>last_error look>reload take>apply taken>applied complaint>message complain_of>warn_about now>current own>info what_cannot_be_used_changes_nothing_and_is_told_once>unusable_files_are_ignored_and_reported_once

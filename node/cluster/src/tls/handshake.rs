@@ -6,18 +6,18 @@ use rustls::ServerConfig;
 use tokio::{io::AsyncWriteExt, net::TcpStream};
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
-use super::{PeerCommonName, facts};
+use super::{PeerCommonName, certificate_info};
 
 /// The first byte of every TLS connection: a handshake record (RFC 8446, 5.1).
 const HANDSHAKE_RECORD: u8 = 0x16;
 
 /// The response to a plaintext HTTP request. It uses Go's wording, which etcd clients already know.
-const PLAIN: &[u8] = b"HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
+const PLAINTEXT_RESPONSE: &[u8] = b"HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
     Client sent an HTTP request to an HTTPS server.\n";
 
 /// Why a TLS connection could not be established.
 #[derive(Debug, thiserror::Error)]
-pub enum Refused {
+pub enum HandshakeError {
     /// The client did not start a TLS handshake.
     #[error("the client does not use TLS; it must use https://")]
     Plain,
@@ -34,17 +34,15 @@ pub enum Refused {
 pub async fn accept(
     mut stream: TcpStream,
     config: Arc<ServerConfig>,
-) -> Result<(TlsStream<TcpStream>, Option<PeerCommonName>), Refused> {
+) -> Result<(TlsStream<TcpStream>, Option<PeerCommonName>), HandshakeError> {
     let mut first = [0];
     if stream.peek(&mut first).await? > 0 && first[0] != HANDSHAKE_RECORD {
-        stream.write_all(PLAIN).await?;
+        stream.write_all(PLAINTEXT_RESPONSE).await?;
         stream.shutdown().await?;
-        return Err(Refused::Plain);
+        return Err(HandshakeError::Plain);
     }
     let stream = TlsAcceptor::from(config).accept(stream).await?;
     let presented = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-    let name = presented.and_then(facts).map(|facts| facts.common_name).filter(|name| !name.is_empty());
+    let name = presented.and_then(certificate_info).map(|facts| facts.common_name).filter(|name| !name.is_empty());
     Ok((stream, name.map(PeerCommonName)))
 }
-
-//~ Refused>HandshakeError PLAIN>PLAINTEXT_RESPONSE

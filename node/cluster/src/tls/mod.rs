@@ -16,12 +16,12 @@ mod public;
 mod server;
 mod tickets;
 
-pub use certificate::{Facts, facts};
+pub use certificate::{CertificateInfo, certificate_info};
 pub use error::TlsError;
-pub use file_watching_server::{Follower, LiveServer};
+pub use file_watching_server::{ReloadableTls, TlsFileWatcher};
 pub use files::TlsFiles;
-pub use handshake::{Refused, accept};
+pub use handshake::{HandshakeError, accept};
 pub use peer::{PeerAddress, PeerCommonName};
 pub use provider::{install_provider, provider};
-pub use public::{Certified, PublicCertificate};
-pub use server::for_clients;
+pub use public::{CertificateBundle, PublicCertificate};
+pub use server::mutual_tls_config;

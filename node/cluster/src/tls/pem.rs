@@ -11,7 +11,7 @@ use super::TlsError;
 
 /// Parses all certificates in a file. Fails if there are none.
 pub(super) fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let unusable = |reason: String| TlsError::Unusable { path: path.into(), wanted: "certificate", reason };
+    let unusable = |reason: String| TlsError::InvalidContent { path: path.into(), wanted: "certificate", reason };
     let all = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
     let all = all.map_err(|error| unusable(error.to_string()))?;
     if all.is_empty() { Err(unusable("expected PEM with a line -----BEGIN CERTIFICATE-----".into())) } else { Ok(all) }
@@ -27,7 +27,7 @@ pub(super) fn key(pem: &[u8], path: &Path) -> Result<PrivateKeyDer<'static>, Tls
             Error::NoItemsFound => "expected PEM with a line -----BEGIN PRIVATE KEY-----".into(),
             other => other.to_string(),
         };
-        TlsError::Unusable { path: path.into(), wanted: "private key", reason }
+        TlsError::InvalidContent { path: path.into(), wanted: "private key", reason }
     })
 }
 
@@ -41,15 +41,15 @@ fn is_encrypted(pem: &[u8]) -> bool {
 mod tests {
     use super::*;
 
-    fn wrong(text: &str) -> String {
+    fn key_error(text: &str) -> String {
         key(text.as_bytes(), Path::new("/k")).unwrap_err().to_string()
     }
 
     #[test]
-    fn what_is_no_key_says_what_it_should_be() {
-        assert_eq!(wrong(""), "/k has no private key: expected PEM with a line -----BEGIN PRIVATE KEY-----");
+    fn key_errors_name_the_expected_format() {
+        assert_eq!(key_error(""), "/k has no private key: expected PEM with a line -----BEGIN PRIVATE KEY-----");
         let encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n";
-        assert!(wrong(encrypted).contains("without a passphrase"), "{}", wrong(encrypted));
+        assert!(key_error(encrypted).contains("without a passphrase"), "{}", key_error(encrypted));
     }
 
     #[test]
@@ -60,5 +60,3 @@ mod tests {
         assert!(cut.starts_with("/c has no certificate"), "{cut}");
     }
 }
-
-//~ wrong>key_error what_is_no_key_says_what_it_should_be>key_errors_name_the_expected_format

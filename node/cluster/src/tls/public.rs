@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use ring::hkdf::{HKDF_SHA256, Prk, Salt};
 use rustls::{
     CipherSuite, ServerConfig,
@@ -15,11 +15,14 @@ use rustls::{
 };
 use tokio::sync::watch;
 
-use super::{Facts, TlsError, TlsFiles, facts, file_contents::Contents, pem, provider, server::ALPN, tickets::Tickets};
+use super::{
+    CertificateInfo, TlsError, TlsFiles, certificate_info, file_contents::Contents, pem, provider, server::ALPN,
+    tickets::Ticketer,
+};
 
 /// Preferred cipher suites. They use the least CPU, which matters because the audio is encrypted separately for each
 /// listener.
-const CHEAPEST: [CipherSuite; 3] = [
+const PREFERRED_SUITES: [CipherSuite; 3] = [
     CipherSuite::TLS13_AES_128_GCM_SHA256,
     CipherSuite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
     CipherSuite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
@@ -27,15 +30,15 @@ const CHEAPEST: [CipherSuite; 3] = [
 
 /// A certificate with its chain and its key.
 #[derive(Clone, Debug)]
-pub struct Certified {
+pub struct CertificateBundle {
     key: Arc<CertifiedKey>,
     /// The secret from which session ticket keys are derived.
     pub(super) ticket_secret: Arc<Prk>,
     /// The leaf certificate's name and validity.
-    pub facts: Facts,
+    pub info: CertificateInfo,
 }
 
-impl Certified {
+impl CertificateBundle {
     /// Reads the files. Blocks on disk IO.
     ///
     /// # Errors
@@ -50,13 +53,16 @@ impl Certified {
     /// # Errors
     /// [`TlsError`].
     pub fn from_pem(chain: (&[u8], &Path), key: (&[u8], &Path)) -> Result<Self, TlsError> {
-        let unfit = |reason: String| TlsError::Unfit { cert: chain.1.into(), key: key.1.into(), reason };
+        let invalid = |reason: String| TlsError::InvalidKeyPair { cert: chain.1.into(), key: key.1.into(), reason };
         let certificates = pem::certificates(chain.0, chain.1)?;
-        let facts = certificates.first().and_then(facts).ok_or_else(|| unfit("the certificate is damaged".into()))?;
+        let facts = certificates
+            .first()
+            .and_then(certificate_info)
+            .ok_or_else(|| invalid("the certificate is damaged".into()))?;
         let key = pem::key(key.0, key.1)?;
         let ticket_secret = Salt::new(HKDF_SHA256, b"autoradio session tickets 1").extract(key.secret_der()).into();
-        let key = CertifiedKey::from_der(certificates, key, &provider()).map_err(|error| unfit(error.to_string()))?;
-        Ok(Self { key: key.into(), ticket_secret, facts })
+        let key = CertifiedKey::from_der(certificates, key, &provider()).map_err(|error| invalid(error.to_string()))?;
+        Ok(Self { key: key.into(), ticket_secret, info: facts })
     }
 
     /// Whether the certificate is valid for this host name or IP address.
@@ -70,23 +76,23 @@ impl Certified {
 /// The current public certificate. New handshakes use the latest one, and existing connections are not affected. Clones
 /// share it.
 #[derive(Clone, Debug, Default)]
-pub struct PublicCertificate(watch::Sender<Option<Certified>>);
+pub struct PublicCertificate(watch::Sender<Option<CertificateBundle>>);
 
 impl PublicCertificate {
     /// Installs a certificate. Returns whether it differs from the previous one.
-    pub fn set(&self, certified: Certified) -> bool {
-        let key = certified.key.clone();
-        self.0.send_replace(Some(certified)).is_none_or(|before| before.key.cert != key.cert)
+    pub fn set(&self, bundle: CertificateBundle) -> bool {
+        let key = bundle.key.clone();
+        self.0.send_replace(Some(bundle)).is_none_or(|before| before.key.cert != key.cert)
     }
 
     /// The installed certificate, if any.
     #[must_use]
-    pub fn get(&self) -> Option<Certified> {
+    pub fn get(&self) -> Option<CertificateBundle> {
         self.0.value()
     }
 
     /// Waits until a certificate is installed.
-    pub async fn is_there(&self) {
+    pub async fn wait_until_set(&self) {
         // The channel cannot close, because `self` is its sender.
         let _never_closed = self.0.subscribe().until(Option::is_some).await;
     }
@@ -96,42 +102,40 @@ impl PublicCertificate {
     #[must_use]
     pub fn server_config(&self) -> Arc<ServerConfig> {
         let mut provider = CryptoProvider::clone(&provider());
-        provider.cipher_suites.sort_by_key(|suite| !CHEAPEST.contains(&suite.suite()));
+        provider.cipher_suites.sort_by_key(|suite| !PREFERRED_SUITES.contains(&suite.suite()));
         let mut config = ServerConfig::builder_with_provider(Arc::new(provider))
             .with_protocol_versions(&[&TLS13, &TLS12])
             .expect("ring supports TLS 1.2 and 1.3")
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(self.clone()));
         config.ignore_client_order = true;
-        config.ticketer = Arc::new(Tickets(self.clone()));
+        config.ticketer = Arc::new(Ticketer(self.clone()));
         // rustls rejects a client whose ALPN offer has no match, and small hardware radios use HTTP/1.0.
         config.alpn_protocols = ALPN.into_iter().chain([&b"http/1.0"[..]]).map(<[u8]>::to_vec).collect();
         Arc::new(config)
     }
 
     /// Makes `config` serve this certificate to clients whose SNI name it covers.
-    pub fn lend_to(&self, config: &mut ServerConfig) {
-        config.cert_resolver = Arc::new(ByName { public: self.clone(), otherwise: config.cert_resolver.clone() });
+    pub fn serve_by_sni(&self, config: &mut ServerConfig) {
+        config.cert_resolver = Arc::new(SniResolver { public: self.clone(), fallback: config.cert_resolver.clone() });
     }
 }
 
 impl ResolvesServerCert for PublicCertificate {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.get().map(|certified| certified.key)
+        self.get().map(|bundle| bundle.key)
     }
 }
 
 #[derive(Debug)]
-struct ByName {
+struct SniResolver {
     public: PublicCertificate,
-    otherwise: Arc<dyn ResolvesServerCert>,
+    fallback: Arc<dyn ResolvesServerCert>,
 }
 
-impl ResolvesServerCert for ByName {
+impl ResolvesServerCert for SniResolver {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let public = self.public.get().filter(|public| hello.server_name().is_some_and(|name| public.covers(name)));
-        public.map(|public| public.key).or_else(|| self.otherwise.resolve(hello))
+        public.map(|public| public.key).or_else(|| self.fallback.resolve(hello))
     }
 }
-
-//~ CHEAPEST>PREFERRED_SUITES Certified>CertificateBundle certified>bundle is_there>wait_until_set lend_to>serve_by_sni ByName>SniResolver otherwise>fallback facts#1>info unfit>invalid

@@ -24,7 +24,7 @@ const PERIOD: Duration = Duration::from_secs(3_600);
 
 /// Encrypts and decrypts tickets with keys derived from the current public certificate.
 #[derive(Debug)]
-pub(super) struct Tickets(pub(super) PublicCertificate);
+pub(super) struct Ticketer(pub(super) PublicCertificate);
 
 fn period_now() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / PERIOD.as_secs()
@@ -45,7 +45,7 @@ fn key(secret: &Prk, period: u64) -> Option<LessSafeKey> {
     Some(LessSafeKey::new(secret.expand(&[&period.to_be_bytes()], &AES_256_GCM).ok()?.into()))
 }
 
-impl Tickets {
+impl Ticketer {
     fn secret(&self) -> Option<Arc<Prk>> {
         Some(self.0.get()?.ticket_secret)
     }
@@ -69,7 +69,7 @@ impl Tickets {
     }
 }
 
-impl ProducesTickets for Tickets {
+impl ProducesTickets for Ticketer {
     fn enabled(&self) -> bool {
         true
     }
@@ -92,21 +92,19 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::tls::Certified;
+    use crate::tls::CertificateBundle;
 
     #[test]
-    fn a_ticket_opens_where_the_same_certificate_is_shown_until_its_key_has_rolled_twice() {
+    fn ticket_opens_with_the_same_certificate_until_the_key_rotates_twice() {
         let [one, other] = [(); 2].map(|()| rcgen::generate_simple_self_signed(["radio.test".into()]).unwrap());
         let [here, there, elsewhere] = [&one, &one, &other].map(|made| {
             let (chain, key, from) = (made.cert.pem(), made.signing_key.serialize_pem(), Path::new(""));
             let public = PublicCertificate::default();
-            public.set(Certified::from_pem((chain.as_bytes(), from), (key.as_bytes(), from)).unwrap());
-            Tickets(public)
+            public.set(CertificateBundle::from_pem((chain.as_bytes(), from), (key.as_bytes(), from)).unwrap());
+            Ticketer(public)
         });
         let ticket = here.seal(7, b"session").unwrap();
         assert_eq!([6, 7, 8, 9].map(|period| there.open(period, &ticket).is_some()), [true, true, true, false]);
         assert_eq!(elsewhere.open(7, &ticket), None);
     }
 }
-
-//~ Tickets>Ticketer a_ticket_opens_where_the_same_certificate_is_shown_until_its_key_has_rolled_twice>ticket_opens_with_the_same_certificate_until_the_key_rotates_twice

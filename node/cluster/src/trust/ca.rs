@@ -13,7 +13,7 @@ use rustls_pki_types::CertificateDer;
 use super::{PeerName, SealingKey, TrustError, Validity};
 
 /// How long a node's certificate lasts: 90 days.
-pub const CERTIFICATE_LIFE: Duration = Duration::from_secs(90 * 24 * 3_600);
+pub const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(90 * 24 * 3_600);
 
 /// The CA of a cluster, with its key.
 pub struct Authority {
@@ -24,7 +24,7 @@ pub struct Authority {
 
 /// An issued certificate and its validity period.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Issued {
+pub struct IssuedCertificate {
     /// The certificate in DER format.
     pub certificate: CertificateDer<'static>,
     /// The certificate's validity period.
@@ -107,7 +107,13 @@ impl Authority {
     ///
     /// # Errors
     /// Fails if the node belongs to another cluster or signing fails.
-    pub fn issue(&self, name: PeerName, public_key: &[u8], now_s: u64, life: Duration) -> Result<Issued, TrustError> {
+    pub fn issue(
+        &self,
+        name: PeerName,
+        public_key: &[u8],
+        now_s: u64,
+        lifetime: Duration,
+    ) -> Result<IssuedCertificate, TrustError> {
         if name.cluster_id != self.cluster_id {
             let reason = format!("this is the CA of cluster {}", hex_id(self.cluster_id));
             return Err(TrustError::Crypto { what: "certifying a node of another cluster", reason });
@@ -118,7 +124,7 @@ impl Authority {
         params.subject_alt_names = vec![SanType::URI(uri)];
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        self.sign(params, public_key, Validity::from(now_s, life))
+        self.sign(params, public_key, Validity::from(now_s, lifetime))
     }
 
     /// Issues a client-port server certificate for these host names and addresses. It names no node, so peers reject
@@ -131,22 +137,27 @@ impl Authority {
         hosts: &[String],
         public_key: &[u8],
         now_s: u64,
-        life: Duration,
-    ) -> Result<Issued, TrustError> {
+        lifetime: Duration,
+    ) -> Result<IssuedCertificate, TrustError> {
         let mut params = CertificateParams::new(hosts).map_err(TrustError::crypto("encoding the host names"))?;
         params.distinguished_name.push(DnType::CommonName, "autoradio server");
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        self.sign(params, public_key, Validity::from(now_s, life))
+        self.sign(params, public_key, Validity::from(now_s, lifetime))
     }
 
-    fn sign(&self, mut params: CertificateParams, public_key: &[u8], validity: Validity) -> Result<Issued, TrustError> {
+    fn sign(
+        &self,
+        mut params: CertificateParams,
+        public_key: &[u8],
+        validity: Validity,
+    ) -> Result<IssuedCertificate, TrustError> {
         let at = |seconds| date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds);
         (params.not_before, params.not_after) = (at(validity.not_before_s), at(validity.not_after_s));
         params.use_authority_key_identifier_extension = true;
         let signed = params.signed_by(&PublicKey(public_key), &self.issuer);
         let certificate = signed.map_err(TrustError::crypto("signing a certificate"))?.der().clone();
-        Ok(Issued { certificate, validity })
+        Ok(IssuedCertificate { certificate, validity })
     }
 }
 
@@ -183,16 +194,16 @@ mod tests {
     #[test]
     fn the_ca_is_valid_whatever_the_clock_shows() {
         let ca = Authority::create(0xc1).unwrap();
-        let facts = crate::tls::facts(ca.certificate()).unwrap();
+        let facts = crate::tls::certificate_info(ca.certificate()).unwrap();
         assert_eq!((facts.not_before_s, facts.not_after_s), (0, 253_402_300_799), "from 1970 to 9999");
     }
 
     #[test]
-    fn a_certificate_names_its_node_and_a_key_is_its_cas() {
+    fn certificate_names_its_node_and_key_must_match_the_ca() {
         let ca = Authority::create(0xc1).unwrap();
         let node = KeyPair::generate().unwrap();
         let name = PeerName { cluster_id: 0xc1, node_id: 7 };
-        let issued = ca.issue(name, node.public_key_raw(), NOW, CERTIFICATE_LIFE).unwrap();
+        let issued = ca.issue(name, node.public_key_raw(), NOW, CERTIFICATE_LIFETIME).unwrap();
         assert_eq!(PeerName::of(&issued.certificate), Some(name));
         assert_eq!(PeerName::of(ca.certificate()), None);
         assert_eq!(issued.validity, Validity { not_before_s: NOW - 24 * 3_600, not_after_s: NOW + 90 * 24 * 3_600 });
@@ -201,10 +212,8 @@ mod tests {
         let other = Authority::create(0xc1).unwrap();
         assert!(Authority::from_key(0xc1, &other.key_pem(), ca.certificate().clone()).is_err());
         assert!(
-            ca.issue(PeerName { cluster_id: 1, node_id: 7 }, node.public_key_raw(), NOW, CERTIFICATE_LIFE).is_err()
+            ca.issue(PeerName { cluster_id: 1, node_id: 7 }, node.public_key_raw(), NOW, CERTIFICATE_LIFETIME).is_err()
         );
         assert!(!format!("{ca:?}").contains("KeyPair"), "the debug output omits the key");
     }
 }
-
-//~ Issued>IssuedCertificate CERTIFICATE_LIFE>CERTIFICATE_LIFETIME life>lifetime a_certificate_names_its_node_and_a_key_is_its_cas>certificate_names_its_node_and_key_must_match_the_ca

@@ -7,7 +7,7 @@ use rustls::sign::CertifiedKey;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, pem::PemObject};
 use serde::{Deserialize, Serialize};
 
-use super::{Issued, PeerName, TrustError, Validity, files};
+use super::{IssuedCertificate, PeerName, TrustError, Validity, files};
 
 /// A node's private key, its certificate, and the issuing CA's certificate.
 pub struct Credentials {
@@ -21,7 +21,7 @@ pub struct Credentials {
 
 /// The file format: PEM inside JSON. Inspect it with `jq -r .certificate | openssl x509 -text`.
 #[derive(Serialize, Deserialize)]
-struct Stored {
+struct CredentialsFile {
     certificate: String,
     ca: String,
     key: String,
@@ -44,13 +44,13 @@ impl Credentials {
     ///
     /// # Errors
     /// Fails if the certificate names no node or does not match the key.
-    pub fn new(key: &KeyPair, issued: Issued, ca: CertificateDer<'static>) -> Result<Self, TrustError> {
+    pub fn new(key: &KeyPair, issued: IssuedCertificate, ca: CertificateDer<'static>) -> Result<Self, TrustError> {
         Self::assemble(key.serialize_pem(), issued, ca)
     }
 
-    fn assemble(key_pem: String, issued: Issued, ca: CertificateDer<'static>) -> Result<Self, TrustError> {
+    fn assemble(key_pem: String, issued: IssuedCertificate, ca: CertificateDer<'static>) -> Result<Self, TrustError> {
         let wrong = |reason: String| TrustError::Crypto { what: "reading this node's certificate", reason };
-        let Issued { certificate, validity } = issued;
+        let IssuedCertificate { certificate, validity } = issued;
         let name = PeerName::of(&certificate).ok_or_else(|| wrong("it names no node".into()))?;
         let der = PrivatePkcs8KeyDer::from_pem_slice(key_pem.as_bytes()).map_err(|error| wrong(error.to_string()))?;
         let signer = rustls::crypto::ring::sign::any_ecdsa_type(&PrivateKeyDer::Pkcs8(der))
@@ -87,16 +87,16 @@ impl Credentials {
     pub(super) fn load(path: &Path) -> Result<Option<Self>, TrustError> {
         let Some(text) = files::read(path)? else { return Ok(None) };
         let damaged = |reason: String| TrustError::Damaged { path: path.into(), reason };
-        let stored: Stored = serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
+        let stored: CredentialsFile = serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
         let der =
             |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|error| damaged(error.to_string()));
-        let issued = Issued { certificate: der(&stored.certificate)?, validity: stored.validity };
+        let issued = IssuedCertificate { certificate: der(&stored.certificate)?, validity: stored.validity };
         let ca = der(&stored.ca)?;
         Self::assemble(stored.key, issued, ca).map(Some).map_err(|error| damaged(error.to_string()))
     }
 
     pub(super) fn store(&self, path: &Path) -> Result<(), TrustError> {
-        let stored = Stored {
+        let stored = CredentialsFile {
             certificate: files::pem("CERTIFICATE", &self.certificate),
             ca: files::pem("CERTIFICATE", &self.ca),
             key: self.key_pem.clone(),
@@ -109,31 +109,29 @@ impl Credentials {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trust::{Authority, CERTIFICATE_LIFE};
+    use crate::trust::{Authority, CERTIFICATE_LIFETIME};
 
-    fn made(ca: &Authority, now_s: u64) -> Credentials {
+    fn new_credentials(ca: &Authority, now_s: u64) -> Credentials {
         let key = KeyPair::generate().unwrap();
         let name = PeerName { cluster_id: 0xc1, node_id: 7 };
-        let issued = ca.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFE).unwrap();
+        let issued = ca.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME).unwrap();
         Credentials::new(&key, issued, ca.certificate().clone()).unwrap()
     }
 
     #[test]
-    fn they_come_back_from_their_file_and_another_key_does_not_fit() {
+    fn credentials_round_trip_and_reject_another_key() {
         let ca = Authority::create(0xc1).unwrap();
-        let credentials = made(&ca, 1_800_000_000);
+        let credentials = new_credentials(&ca, 1_800_000_000);
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("node.json");
         assert!(Credentials::load(&path).unwrap().is_none());
         credentials.store(&path).unwrap();
         let back = Credentials::load(&path).unwrap().unwrap();
         assert_eq!((back.name, back.validity), (credentials.name, credentials.validity));
-        let issued = Issued { certificate: credentials.certificate.clone(), validity: credentials.validity };
+        let issued = IssuedCertificate { certificate: credentials.certificate.clone(), validity: credentials.validity };
         let other = KeyPair::generate().unwrap();
         assert!(Credentials::new(&other, issued, ca.certificate().clone()).is_err());
         std::fs::write(&path, "{}").unwrap();
         assert!(Credentials::load(&path).unwrap_err().to_string().contains("join again"));
     }
 }
-
-//~ Stored>CredentialsFile made>new_credentials they_come_back_from_their_file_and_another_key_does_not_fit>credentials_round_trip_and_reject_another_key

@@ -23,7 +23,7 @@ pub enum TrustError {
     },
     /// The certificate belongs to another node, because two data folders were mixed.
     #[error("{path} is the certificate of {found}, and this node is {own}; do not mix data folders")]
-    NotOwn {
+    WrongNode {
         /// The file's path.
         path: PathBuf,
         /// The node that the certificate names.
@@ -49,5 +49,3 @@ impl TrustError {
         move |error| Self::Crypto { what, reason: error.to_string() }
     }
 }
-
-//~ NotOwn>WrongNode

@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nobody_else_reads_what_is_written() {
+    fn files_are_private() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("tls/a");
         assert_eq!(read(&path).unwrap(), None);
@@ -84,12 +84,10 @@ mod tests {
     }
 
     #[test]
-    fn pem_is_what_others_read() {
+    fn pem_is_readable_by_rustls() {
         use rustls_pki_types::{CertificateDer, pem::PemObject};
         let der = vec![7; 100];
         let back = CertificateDer::from_pem_slice(pem("CERTIFICATE", &der).as_bytes()).unwrap();
         assert_eq!(back.as_ref(), der);
     }
 }
-
-//~ nobody_else_reads_what_is_written>files_are_private pem_is_what_others_read>pem_is_readable_by_rustls

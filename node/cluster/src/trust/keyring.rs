@@ -7,7 +7,7 @@ use std::{
 
 use arc_swap::ArcSwapOption;
 use autoradio_store::Identity;
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use rcgen::KeyPair;
 use rustls::{
     ClientConfig, ConfigBuilder, ServerConfig,
@@ -29,7 +29,7 @@ const ALPN: &[u8] = b"h2";
 
 /// Whether connections between nodes use TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wire {
+pub enum TlsMode {
     /// Plaintext only, because the administrator chose so.
     Plain,
     /// TLS where the peer supports it, while the cluster migrates to TLS.
@@ -49,13 +49,13 @@ struct Inner {
     folder: PathBuf,
     credentials: ArcSwapOption<Credentials>,
     authority: ArcSwapOption<Authority>,
-    wire: watch::Sender<Wire>,
+    tls_mode: watch::Sender<TlsMode>,
     time: ClusterTime,
 }
 
 impl std::fmt::Debug for Keyring {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Keyring").field("name", &self.inner.name.to_string()).field("wire", &self.wire()).finish()
+        f.debug_struct("Keyring").field("name", &self.inner.name.to_string()).field("wire", &self.tls_mode()).finish()
     }
 }
 
@@ -70,7 +70,7 @@ impl Keyring {
         let credentials = Credentials::load(&folder.join("node.json"))?;
         if let Some(found) = credentials.as_ref().map(Credentials::name).filter(|found| *found != name) {
             let path = folder.join("node.json");
-            return Err(TrustError::NotOwn { path, found: found.to_string(), own: name.to_string() });
+            return Err(TrustError::WrongNode { path, found: found.to_string(), own: name.to_string() });
         }
         let key_path = folder.join("ca.key");
         let authority = match (&credentials, files::read(&key_path)?) {
@@ -86,17 +86,17 @@ impl Keyring {
             _ => None,
         };
         let both = files::read(&folder.join("plain-too"))?.is_some();
-        let wire = match &credentials {
-            None => Wire::Plain,
-            Some(_) if both => Wire::Both,
-            Some(_) => Wire::Tls,
+        let tls_mode = match &credentials {
+            None => TlsMode::Plain,
+            Some(_) if both => TlsMode::Both,
+            Some(_) => TlsMode::Tls,
         };
         let inner = Inner {
             name,
             folder,
             credentials: ArcSwapOption::new(credentials.map(Arc::new)),
             authority: ArcSwapOption::new(authority.map(Arc::new)),
-            wire: watch::Sender::new(wire),
+            tls_mode: watch::Sender::new(tls_mode),
             time: ClusterTime::default(),
         };
         Ok(Self { inner: Arc::new(inner) })
@@ -116,14 +116,14 @@ impl Keyring {
 
     /// The current TLS mode.
     #[must_use]
-    pub fn wire(&self) -> Wire {
-        self.inner.wire.value()
+    pub fn tls_mode(&self) -> TlsMode {
+        self.inner.tls_mode.value()
     }
 
     /// Subscribes to the TLS mode. Receivers are also notified when the certificate is renewed.
     #[must_use]
-    pub fn watch_wire(&self) -> watch::Receiver<Wire> {
-        self.inner.wire.subscribe()
+    pub fn watch_tls_mode(&self) -> watch::Receiver<TlsMode> {
+        self.inner.tls_mode.subscribe()
     }
 
     /// This node's key and certificate. `None` in a plaintext cluster.
@@ -142,7 +142,7 @@ impl Keyring {
     ///
     /// # Errors
     /// [`TrustError`].
-    pub async fn on_disk<T: Send + 'static>(
+    pub async fn run_blocking<T: Send + 'static>(
         &self,
         change: impl FnOnce(&Self) -> Result<T, TrustError> + Send + 'static,
     ) -> Result<T, TrustError> {
@@ -159,12 +159,12 @@ impl Keyring {
     /// [`TrustError`].
     pub fn install(&self, credentials: Credentials) -> Result<(), TrustError> {
         let inner = &*self.inner;
-        let wire = match self.wire() {
-            Wire::Plain => {
+        let wire = match self.tls_mode() {
+            TlsMode::Plain => {
                 // Write the marker before the certificate, so that plaintext peers can still connect after a crash
                 // between the two.
                 files::write(&inner.folder.join("plain-too"), "")?;
-                Wire::Both
+                TlsMode::Both
             }
             wire => wire,
         };
@@ -173,7 +173,7 @@ impl Keyring {
             inner.authority.store(None);
         }
         inner.credentials.store(Some(Arc::new(credentials)));
-        inner.wire.send_replace(wire);
+        inner.tls_mode.send_replace(wire);
         Ok(())
     }
 
@@ -181,7 +181,11 @@ impl Keyring {
     ///
     /// # Errors
     /// [`TrustError`].
-    pub fn found(data_dir: &Path, credentials: &Credentials, authority: Option<&Authority>) -> Result<(), TrustError> {
+    pub fn initialise(
+        data_dir: &Path,
+        credentials: &Credentials,
+        authority: Option<&Authority>,
+    ) -> Result<(), TrustError> {
         let folder = data_dir.join("tls");
         files::remove(&folder.join("plain-too"))?;
         match authority {
@@ -196,7 +200,7 @@ impl Keyring {
     ///
     /// # Errors
     /// [`TrustError`].
-    pub fn forget(data_dir: &Path) -> Result<(), TrustError> {
+    pub fn clear(data_dir: &Path) -> Result<(), TrustError> {
         let folder = data_dir.join("tls");
         ["node.json", "ca.key", "plain-too"].iter().try_for_each(|name| files::remove(&folder.join(name)))
     }
@@ -246,9 +250,9 @@ impl Keyring {
     /// # Errors
     /// [`TrustError`].
     pub fn refuse_plain(&self) -> Result<(), TrustError> {
-        if self.wire() == Wire::Both {
+        if self.tls_mode() == TlsMode::Both {
             files::remove(&self.inner.folder.join("plain-too"))?;
-            self.inner.wire.send_replace(Wire::Tls);
+            self.inner.tls_mode.send_replace(TlsMode::Tls);
         }
         Ok(())
     }
@@ -261,7 +265,7 @@ impl Keyring {
             .with_protocol_versions(&[&TLS13])
             .expect("ring supports TLS 1.3")
             .with_client_cert_verifier(Arc::new(CallerVerifier::new(self.clone())))
-            .with_cert_resolver(Arc::new(Shown(self.clone())));
+            .with_cert_resolver(Arc::new(CertificateResolver(self.clone())));
         config.alpn_protocols = vec![ALPN.into()];
         // Disable resumption, so that every connection presents its certificate.
         config.send_tls13_tickets = 0;
@@ -271,11 +275,11 @@ impl Keyring {
 
     /// The TLS configuration for connecting to the node `expected`. `None` in a plaintext cluster.
     #[must_use]
-    pub fn client_config(&self, meant: PeerName) -> Option<Arc<ClientConfig>> {
+    pub fn client_config(&self, expected: PeerName) -> Option<Arc<ClientConfig>> {
         self.credentials()?;
-        let verifier = MemberVerifier::new(self.clone(), meant);
-        let builder = calling(Arc::new(verifier));
-        Some(settled(builder.with_client_cert_resolver(Arc::new(Shown(self.clone())))))
+        let verifier = MemberVerifier::new(self.clone(), expected);
+        let builder = client_builder(Arc::new(verifier));
+        Some(finish_client_config(builder.with_client_cert_resolver(Arc::new(CertificateResolver(self.clone())))))
     }
 
     /// The TLS configuration for reading the clock of the node `expected`. `None` in a plaintext cluster.
@@ -283,14 +287,16 @@ impl Keyring {
     /// It accepts expired certificates, because expiry cannot be judged while the time is unknown. It presents no
     /// client certificate, so the connection is useless for peer RPCs.
     #[must_use]
-    pub fn clock_config(&self, meant: PeerName) -> Option<Arc<ClientConfig>> {
+    pub fn clock_config(&self, expected: PeerName) -> Option<Arc<ClientConfig>> {
         self.credentials()?;
-        Some(settled(calling(Arc::new(MemberVerifier::at_any_time(self.clone(), meant))).with_no_client_auth()))
+        Some(finish_client_config(
+            client_builder(Arc::new(MemberVerifier::ignoring_expiry(self.clone(), expected))).with_no_client_auth(),
+        ))
     }
 }
 
 /// Starts a TLS 1.3 client configuration that uses `verifier`.
-pub(super) fn calling(verifier: Arc<dyn ServerCertVerifier>) -> ConfigBuilder<ClientConfig, WantsClientCert> {
+pub(super) fn client_builder(verifier: Arc<dyn ServerCertVerifier>) -> ConfigBuilder<ClientConfig, WantsClientCert> {
     ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .expect("ring supports TLS 1.3")
@@ -299,7 +305,7 @@ pub(super) fn calling(verifier: Arc<dyn ServerCertVerifier>) -> ConfigBuilder<Cl
 }
 
 /// Applies the options that all connections to other nodes share.
-pub(super) fn settled(mut config: ClientConfig) -> Arc<ClientConfig> {
+pub(super) fn finish_client_config(mut config: ClientConfig) -> Arc<ClientConfig> {
     config.alpn_protocols = vec![ALPN.into()];
     config.enable_sni = false;
     config.resumption = Resumption::disabled();
@@ -308,28 +314,26 @@ pub(super) fn settled(mut config: ClientConfig) -> Arc<ClientConfig> {
 
 /// Presents the certificate that is installed at the time of the handshake.
 #[derive(Debug)]
-struct Shown(Keyring);
+struct CertificateResolver(Keyring);
 
-impl Shown {
-    fn now(&self) -> Option<Arc<CertifiedKey>> {
+impl CertificateResolver {
+    fn current(&self) -> Option<Arc<CertifiedKey>> {
         self.0.credentials().map(|credentials| credentials.certified())
     }
 }
 
-impl ResolvesServerCert for Shown {
+impl ResolvesServerCert for CertificateResolver {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.now()
+        self.current()
     }
 }
 
-impl ResolvesClientCert for Shown {
+impl ResolvesClientCert for CertificateResolver {
     fn resolve(&self, _roots: &[&[u8]], _schemes: &[rustls::SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        self.now()
+        self.current()
     }
 
     fn has_certs(&self) -> bool {
-        self.now().is_some()
+        self.current().is_some()
     }
 }
-
-//~ Wire>TlsMode wire#0>tls_mode wire#5>tls_mode wire#2>tls_mode watch_wire>watch_tls_mode on_disk>run_blocking found#5>initialise forget>clear meant>expected calling>client_builder settled>finish_client_config Shown>CertificateResolver now>current

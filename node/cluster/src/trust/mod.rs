@@ -15,18 +15,18 @@ mod token;
 mod validity;
 mod verify;
 
-pub use ca::{Authority, CERTIFICATE_LIFE, Issued};
-pub use cluster_time::{ClusterTime, NoTime};
+pub use ca::{Authority, CERTIFICATE_LIFETIME, IssuedCertificate};
+pub use cluster_time::{ClusterTime, ClusterTimeUnknown};
 pub use credentials::Credentials;
 pub use error::TrustError;
-pub use keyring::{Keyring, Wire};
+pub use keyring::{Keyring, TlsMode};
 pub use name::PeerName;
 pub use proof::{EXPORTER_BYTES, EXPORTER_LABEL, JoinClaim, KeyProof, check_join, check_key, key_hash, sign_key};
 pub use sealing::SealingKey;
 pub use secret::{SecretError, read_token};
 pub use token::{JoinToken, TokenError};
 pub use validity::Validity;
-pub use verify::{Distrust, JoinVerifier, distrust, explain};
+pub use verify::{JoinVerifier, VerifyError, explain, verify_error};
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

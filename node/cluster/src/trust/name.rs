@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_back_and_have_one_form() {
+    fn names_round_trip_and_must_be_canonical() {
         let name = PeerName { cluster_id: 0xc1, node_id: 0xbeef };
         assert_eq!(name.to_string(), "autoradio://c1/beef");
         assert_eq!(name.to_string().parse(), Ok(name));
@@ -65,5 +65,3 @@ mod tests {
         }
     }
 }
-
-//~ names_come_back_and_have_one_form>names_round_trip_and_must_be_canonical

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_is_good_for_its_connection_and_nothing_else() {
+    fn signature_covers_the_connection_and_every_field() {
         let urls = ["https://a:1".to_owned()];
         let made = claim(&[1; 32], "a", &urls);
         let signature = sign(&SECRET, &made);
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_proven_by_who_has_it() {
+    fn key_proof_needs_the_private_key() {
         let key = KeyPair::generate().unwrap();
         let proof = KeyProof { cluster_id: 1, node_id: 2, public_key: key.public_key_raw() };
         let signature = sign_key(&key, &proof).unwrap();
@@ -158,5 +158,3 @@ mod tests {
         assert!(!check_key(&KeyProof { public_key: b"", ..proof }, &signature));
     }
 }
-
-//~ a_claim_is_good_for_its_connection_and_nothing_else>signature_covers_the_connection_and_every_field a_key_is_proven_by_who_has_it>key_proof_needs_the_private_key

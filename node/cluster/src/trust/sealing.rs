@@ -56,7 +56,7 @@ mod tests {
     use crate::trust::Authority;
 
     #[test]
-    fn only_who_has_the_same_ca_opens_it_and_only_under_its_name() {
+    fn opening_needs_the_same_ca_and_name() {
         let ca = Authority::create(7).unwrap();
         let sealed = ca.sealing_key().seal("a", b"secret".to_vec()).unwrap();
         assert!(!sealed.windows(6).any(|part| part == b"secret"));
@@ -66,5 +66,3 @@ mod tests {
         assert_eq!(Authority::create(7).unwrap().sealing_key().open("a", &sealed), None);
     }
 }
-
-//~ only_who_has_the_same_ca_opens_it_and_only_under_its_name>opening_needs_the_same_ca_and_name

@@ -23,7 +23,7 @@ const CREDENTIAL: &str = "join-token";
 const TOKEN_BYTES_MAX: u64 = 4_096;
 
 /// How long to wait for a token on a piped standard input.
-const PIPE_PATIENCE: Duration = Duration::from_secs(10);
+const PIPE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why no join token could be read.
 #[derive(Debug, thiserror::Error)]
@@ -44,7 +44,7 @@ pub enum SecretError {
         "a join token is needed, and there is no terminal to ask for it: pass --token-file FILE, --token-file - \
         for standard input, or the systemd credential {CREDENTIAL}. To create a token, run radioctl token create on a member"
     )]
-    Nobody,
+    Missing,
 }
 
 /// Reads a join token from `file` (`-` is standard input). Without a file, it tries systemd's credentials, then the
@@ -55,11 +55,11 @@ pub enum SecretError {
 pub fn read_token(file: Option<&Path>, credentials: Option<PathBuf>) -> Result<JoinToken, SecretError> {
     let credential = credentials.map(|folder| folder.join(CREDENTIAL)).filter(|path| path.exists());
     let text = match (file, credential) {
-        (Some(path), _) if path == Path::new("-") => bounded(io::stdin().lock(), "standard input")?,
+        (Some(path), _) if path == Path::new("-") => read_bounded(io::stdin().lock(), "standard input")?,
         (Some(path), _) => read_file(path)?,
         (None, Some(path)) => read_file(&path)?,
-        (None, None) if io::stdin().is_terminal() => ask()?,
-        (None, None) => piped().filter(|line| !line.trim().is_empty()).ok_or(SecretError::Nobody)?,
+        (None, None) if io::stdin().is_terminal() => prompt()?,
+        (None, None) => read_pipe().filter(|line| !line.trim().is_empty()).ok_or(SecretError::Missing)?,
     };
     Ok(text.parse()?)
 }
@@ -67,31 +67,31 @@ pub fn read_token(file: Option<&Path>, credentials: Option<PathBuf>) -> Result<J
 fn read_file(path: &Path) -> Result<String, SecretError> {
     let from = path.display().to_string();
     let file = File::open(path).map_err(|source| SecretError::Read { from: from.clone(), source })?;
-    bounded(file, &from)
+    read_bounded(file, &from)
 }
 
-fn bounded(from: impl Read, name: &str) -> Result<String, SecretError> {
+fn read_bounded(from: impl Read, name: &str) -> Result<String, SecretError> {
     let text = input::read(from, TOKEN_BYTES_MAX).and_then(|bytes| input::decode(&bytes));
     text.map_err(|source| SecretError::Read { from: name.into(), source })
 }
 
 /// Reads a line from a piped standard input. `None` after a timeout, so that an idle open pipe cannot block startup.
-fn piped() -> Option<String> {
-    let (tell, told) = mpsc::channel();
+fn read_pipe() -> Option<String> {
+    let (sender, receiver) = mpsc::channel();
     // If no input arrives, this thread lives until the process exits.
     thread::spawn(move || {
         let mut line = String::new();
         let read = io::stdin().lock().take(TOKEN_BYTES_MAX).read_line(&mut line);
         // The receiver is gone after the timeout.
-        let _late = tell.send(read.is_ok().then_some(line));
+        let _late = sender.send(read.is_ok().then_some(line));
     });
-    told.recv_timeout(PIPE_PATIENCE).ok().flatten()
+    receiver.recv_timeout(PIPE_TIMEOUT).ok().flatten()
 }
 
 /// Prompts for the token without echoing it.
-fn ask() -> Result<String, SecretError> {
+fn prompt() -> Result<String, SecretError> {
     let failed = |source| SecretError::Read { from: "the terminal".into(), source };
-    let _quiet = Quiet::begin().map_err(failed)?;
+    let _echo_off = EchoGuard::begin().map_err(failed)?;
     eprint!("Join token (from radioctl token create, on a member): ");
     io::stderr().flush().map_err(failed)?;
     let mut line = String::new();
@@ -101,9 +101,9 @@ fn ask() -> Result<String, SecretError> {
 }
 
 /// Disables terminal echo until dropped.
-struct Quiet(Termios);
+struct EchoGuard(Termios);
 
-impl Quiet {
+impl EchoGuard {
     fn begin() -> io::Result<Self> {
         let before = tcgetattr(io::stdin())?;
         let mut quiet = before.clone();
@@ -113,7 +113,7 @@ impl Quiet {
     }
 }
 
-impl Drop for Quiet {
+impl Drop for EchoGuard {
     fn drop(&mut self) {
         if let Err(error) = tcsetattr(io::stdin(), OptionalActions::Now, &self.0) {
             tracing::warn!(%error, "cannot restore the terminal settings; run: reset");
@@ -143,5 +143,3 @@ mod tests {
         assert!(read_token(Some(&dir.path().join("none")), None).is_err());
     }
 }
-
-//~ PIPE_PATIENCE>PIPE_TIMEOUT Nobody>Missing tell>sender told>receiver ask>prompt Quiet>EchoGuard _quiet>_echo_off piped>read_pipe bounded>read_bounded

@@ -23,7 +23,7 @@ const BODY_BYTES: usize = CA_HASH_BYTES + ID_BYTES + SECRET_BYTES;
 
 /// Base32 is case-insensitive and has few confusable characters, so a token can be typed. A double click selects all of
 /// it.
-const LETTERS: Encoding = BASE32_NOPAD;
+const ENCODING: Encoding = BASE32_NOPAD;
 
 /// A join token: the hash of the CA's public key, an id and a secret.
 #[derive(Clone, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub struct JoinToken {
 pub enum TokenError {
     /// The string lacks the token prefix.
     #[error("this is not a join token: tokens begin with {PREFIX}; create one on a member: radioctl token create")]
-    Foreign,
+    NotAToken,
     /// A character is missing, extra or wrong.
     #[error(
         "the join token is mistyped or cut off: its checksum does not match; copy it exactly as radioctl printed it"
@@ -92,7 +92,7 @@ impl JoinToken {
     #[must_use]
     pub fn reveal(&self) -> String {
         let body = [&self.ca_hash[..], &self.id.to_be_bytes(), &self.secret].concat();
-        let word = LETTERS.encode(&[&body[..], &checksum(&body)].concat());
+        let word = ENCODING.encode(&[&body[..], &checksum(&body)].concat());
         PREFIX.to_owned() + &word.to_lowercase()
     }
 }
@@ -102,8 +102,8 @@ impl std::str::FromStr for JoinToken {
 
     fn from_str(text: &str) -> Result<Self, TokenError> {
         let word = text.trim().to_ascii_lowercase();
-        let letters = word.strip_prefix(PREFIX).ok_or(TokenError::Foreign)?.to_ascii_uppercase();
-        let bytes = LETTERS.decode(letters.as_bytes()).map_err(|_| TokenError::Mistyped)?;
+        let letters = word.strip_prefix(PREFIX).ok_or(TokenError::NotAToken)?.to_ascii_uppercase();
+        let bytes = ENCODING.decode(letters.as_bytes()).map_err(|_| TokenError::Mistyped)?;
         let (body, sum) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(TokenError::Mistyped)?;
         if body.len() != BODY_BYTES || checksum(body) != *sum {
             return Err(TokenError::Mistyped);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_one_word_and_comes_back() {
+    fn token_is_one_word_and_round_trips() {
         let token = token();
         let word = token.reveal();
         assert!(word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit()), "{word}");
@@ -141,17 +141,15 @@ mod tests {
     }
 
     #[test]
-    fn every_slip_is_noticed() {
+    fn every_typo_is_detected() {
         let word = token().reveal();
         for at in 4..word.len() {
-            let mut slip = word.clone().into_bytes();
-            slip[at] = if slip[at] == b'a' { b'b' } else { b'a' };
-            assert_eq!(String::from_utf8(slip).unwrap().parse::<JoinToken>(), Err(TokenError::Mistyped), "{at}");
+            let mut typo = word.clone().into_bytes();
+            typo[at] = if typo[at] == b'a' { b'b' } else { b'a' };
+            assert_eq!(String::from_utf8(typo).unwrap().parse::<JoinToken>(), Err(TokenError::Mistyped), "{at}");
             assert_eq!(word[..at].parse::<JoinToken>(), Err(TokenError::Mistyped), "{at}");
         }
-        assert_eq!("hunter2".parse::<JoinToken>(), Err(TokenError::Foreign));
-        assert_eq!("".parse::<JoinToken>(), Err(TokenError::Foreign));
+        assert_eq!("hunter2".parse::<JoinToken>(), Err(TokenError::NotAToken));
+        assert_eq!("".parse::<JoinToken>(), Err(TokenError::NotAToken));
     }
 }
-
-//~ LETTERS>ENCODING Foreign>NotAToken slip>typo a_token_is_one_word_and_comes_back>token_is_one_word_and_round_trips every_slip_is_noticed>every_typo_is_detected

@@ -18,57 +18,57 @@ use webpki::{EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 use super::{
     Keyring, PeerName,
     ca::spki_hash,
-    keyring::{calling, settled},
+    keyring::{client_builder, finish_client_config},
     token::CA_HASH_BYTES,
 };
 use crate::tls::provider;
 
 /// Why a peer's certificate was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Distrust {
+pub enum VerifyError {
     /// Another CA issued the certificate.
     #[error("its certificate was not issued by this cluster's CA")]
-    OtherCa,
+    WrongCa,
     /// The certificate is valid but belongs to another node.
-    #[error("its certificate belongs to {found}, but {meant} was expected")]
-    OtherNode {
+    #[error("its certificate belongs to {found}, but {expected} was expected")]
+    WrongNode {
         /// The node that the certificate names.
         found: String,
         /// The expected node.
-        meant: String,
+        expected: String,
     },
     /// The cluster's CA issued the certificate, but it is not a node certificate.
     #[error("its certificate names no node")]
     NoName,
     /// The certificate has expired.
     #[error("its certificate has expired; check the clocks of both machines")]
-    Time,
+    Expired,
     /// Any other verification error.
     #[error("its certificate is invalid: {0}")]
-    Unfit(String),
+    Invalid(String),
     /// The server's CA does not match the hash in the join token.
     #[error("the join token belongs to another cluster")]
-    OtherClusterThanTokens,
+    TokenCaMismatch,
 }
 
-impl From<Distrust> for Error {
-    fn from(distrust: Distrust) -> Self {
-        Self::InvalidCertificate(CertificateError::Other(OtherError(Arc::new(distrust))))
+impl From<VerifyError> for Error {
+    fn from(verify_error: VerifyError) -> Self {
+        Self::InvalidCertificate(CertificateError::Other(OtherError(Arc::new(verify_error))))
     }
 }
 
 /// A readable message for a failed handshake.
 #[must_use]
 pub fn explain(error: &std::io::Error) -> String {
-    match distrust(error) {
-        Some(distrust) => distrust.to_string(),
+    match verify_error(error) {
+        Some(verify_error) => verify_error.to_string(),
         None => error.to_string(),
     }
 }
 
 /// The certificate error that caused a handshake to fail, if any.
 #[must_use]
-pub fn distrust(error: &std::io::Error) -> Option<&Distrust> {
+pub fn verify_error(error: &std::io::Error) -> Option<&VerifyError> {
     match error.get_ref()?.downcast_ref::<Error>()? {
         Error::InvalidCertificate(CertificateError::Other(OtherError(other))) => other.downcast_ref(),
         _ => None,
@@ -80,31 +80,32 @@ pub fn distrust(error: &std::io::Error) -> Option<&Distrust> {
 ///
 /// A certificate that is not valid yet is accepted. The CA issued it by a wrong clock, and rejecting it would add no
 /// security.
-fn named(
+fn verify_node_certificate(
     certificate: &CertificateDer<'_>,
-    others: &[CertificateDer<'_>],
+    intermediates: &[CertificateDer<'_>],
     ca: &CertificateDer<'_>,
     [own, agreed]: [UnixTime; 2],
     usage: KeyUsage,
-) -> Result<PeerName, Distrust> {
-    let unfit = |error: webpki::Error| match error {
-        webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey => Distrust::OtherCa,
-        webpki::Error::CertExpired { .. } => Distrust::Time,
-        other => Distrust::Unfit(other.to_string()),
+) -> Result<PeerName, VerifyError> {
+    let convert = |error: webpki::Error| match error {
+        webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey => VerifyError::WrongCa,
+        webpki::Error::CertExpired { .. } => VerifyError::Expired,
+        other => VerifyError::Invalid(other.to_string()),
     };
-    let anchors = [anchor_from_trusted_cert(ca).map_err(unfit)?];
+    let anchors = [anchor_from_trusted_cert(ca).map_err(convert)?];
     let algorithms = provider().signature_verification_algorithms;
-    let parsed = EndEntityCert::try_from(certificate).map_err(unfit)?;
-    let check = |now| parsed.verify_for_usage(algorithms.all, &anchors, others, now, usage, None, None).map(drop);
+    let parsed = EndEntityCert::try_from(certificate).map_err(convert)?;
+    let check =
+        |now| parsed.verify_for_usage(algorithms.all, &anchors, intermediates, now, usage, None, None).map(drop);
     let is_valid = |now| match check(now) {
         Err(webpki::Error::CertNotValidYet { not_before, .. }) => check(not_before),
         checked => checked,
     };
-    is_valid(own).or_else(|_| is_valid(agreed)).map_err(unfit)?;
-    PeerName::of(certificate).ok_or(Distrust::NoName)
+    is_valid(own).or_else(|_| is_valid(agreed)).map_err(convert)?;
+    PeerName::of(certificate).ok_or(VerifyError::NoName)
 }
 
-fn signature(
+fn tls13_signature(
     message: &[u8],
     certificate: &CertificateDer<'_>,
     signed: &DigitallySignedStruct,
@@ -112,7 +113,7 @@ fn signature(
     verify_tls13_signature(message, certificate, signed, &provider().signature_verification_algorithms)
 }
 
-fn old_signature(
+fn tls12_signature(
     message: &[u8],
     certificate: &CertificateDer<'_>,
     signed: &DigitallySignedStruct,
@@ -128,19 +129,19 @@ fn schemes() -> Vec<SignatureScheme> {
 #[derive(Debug)]
 pub(super) struct MemberVerifier {
     keyring: Keyring,
-    meant: PeerName,
+    expected: PeerName,
     /// Whether an expired certificate is accepted.
-    at_any_time: bool,
+    ignoring_expiry: bool,
 }
 
 impl MemberVerifier {
-    pub(super) fn new(keyring: Keyring, meant: PeerName) -> Self {
-        Self { keyring, meant, at_any_time: false }
+    pub(super) fn new(keyring: Keyring, expected: PeerName) -> Self {
+        Self { keyring, expected, ignoring_expiry: false }
     }
 
     /// A verifier that also accepts expired certificates.
-    pub(super) fn at_any_time(keyring: Keyring, meant: PeerName) -> Self {
-        Self { at_any_time: true, ..Self::new(keyring, meant) }
+    pub(super) fn ignoring_expiry(keyring: Keyring, expected: PeerName) -> Self {
+        Self { ignoring_expiry: true, ..Self::new(keyring, expected) }
     }
 }
 
@@ -178,7 +179,7 @@ impl JoinVerifier {
     /// The TLS configuration for connecting to a member in order to join.
     #[must_use]
     pub fn client_config(self: &Arc<Self>) -> Arc<ClientConfig> {
-        settled(calling(self.clone()).with_no_client_auth())
+        finish_client_config(client_builder(self.clone()).with_no_client_auth())
     }
 
     /// The verified server's name and CA certificate, available after the handshake.
@@ -196,7 +197,7 @@ macro_rules! signatures {
             certificate: &CertificateDer<'_>,
             signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            old_signature(message, certificate, signed)
+            tls12_signature(message, certificate, signed)
         }
 
         fn verify_tls13_signature(
@@ -205,7 +206,7 @@ macro_rules! signatures {
             certificate: &CertificateDer<'_>,
             signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            signature(message, certificate, signed)
+            tls13_signature(message, certificate, signed)
         }
 
         fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -218,18 +219,18 @@ impl ServerCertVerifier for MemberVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        others: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         _name: &ServerName<'_>,
         _ocsp: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let own = self.keyring.credentials().ok_or(Distrust::OtherCa)?;
+        let own = self.keyring.credentials().ok_or(VerifyError::WrongCa)?;
         // No certificate had expired in 1970.
         let beginning = [UnixTime::since_unix_epoch(Duration::ZERO); 2];
-        let times = if self.at_any_time { beginning } else { self.keyring.time().times() };
-        let found = named(certificate, others, own.ca(), times, KeyUsage::server_auth())?;
-        if found != self.meant {
-            return Err(Distrust::OtherNode { found: found.to_string(), meant: self.meant.to_string() }.into());
+        let times = if self.ignoring_expiry { beginning } else { self.keyring.time().times() };
+        let found = verify_node_certificate(certificate, intermediates, own.ca(), times, KeyUsage::server_auth())?;
+        if found != self.expected {
+            return Err(VerifyError::WrongNode { found: found.to_string(), expected: self.expected.to_string() }.into());
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -241,14 +242,14 @@ impl ServerCertVerifier for JoinVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        others: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         _name: &ServerName<'_>,
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let is_meant = |ca: &&CertificateDer<'_>| spki_hash(ca).is_ok_and(|hash| hash.starts_with(&self.ca_hash));
-        let ca = others.iter().find(is_meant).ok_or(Distrust::OtherClusterThanTokens)?;
-        let name = named(certificate, others, ca, [now; 2], KeyUsage::server_auth())?;
+        let is_pinned = |ca: &&CertificateDer<'_>| spki_hash(ca).is_ok_and(|hash| hash.starts_with(&self.ca_hash));
+        let ca = intermediates.iter().find(is_pinned).ok_or(VerifyError::TokenCaMismatch)?;
+        let name = verify_node_certificate(certificate, intermediates, ca, [now; 2], KeyUsage::server_auth())?;
         *self.found.lock().expect("the lock is not poisoned") = Some((name, ca.clone().into_owned()));
         Ok(ServerCertVerified::assertion())
     }
@@ -268,19 +269,23 @@ impl ClientCertVerifier for CallerVerifier {
     fn verify_client_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        others: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         _now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let own = self.keyring.credentials().ok_or(Distrust::OtherCa)?;
-        let found = named(certificate, others, own.ca(), self.keyring.time().times(), KeyUsage::client_auth())?;
+        let own = self.keyring.credentials().ok_or(VerifyError::WrongCa)?;
+        let found = verify_node_certificate(
+            certificate,
+            intermediates,
+            own.ca(),
+            self.keyring.time().times(),
+            KeyUsage::client_auth(),
+        )?;
         if found.cluster_id != own.name().cluster_id {
-            let meant = format!("a node of cluster {:x}", own.name().cluster_id);
-            return Err(Distrust::OtherNode { found: found.to_string(), meant }.into());
+            let expected = format!("a node of cluster {:x}", own.name().cluster_id);
+            return Err(VerifyError::WrongNode { found: found.to_string(), expected }.into());
         }
         Ok(ClientCertVerified::assertion())
     }
 
     signatures!();
 }
-
-//~ Distrust>VerifyError distrust>verify_error meant>expected is_meant>is_pinned Time>Expired Unfit>Invalid unfit>convert OtherCa>WrongCa OtherNode>WrongNode OtherClusterThanTokens>TokenCaMismatch named>verify_node_certificate others>intermediates old_signature>tls12_signature signature>tls13_signature at_any_time>ignoring_expiry

@@ -5,15 +5,15 @@
 
 use autoradio_machine::NodeId;
 use autoradio_placement::{
-    balance::{Weighted, draw},
-    seeded_hash::Dice,
+    balance::{WeightedNode, draw},
+    seeded_hash::Rng,
 };
 
 use super::MAX_ADDRESSES;
 
 /// Weights are capped at this percentage of the largest weight, so that nodes of similar size all appear in every
 /// response.
-const EQUAL_FROM_PERCENT: u64 = 75;
+const WEIGHT_CAP_PERCENT: u64 = 75;
 
 /// The nodes of one response.
 pub(super) struct Sample {
@@ -23,13 +23,13 @@ pub(super) struct Sample {
 }
 
 /// Systematic sampling: the weights are laid end to end, and every node that is hit by one of some evenly spaced points is chosen.
-pub(super) fn sample(mut nodes: Vec<Weighted>, dice: &mut Dice) -> Sample {
+pub(super) fn sample(mut nodes: Vec<WeightedNode>, rng: &mut Rng) -> Sample {
     let largest = nodes.iter().map(|it| it.weight).max().unwrap_or(0);
-    let ceiling = (largest * EQUAL_FROM_PERCENT).div_ceil(100);
+    let ceiling = (largest * WEIGHT_CAP_PERCENT).div_ceil(100);
     let total: u64 = nodes.iter().map(|it| it.weight.min(ceiling)).sum();
     let spacing = ceiling.max(total / MAX_ADDRESSES as u64);
-    dice.shuffle(&mut nodes);
-    let (mut chosen, mut to_point) = (Vec::new(), dice.below(spacing));
+    rng.shuffle(&mut nodes);
+    let (mut chosen, mut to_point) = (Vec::new(), rng.below(spacing));
     nodes.retain(|it| {
         let length = it.weight.min(ceiling);
         let is_hit = to_point < length;
@@ -40,8 +40,6 @@ pub(super) fn sample(mut nodes: Vec<Weighted>, dice: &mut Dice) -> Sample {
         to_point -= length;
         !is_hit
     });
-    let backup = if chosen.len() == 1 { draw(&mut nodes, dice) } else { None };
+    let backup = if chosen.len() == 1 { draw(&mut nodes, rng) } else { None };
     Sample { chosen, backup }
 }
-
-//~ dice>rng EQUAL_FROM_PERCENT>WEIGHT_CAP_PERCENT

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use super::records::{self, ReadFailure};
 
 /// The same chunk size as etcd's.
-const PIECE_BYTES: usize = 32 << 10;
+const CHUNK_BYTES: usize = 32 << 10;
 
 /// The position in the Raft log up to which a backup's state was applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub struct Position {
 
 /// A chunk of a backup file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Piece {
+pub struct BackupChunk {
     /// The chunk's content.
     pub data: Bytes,
     /// The database bytes that follow this chunk. As in etcd, the final checksum chunk is not counted.
@@ -59,11 +59,11 @@ impl Backup {
 }
 
 impl Iterator for Backup {
-    type Item = io::Result<Piece>;
+    type Item = io::Result<BackupChunk>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let mut digest = self.digest.take()?;
-        while self.rest.len() < PIECE_BYTES
+        while self.rest.len() < CHUNK_BYTES
             && let Some(page) = self.pages.next()
         {
             self.rest.extend_from_slice(&page);
@@ -72,13 +72,13 @@ impl Iterator for Backup {
             return Some(Err(io::Error::other(format!("file content cannot be read for the backup: {reason}"))));
         }
         if self.rest.is_empty() {
-            return Some(Ok(Piece { data: Bytes::copy_from_slice(&digest.finalize()), remaining_bytes: 0 }));
+            return Some(Ok(BackupChunk { data: Bytes::copy_from_slice(&digest.finalize()), remaining_bytes: 0 }));
         }
-        let data = self.rest.split_to(PIECE_BYTES.min(self.rest.len())).freeze();
+        let data = self.rest.split_to(CHUNK_BYTES.min(self.rest.len())).freeze();
         self.remaining_bytes -= data.len() as u64;
         digest.update(&data);
         self.digest = Some(digest);
-        Some(Ok(Piece { data, remaining_bytes: self.remaining_bytes }))
+        Some(Ok(BackupChunk { data, remaining_bytes: self.remaining_bytes }))
     }
 }
 
@@ -86,21 +86,21 @@ impl Iterator for Backup {
 mod tests {
     use std::{ops::Range, sync::Arc};
 
-    use autoradio_machine::{ContentStore, StoredContent, put_file_piece};
+    use autoradio_machine::{ContentStore, StoredContent, put_file_chunk};
 
     use super::*;
 
     /// Content stored outside memory. Reading fails if it begins with a zero.
     #[derive(Debug, Default)]
-    struct Outside(Bytes);
+    struct ExternalContent(Bytes);
 
-    impl ContentStore for Outside {
+    impl ContentStore for ExternalContent {
         fn store(&self, content: &[u8]) -> Option<Arc<dyn StoredContent>> {
             Some(Arc::new(Self(Bytes::copy_from_slice(content))))
         }
     }
 
-    impl StoredContent for Outside {
+    impl StoredContent for ExternalContent {
         fn length(&self) -> usize {
             self.0.len()
         }
@@ -113,8 +113,8 @@ mod tests {
     fn with_pieces(fill: u8) -> Machine {
         let mut machine = Machine::default();
         for length in [1, 127, 128, 256 << 10] {
-            let applied = machine.apply(1, &put_file_piece(1, length, vec![fill; length].into()));
-            machine.offload_content(&applied.events, &Outside::default());
+            let applied = machine.apply(1, &put_file_chunk(1, length, vec![fill; length].into()));
+            machine.offload_content(&applied.events, &ExternalContent::default());
         }
         machine
     }
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn backup_holds_content_that_is_outside_memory() {
         let machine = with_pieces(7);
-        let file: Vec<u8> = Backup::new(&machine, Position::default()).flat_map(|piece| piece.unwrap().data).collect();
+        let file: Vec<u8> = Backup::new(&machine, Position::default()).flat_map(|chunk| chunk.unwrap().data).collect();
         assert_eq!(crate::backup::read(&file).unwrap().records(), machine.records());
     }
 
@@ -132,5 +132,3 @@ mod tests {
         assert!(last.unwrap_err().to_string().contains("bad sector"));
     }
 }
-
-//~ PIECE_BYTES>CHUNK_BYTES Piece>BackupChunk piece>chunk Outside>ExternalContent

@@ -17,9 +17,9 @@ pub(super) fn is_first_format(file: &[u8]) -> bool {
 }
 
 pub(super) fn read(file: &[u8]) -> Result<Machine, FileError> {
-    let (start, end, wanted) = layout(file).ok_or(FileError::Foreign)?;
+    let (start, end, wanted) = layout(file).ok_or(FileError::NotASnapshot)?;
     if file.len() < wanted {
-        return Err(FileError::CutOff { found: file.len() as u64, wanted: wanted as u64 });
+        return Err(FileError::Truncated { found: file.len() as u64, wanted: wanted as u64 });
     }
     let (body, digest) = file.split_at(wanted - DIGEST_BYTES);
     if Sha256::digest(body)[..] != *digest {
@@ -57,7 +57,7 @@ mod tests {
         machine.apply(1, &Command::Put(PutRequest { key: "a".into(), ..PutRequest::default() })).result.unwrap();
         let file = file_of(&machine.to_snapshot());
         assert_eq!(read(&file).unwrap(), machine);
-        assert!(matches!(read(&file[..file.len() - 1]), Err(FileError::CutOff { .. })));
+        assert!(matches!(read(&file[..file.len() - 1]), Err(FileError::Truncated { .. })));
         assert!(matches!(read(&[&file[..], b"x"].concat()), Err(FileError::Digest)));
         assert!(matches!(read(&file_of(b"no state")), Err(FileError::State(_))));
         for at in 0..file.len() {
@@ -66,6 +66,6 @@ mod tests {
             assert!(read(&damaged).is_err() && read(&file[..at]).is_err(), "byte {at}");
         }
         let huge = [HEADER_START, usize::MAX.to_string().as_bytes(), HEADER_END].concat();
-        assert!(matches!(read(&huge), Err(FileError::Foreign)));
+        assert!(matches!(read(&huge), Err(FileError::NotASnapshot)));
     }
 }

@@ -1,6 +1,6 @@
 //! Recognizes a backup by its first bytes, so that any other file is rejected before it is read in full.
 
-use autoradio_bolt::{Damage, Reader};
+use autoradio_bolt::{BoltError, Reader};
 
 use super::{DIGEST_BYTES, FileError, first_format};
 
@@ -13,10 +13,12 @@ pub const HEADER_BYTES: usize = 128 << 10;
 /// [`FileError::Foreign`] if the bytes are not the start of a backup.
 pub fn declared_bytes(header: &[u8]) -> Result<u64, FileError> {
     if first_format::is_first_format(header) {
-        return first_format::layout(header).map(|(_, _, bytes)| bytes as u64).ok_or(FileError::Foreign);
+        return first_format::layout(header).map(|(_, _, bytes)| bytes as u64).ok_or(FileError::NotASnapshot);
     }
     match Reader::new(header).map(|reader| reader.bytes()) {
-        Ok(database) | Err(Damage::CutOff { wanted: database, .. }) => Ok(database.saturating_add(DIGEST_BYTES as u64)),
+        Ok(database) | Err(BoltError::Truncated { wanted: database, .. }) => {
+            Ok(database.saturating_add(DIGEST_BYTES as u64))
+        }
         Err(damage) => Err(damage.into()),
     }
 }

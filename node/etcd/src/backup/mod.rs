@@ -11,9 +11,9 @@ mod read;
 mod records;
 mod stream;
 
-pub use file::{Backup, Piece, Position};
+pub use file::{Backup, BackupChunk, Position};
 pub use header::{HEADER_BYTES, declared_bytes};
-pub use nightly::{FOLDER, keep_nightly};
+pub use nightly::{FOLDER, run_nightly_backups};
 pub use read::{FileError, read};
 pub use stream::stream;
 

@@ -20,10 +20,10 @@ use crate::context::Context;
 pub const FOLDER: &str = "backups";
 
 /// How often the task checks whether a snapshot is due. Being this late is harmless.
-const LOOK_EVERY: Duration = Duration::from_secs(600);
+const POLL_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Delay before the first check, so that a node that has just started can catch up.
-const FIRST_LOOK: Duration = Duration::from_secs(20);
+const FIRST_POLL_DELAY: Duration = Duration::from_secs(20);
 
 /// The UTC hour from which a day's snapshot is due. It is night in most of Europe.
 const HOUR: i8 = 2;
@@ -37,20 +37,20 @@ const PREFIX: &str = "autoradio-";
 const SUFFIX: &str = ".snapshot";
 
 /// Writes a snapshot every night and keeps the last `config.nightly_snapshots`, until the node stops.
-pub fn keep_nightly(context: Context) -> BoxFuture<'static, ()> {
+pub fn run_nightly_backups(context: Context) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let keep = usize::try_from(context.config.nightly_snapshots).unwrap_or(usize::MAX);
         if keep == 0 {
             return;
         }
-        let mut wait = FIRST_LOOK;
+        let mut wait = FIRST_POLL_DELAY;
         while context.stop.run_until_cancelled(tokio::time::sleep(jittered(wait))).await.is_some() {
-            wait = LOOK_EVERY;
+            wait = POLL_INTERVAL;
             if !context.life.ready() {
                 continue;
             }
             let (raft, dir) = (context.raft.clone(), context.config.data_dir.join(FOLDER));
-            match tokio::task::spawn_blocking(move || look(&raft, &dir, keep)).await {
+            match tokio::task::spawn_blocking(move || write_if_due(&raft, &dir, keep)).await {
                 Ok(Ok(None)) => {}
                 Ok(Ok(Some(bytes))) => tracing::info!(bytes, "wrote the nightly snapshot"),
                 Ok(Err(error)) => tracing::warn!(%error, "cannot write the nightly snapshot; retrying"),
@@ -61,7 +61,7 @@ pub fn keep_nightly(context: Context) -> BoxFuture<'static, ()> {
 }
 
 /// Writes the snapshot if it is due, and returns its size in bytes.
-fn look(raft: &RaftHandle, dir: &Path, keep: usize) -> io::Result<Option<usize>> {
+fn write_if_due(raft: &RaftHandle, dir: &Path, keep: usize) -> io::Result<Option<usize>> {
     let now = TimeZone::UTC.to_datetime(Timestamp::now());
     let names = names(dir, now)?;
     if !is_due(&names, now) {
@@ -74,20 +74,20 @@ fn look(raft: &RaftHandle, dir: &Path, keep: usize) -> io::Result<Option<usize>>
     // Reserve as much space as the store needs to resume writes after the disk was full.
     let free = space.available_bytes.saturating_sub(space.needed_bytes.saturating_add(space.needed_bytes / 4));
     make_room(dir, &names, backup.bytes(), free)?;
-    write(dir, now, backup.map(|piece| Ok(piece?.data)), keep).map(Some)
+    write(dir, now, backup.map(|chunk| Ok(chunk?.data)), keep).map(Some)
 }
 
 /// Deletes the oldest snapshots until one of `bytes` fits into `free`, so that backups never block writes to the store.
 /// The newest snapshot is never deleted.
 fn make_room(dir: &Path, names: &[String], bytes: u64, mut free: u64) -> io::Result<()> {
-    let mut in_the_way = Vec::new();
+    let mut to_delete = Vec::new();
     for old in &names[..names.len().saturating_sub(1)] {
         if free >= bytes {
             break;
         }
         let path = dir.join(old);
         free = free.saturating_add(std::fs::metadata(&path)?.len());
-        in_the_way.push(path);
+        to_delete.push(path);
     }
     if free < bytes {
         let reason = format!(
@@ -97,7 +97,7 @@ fn make_room(dir: &Path, names: &[String], bytes: u64, mut free: u64) -> io::Res
         );
         return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
     }
-    in_the_way.into_iter().try_for_each(std::fs::remove_file)
+    to_delete.into_iter().try_for_each(std::fs::remove_file)
 }
 
 fn name(now: DateTime) -> String {
@@ -132,7 +132,7 @@ fn is_due(names: &[String], now: DateTime) -> bool {
 }
 
 /// Atomically writes a private snapshot file, then deletes all but the newest `keep`. Returns the size in bytes.
-fn write(dir: &Path, now: DateTime, pieces: impl Iterator<Item = io::Result<Bytes>>, keep: usize) -> io::Result<usize> {
+fn write(dir: &Path, now: DateTime, chunks: impl Iterator<Item = io::Result<Bytes>>, keep: usize) -> io::Result<usize> {
     std::fs::create_dir_all(dir)?;
     // Remove partial files left by a power failure. No other process writes to this folder.
     for entry in std::fs::read_dir(dir)? {
@@ -144,10 +144,10 @@ fn write(dir: &Path, now: DateTime, pieces: impl Iterator<Item = io::Result<Byte
     // Temporary files are created with mode 0600.
     let mut file = tempfile::Builder::new().prefix(UNFINISHED).tempfile_in(dir)?;
     let (mut bytes, mut synced) = (0, 0);
-    for piece in pieces {
-        let piece = piece?;
-        file.write_all(&piece)?;
-        bytes += piece.len();
+    for chunk in chunks {
+        let chunk = chunk?;
+        file.write_all(&chunk)?;
+        bytes += chunk.len();
         if bytes - synced >= SYNCED_BYTES {
             file.as_file().sync_data()?;
             synced = bytes;
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn one_is_due_each_night_however_long_the_node_was_off() {
+    fn snapshot_is_due_once_a_night() {
         let of = |text: &str| vec![name(at(text))];
         assert!(is_due(&[], at("2026-11-28T12:00:00")));
         assert!(!is_due(&of("2026-11-28T02:05:00"), at("2026-11-28T23:59:00")));
@@ -208,7 +208,7 @@ mod tests {
 
     /// A partial file from a power failure can be as large as the store, and must not stay for ever.
     #[test]
-    fn what_was_not_finished_goes_with_the_next() {
+    fn partial_file_is_removed_by_the_next_backup() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join(format!("{UNFINISHED}x7")), "half").unwrap();
         write(dir.path(), at("2026-11-01T02:00:00"), state(), 3).unwrap();
@@ -217,7 +217,7 @@ mod tests {
 
     /// Otherwise the snapshot could fill the disk and block writes, on all nodes at the same hour.
     #[test]
-    fn old_ones_make_room_and_none_is_written_into_that_of_changes() {
+    fn old_snapshots_make_room_and_the_reserve_stays_free() {
         let dir = tempfile::tempdir().unwrap();
         let names: Vec<String> = (1..=4).map(|day| name(at(&format!("2026-11-0{day}T02:00:00")))).collect();
         names.iter().for_each(|name| std::fs::write(dir.path().join(name), [0; 100]).unwrap());
@@ -232,7 +232,7 @@ mod tests {
 
     /// A file dated 2099 by a briefly wrong clock must not stop later backups.
     #[test]
-    fn a_file_of_the_future_stops_no_night_and_goes_when_there_are_enough() {
+    fn future_dated_file_blocks_nothing_and_is_deleted_first() {
         let dir = tempfile::tempdir().unwrap();
         write(dir.path(), at("2099-01-01T02:00:00"), state(), 3).unwrap();
         for night in 1..=5 {
@@ -251,5 +251,3 @@ mod tests {
         assert_eq!(names(dir.path(), now).unwrap(), [name(now)]);
     }
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL FIRST_LOOK>FIRST_POLL_DELAY keep_nightly>run_nightly_backups look>write_if_due in_the_way>to_delete piece>chunk pieces>chunks one_is_due_each_night_however_long_the_node_was_off>snapshot_is_due_once_a_night what_was_not_finished_goes_with_the_next>partial_file_is_removed_by_the_next_backup old_ones_make_room_and_none_is_written_into_that_of_changes>old_snapshots_make_room_and_the_reserve_stays_free a_file_of_the_future_stops_no_night_and_goes_when_there_are_enough>future_dated_file_blocks_nothing_and_is_deleted_first

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_bolt::{Damage, Reader, Writer};
+use autoradio_bolt::{BoltError, Reader, Writer};
 use autoradio_machine::{
-    EventKind, Foreign, KeyValue, Machine, Permission, PermissionKind, Record, SnapshotError, User,
+    EtcdState, EventKind, KeyValue, Machine, Permission, PermissionKind, Record, SnapshotError, User,
 };
 use autoradio_proto::etcd::{authpb, authpb::permission::Type, mvccpb};
 use prost::Message;
@@ -20,15 +20,15 @@ use super::{
 pub enum FileError {
     /// The file is not a snapshot.
     #[error("this is not a snapshot; use a file made by radioctl backup or etcdctl snapshot save")]
-    Foreign,
+    NotASnapshot,
     /// The file is a raw copy of etcd's database, which may have changed while it was copied.
     #[error(
         "this is a copy of etcd's database, which has no checksum to prove it complete; take a snapshot: etcdctl snapshot save FILE"
     )]
-    Copy,
+    RawDatabase,
     /// The file is truncated.
     #[error("the snapshot is cut off: it has {found} bytes, and should have {wanted}; use another copy")]
-    CutOff {
+    Truncated {
         /// The actual size in bytes.
         found: u64,
         /// The expected size in bytes.
@@ -39,7 +39,7 @@ pub enum FileError {
     Digest,
     /// A database page is corrupt.
     #[error("the snapshot was already damaged when it was created: {0}")]
-    Database(Damage),
+    Database(BoltError),
     /// A record cannot be decoded.
     #[error("the snapshot contains an invalid record in the bucket {bucket}")]
     Record {
@@ -51,12 +51,12 @@ pub enum FileError {
     State(#[from] SnapshotError),
 }
 
-impl From<Damage> for FileError {
-    fn from(damage: Damage) -> Self {
+impl From<BoltError> for FileError {
+    fn from(damage: BoltError) -> Self {
         match damage {
-            Damage::Foreign => Self::Foreign,
-            Damage::CutOff { found, wanted } => Self::CutOff { found, wanted: wanted + DIGEST_BYTES as u64 },
-            damage @ Damage::Page { .. } => Self::Database(damage),
+            BoltError::NotBolt => Self::NotASnapshot,
+            BoltError::Truncated { found, wanted } => Self::Truncated { found, wanted: wanted + DIGEST_BYTES as u64 },
+            damage @ BoltError::Page { .. } => Self::Database(damage),
         }
     }
 }
@@ -72,32 +72,32 @@ pub fn read(file: &[u8]) -> Result<Machine, FileError> {
     let reader = Reader::new(file)?;
     let (found, wanted) = (file.len() as u64, reader.bytes() + DIGEST_BYTES as u64);
     if found == reader.bytes() || found > wanted {
-        return Err(FileError::Copy);
+        return Err(FileError::RawDatabase);
     }
     let digest = file.split_last_chunk::<DIGEST_BYTES>().filter(|_| found == wanted);
-    let (database, digest) = digest.ok_or(FileError::CutOff { found, wanted })?;
+    let (database, digest) = digest.ok_or(FileError::Truncated { found, wanted })?;
     if Sha256::digest(database)[..] != *digest {
         return Err(FileError::Digest);
     }
-    let records = all(&reader, "key", record)?;
+    let records = read_bucket(&reader, "key", record)?;
     // If an etcd was restored from an autoradio backup and has written since, the autoradio bucket is stale.
     if reader.transaction() == Writer::TRANSACTION {
-        let own = all(&reader, OWN_BUCKET, |key, value| (key == OWN_KEY.as_bytes()).then(|| value.to_vec()))?;
+        let own = read_bucket(&reader, OWN_BUCKET, |key, value| (key == OWN_KEY.as_bytes()).then(|| value.to_vec()))?;
         if let Some(rest) = own.first() {
             return Ok(Machine::from_records(rest, records)?);
         }
     }
-    foreign(&reader, records)
+    read_etcd_buckets(&reader, records)
 }
 
 /// Decodes all records of a bucket. A missing bucket counts as empty.
-fn all<T>(
+fn read_bucket<T>(
     reader: &Reader<'_>,
     bucket: &'static str,
     read: impl Fn(&[u8], &[u8]) -> Option<T>,
 ) -> Result<Vec<T>, FileError> {
     let Some(found) = reader.bucket(bucket)? else { return Ok(Vec::new()) };
-    let one = |pair: Result<(&[u8], &[u8]), Damage>| {
+    let one = |pair: Result<(&[u8], &[u8]), BoltError>| {
         let (key, value) = pair?;
         read(key, value).ok_or(FileError::Record { bucket })
     };
@@ -112,36 +112,36 @@ fn revision(bytes: &[u8]) -> Option<(i64, u32)> {
     (*separator == SEPARATOR && main >= 0).then_some((main, u32::try_from(sub).ok()?))
 }
 
-fn record(place: &[u8], value: &[u8]) -> Option<Record> {
-    let (place, kind) = match place.split_last() {
-        Some((&TOMBSTONE, place)) if place.len() == 17 => (place, EventKind::Delete),
-        _ => (place, EventKind::Put),
+fn record(revision_key: &[u8], value: &[u8]) -> Option<Record> {
+    let (revision_key, kind) = match revision_key.split_last() {
+        Some((&TOMBSTONE, revision_key)) if revision_key.len() == 17 => (revision_key, EventKind::Delete),
+        _ => (revision_key, EventKind::Put),
     };
-    let (mod_revision, sub) = revision(place)?;
+    let (mod_revision, sub) = revision(revision_key)?;
     let mvccpb::KeyValue { key, create_revision, version, value, lease, .. } = mvccpb::KeyValue::decode(value).ok()?;
     let kv = KeyValue { key, value, create_revision, mod_revision, version, lease };
     Some(Record { kind, sub, kv })
 }
 
-fn foreign(reader: &Reader<'_>, records: Vec<Record>) -> Result<Machine, FileError> {
+fn read_etcd_buckets(reader: &Reader<'_>, records: Vec<Record>) -> Result<Machine, FileError> {
     let lease = |_: &[u8], value: &[u8]| Lease::decode(value).ok().map(|lease| (lease.id, lease.ttl_s));
     let pair = |key: &[u8], value: &[u8]| Some((key.to_vec(), value.to_vec()));
-    let meta: BTreeMap<_, _> = all(reader, "meta", pair)?.into_iter().collect();
-    let auth: BTreeMap<_, _> = all(reader, "auth", pair)?.into_iter().collect();
+    let meta: BTreeMap<_, _> = read_bucket(reader, "meta", pair)?.into_iter().collect();
+    let auth: BTreeMap<_, _> = read_bucket(reader, "auth", pair)?.into_iter().collect();
     // A scheduled compaction counts even if unfinished, because clients have already seen it.
     let compacted = ["scheduledCompactRev", "finishedCompactRev"]
         .into_iter()
         .filter_map(|name| Some(revision(meta.get(name.as_bytes())?)?.0))
         .max();
     let auth_revision = auth.get(&b"authRevision"[..]).and_then(|bytes| bytes.as_slice().try_into().ok());
-    Ok(Machine::from_etcd(Foreign {
+    Ok(Machine::from_etcd(EtcdState {
         records,
         compacted: compacted.unwrap_or(-1),
-        leases: all(reader, "lease", lease)?,
+        leases: read_bucket(reader, "lease", lease)?,
         auth_enabled: auth.get(&b"authEnabled"[..]).is_some_and(|value| value[..] == [1]),
         auth_revision: auth_revision.map_or(0, u64::from_be_bytes),
-        users: all(reader, "authUsers", user)?.into_iter().collect(),
-        roles: all(reader, "authRoles", role)?.into_iter().collect(),
+        users: read_bucket(reader, "authUsers", user)?.into_iter().collect(),
+        roles: read_bucket(reader, "authRoles", role)?.into_iter().collect(),
     }))
 }
 
@@ -169,5 +169,3 @@ fn role(name: &[u8], value: &[u8]) -> Option<(String, Vec<Permission>)> {
 
 #[cfg(test)]
 mod tests;
-
-//~ Foreign#1>NotASnapshot Copy>RawDatabase CutOff>Truncated foreign>read_etcd_buckets all>read_bucket place>revision_key

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use autoradio_bolt::{Pairs, Sorted};
+use autoradio_bolt::{Pairs, SortedPairs};
 use autoradio_machine::{
     Alarm, AlarmKind, EventKind, Machine, Member, Permission, PermissionKind, Record, StoredRecord, User, Value,
 };
@@ -51,28 +51,28 @@ struct Keys {
 impl Keys {
     fn new(records: Vec<StoredRecord>, failure: ReadFailure) -> Self {
         let one = |StoredRecord { record: Record { kind, sub, kv }, value: stored }| {
-            let mut place = revision(kv.mod_revision, sub);
+            let mut revision_key = revision(kv.mod_revision, sub);
             if kind == EventKind::Delete {
-                place.push(TOMBSTONE);
-                return (place, mvccpb::KeyValue { key: kv.key, ..mvccpb::KeyValue::default() }, stored);
+                revision_key.push(TOMBSTONE);
+                return (revision_key, mvccpb::KeyValue { key: kv.key, ..mvccpb::KeyValue::default() }, stored);
             }
             let autoradio_machine::KeyValue { key, value, create_revision, mod_revision, version, lease } = kv;
-            (place, mvccpb::KeyValue { key, create_revision, mod_revision, version, value, lease }, stored)
+            (revision_key, mvccpb::KeyValue { key, create_revision, mod_revision, version, value, lease }, stored)
         };
         Self { versions: records.into_iter().map(one).collect(), failure }
     }
 }
 
-impl Sorted for Keys {
+impl SortedPairs for Keys {
     fn count(&self) -> usize {
         self.versions.len()
     }
 
     fn lengths(&self, index: usize) -> (usize, usize) {
-        let (place, kv, value) = &self.versions[index];
+        let (revision_key, kv, value) = &self.versions[index];
         // The value field is a one-byte tag, the length and the bytes. Protobuf omits it if empty.
         let field = if value.is_empty() { 0 } else { 1 + prost::length_delimiter_len(value.len()) + value.len() };
-        (place.len(), kv.encoded_len() + field)
+        (revision_key.len(), kv.encoded_len() + field)
     }
 
     fn put_key(&self, index: usize, out: &mut Vec<u8>) {
@@ -193,5 +193,3 @@ fn role_pair(machine: &Machine, name: &str) -> Option<Pair> {
     let value = authpb::Role { name: Bytes::copy_from_slice(name.as_bytes()), key_permission };
     Some((name.into(), value.encode_to_vec()))
 }
-
-//~ place>revision_key

@@ -35,13 +35,13 @@ struct Failure<'a> {
 }
 
 /// The JSON error response for `status`.
-pub(super) fn failed(status: &Status) -> Response {
+pub(super) fn error_response(status: &Status) -> Response {
     let failure = Failure { error: status.message(), code: i32::from(status.code()), message: status.message() };
     (http_code(status.code()), axum::Json(failure)).into_response()
 }
 
 /// A successful response, whose body is one JSON result or one result per line.
-pub(super) fn found(body: Body) -> Response {
+pub(super) fn json_response(body: Body) -> Response {
     let mut response = Response::new(body);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response.headers_mut().insert("grpc-metadata-content-type", HeaderValue::from_static("application/grpc"));
@@ -59,5 +59,3 @@ pub(super) fn error_line(status: &Status) -> Bytes {
     });
     format!("{}\n", json!({ "error": error })).into()
 }
-
-//~ failed>error_response found>json_response

@@ -8,9 +8,9 @@ use tonic::Status;
 use super::super::error::EtcdError;
 
 /// A conversion up to this size takes a millisecond or two, and runs directly on the runtime thread.
-const HERE_BYTES: usize = 64 << 10;
+const INLINE_BYTES_MAX: usize = 64 << 10;
 /// How long a larger conversion waits for the permit.
-const TURN_WAIT: Duration = Duration::from_secs(5);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs large conversions one at a time, because each needs many times its input's size in memory. Clones share the
 /// permit.
@@ -30,17 +30,15 @@ impl Conversions {
         bytes: usize,
         convert: impl FnOnce() -> Result<Vec<u8>, Status> + Send + 'static,
     ) -> Result<Vec<u8>, Status> {
-        if bytes <= HERE_BYTES {
+        if bytes <= INLINE_BYTES_MAX {
             return convert();
         }
-        let turn = timeout(TURN_WAIT, self.0.clone().acquire_owned()).await;
-        let turn = turn.map_err(|_| Status::from(EtcdError::TooManyRequests))?;
+        let permit = timeout(PERMIT_TIMEOUT, self.0.clone().acquire_owned()).await;
+        let permit = permit.map_err(|_| Status::from(EtcdError::TooManyRequests))?;
         let converting = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
+            let _permit = permit;
             convert()
         });
         converting.await.map_err(|error| Status::internal(format!("the JSON conversion failed: {error}")))?
     }
 }
-
-//~ HERE_BYTES>INLINE_BYTES_MAX TURN_WAIT>PERMIT_TIMEOUT turn>permit _turn>_permit

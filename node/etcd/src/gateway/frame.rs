@@ -6,7 +6,7 @@ use tonic::Status;
 const HEAD_BYTES: usize = 5;
 
 /// Frames a message.
-pub(super) fn of(message: &[u8]) -> Bytes {
+pub(super) fn encode(message: &[u8]) -> Bytes {
     let mut framed = BytesMut::with_capacity(HEAD_BYTES + message.len());
     framed.put_u8(0);
     framed.put_u32(u32::try_from(message.len()).expect("bodies are bounded far below four gigabytes"));
@@ -34,8 +34,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_come_out_as_they_went_in_however_they_are_cut() {
-        let whole = [of(b"one"), of(b""), of(b"three")].concat();
+    fn messages_round_trip_at_any_split() {
+        let whole = [encode(b"one"), encode(b""), encode(b"three")].concat();
         for cut in 0..whole.len() {
             let (mut bytes, mut found) = (BytesMut::from(&whole[..cut]), Vec::new());
             while let Some(message) = take(&mut bytes).unwrap() {
@@ -50,5 +50,3 @@ mod tests {
         assert!(take(&mut BytesMut::from(&[1, 0, 0, 0, 0][..])).is_err());
     }
 }
-
-//~ of>encode messages_come_out_as_they_went_in_however_they_are_cut>messages_round_trip_at_any_split

@@ -15,7 +15,7 @@ use tonic::{Code, Status};
 use super::{answer, frame, method::Method, requests::Fault};
 
 /// A response body with one line of JSON per gRPC message.
-pub(super) struct Lines {
+pub(super) struct JsonLines {
     method: Arc<Method>,
     body: Body,
     bytes: BytesMut,
@@ -23,31 +23,31 @@ pub(super) struct Lines {
     ended: bool,
 }
 
-impl Lines {
+impl JsonLines {
     pub(super) fn new(method: Arc<Method>, body: Body, fault: Option<Fault>) -> Self {
         Self { method, body, bytes: BytesMut::new(), fault, ended: false }
     }
 
     fn next(&mut self) -> Result<Option<Bytes>, Status> {
         let Some(message) = frame::take(&mut self.bytes)? else { return Ok(None) };
-        let json = self.method.show(&message)?;
+        let json = self.method.to_json(&message)?;
         Ok(Some([b"{\"result\":", &json[..], b"}\n"].concat().into()))
     }
 
     /// The error that ended the stream, if any. An error in the request stream takes precedence.
-    fn why(&self, status: Option<Status>) -> Option<Status> {
+    fn final_error(&self, status: Option<Status>) -> Option<Status> {
         let fault = self.fault.as_ref().and_then(|fault| fault.get()).cloned();
         fault.or_else(|| status.filter(|status| status.code() != Code::Ok))
     }
 
     fn end(&mut self, status: Option<Status>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
         self.ended = true;
-        let last = self.why(status).map(|status| Ok(Frame::data(answer::error_line(&status))));
+        let last = self.final_error(status).map(|status| Ok(Frame::data(answer::error_line(&status))));
         Poll::Ready(last)
     }
 }
 
-impl HttpBody for Lines {
+impl HttpBody for JsonLines {
     type Data = Bytes;
     type Error = Infallible;
 
@@ -77,5 +77,3 @@ impl HttpBody for Lines {
         }
     }
 }
-
-//~ Lines>JsonLines why>final_error

@@ -16,7 +16,7 @@ const TOKEN: HeaderName = HeaderName::from_static("token");
 
 /// Marks a request from the gateway, as grpc-gateway does. A client certificate does not authenticate such a request,
 /// because a browser presents it on behalf of any web page.
-const MARK: HeaderName = HeaderName::from_static("grpcgateway-accept");
+const GATEWAY_MARKER: HeaderName = HeaderName::from_static("grpcgateway-accept");
 
 /// Builds the gRPC request for `method` with `body`.
 pub(super) fn call(method: &Method, parts: &Parts, body: Body) -> Request<Body> {
@@ -36,9 +36,9 @@ fn headers(from: &HeaderMap) -> HeaderMap {
     for (name, value) in from {
         let Some(name) = name.as_str().strip_prefix(PREFIX) else { continue };
         // Clients may not set protocol headers.
-        let ours = name.starts_with("grpc-") || name.starts_with("grpcgateway-");
+        let is_reserved = name.starts_with("grpc-") || name.starts_with("grpcgateway-");
         if let Ok(name) = HeaderName::try_from(name)
-            && !ours
+            && !is_reserved
             && ![header::CONTENT_TYPE, header::TE, header::HOST, header::CONTENT_LENGTH].contains(&name)
         {
             to.append(name, value.clone());
@@ -53,7 +53,7 @@ fn headers(from: &HeaderMap) -> HeaderMap {
     }
     to.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     to.insert(header::TE, HeaderValue::from_static("trailers"));
-    to.insert(MARK, HeaderValue::from_static("*/*"));
+    to.insert(GATEWAY_MARKER, HeaderValue::from_static("*/*"));
     to
 }
 
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_and_metadata_go_along_and_nothing_else() {
+    fn only_tokens_and_metadata_are_forwarded() {
         let mut from = HeaderMap::new();
         for (name, value) in [
             ("authorization", "secret.7"),
@@ -84,5 +84,3 @@ mod tests {
         assert_eq!(to.len(), 7, "{to:?}");
     }
 }
-
-//~ MARK>GATEWAY_MARKER ours>is_reserved tokens_and_metadata_go_along_and_nothing_else>only_tokens_and_metadata_are_forwarded

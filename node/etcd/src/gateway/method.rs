@@ -50,7 +50,7 @@ impl Method {
     }
 
     /// Converts a protobuf response to JSON.
-    pub(super) fn show(&self, bytes: &[u8]) -> Result<Vec<u8>, Status> {
+    pub(super) fn to_json(&self, bytes: &[u8]) -> Result<Vec<u8>, Status> {
         let mut json = serde_json::Serializer::new(Vec::with_capacity(bytes.len() * 2));
         self.write(bytes, &mut json)?;
         Ok(json.into_inner())
@@ -118,12 +118,12 @@ mod tests {
     }
 
     #[test]
-    fn answers_have_the_fields_own_names_and_no_zeroes() {
+    fn responses_use_proto_field_names_and_omit_zeroes() {
         let header = pb::ResponseHeader { cluster_id: u64::MAX, revision: 2, ..pb::ResponseHeader::default() };
         let kv =
             mvccpb::KeyValue { key: "a".into(), create_revision: 2, value: "1".into(), ..mvccpb::KeyValue::default() };
         let found = pb::RangeResponse { header: Some(header), kvs: vec![kv], count: 1, more: false };
-        let json = method("etcdserverpb.KV/Range").show(&found.encode_to_vec()).unwrap();
+        let json = method("etcdserverpb.KV/Range").to_json(&found.encode_to_vec()).unwrap();
         assert_eq!(
             String::from_utf8(json).unwrap(),
             r#"{"header":{"cluster_id":"18446744073709551615","revision":"2"},"kvs":[{"key":"YQ==","create_revision":"2","value":"MQ=="}],"count":"1"}"#
@@ -131,12 +131,10 @@ mod tests {
         let member =
             pb::Member { id: 1, peer_ur_ls: vec!["http://a:1".into()], is_learner: true, ..pb::Member::default() };
         let list = pb::MemberListResponse { header: None, members: vec![member] };
-        let json = method("etcdserverpb.Cluster/MemberList").show(&list.encode_to_vec()).unwrap();
+        let json = method("etcdserverpb.Cluster/MemberList").to_json(&list.encode_to_vec()).unwrap();
         assert_eq!(
             String::from_utf8(json).unwrap(),
             r#"{"members":[{"ID":"1","peerURLs":["http://a:1"],"isLearner":true}]}"#
         );
     }
 }
-
-//~ show>to_json answers_have_the_fields_own_names_and_no_zeroes>responses_use_proto_field_names_and_omit_zeroes

@@ -17,7 +17,7 @@ mod requests;
 
 use std::sync::Arc;
 
-use autoradio_runtime::response_guard::UntilTaken;
+use autoradio_runtime::response_guard::ResponseGuard;
 use axum::{
     Router,
     body::Body,
@@ -31,14 +31,16 @@ use prost_reflect::{DescriptorPool, DynamicMessage, prost::Message};
 use tonic::Status;
 use tower::ServiceExt;
 
-use self::{answer::failed, conversions::Conversions, lines::Lines, method::Method, requests::Requests};
+use self::{
+    answer::error_response, conversions::Conversions, lines::JsonLines, method::Method, requests::RequestStream,
+};
 use super::limits::REQUEST_MAX_BYTES;
 
 /// Maximum size of a request body: the largest request in base64, plus room for the JSON syntax.
 const BODY_MAX_BYTES: usize = REQUEST_MAX_BYTES / 3 * 4 + (512 << 10);
 
 /// Maximum size of a response to convert. The conversion to JSON temporarily needs ten times as much memory.
-const ANSWER_MAX_BYTES: usize = 16 << 20;
+const RESPONSE_MAX_BYTES: usize = 16 << 20;
 
 /// etcd 3.5 serves both path prefixes.
 const PREFIXES: [&str; 2] = ["/v3", "/v3beta"];
@@ -67,11 +69,11 @@ async fn handle(grpc: Router, method: Arc<Method>, conversions: Conversions, req
         return (StatusCode::UNSUPPORTED_MEDIA_TYPE, text).into_response();
     }
     let called = if method.client_streaming {
-        stream_in(grpc, method, request).await
+        streaming_request(grpc, method, request).await
     } else {
-        single_in(grpc, method, &conversions, request).await
+        unary_request(grpc, method, &conversions, request).await
     };
-    called.unwrap_or_else(|status| failed(&status))
+    called.unwrap_or_else(|status| error_response(&status))
 }
 
 /// Whether the content type is JSON, or the form encoding that `curl -d` sends by default.
@@ -83,7 +85,7 @@ fn is_json(headers: &HeaderMap) -> bool {
 }
 
 /// Handles a method with a single request message.
-async fn single_in(
+async fn unary_request(
     grpc: Router,
     method: Arc<Method>,
     conversions: &Conversions,
@@ -91,35 +93,39 @@ async fn single_in(
 ) -> Result<Response, Status> {
     let (parts, body) = request.into_parts();
     let json = body::read(body, BODY_MAX_BYTES).await?;
-    let asked = method.clone();
-    let message = conversions.run(json.len(), move || asked.parse(&json)).await?;
-    let call = metadata::call(&method, &parts, Body::from(frame::of(&message)));
+    let parser = method.clone();
+    let message = conversions.run(json.len(), move || parser.parse(&json)).await?;
+    let call = metadata::call(&method, &parts, Body::from(frame::encode(&message)));
     let Ok(answer) = grpc.oneshot(call).await;
     if method.server_streaming {
-        stream_out(method, answer, None).await
+        streaming_response(method, answer, None).await
     } else {
-        single_out(method, conversions, answer).await
+        unary_response(method, conversions, answer).await
     }
 }
 
 /// Handles a client-streaming method. All such methods also stream their responses.
-async fn stream_in(grpc: Router, method: Arc<Method>, request: Request) -> Result<Response, Status> {
+async fn streaming_request(grpc: Router, method: Arc<Method>, request: Request) -> Result<Response, Status> {
     let (parts, body) = request.into_parts();
-    let (requests, fault) = Requests::new(method.clone(), body, BODY_MAX_BYTES);
+    let (requests, fault) = RequestStream::new(method.clone(), body, BODY_MAX_BYTES);
     let call = metadata::call(&method, &parts, Body::new(requests));
     let Ok(answer) = grpc.oneshot(call).await;
-    stream_out(method, answer, Some(fault)).await
+    streaming_response(method, answer, Some(fault)).await
 }
 
 /// Converts a response with a single message.
-async fn single_out(method: Arc<Method>, conversions: &Conversions, mut answer: Response) -> Result<Response, Status> {
-    refused(&answer)?;
+async fn unary_response(
+    method: Arc<Method>,
+    conversions: &Conversions,
+    mut answer: Response,
+) -> Result<Response, Status> {
+    check_status(&answer)?;
     // Keep the response's memory reservation until the client has read the JSON.
-    let held = answer.extensions_mut().remove::<UntilTaken>();
-    let collected = Limited::new(answer.into_body(), ANSWER_MAX_BYTES).collect().await;
+    let reservation = answer.extensions_mut().remove::<ResponseGuard>();
+    let collected = Limited::new(answer.into_body(), RESPONSE_MAX_BYTES).collect().await;
     let collected = collected.map_err(|error| match error.downcast_ref::<LengthLimitError>() {
         Some(_) => Status::resource_exhausted(format!(
-            "the response has more than {ANSWER_MAX_BYTES} bytes: request less at a time with a limit or a smaller range, or use gRPC"
+            "the response has more than {RESPONSE_MAX_BYTES} bytes: request less at a time with a limit or a smaller range, or use gRPC"
         )),
         None => Status::internal(format!("the response was interrupted: {error}")),
     })?;
@@ -130,20 +136,24 @@ async fn single_out(method: Arc<Method>, conversions: &Conversions, mut answer: 
     }
     let mut bytes = bytes::BytesMut::from(&collected.to_bytes()[..]);
     let Some(message) = frame::take(&mut bytes)? else { return Err(Status::internal("the response has no message")) };
-    let json = conversions.run(message.len(), move || method.show(&message)).await?;
-    let mut found = answer::found(Body::from(json));
-    held.map(|held| found.extensions_mut().insert(held));
-    Ok(found)
+    let json = conversions.run(message.len(), move || method.to_json(&message)).await?;
+    let mut json_response = answer::json_response(Body::from(json));
+    reservation.map(|reservation| json_response.extensions_mut().insert(reservation));
+    Ok(json_response)
 }
 
 /// Converts a streaming response into one line per message.
-async fn stream_out(method: Arc<Method>, answer: Response, fault: Option<requests::Fault>) -> Result<Response, Status> {
-    refused(&answer)?;
-    Ok(answer::found(Body::new(Lines::new(method, answer.into_body(), fault))))
+async fn streaming_response(
+    method: Arc<Method>,
+    answer: Response,
+    fault: Option<requests::Fault>,
+) -> Result<Response, Status> {
+    check_status(&answer)?;
+    Ok(answer::json_response(Body::new(JsonLines::new(method, answer.into_body(), fault))))
 }
 
 /// Returns the error of a response that has a failure status in its headers.
-fn refused(answer: &Response) -> Result<(), Status> {
+fn check_status(answer: &Response) -> Result<(), Status> {
     match Status::from_header_map(answer.headers()) {
         Some(status) if status.code() != tonic::Code::Ok => Err(status),
         _ => Ok(()),
@@ -157,5 +167,3 @@ fn decode(descriptor: prost_reflect::MessageDescriptor, bytes: &[u8]) -> Result<
 fn encode(message: &DynamicMessage) -> Vec<u8> {
     message.encode_to_vec()
 }
-
-//~ ANSWER_MAX_BYTES>RESPONSE_MAX_BYTES asked>parser refused>check_status held>reservation found>json_response single_in>unary_request stream_in>streaming_request single_out>unary_response stream_out>streaming_response

@@ -4,10 +4,10 @@ use bytes::BytesMut;
 
 /// Buffers input until it contains a complete object.
 #[derive(Debug, Default)]
-pub(super) struct Objects {
+pub(super) struct ObjectSplitter {
     bytes: BytesMut,
     /// How many bytes of the buffer have been scanned.
-    seen: usize,
+    scanned: usize,
     depth: usize,
     in_string: bool,
     escaped: bool,
@@ -15,9 +15,9 @@ pub(super) struct Objects {
 
 /// The input contains something other than a JSON object.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct NoObject;
+pub(super) struct NotAnObject;
 
-impl Objects {
+impl ObjectSplitter {
     pub(super) fn add(&mut self, bytes: &[u8]) {
         self.bytes.extend_from_slice(bytes);
     }
@@ -33,26 +33,26 @@ impl Objects {
     }
 
     /// Removes and returns the next complete object.
-    pub(super) fn take(&mut self) -> Result<Option<BytesMut>, NoObject> {
-        while let Some(byte) = self.bytes.get(self.seen).copied() {
+    pub(super) fn take(&mut self) -> Result<Option<BytesMut>, NotAnObject> {
+        while let Some(byte) = self.bytes.get(self.scanned).copied() {
             if self.depth == 0 && byte.is_ascii_whitespace() {
-                drop(self.bytes.split_to(self.seen + 1));
-                self.seen = 0;
+                drop(self.bytes.split_to(self.scanned + 1));
+                self.scanned = 0;
                 continue;
             }
             if self.depth == 0 && byte != b'{' {
-                return Err(NoObject);
+                return Err(NotAnObject);
             }
-            self.seen += 1;
-            if self.look(byte) {
-                return Ok(Some(self.bytes.split_to(std::mem::take(&mut self.seen))));
+            self.scanned += 1;
+            if self.scan(byte) {
+                return Ok(Some(self.bytes.split_to(std::mem::take(&mut self.scanned))));
             }
         }
         Ok(None)
     }
 
     /// Scans one byte. Returns whether it ends a top-level object.
-    fn look(&mut self, byte: u8) -> bool {
+    fn scan(&mut self, byte: u8) -> bool {
         match byte {
             _ if self.escaped => self.escaped = false,
             b'\\' if self.in_string => self.escaped = true,
@@ -73,10 +73,10 @@ impl Objects {
 mod tests {
     use super::*;
 
-    fn all(pieces: &[&[u8]]) -> Result<Vec<String>, NoObject> {
-        let (mut objects, mut found) = (Objects::default(), Vec::new());
-        for piece in pieces {
-            objects.add(piece);
+    fn all(chunks: &[&[u8]]) -> Result<Vec<String>, NotAnObject> {
+        let (mut objects, mut found) = (ObjectSplitter::default(), Vec::new());
+        for chunk in chunks {
+            objects.add(chunk);
             while let Some(object) = objects.take()? {
                 found.push(String::from_utf8_lossy(&object).into_owned());
             }
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_told_apart_however_they_are_cut() {
+    fn objects_are_split_at_any_chunk_boundary() {
         let text = br#" {"a":"}\"{","b":[{},[1]]}{}
             {"c":{"d":"\\"}} "#;
         let want = [r#"{"a":"}\"{","b":[{},[1]]}"#, "{}", r#"{"c":{"d":"\\"}}"#];
@@ -96,12 +96,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_object_is_refused() {
-        assert_eq!(all(&[b"{} 1"]), Err(NoObject));
-        assert_eq!(all(&[b"[]"]), Err(NoObject));
-        assert_eq!(all(&[b"}"]), Err(NoObject));
+    fn non_objects_are_rejected() {
+        assert_eq!(all(&[b"{} 1"]), Err(NotAnObject));
+        assert_eq!(all(&[b"[]"]), Err(NotAnObject));
+        assert_eq!(all(&[b"}"]), Err(NotAnObject));
         assert_eq!(all(&[b" \n"]), Ok(vec![]));
     }
 }
-
-//~ Objects>ObjectSplitter NoObject>NotAnObject seen>scanned look>scan pieces>chunks piece>chunk objects_are_told_apart_however_they_are_cut>objects_are_split_at_any_chunk_boundary what_is_no_object_is_refused>non_objects_are_rejected

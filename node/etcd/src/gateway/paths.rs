@@ -67,16 +67,16 @@ mod tests {
     use super::{super::method::Method, *};
 
     #[test]
-    fn every_method_of_etcds_has_a_path() {
+    fn every_etcd_method_has_a_path() {
         let pool = DescriptorPool::decode(autoradio_proto::DESCRIPTORS).unwrap();
         let named: BTreeSet<&str> = PATHS.iter().map(|(_, name)| *name).collect();
         for name in &named {
             assert!(Method::find(&pool, name).is_some(), "{name}");
         }
-        let etcds = pool
+        let etcd_services = pool
             .services()
             .filter(|service| ["etcdserverpb", "v3lockpb", "v3electionpb"].contains(&service.package_name()));
-        for service in etcds {
+        for service in etcd_services {
             for method in service.methods() {
                 let name = format!("{}/{}", service.full_name(), method.name());
                 // etcd has no gateway path for `Hash`.
@@ -85,5 +85,3 @@ mod tests {
         }
     }
 }
-
-//~ etcds>etcd_services every_method_of_etcds_has_a_path>every_etcd_method_has_a_path

@@ -11,34 +11,37 @@ use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame};
 use tonic::Status;
 
-use super::{frame, method::Method, objects::Objects};
+use super::{frame, method::Method, objects::ObjectSplitter};
 
 /// The error that aborted the request stream, shared with the response body so that the client learns of it.
 pub(super) type Fault = Arc<OnceLock<Status>>;
 
 /// A gRPC request body built from JSON objects.
-pub(super) struct Requests {
+pub(super) struct RequestStream {
     method: Arc<Method>,
     body: Body,
-    objects: Objects,
-    most: usize,
+    objects: ObjectSplitter,
+    bytes_max: usize,
     fault: Fault,
     ended: bool,
 }
 
-impl Requests {
+impl RequestStream {
     /// Converts `body`, in which each JSON object may have up to `bytes_max` bytes.
-    pub(super) fn new(method: Arc<Method>, body: Body, most: usize) -> (Self, Fault) {
+    pub(super) fn new(method: Arc<Method>, body: Body, bytes_max: usize) -> (Self, Fault) {
         let fault = Fault::default();
-        (Self { method, body, objects: Objects::default(), most, fault: fault.clone(), ended: false }, fault)
+        (
+            Self { method, body, objects: ObjectSplitter::default(), bytes_max, fault: fault.clone(), ended: false },
+            fault,
+        )
     }
 
     fn next(&mut self) -> Result<Option<Bytes>, Status> {
         let next = self.objects.take().map_err(|_| Status::invalid_argument("a JSON object was expected"))?;
         match next {
-            Some(json) => Ok(Some(frame::of(&self.method.parse(&json)?))),
-            None if self.objects.len() > self.most => {
-                Err(Status::resource_exhausted(format!("a JSON object has more than {} bytes", self.most)))
+            Some(json) => Ok(Some(frame::encode(&self.method.parse(&json)?))),
+            None if self.objects.len() > self.bytes_max => {
+                Err(Status::resource_exhausted(format!("a JSON object has more than {} bytes", self.bytes_max)))
             }
             None if self.ended && self.objects.is_inside() => Err(Status::invalid_argument("unexpected EOF")),
             None => Ok(None),
@@ -46,7 +49,7 @@ impl Requests {
     }
 }
 
-impl HttpBody for Requests {
+impl HttpBody for RequestStream {
     type Data = Bytes;
     type Error = Status;
 
@@ -77,5 +80,3 @@ impl HttpBody for Requests {
         }
     }
 }
-
-//~ most>bytes_max Requests>RequestStream

@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 
-use autoradio_cluster::{caller::Asker, tls::PeerAddress};
+use autoradio_cluster::{caller::Requester, tls::PeerAddress};
 use autoradio_machine::Access;
 use axum::{
     extract::Request,
@@ -21,34 +21,34 @@ fn insufficient() -> Error {
 }
 
 /// The credentials that a v2 request presents.
-pub(super) struct Given {
-    asker: Asker,
+pub(super) struct RequestCredentials {
+    requester: Requester,
     basic: Option<(String, String)>,
     from: Option<IpAddr>,
 }
 
-impl Given {
+impl RequestCredentials {
     pub(super) fn of(request: &Request) -> Self {
         let basic = request.headers().get(AUTHORIZATION).and_then(|value| basic(value.to_str().ok()?));
         let from = request.extensions().get().map(|PeerAddress(address)| address.ip());
-        Self { asker: Asker::from_parts(request.extensions(), request.headers()), basic, from }
+        Self { requester: Requester::from_parts(request.extensions(), request.headers()), basic, from }
     }
 
     /// Returns the caller if it has `access`.
-    pub(super) async fn check(self, context: &Context, access: Access<'_>) -> Result<Asker, Error> {
+    pub(super) async fn check(self, context: &Context, access: Access<'_>) -> Result<Requester, Error> {
         if !context.raft.read(autoradio_machine::Machine::auth_enabled) {
-            return Ok(self.asker);
+            return Ok(self.requester);
         }
-        let asker = match self.basic {
+        let requester = match self.basic {
             Some((user, password)) => match context.raft.check_password(&user, &password, self.from).await {
-                Ok(_) => self.asker.as_user(&user),
+                Ok(_) => self.requester.as_user(&user),
                 Err(error) if error.refusal().is_some() => return Err(insufficient()),
                 Err(error) => return Err(Error::from(&error)),
             },
-            None => self.asker,
+            None => self.requester,
         };
-        let permitted = context.raft.read_as(&asker, |machine, who| machine.permit(who, access)).await;
-        permitted.map(|()| asker).map_err(|_| insufficient())
+        let permitted = context.raft.read_as(&requester, |machine, who| machine.permit(who, access)).await;
+        permitted.map(|()| requester).map_err(|_| insufficient())
     }
 }
 
@@ -70,5 +70,3 @@ mod tests {
         }
     }
 }
-
-//~ Given>RequestCredentials asker>requester

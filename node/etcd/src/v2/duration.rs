@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, time::Duration};
 
 /// Matches Go's `Duration.String` from one second up. Shorter durations are written as fractions of a second.
-pub(super) fn go(duration: Duration) -> String {
+pub(super) fn format_go(duration: Duration) -> String {
     let whole = duration.as_secs();
     let (hours, minutes, seconds) = (whole / 3_600, whole / 60 % 60, whole % 60);
     let mut text = String::new();
@@ -25,13 +25,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn they_read_as_gos() {
+    fn format_matches_go() {
         for (millis, text) in
             [(0, "0s"), (2_646, "2.646s"), (60_000, "1m0s"), (3_723_400, "1h2m3.4s"), (3_600_000, "1h0m0s")]
         {
-            assert_eq!(go(Duration::from_millis(millis)), text);
+            assert_eq!(format_go(Duration::from_millis(millis)), text);
         }
     }
 }
-
-//~ go>format_go they_read_as_gos>format_matches_go

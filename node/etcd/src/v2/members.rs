@@ -2,7 +2,7 @@
 //! An added member does not count towards the quorum until it has started. The reconciler adds it to Raft after its
 //! first report.
 
-use autoradio_cluster::caller::Asker;
+use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
     Access, Command, Member, MemberAdd, MemberUpdate, NodeId, Refusal, Response as Answer, hex_id,
 };
@@ -15,7 +15,7 @@ use axum::{
 };
 
 use super::{
-    access::Given,
+    access::RequestCredentials,
     answer::{Error, not_allowed},
     urls,
 };
@@ -29,7 +29,7 @@ const METHODS: &str = "GET,POST,DELETE,PUT";
 /// `/v2/members`: GET lists, POST adds.
 pub(super) async fn all(State(context): State<Context>, request: Request) -> Response {
     match *request.method() {
-        Method::GET => match Given::of(&request).check(&context, Access::Known).await {
+        Method::GET => match RequestCredentials::of(&request).check(&context, Access::Authenticated).await {
             Ok(_) => list(&context).into_response(),
             Err(error) => error.into_response(),
         },
@@ -46,7 +46,7 @@ pub(super) async fn one(State(context): State<Context>, Path(id): Path<String>, 
         // etcd ignores the id in a POST.
         Method::POST => return add(&context, request).await,
         Method::PUT => update(&context, &id, request).await,
-        Method::DELETE => remove(&context, &id, Given::of(&request)).await,
+        Method::DELETE => remove(&context, &id, RequestCredentials::of(&request)).await,
         _ => return not_allowed(METHODS),
     };
     done.map_or_else(IntoResponse::into_response, |()| StatusCode::NO_CONTENT.into_response())
@@ -54,7 +54,7 @@ pub(super) async fn one(State(context): State<Context>, Path(id): Path<String>, 
 
 /// A member in etcd's JSON format and field order.
 #[derive(serde::Serialize)]
-struct Shown {
+struct MemberJson {
     id: String,
     /// Empty until the member has started.
     name: String,
@@ -64,8 +64,8 @@ struct Shown {
     client_urls: Vec<String>,
 }
 
-fn shown(member: &Member) -> Shown {
-    Shown {
+fn to_json(member: &Member) -> MemberJson {
+    MemberJson {
         id: hex_id(member.id),
         name: if member.started() { member.name.clone() } else { String::new() },
         peer_urls: member.peer_urls.clone(),
@@ -75,33 +75,33 @@ fn shown(member: &Member) -> Shown {
 
 #[derive(serde::Serialize)]
 struct List {
-    members: Vec<Shown>,
+    members: Vec<MemberJson>,
 }
 
 /// The local member list, ordered by id. etcd does not consult the leader either.
 fn list(context: &Context) -> Json<List> {
-    Json(List { members: context.raft.catalog().members.values().map(|member| shown(member)).collect() })
+    Json(List { members: context.raft.catalog().members.values().map(|member| to_json(member)).collect() })
 }
 
-fn leader(context: &Context) -> Result<Json<Shown>, Error> {
-    let during = || Error::new(StatusCode::SERVICE_UNAVAILABLE, "During election");
-    let leader = context.raft.status().leader.ok_or_else(during)?;
-    context.raft.catalog().members.get(&leader).map(|member| Json(shown(member))).ok_or_else(during)
+fn leader(context: &Context) -> Result<Json<MemberJson>, Error> {
+    let during_election = || Error::new(StatusCode::SERVICE_UNAVAILABLE, "During election");
+    let leader = context.raft.status().leader.ok_or_else(during_election)?;
+    context.raft.catalog().members.get(&leader).map(|member| Json(to_json(member))).ok_or_else(during_election)
 }
 
 async fn add(context: &Context, request: Request) -> Response {
-    match added(context, request).await {
-        Ok(member) => (StatusCode::CREATED, Json(shown(&member))).into_response(),
+    match try_add(context, request).await {
+        Ok(member) => (StatusCode::CREATED, Json(to_json(&member))).into_response(),
         Err(error) => error.into_response(),
     }
 }
 
-async fn added(context: &Context, request: Request) -> Result<Member, Error> {
-    let asker = Given::of(&request).check(context, Access::Root).await?;
+async fn try_add(context: &Context, request: Request) -> Result<Member, Error> {
+    let requester = RequestCredentials::of(&request).check(context, Access::Root).await?;
     let peer_urls = peer_urls(request).await?;
     let add = MemberAdd { name: String::new(), peer_urls, learner: false };
     let proposed =
-        context.raft.propose_as(&asker, Command::MemberAdd(add)).await.map_err(|error| Error::from(&error))?;
+        context.raft.propose_as(&requester, Command::MemberAdd(add)).await.map_err(|error| Error::from(&error))?;
     match proposed.response {
         Answer::Member(member) => Ok(member),
         other => {
@@ -112,26 +112,32 @@ async fn added(context: &Context, request: Request) -> Result<Member, Error> {
 }
 
 async fn update(context: &Context, text: &str, request: Request) -> Result<(), Error> {
-    let asker = Given::of(&request).check(context, Access::Root).await?;
+    let requester = RequestCredentials::of(&request).check(context, Access::Root).await?;
     let id = parse(text)?;
     let peer_urls = Some(peer_urls(request).await?);
     let command = Command::MemberUpdate(MemberUpdate { id, peer_urls, ..MemberUpdate::default() });
-    change(context, &asker, id, text, command).await
+    change(context, &requester, id, text, command).await
 }
 
-async fn remove(context: &Context, text: &str, given: Given) -> Result<(), Error> {
-    let asker = given.check(context, Access::Root).await?;
+async fn remove(context: &Context, text: &str, credentials: RequestCredentials) -> Result<(), Error> {
+    let requester = credentials.check(context, Access::Root).await?;
     let id = parse(text)?;
     let checked = autoradio_placement::membership::check_removal(&context.view.with_current_voters(&context.raft), id);
     if let Err(refused @ autoradio_placement::membership::UnsafeRemoval::Quorum { .. }) = checked {
         return Err(Error::new(StatusCode::INTERNAL_SERVER_ERROR, refused.to_string()));
     }
-    change(context, &asker, id, text, Command::MemberRemove { id }).await
+    change(context, &requester, id, text, Command::MemberRemove { id }).await
 }
 
-async fn change(context: &Context, asker: &Asker, id: NodeId, text: &str, command: Command) -> Result<(), Error> {
+async fn change(
+    context: &Context,
+    requester: &Requester,
+    id: NodeId,
+    text: &str,
+    command: Command,
+) -> Result<(), Error> {
     let removes = matches!(command, Command::MemberRemove { .. });
-    match context.raft.propose_as(asker, command).await {
+    match context.raft.propose_as(requester, command).await {
         Ok(_) => Ok(()),
         Err(error) if matches!(error.refusal(), Some(Refusal::MemberNotFound)) => {
             // If this node has not applied a very recent removal yet, the member is reported as unknown instead.
@@ -182,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_told_with_or_without_its_charset() {
+    fn json_type_is_accepted_with_or_without_charset() {
         let checked = |kind: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert(CONTENT_TYPE, kind.parse().unwrap());
@@ -196,9 +202,7 @@ mod tests {
     #[test]
     fn a_member_that_has_not_started_has_no_name() {
         let member = Member { id: 0xab, peer_urls: vec!["http://a:1".into()], name: "a".into(), ..Member::default() };
-        let text = serde_json::to_string(&shown(&member)).unwrap();
+        let text = serde_json::to_string(&to_json(&member)).unwrap();
         assert_eq!(text, r#"{"id":"ab","name":"","peerURLs":["http://a:1"],"clientURLs":[]}"#);
     }
 }
-
-//~ asker>requester Shown>MemberJson shown>to_json added>try_add given>credentials during>during_election json_is_told_with_or_without_its_charset>json_type_is_accepted_with_or_without_charset

@@ -28,7 +28,7 @@ pub fn router(context: Context) -> Router {
         .route("/v2/members/{id}", id)
         .layer(middleware::map_response_with_state(context.clone(), answer::with_cluster_id))
         .route("/v2/machines", get(machines).fallback(answer::only_get))
-        .route("/v2/stats/self", get(stats::own).fallback(answer::only_get))
+        .route("/v2/stats/self", get(stats::self_stats).fallback(answer::only_get))
         .route("/v2/stats/store", get(stats::store).fallback(answer::only_get))
         .route("/v2/stats/leader", get(stats::leader).fallback(answer::only_get))
         .with_state(context)

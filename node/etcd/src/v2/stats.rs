@@ -40,7 +40,7 @@ const STORE: [&str; 16] = [
 /// `/v2/stats/self`.
 #[derive(serde::Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Own {
+pub(super) struct SelfStats {
     name: String,
     id: String,
     state: &'static str,
@@ -59,7 +59,7 @@ struct LeaderInfo {
 }
 
 /// Describes this node and its leader. The leader's uptime is not tracked, so this node's uptime is reported instead.
-pub(super) async fn own(State(context): State<Context>) -> Json<Own> {
+pub(super) async fn self_stats(State(context): State<Context>) -> Json<SelfStats> {
     let status = context.raft.status();
     let state = match status.role {
         Role::Leader => "StateLeader",
@@ -69,12 +69,12 @@ pub(super) async fn own(State(context): State<Context>) -> Json<Own> {
     let started = context.life.started_at();
     let up = context.life.uptime();
     let (leader, start_time) = (status.leader.map(hex_id).unwrap_or_default(), started.to_string());
-    Json(Own {
+    Json(SelfStats {
         name: context.config.name.clone(),
         id: hex_id(context.raft.node_id()),
         state,
         start_time: start_time.clone(),
-        leader_info: LeaderInfo { leader, uptime: duration::go(up), start_time },
+        leader_info: LeaderInfo { leader, uptime: duration::format_go(up), start_time },
         recv_append_request_cnt: 0,
         send_append_request_cnt: 0,
     })
@@ -88,7 +88,7 @@ pub(super) async fn store() -> Response {
 
 /// `/v2/stats/leader`.
 #[derive(serde::Serialize)]
-struct Leading {
+struct LeaderStats {
     leader: String,
     followers: BTreeMap<String, Value>,
 }
@@ -105,7 +105,5 @@ pub(super) async fn leader(State(context): State<Context>) -> Response {
         "counts": { "fail": 0, "success": 0 },
     });
     let followers = others.map(|id| (hex_id(*id), unknown.clone())).collect();
-    Json(Leading { leader: hex_id(status.node_id), followers }).into_response()
+    Json(LeaderStats { leader: hex_id(status.node_id), followers }).into_response()
 }
-
-//~ Own>SelfStats own>self_stats Leading>LeaderStats

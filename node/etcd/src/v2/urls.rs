@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_are_etcds() {
+    fn errors_match_etcd() {
         let error = |url: &str| parse(&format!(r#"{{"peerURLs":["{url}"]}}"#)).unwrap_err();
         assert_eq!(error("foo"), "URL scheme must be http, https, unix, or unixs: foo");
         assert_eq!(error("ftp://a:1"), "URL scheme must be http, https, unix, or unixs: ftp://a:1");
@@ -67,5 +67,3 @@ mod tests {
         assert!(parse("xx").is_err());
     }
 }
-
-//~ refusals_are_etcds>errors_match_etcd

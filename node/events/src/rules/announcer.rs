@@ -21,7 +21,7 @@ const SEEN_MS: u64 = 500;
 
 /// An event that another node is expected to announce.
 #[derive(Clone, Debug)]
-struct Entrusted {
+struct DelegatedEvent {
     event: Event,
     to: NodeId,
     at_ms: u64,
@@ -29,8 +29,8 @@ struct Entrusted {
 
 #[derive(Clone, Debug)]
 enum Presence {
-    Here,
-    SilentSince(u64),
+    Up,
+    UnreachableSince(u64),
     /// Holds the event id of the outage.
     Down(String),
 }
@@ -43,12 +43,12 @@ pub struct Announcer {
     titles: BTreeMap<MountName, Title>,
     nodes: BTreeMap<NodeId, Presence>,
     /// Holds at most three seconds of events. By then the responsible node has either reported or counts as dead.
-    entrusted: Vec<Entrusted>,
+    delegated: Vec<DelegatedEvent>,
 }
 
 impl Announcer {
     /// Returns the events that this node must announce. `now_ms` comes from a monotonic clock.
-    pub fn look(&mut self, view: &ClusterView, now_ms: u64) -> Vec<Event> {
+    pub fn poll(&mut self, view: &ClusterView, now_ms: u64) -> Vec<Event> {
         if !is_ready(view, view.me) {
             return Vec::new();
         }
@@ -59,21 +59,21 @@ impl Announcer {
             };
             self.titles = view.catalog.origins.iter().filter_map(at_origin).collect();
         }
-        let heard_ms = |id| view.loads.get(&id).map_or(0, |heard| now_ms.saturating_sub(heard.age_ms));
-        let orphans = self.entrusted.extract_if(.., |it| !is_ready(view, it.to));
+        let last_seen_ms = |id| view.loads.get(&id).map_or(0, |report| now_ms.saturating_sub(report.age_ms));
+        let orphans = self.delegated.extract_if(.., |it| !is_ready(view, it.to));
         let mut events: Vec<Event> = orphans.map(|it| it.event).collect();
-        self.entrusted.retain(|it| heard_ms(it.to) < it.at_ms + SEEN_MS);
+        self.delegated.retain(|it| last_seen_ms(it.to) < it.at_ms + SEEN_MS);
         events.extend(self.nodes(view, now_ms));
         events.extend(self.sources(view));
         let to = view.catalog.members.keys().copied().find(|id| is_ready(view, *id)).unwrap_or(view.me);
         let mut own = Vec::new();
         for event in events {
             // A node cannot announce its own return, because it does not know that it was considered down.
-            let knows = |id: &NodeId| is_ready(view, *id) && node_label(view, *id) != event.node;
-            let other = || view.catalog.members.keys().copied().find(knows).unwrap_or(view.me);
+            let can_announce = |id: &NodeId| is_ready(view, *id) && node_label(view, *id) != event.node;
+            let other = || view.catalog.members.keys().copied().find(can_announce).unwrap_or(view.me);
             match if event.event == Topic::NodeUp { other() } else { to } {
                 to if to == view.me => own.push(event),
-                to => self.entrusted.push(Entrusted { event, to, at_ms: now_ms }),
+                to => self.delegated.push(DelegatedEvent { event, to, at_ms: now_ms }),
             }
         }
         own.extend(self.titles(view));
@@ -94,7 +94,7 @@ impl Announcer {
         for (topic, these, others) in [(Topic::SourceDown, &before, &now), (Topic::SourceUp, &now, &before)] {
             for (mount, claim) in these.iter().filter(|(_, claim)| !claim.origin.is_fallback()) {
                 if others.get(mount).is_none_or(|other| other.epoch != claim.epoch) {
-                    events.push(of_source(view, topic, mount, claim));
+                    events.push(source_event(view, topic, mount, claim));
                 }
             }
         }
@@ -106,7 +106,7 @@ impl Announcer {
         self.titles.retain(|mount, _| view.catalog.mounts.contains_key(mount));
         let mut events = Vec::new();
         for (mount, claim) in view.catalog.origins.iter() {
-            let log = view.loads.get(&claim.origin.node).and_then(|heard| heard.load.mounts.get(mount));
+            let log = view.loads.get(&claim.origin.node).and_then(|report| report.load.mounts.get(mount));
             let Some(log) = log.filter(|log| log.epoch == claim.epoch) else { continue };
             if log.title.is_empty() || self.titles.get(mount) == Some(&log.title) {
                 continue;
@@ -125,18 +125,18 @@ impl Announcer {
     fn nodes(&mut self, view: &ClusterView, now_ms: u64) -> Vec<Event> {
         self.nodes.retain(|id, _| view.catalog.members.contains_key(id));
         let mut events = Vec::new();
-        for (&node, heard) in view.loads.iter().filter(|(id, _)| view.catalog.members.contains_key(*id)) {
+        for (&node, report) in view.loads.iter().filter(|(id, _)| view.catalog.members.contains_key(*id)) {
             let details = Details { majority: Some(view.quorum), ..Details::default() };
             let event = |event, id| Event { event, id, node: node_label(view, node), details };
             let next = match (self.nodes.remove(&node), is_alive(view, node)) {
                 (Some(Presence::Down(id)), true) => {
                     events.push(event(Topic::NodeUp, id));
-                    Presence::Here
+                    Presence::Up
                 }
-                (_, true) => Presence::Here,
-                (None | Some(Presence::Here), false) => Presence::SilentSince(now_ms),
-                (Some(Presence::SilentSince(since_ms)), false) if now_ms >= since_ms + CONFIRM_MS => {
-                    let id = format!("{}-{}", hex_id(node), heard.load.clock_ms);
+                (_, true) => Presence::Up,
+                (None | Some(Presence::Up), false) => Presence::UnreachableSince(now_ms),
+                (Some(Presence::UnreachableSince(since_ms)), false) if now_ms >= since_ms + CONFIRM_MS => {
+                    let id = format!("{}-{}", hex_id(node), report.load.clock_ms);
                     events.push(event(Topic::NodeDown, id.clone()));
                     Presence::Down(id)
                 }
@@ -149,10 +149,10 @@ impl Announcer {
 }
 
 fn is_ready(view: &ClusterView, node: NodeId) -> bool {
-    is_alive(view, node) && view.loads.get(&node).is_some_and(|heard| heard.load.ready)
+    is_alive(view, node) && view.loads.get(&node).is_some_and(|report| report.load.ready)
 }
 
-fn of_source(view: &ClusterView, event: Topic, mount: &MountName, claim: &Claim) -> Event {
+fn source_event(view: &ClusterView, event: Topic, mount: &MountName, claim: &Claim) -> Event {
     let origin = &claim.origin;
     let details = Details {
         mount: Some(mount.to_string()),
@@ -163,5 +163,3 @@ fn of_source(view: &ClusterView, event: Topic, mount: &MountName, claim: &Claim)
     };
     Event { event, id: claim.epoch.to_string(), node: node_label(view, origin.node), details }
 }
-
-//~ Entrusted>DelegatedEvent entrusted>delegated Here>Up SilentSince>UnreachableSince look>poll heard_ms>last_seen_ms heard>report of_source>source_event knows>can_announce

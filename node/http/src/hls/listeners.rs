@@ -11,25 +11,25 @@ use std::{
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::hls::SEGMENT_S;
 use autoradio_proto::peer::{Fetch, ListenerInfo, ListenersReply};
-use autoradio_runtime::connection_limits::{Fair, Share};
-use autoradio_stream::logs::{OnAir, PAGE, Window};
+use autoradio_runtime::connection_limits::{FairLimiter, FairPermit};
+use autoradio_stream::logs::{MountLogs, PAGE_SIZE, Window};
 use tokio::time::Instant;
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
 use crate::{
     bandwidth::Reservation,
-    hls::rules::{Seats, household_of},
+    hls::rules::{FetchCounts, client_group_of},
 };
 
 /// A listener that has fetched nothing for this long has left, because its player's buffer would be empty by then.
-const GONE_AFTER: Duration = Duration::from_secs(3 * SEGMENT_S);
+const LISTENER_TIMEOUT: Duration = Duration::from_secs(3 * SEGMENT_S);
 /// A player fetches its first segment right after its first playlist. A client that takes longer is only polling
 /// playlists.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(SEGMENT_S);
 /// How long a kicked client group is refused. Players retry for half a minute before they give up.
-const KICKED_FOR: Duration = Duration::from_secs(60);
+const KICK_DURATION: Duration = Duration::from_secs(60);
 /// How long an unused segment window is kept.
-const WINDOW_IDLE_MAX: Duration = Duration::from_secs(60);
+const WINDOW_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Size limit for each table (client groups, listeners, kicks, unreported fetches): five times a node's design load.
 const ENTRIES_MAX: usize = 100_000;
 
@@ -40,12 +40,12 @@ type Key = (MountName, u64);
 #[derive(Clone)]
 pub struct HlsListeners {
     tables: Arc<Mutex<Tables>>,
-    arrival_slots: Fair,
+    arrival_slots: FairLimiter,
 }
 
 impl Default for HlsListeners {
     fn default() -> Self {
-        Self { tables: Arc::default(), arrival_slots: Fair::new(ENTRIES_MAX) }
+        Self { tables: Arc::default(), arrival_slots: FairLimiter::new(ENTRIES_MAX) }
     }
 }
 
@@ -58,21 +58,21 @@ struct Tables {
     arrivals: HashMap<Key, Arrival>,
     kicked: HashMap<Key, Instant>,
     /// Fetches that have not been reported to their counting nodes yet.
-    untold: Vec<(MountName, Fetch)>,
+    unreported: Vec<(MountName, Fetch)>,
     /// Recent fetch counts of the client groups that this node counts.
-    seats: HashMap<Key, Seats>,
-    counted: BTreeMap<Key, Counted>,
+    fetch_counts: HashMap<Key, FetchCounts>,
+    counted: BTreeMap<Key, CountedListener>,
 }
 
 /// Reserves a new player's bandwidth until its segment fetches are counted instead.
 struct Arrival {
     since: Instant,
     _bandwidth: Reservation,
-    _slot: Share,
+    _slot: FairPermit,
 }
 
 /// A listener that this node counts. Dropping it removes the listener from the metrics and reports its departure.
-struct Counted {
+struct CountedListener {
     ip: IpAddr,
     user_agent: String,
     since: Instant,
@@ -86,29 +86,29 @@ impl HlsListeners {
     }
 
     /// Returns a mount's segment window, creating it if needed.
-    pub(crate) fn window(&self, on_air: &OnAir, catalog: &Catalog, mount: &MountName) -> Arc<Window> {
+    pub(crate) fn window(&self, logs: &MountLogs, catalog: &Catalog, mount: &MountName) -> Arc<Window> {
         let known = self.lock().windows.get_mut(mount).map(|(used, window)| {
             *used = Instant::now();
             window.clone()
         });
         known.filter(|window| window.live().is_in(catalog)).unwrap_or_else(|| {
-            let window = Arc::new(Window::new(on_air.open(mount, catalog), on_air.listen(mount, catalog)));
+            let window = Arc::new(Window::new(logs.open(mount, catalog), logs.listen(mount, catalog)));
             let _former = self.lock().windows.insert(mount.clone(), (Instant::now(), window.clone()));
             window
         })
     }
 
-    pub(crate) fn is_kicked(&self, mount: &MountName, household: u64) -> bool {
-        self.lock().kicked.contains_key(&(mount.clone(), household))
+    pub(crate) fn is_kicked(&self, mount: &MountName, group: u64) -> bool {
+        self.lock().kicked.contains_key(&(mount.clone(), group))
     }
 
     /// Whether a client group was admitted here recently. If so, its admission is extended.
-    pub(crate) fn returns(&self, mount: &MountName, household: u64) -> bool {
-        self.lock().admitted.get_mut(&(mount.clone(), household)).map(|last| *last = Instant::now()).is_some()
+    pub(crate) fn renew_admission(&self, mount: &MountName, group: u64) -> bool {
+        self.lock().admitted.get_mut(&(mount.clone(), group)).map(|last| *last = Instant::now()).is_some()
     }
 
-    pub(crate) fn admit(&self, mount: &MountName, household: u64, ip: IpAddr, bandwidth: Reservation) {
-        let (key, since, slot) = ((mount.clone(), household), Instant::now(), self.arrival_slots.take(ip));
+    pub(crate) fn admit(&self, mount: &MountName, group: u64, ip: IpAddr, bandwidth: Reservation) {
+        let (key, since, slot) = ((mount.clone(), group), Instant::now(), self.arrival_slots.acquire(ip));
         let mut tables = self.lock();
         if tables.admitted.len() < ENTRIES_MAX {
             tables.admitted.insert(key.clone(), since);
@@ -119,10 +119,10 @@ impl HlsListeners {
     }
 
     /// Frees the bandwidth that [`Self::admit`] reserved for a client group.
-    pub(crate) fn end_arrival(&self, mount: &MountName, household: u64) {
+    pub(crate) fn end_arrival(&self, mount: &MountName, group: u64) {
         let mut tables = self.lock();
         if !tables.arrivals.is_empty() {
-            tables.arrivals.remove(&(mount.clone(), household));
+            tables.arrivals.remove(&(mount.clone(), group));
         }
     }
 
@@ -132,52 +132,51 @@ impl HlsListeners {
     }
 
     /// Queues a served segment for the next report to the counting node.
-    pub(crate) fn fetched(&self, mount: &MountName, fetch: Fetch) {
+    pub(crate) fn queue_fetch(&self, mount: &MountName, fetch: Fetch) {
         let mut tables = self.lock();
-        if tables.untold.len() < ENTRIES_MAX {
-            tables.untold.push((mount.clone(), fetch));
+        if tables.unreported.len() < ENTRIES_MAX {
+            tables.unreported.push((mount.clone(), fetch));
         }
     }
 
-    pub(crate) fn take_untold(&self) -> Vec<(MountName, Fetch)> {
-        std::mem::take(&mut self.lock().untold)
+    pub(crate) fn take_unreported(&self) -> Vec<(MountName, Fetch)> {
+        std::mem::take(&mut self.lock().unreported)
     }
 
     /// Records a fetch by a client group that this node counts. For a new listener, `guards` creates the guards that
-    /// are held until the
-    /// listener leaves. If `guards` returns `None`, the listener is not counted.
+    /// are held until the listener leaves. If `guards` returns `None`, the listener is not counted.
     pub(crate) fn count(
         &self,
         mount: &MountName,
         fetch: Fetch,
         guards: impl FnOnce(IpAddr, &str) -> Option<Box<dyn Send>>,
     ) {
-        let (Fetch { household, segment, ip, user_agent }, now) = (fetch, Instant::now());
+        let (Fetch { household: group, segment, ip, user_agent }, now) = (fetch, Instant::now());
         let Ok(ip) = ip.parse() else { return };
-        let Some(key) = self.lock().newcomer((mount.clone(), household_of(household)), segment, now) else { return };
+        let Some(key) = self.lock().record_fetch((mount.clone(), client_group_of(group)), segment, now) else { return };
         let Some(_guards) = guards(ip, &user_agent) else { return };
-        let counted = Counted { _guards, ip, user_agent, since: now, last_fetch: now };
+        let counted = CountedListener { _guards, ip, user_agent, since: now, last_fetch: now };
         let _former = self.lock().counted.insert(key, counted);
     }
 
     /// Whether this node counts a listener in this client group.
-    pub(crate) fn counts(&self, mount: &MountName, household: u64) -> bool {
-        self.lock().seats.contains_key(&(mount.clone(), household))
+    pub(crate) fn counts(&self, mount: &MountName, group: u64) -> bool {
+        self.lock().fetch_counts.contains_key(&(mount.clone(), group))
     }
 
     /// Merges the listeners counted here into `page`, which lists ids greater than `after`.
     pub(crate) fn add_to_page(&self, mount: &MountName, after: u64, page: &mut ListenersReply) {
-        let info = |((_, id), it): (&Key, &Counted)| ListenerInfo {
+        let info = |((_, id), it): (&Key, &CountedListener)| ListenerInfo {
             id: *id,
             ip: it.ip.to_string(),
             user_agent: it.user_agent.clone(),
             connected_s: it.since.elapsed().as_secs(),
         };
         let range = (mount.clone(), after.saturating_add(1))..=(mount.clone(), u64::MAX);
-        page.listeners.extend(self.lock().counted.range(range).take(PAGE).map(info));
+        page.listeners.extend(self.lock().counted.range(range).take(PAGE_SIZE).map(info));
         page.listeners.sort_unstable_by_key(|listener| listener.id);
-        page.listeners.truncate(PAGE);
-        page.more = page.listeners.len() == PAGE;
+        page.listeners.truncate(PAGE_SIZE);
+        page.more = page.listeners.len() == PAGE_SIZE;
     }
 
     /// Refuses a listener's client group for [`KICK_DURATION`]. Called on every node. Returns whether this node counts
@@ -185,7 +184,7 @@ impl HlsListeners {
     pub(crate) fn kick(&self, mount: &MountName, id: u64) -> bool {
         let mut tables = self.lock();
         if tables.kicked.len() < ENTRIES_MAX {
-            tables.kicked.insert((mount.clone(), household_of(id)), Instant::now());
+            tables.kicked.insert((mount.clone(), client_group_of(id)), Instant::now());
         }
         tables.counted.contains_key(&(mount.clone(), id))
     }
@@ -201,35 +200,33 @@ impl HlsListeners {
 impl Tables {
     /// Records a client group's fetch. Returns the listener's key if the fetch reveals a new listener that should be
     /// counted.
-    fn newcomer(&mut self, household: Key, segment: u64, now: Instant) -> Option<Key> {
-        let is_full = self.counted.len().max(self.seats.len()) >= ENTRIES_MAX;
-        if self.kicked.contains_key(&household) || (is_full && !self.seats.contains_key(&household)) {
+    fn record_fetch(&mut self, group: Key, segment: u64, now: Instant) -> Option<Key> {
+        let is_full = self.counted.len().max(self.fetch_counts.len()) >= ENTRIES_MAX;
+        if self.kicked.contains_key(&group) || (is_full && !self.fetch_counts.contains_key(&group)) {
             return None;
         }
-        let key = (household.0.clone(), household.1 + self.seats.entry(household.clone()).or_default().take(segment));
+        let key = (group.0.clone(), group.1 + self.fetch_counts.entry(group.clone()).or_default().record(segment));
         let known = self.counted.get_mut(&key).map(|counted| counted.last_fetch = now);
         (known.is_none() && !is_full).then_some(key)
     }
 
-    fn sweep(&mut self, now: Instant, is_ours: impl Fn(u64) -> bool) -> Vec<Counted> {
-        self.windows.retain(|_, (used, _)| now < *used + WINDOW_IDLE_MAX);
-        self.admitted.retain(|_, last| now < *last + GONE_AFTER);
+    fn sweep(&mut self, now: Instant, is_ours: impl Fn(u64) -> bool) -> Vec<CountedListener> {
+        self.windows.retain(|_, (used, _)| now < *used + WINDOW_IDLE_TIMEOUT);
+        self.admitted.retain(|_, last| now < *last + LISTENER_TIMEOUT);
         self.arrivals.retain(|_, arrival| now < arrival.since + ARRIVAL_TIMEOUT);
-        self.kicked.retain(|_, at| now < *at + KICKED_FOR);
-        let stays = |(mount, id): &Key, it: &Counted| {
-            let household = household_of(*id);
-            now < it.last_fetch + GONE_AFTER
-                && is_ours(household)
-                && !self.kicked.contains_key(&(mount.clone(), household))
+        self.kicked.retain(|_, at| now < *at + KICK_DURATION);
+        let stays = |(mount, id): &Key, it: &CountedListener| {
+            let group = client_group_of(*id);
+            now < it.last_fetch + LISTENER_TIMEOUT
+                && is_ours(group)
+                && !self.kicked.contains_key(&(mount.clone(), group))
         };
         let gone: Vec<Key> =
             self.counted.iter().filter(|(key, it)| !stays(key, it)).map(|(key, _)| key.clone()).collect();
         let gone = gone.iter().filter_map(|key| self.counted.remove(key)).collect();
         let first_from =
-            |key: &Key| self.counted.range(key..).next().map(|((mount, id), _)| (mount.clone(), household_of(*id)));
-        self.seats.retain(|household, _| first_from(household).as_ref() == Some(household));
+            |key: &Key| self.counted.range(key..).next().map(|((mount, id), _)| (mount.clone(), client_group_of(*id)));
+        self.fetch_counts.retain(|group, _| first_from(group).as_ref() == Some(group));
         gone
     }
 }
-
-//~ GONE_AFTER>LISTENER_TIMEOUT KICKED_FOR>KICK_DURATION WINDOW_IDLE_MAX>WINDOW_IDLE_TIMEOUT untold>unreported take_untold>take_unreported seats>fetch_counts Counted>CountedListener returns>renew_admission fetched>queue_fetch newcomer>record_fetch household>group on_air>logs

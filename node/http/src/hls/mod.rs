@@ -11,9 +11,9 @@ use crate::context::Context;
 
 /// Starts the HLS background tasks, which run until the node stops.
 pub(crate) fn start(ctx: &Context) {
-    ctx.lasting.keep("HLS tasks", ctx.clone(), |ctx, stop| {
+    ctx.supervisor.supervise("HLS tasks", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
-            stop.run_until_cancelled(async { tokio::join!(counting::keep(ctx), siblings::keep(ctx)) }).await;
+            stop.run_until_cancelled(async { tokio::join!(counting::run(ctx), siblings::run(ctx)) }).await;
         })
     });
 }

@@ -5,8 +5,8 @@ mod sibling;
 #[cfg(test)]
 mod tests;
 
-pub use audience::{CountingNodes, Seats, household, household_of};
-pub use sibling::{SiblingChange, check, is_sibling, sibling_changes, sound_of};
+pub use audience::{CountingNodes, FetchCounts, client_group, client_group_of};
+pub use sibling::{SiblingChange, check, is_sibling, segment_source, sibling_changes};
 
 use autoradio_icy::paths::{HLS_PLAYLIST, url_path};
 use autoradio_machine::MountName;

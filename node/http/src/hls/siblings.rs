@@ -15,15 +15,15 @@ use crate::{
     hls::rules::{SiblingChange, sibling_changes},
 };
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reconciles the siblings whenever the mounts have changed. Never returns.
-pub(crate) async fn keep(ctx: &Context) {
+pub(crate) async fn run(ctx: &Context) {
     let mut settled = Mounts::new();
     loop {
-        aligned::sleep(LOOK_EVERY).await;
+        aligned::sleep(POLL_INTERVAL).await;
         let catalog = ctx.raft.catalog();
-        if !ctx.raft.leads() || catalog.mounts.ptr_eq(&settled) {
+        if !ctx.raft.is_leader() || catalog.mounts.ptr_eq(&settled) {
             continue;
         }
         let changes = sibling_changes(&catalog);
@@ -56,5 +56,3 @@ fn command(catalog: &Catalog, change: SiblingChange) -> Command {
     let unchanged = Compare { key, range_end: Bytes::new(), result: CompareResult::Less, target };
     Command::Txn(TxnRequest { compare: vec![unchanged], success: vec![op], failure: Vec::new() })
 }
-
-//~ LOOK_EVERY>POLL_INTERVAL keep>run

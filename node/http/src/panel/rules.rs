@@ -5,7 +5,7 @@ pub mod shoutcast;
 
 use autoradio_icy::response_heads::bitrate_kbit_per_s;
 use autoradio_machine::{Mount, MountName, Origin};
-use autoradio_placement::{ClusterView, log_holders::Logs};
+use autoradio_placement::{ClusterView, log_holders::LogHolders};
 
 use crate::status_json::{MountStatus, mount_status};
 
@@ -45,14 +45,20 @@ impl<'a> Station<'a> {
     /// Collects a mount's data from the view. `peak` is its peak listener count so far. Returns `None` if the mount
     /// does not exist.
     #[must_use]
-    pub fn of(view: &'a ClusterView, logs: &Logs<'_>, name: &'a MountName, peak: u64, now_ms: u64) -> Option<Self> {
+    pub fn of(
+        view: &'a ClusterView,
+        logs: &LogHolders<'_>,
+        name: &'a MountName,
+        peak: u64,
+        now_ms: u64,
+    ) -> Option<Self> {
         let mount = view.catalog.mounts.get(name)?;
         let status = mount_status(view, logs, name, mount);
         let origin = view.catalog.origins.get(name).map(|claim| &*claim.origin);
-        let places = || view.catalog.members.values().map(|member| u64::from(member.public.max_clients)).sum();
+        let total_slots = || view.catalog.members.values().map(|member| u64::from(member.public.max_clients)).sum();
         let connected_s =
             origin.and_then(|origin| origin.since_ms).map_or(0, |since| now_ms.saturating_sub(since) / 1_000);
-        let (peak, capacity) = (peak.max(status.listeners), mount.max_listeners.map_or_else(places, u64::from));
+        let (peak, capacity) = (peak.max(status.listeners), mount.max_listeners.map_or_else(total_slots, u64::from));
         Some(Self { name, mount, origin, status, peak, capacity, connected_s })
     }
 
@@ -77,15 +83,15 @@ impl<'a> Station<'a> {
                 .trim()
                 .to_owned()
         };
-        let (own, its) = (format(self), format(other));
+        let (own, target) = (format(self), format(other));
         if self.name == other.name {
             Some("supplied mountpoints are identical".into())
         } else if other.origin.is_none() {
             Some("Destination not running".into())
         } else if ["webm", "matroska"].iter().any(|kind| other.content_type().contains(kind)) {
             Some("players cannot switch to another WebM stream; make it a fallback instead".into())
-        } else if own != its && !own.is_empty() && !its.is_empty() {
-            Some(format!("players cannot switch from {own} to {its}"))
+        } else if own != target && !own.is_empty() && !target.is_empty() {
+            Some(format!("players cannot switch from {own} to {target}"))
         } else {
             let is_full = self.status.listeners + other.status.listeners > other.capacity;
             is_full.then(|| format!("{} may have only {} listeners", other.name, other.capacity))
@@ -93,9 +99,9 @@ impl<'a> Station<'a> {
     }
 
     /// The source's `ice-*` value for `key`, or else the value `configured` in the mount's settings.
-    fn said(&self, key: &str, set: &'a Option<String>) -> &'a str {
-        let said = self.origin.and_then(|origin| origin.ice.get(key)).filter(|said| !said.is_empty());
-        said.or(set.as_ref()).map_or("", String::as_str)
+    fn stream_info(&self, key: &str, configured: &'a Option<String>) -> &'a str {
+        let announced = self.origin.and_then(|origin| origin.ice.get(key)).filter(|said| !said.is_empty());
+        announced.or(configured.as_ref()).map_or("", String::as_str)
     }
 
     fn bitrate_kbit_per_s(&self) -> u64 {
@@ -107,7 +113,7 @@ impl<'a> Station<'a> {
     }
 
     /// Parses the sample rate and channel count from a codec description such as `mp3 44100 Hz stereo`.
-    fn sound(&self) -> Option<(u32, u32)> {
+    fn sample_rate_and_channels(&self) -> Option<(u32, u32)> {
         let (before, after) = self.status.codec.split_once(" Hz ")?;
         let channels = match after.split(' ').next()? {
             "mono" => 1,
@@ -117,5 +123,3 @@ impl<'a> Station<'a> {
         Some((before.rsplit(' ').next()?.parse().ok()?, channels))
     }
 }
-
-//~ said#0>stream_info said#1>announced set>configured sound>sample_rate_and_channels places>total_slots its>target

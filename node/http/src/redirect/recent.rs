@@ -5,28 +5,29 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
-    ClusterView, Heard,
+    ClusterView, LoadReport,
     bandwidth::{listener_bytes_per_s, reported_bits_per_s},
 };
 
 /// The redirects to each node since its last load report.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct SentAway {
-    sent: BTreeMap<NodeId, Sent>,
+pub(crate) struct RecentRedirects {
+    sent: BTreeMap<NodeId, RedirectCount>,
     /// The last view and its projection, cached so that the view is not cloned for every listener.
     last: Option<(Arc<ClusterView>, Arc<ClusterView>)>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Sent {
+struct RedirectCount {
     sequence: u64,
     listeners: u32,
     bytes_per_s: u64,
 }
 
-impl Sent {
+impl RedirectCount {
     fn add_to(self, view: &mut ClusterView, node: NodeId) {
-        if let Some(Heard { load, .. }) = view.loads.get_mut(&node).filter(|heard| heard.load.sequence == self.sequence)
+        if let Some(LoadReport { load, .. }) =
+            view.loads.get_mut(&node).filter(|report| report.load.sequence == self.sequence)
         {
             let load = Arc::make_mut(load);
             load.listeners = load.listeners.saturating_add(self.listeners);
@@ -36,32 +37,36 @@ impl Sent {
     }
 }
 
-impl SentAway {
+impl RecentRedirects {
     /// Records that a listener of `mount` was redirected to `node`.
-    pub(crate) fn note(&mut self, view: &ClusterView, node: NodeId, mount: &MountName) {
-        let sequence = view.loads.get(&node).map_or(0, |heard| heard.load.sequence);
-        let one = Sent { sequence, listeners: 1, bytes_per_s: listener_bytes_per_s(reported_bits_per_s(view, mount)) };
+    pub(crate) fn record(&mut self, view: &ClusterView, node: NodeId, mount: &MountName) {
+        let sequence = view.loads.get(&node).map_or(0, |report| report.load.sequence);
+        let one = RedirectCount {
+            sequence,
+            listeners: 1,
+            bytes_per_s: listener_bytes_per_s(reported_bits_per_s(view, mount)),
+        };
         let sent = self.sent.entry(node).or_default();
         if sent.sequence != sequence {
-            *sent = Sent { sequence, ..Sent::default() };
+            *sent = RedirectCount { sequence, ..RedirectCount::default() };
         }
         sent.listeners = sent.listeners.saturating_add(one.listeners);
         sent.bytes_per_s = sent.bytes_per_s.saturating_add(one.bytes_per_s);
-        if let Some((_, foreseen)) = &mut self.last {
-            one.add_to(Arc::make_mut(foreseen), node);
+        if let Some((_, projected)) = &mut self.last {
+            one.add_to(Arc::make_mut(projected), node);
         }
     }
 
     /// The view with the redirected listeners added to the nodes' loads.
     /// Drop the result before calling [`Self::record`], which otherwise has to clone it.
-    pub(crate) fn foreseen(&mut self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
-        if let Some((_, foreseen)) = self.last.as_ref().filter(|(last, _)| Arc::ptr_eq(last, view)) {
-            return foreseen.clone();
+    pub(crate) fn projected(&mut self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
+        if let Some((_, projected)) = self.last.as_ref().filter(|(last, _)| Arc::ptr_eq(last, view)) {
+            return projected.clone();
         }
         self.sent.retain(|node, _| view.catalog.members.contains_key(node));
-        let mut foreseen = ClusterView::clone(view);
-        self.sent.iter().for_each(|(node, sent)| sent.add_to(&mut foreseen, *node));
-        self.last.insert((view.clone(), foreseen.into())).1.clone()
+        let mut projected = ClusterView::clone(view);
+        self.sent.iter().for_each(|(node, sent)| sent.add_to(&mut projected, *node));
+        self.last.insert((view.clone(), projected.into())).1.clone()
     }
 }
 
@@ -74,7 +79,7 @@ mod tests {
     };
 
     #[test]
-    fn a_crowd_between_two_reports_is_spread() {
+    fn listeners_arriving_between_two_reports_are_spread() {
         let mut it = Example::nodes(4);
         for id in 2..=4 {
             it.member(id).public.max_clients = 1_000;
@@ -82,21 +87,19 @@ mod tests {
         }
         it.member(1).drained = true;
         let (policy, mount) = ("listeners_score,best".parse().unwrap(), name("/a"));
-        let (mut sent, mut count) = (SentAway::default(), BTreeMap::new());
+        let (mut sent, mut count) = (RecentRedirects::default(), BTreeMap::new());
         let mut view = Arc::default();
         for seed in 0..600 {
             if seed % 100 == 0 {
                 view = Arc::new(it.view.clone());
             }
-            let node = best_nodes(&sent.foreseen(&view), &policy, &mount, 1, seed)[0];
-            sent.note(&it.view, node, &mount);
+            let node = best_nodes(&sent.projected(&view), &policy, &mount, 1, seed)[0];
+            sent.record(&it.view, node, &mount);
             *count.entry(node).or_insert(0) += 1;
         }
         // All nodes end up equally loaded.
         assert!((295..=305).contains(&count[&2]) && (195..=205).contains(&count[&3]), "{count:?}");
         it.load(2).sequence += 1;
-        assert_eq!(sent.foreseen(&Arc::new(it.view)).loads[&2].load.listeners, 200, "a new report resets the count");
+        assert_eq!(sent.projected(&Arc::new(it.view)).loads[&2].load.listeners, 200, "a new report resets the count");
     }
 }
-
-//~ SentAway>RecentRedirects Sent>RedirectCount note>record foreseen>projected heard>report a_crowd_between_two_reports_is_spread>listeners_arriving_between_two_reports_are_spread

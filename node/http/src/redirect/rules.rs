@@ -5,10 +5,10 @@ use autoradio_icy::target::percent_encode;
 use autoradio_machine::{Member, MountName, NodeId, Policy};
 use autoradio_placement::{
     ClusterView, Load,
-    balance::{Weighted, is_stalled, url_at, weigh},
+    balance::{WeightedNode, is_stalled, url_at, weigh},
     bandwidth::{has_room, listener_bytes_per_s, reported_bits_per_s},
-    fitness::{fitness, is_in_service},
-    seeded_hash::Dice,
+    fitness::{eligibility, is_in_service},
+    seeded_hash::Rng,
 };
 
 /// 2^64 divided by the golden ratio. Its multiples are spread more evenly than random numbers, so any run of listeners
@@ -24,7 +24,7 @@ pub(crate) enum Destination {
     Full,
     /// Our own HTTP server serves the listener, because no node in service runs Icecast or Icecast cannot serve the
     /// format.
-    Front,
+    HttpServer,
 }
 
 /// Nodes in service whose Icecast runs, full or not.
@@ -46,14 +46,14 @@ pub(crate) fn for_listener(view: &ClusterView, mount: &MountName, turn: u64) -> 
     // Icecast does not parse native FLAC, so it keeps no header for listeners who join later.
     let mut logs = running(view).filter_map(|(_, load)| load.mounts.get(mount)).filter(|log| log.live);
     if logs.any(|log| log.content_type.split(';').next().is_some_and(|it| it.trim_end().ends_with("flac"))) {
-        return Destination::Front;
+        return Destination::HttpServer;
     }
     let (policy, bits_per_s) = (&view.settings.lb_policy, reported_bits_per_s(view, mount));
     let with_room = running(view).filter(|(member, load)| has_room(member, load, listener_bytes_per_s(bits_per_s)));
-    let tier = |node| (fitness(view, node).is_ok(), !is_stalled(view, mount, node));
+    let tier = |node| (eligibility(view, node).is_ok(), !is_stalled(view, mount, node));
     let tiers: Vec<_> = with_room.map(|(member, _)| (tier(member.id), member.id)).collect();
     let Some((best, _)) = tiers.iter().max() else {
-        return if running(view).next().is_some() { Destination::Full } else { Destination::Front };
+        return if running(view).next().is_some() { Destination::Full } else { Destination::HttpServer };
     };
     let nodes: Vec<_> = tiers.iter().filter(|(tier, _)| tier == best).map(|(_, node)| *node).collect();
     let mut nodes = weigh(view, policy, &nodes, bits_per_s);
@@ -61,17 +61,17 @@ pub(crate) fn for_listener(view: &ClusterView, mount: &MountName, turn: u64) -> 
         Policy::Random => in_turn(&nodes, turn, |_| 1),
         Policy::Weighted => in_turn(&nodes, turn, |weight| weight),
         Policy::Best | Policy::Least => {
-            Dice::new(turn ^ view.me).shuffle(&mut nodes);
+            Rng::new(turn ^ view.me).shuffle(&mut nodes);
             let among = if policy.policy == Policy::Least { 2 } else { nodes.len() };
             nodes.iter().take(among).max_by_key(|it| it.weight).map(|it| it.node)
         }
     };
     chosen
         .and_then(|node| Some(Destination::Icecast(node, url(view, view.catalog.members.get(&node)?, mount)?)))
-        .unwrap_or(Destination::Front)
+        .unwrap_or(Destination::HttpServer)
 }
 
-fn in_turn(nodes: &[Weighted], turn: u64, weight: fn(u64) -> u64) -> Option<NodeId> {
+fn in_turn(nodes: &[WeightedNode], turn: u64, weight: fn(u64) -> u64) -> Option<NodeId> {
     let weights = || nodes.iter().map(|it| (it.node, u128::from(weight(it.weight))));
     let point = (u128::from(turn.wrapping_mul(GOLDEN)) * weights().map(|(_, weight)| weight).sum::<u128>()) >> 64;
     let mut reached = 0;
@@ -94,8 +94,8 @@ pub(crate) fn for_source(
     with_inlets(&view.catalog).contains(mount).then_some(())?;
     let claim = view.catalog.origins.get(mount).filter(|claim| !claim.origin.is_fallback());
     let is_origin = |member: &Member| claim.is_some_and(|claim| claim.origin.node == member.id);
-    let takers = running(view).filter(|(member, load)| load.icecast_takes_sources && !is_origin(member));
-    let (member, _) = takers.min_by_key(|(member, load)| (member.id != view.me, load.listeners))?;
+    let candidates = running(view).filter(|(member, load)| load.icecast_takes_sources && !is_origin(member));
+    let (member, _) = candidates.min_by_key(|(member, load)| (member.id != view.me, load.listeners))?;
     let encoded = |text: &str| percent_encode(text, b"-._~");
     let login =
         credentials.map_or_else(String::new, |(user, password)| format!("{}:{}@", encoded(&user), encoded(&password)));
@@ -121,7 +121,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn any_500_in_a_row_are_spread_as_the_weights_say(first in 0_u64..1 << 60, used in [0_u32..70, 0..70, 0..70]) {
+        fn any_500_consecutive_listeners_follow_the_weights(first in 0_u64..1 << 60, used in [0_u32..70, 0..70, 0..70]) {
             let mut it = example();
             Arc::make_mut(&mut it.view.settings).lb_policy = "listeners_score,weighted".parse().unwrap();
             (1..).zip(used).for_each(|(id, percent)| it.load(id).listeners = percent * 10);
@@ -138,14 +138,14 @@ mod tests {
     }
 
     #[test]
-    fn the_front_serves_flac_without_ogg_itself() {
+    fn native_flac_is_not_redirected_to_icecast() {
         let mut it = example();
         it.log("/a", 2, 7, 9).content_type = "audio/flac".into();
-        assert_eq!(for_listener(&it.view, &name("/a"), 0), Destination::Front);
+        assert_eq!(for_listener(&it.view, &name("/a"), 0), Destination::HttpServer);
     }
 
     #[test]
-    fn nobody_is_sent_where_he_would_hear_nothing() {
+    fn listeners_are_not_redirected_to_unusable_nodes() {
         let mut it = example();
         it.load(1).icecast = "starting".into();
         it.member(2).drained = true;
@@ -155,8 +155,8 @@ mod tests {
         );
         it.load(3).listeners = 1_000;
         assert_eq!(for_listener(&it.view, &name("/a"), 0), Destination::Full);
-        it.heard(3).age_ms = 5_000;
-        assert_eq!(for_listener(&it.view, &name("/a"), 0), Destination::Front);
+        it.report(3).age_ms = 5_000;
+        assert_eq!(for_listener(&it.view, &name("/a"), 0), Destination::HttpServer);
         assert_eq!(for_source(&it.view, &name("/a"), None), None);
     }
 
@@ -170,5 +170,3 @@ mod tests {
         assert!(url.starts_with("http://a%40b:c%2F%0D%0A@"), "{url}");
     }
 }
-
-//~ Front>HttpServer takers>candidates any_500_in_a_row_are_spread_as_the_weights_say>any_500_consecutive_listeners_follow_the_weights the_front_serves_flac_without_ogg_itself>native_flac_is_not_redirected_to_icecast nobody_is_sent_where_he_would_hear_nothing>listeners_are_not_redirected_to_unusable_nodes

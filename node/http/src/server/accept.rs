@@ -10,99 +10,106 @@ use std::{
 
 use autoradio_icy::forwarded::Client;
 use autoradio_runtime::{
-    accept_errors::Accepting,
-    connection_limits::{ConnectionLimits, Guest},
-    open_files::Places,
+    accept_errors::AcceptErrorHandler,
+    connection_limits::{ConnectionLimiter, ConnectionPermit},
+    open_files::ConnectionLimits,
 };
 use rustls::ServerConfig;
 
 use super::{
-    connection::{self, Opened, Opening},
+    connection::{self, ConnectionOutcome, OpenFuture},
     port::Port,
     socket::Socket,
-    state::Front,
+    state::ServerState,
     tls,
     transport::Transport,
 };
 
 /// The connection limiter for all of the node's addresses. Listeners and sources are never evicted. At the limit, a
 /// client that has sent no request, or does not read its response, is evicted.
-pub(crate) fn door(places: &Places) -> ConnectionLimits {
-    ConnectionLimits::new(usize::try_from(places.listeners).unwrap_or(usize::MAX).saturating_add(places.front))
+pub(crate) fn connection_limiter(limits: &ConnectionLimits) -> ConnectionLimiter {
+    ConnectionLimiter::new(usize::try_from(limits.listeners).unwrap_or(usize::MAX).saturating_add(limits.http))
 }
 
 /// Accepts connections until the node stops.
 pub(crate) async fn accept(
-    front: Front,
-    door: ConnectionLimits,
+    state: ServerState,
+    limiter: ConnectionLimiter,
     listener: &TcpListener,
     tls: Option<Arc<ServerConfig>>,
 ) {
-    let (stop, handover) = (&front.context().stop, &front.context().handover);
-    let (mut port, mut accepting) = (Port::new(listener), Accepting::new("sources and listeners"));
+    let (stop, handover) = (&state.context().stop, &state.context().handover);
+    let (mut port, mut accepting) = (Port::new(listener), AcceptErrorHandler::new("sources and listeners"));
     // HTTP/2 streams use no descriptors. They have their own limiter, or each listener would count twice.
-    let streams = self::door(&front.context().config.places);
+    let streams = self::connection_limiter(&state.context().config.connection_limits);
     // A handover waits for this loop as it waits for a request.
-    let awaited = handover.request();
+    let handover_token = handover.request();
     while let Some(accepted) = stop.run_until_cancelled(handover.closed.run_until_cancelled(port.accept())).await {
         let (stream, from) = match accepted {
             Some(Ok(accepted)) => accepted,
             Some(Err(error)) => {
-                accepting.failed(&error).await;
+                accepting.on_error(&error).await;
                 continue;
             }
             None => {
                 handover.keep_open(listener);
-                drop((awaited, port));
+                drop((handover_token, port));
                 return stop.cancelled().await;
             }
         };
-        let Some(guest) = let_in(&front, &door, from).await else { continue };
+        let Some(permit) = acquire_permit(&state, &limiter, from).await else { continue };
         if let Some(config) = tls.clone() {
-            let own = (front.clone(), streams.clone(), config);
-            let served = tls::serve(own, (stream, from), (guest.clone(), handover.request()));
-            spawn(&front, from, guest, Box::pin(served));
+            let own = (state.clone(), streams.clone(), config);
+            let served = tls::serve(own, (stream, from), (permit.clone(), handover.request()));
+            spawn(&state, from, permit, Box::pin(served));
             continue;
         }
         let stream = Transport::Plain(Socket::new(stream));
-        let mut opening = connection::open(front.clone(), stream, Client::at(from), guest.clone());
+        let mut opening = connection::open(state.clone(), stream, Client::at(from), permit.clone());
         // A panic must end only this connection, as it would in a task, and not the accept loop.
         match catch_unwind(AssertUnwindSafe(|| opening.as_mut().poll(&mut Context::from_waker(Waker::noop())))) {
-            Ok(Poll::Ready(Ok(Opened::Ended))) | Err(_) => {}
-            Ok(Poll::Ready(Ok(Opened::EndedHls))) => port.was_hls(),
-            Ok(Poll::Ready(opened)) => go_on(&front, from, guest, Box::pin(ready(opened))),
-            Ok(Poll::Pending) => go_on(&front, from, guest, opening),
+            Ok(Poll::Ready(Ok(ConnectionOutcome::Closed))) | Err(_) => {}
+            Ok(Poll::Ready(Ok(ConnectionOutcome::ClosedAfterHls))) => port.count_hls(),
+            Ok(Poll::Ready(opened)) => continue_in_task(&state, from, permit, Box::pin(ready(opened))),
+            Ok(Poll::Pending) => continue_in_task(&state, from, permit, opening),
         }
     }
 }
 
-async fn let_in(front: &Front, door: &ConnectionLimits, from: SocketAddr) -> Option<Arc<Guest>> {
-    let entered = door.enter(Some(from.ip())).await;
+async fn acquire_permit(
+    state: &ServerState,
+    limiter: &ConnectionLimiter,
+    from: SocketAddr,
+) -> Option<Arc<ConnectionPermit>> {
+    let entered = limiter.admit(Some(from.ip())).await;
     if let Err(full) = &entered
-        && front.full().is_due()
+        && state.limit_warning().is_due()
     {
         tracing::warn!(%from, "connection rejected: {full}");
     }
     entered.ok().map(Arc::new)
 }
 
-fn go_on(front: &Front, from: SocketAddr, guest: Arc<Guest>, opening: Opening) {
-    let request = front.context().handover.request();
-    spawn(front, from, guest, async move {
+fn continue_in_task(state: &ServerState, from: SocketAddr, permit: Arc<ConnectionPermit>, opening: OpenFuture) {
+    let request = state.context().handover.request();
+    spawn(state, from, permit, async move {
         let _request = request;
         connection::finish(from, opening).await;
     });
 }
 
-fn spawn(front: &Front, from: SocketAddr, guest: Arc<Guest>, served: impl Future<Output = ()> + Send + 'static) {
-    let stop = front.context().stop.clone();
-    front.context().tasks.spawn(async move {
+fn spawn(
+    state: &ServerState,
+    from: SocketAddr,
+    permit: Arc<ConnectionPermit>,
+    served: impl Future<Output = ()> + Send + 'static,
+) {
+    let stop = state.context().stop.clone();
+    state.context().tasks.spawn(async move {
         tokio::select! {
             () = served => {}
-            () = guest.must_go() => tracing::debug!(%from, "idle connection evicted"),
+            () = permit.evicted() => tracing::debug!(%from, "idle connection evicted"),
             () = stop.cancelled() => {}
         }
     });
 }
-
-//~ door#0>connection_limiter door#1>limiter door#4>limiter let_in>acquire_permit go_on>continue_in_task guest>permit awaited>handover_token places>limits front>state

@@ -33,12 +33,12 @@ impl Batch {
     }
 
     /// Counts an accepted connection.
-    pub(crate) fn accepted(&mut self) {
+    pub(crate) fn count_connection(&mut self) {
         self.all = self.all.saturating_add(1);
     }
 
     /// Records that the last connection was an HLS request that has been answered.
-    pub(crate) fn was_hls(&mut self) {
+    pub(crate) fn count_hls(&mut self) {
         self.hls = self.hls.saturating_add(1);
     }
 
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_requests_of_hls_that_come_thick_are_kept_waiting() {
+    fn only_frequent_hls_requests_are_batched() {
         let mut now = Instant::now();
         let mut batch = Batch::new(now);
         for (what, after_ms, all, hls, pause_ms) in [
@@ -81,5 +81,3 @@ mod tests {
         }
     }
 }
-
-//~ was_hls>count_hls accepted>count_connection only_requests_of_hls_that_come_thick_are_kept_waiting>only_frequent_hls_requests_are_batched

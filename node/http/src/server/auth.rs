@@ -1,7 +1,7 @@
 //! Translates between HTTP and [`Ingest`](autoradio_stream::ingest::Ingest): credentials in, error responses out.
 
-use autoradio_icy::{head::RequestHead, response_heads::Refuse};
-use autoradio_sources::Sending;
+use autoradio_icy::{head::RequestHead, response_heads::RefusalReason};
+use autoradio_sources::TranscoderOutput;
 use autoradio_stream::ingest::{Credentials, IngestError};
 
 /// The credentials in a request's `Authorization` header.
@@ -10,23 +10,23 @@ pub(crate) fn basic_credentials(head: &RequestHead) -> Credentials {
 }
 
 /// The credentials of a transcoder that this node has recognized.
-pub(crate) fn transcoder_credentials(transcoder: &Sending) -> Credentials {
+pub(crate) fn transcoder_credentials(transcoder: &TranscoderOutput) -> Credentials {
     Credentials::Transcoder { input: transcoder.source().clone(), stop: transcoder.stop_token() }
 }
 
 /// The response to a rejected source or title.
-pub(crate) fn rejection(error: IngestError) -> Refuse {
+pub(crate) fn rejection(error: IngestError) -> RefusalReason {
     match error {
-        IngestError::UnknownMount => Refuse::UnknownMount,
-        IngestError::Unauthorized => Refuse::Unauthorized,
-        IngestError::MountInUse => Refuse::MountInUse,
+        IngestError::UnknownMount => RefusalReason::UnknownMount,
+        IngestError::Unauthorized => RefusalReason::Unauthorized,
+        IngestError::MountInUse => RefusalReason::MountInUse,
         IngestError::PasswordChecksBusy(_)
         | IngestError::Evicted
         | IngestError::Drained
         | IngestError::SenderNeedsMajority
         | IngestError::ClusterNeedsMajority
         | IngestError::AlreadyOnAir
-        | IngestError::ClaimNotRecorded(_) => Refuse::Busy(error.to_string()),
+        | IngestError::ClaimNotRecorded(_) => RefusalReason::Busy(error.to_string()),
     }
 }
 

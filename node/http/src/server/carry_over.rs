@@ -3,13 +3,13 @@
 use std::io;
 
 use autoradio_machine::MountName;
-use autoradio_stream::logs::Listening;
+use autoradio_stream::logs::ListenerHandle;
 use serde::Serialize;
 
 use super::socket::Socket;
 use crate::{
     context::Context,
-    handover::{Connection, Parked, Role, encode},
+    handover::{Connection, ParkedConnection, Role, encode},
 };
 
 /// Parks a connection for the next process.
@@ -18,9 +18,9 @@ pub(crate) fn park(
     (role, mount): (Role, MountName),
     socket: Socket,
     state: &impl Serialize,
-    listening: Option<Listening>,
+    listening: Option<ListenerHandle>,
 ) -> io::Result<()> {
     let connection = Connection { role, mount, state: encode(state)? };
-    ctx.handover.park(Parked { connection, socket: socket.into_std()?.into(), _listening: listening });
+    ctx.handover.park(ParkedConnection { connection, socket: socket.into_std()?.into(), _listening: listening });
     Ok(())
 }

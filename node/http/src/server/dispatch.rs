@@ -5,7 +5,7 @@ use std::sync::Arc;
 use autoradio_icy::{
     alias,
     head::RequestHead,
-    response_heads::{Refuse, Response, options, poke},
+    response_heads::{RefusalReason, Response, options, poke},
     route::Route,
 };
 use autoradio_runtime::date;
@@ -13,10 +13,10 @@ use bytes::BytesMut;
 use hyper::http::request::Parts;
 
 use super::{
-    FrontError, icecast_login, icecast_redirect, metadata, numbered_stream, pages, plain_stream, playlist,
-    request::{Request, Served},
+    ConnectionError, icecast_login, icecast_redirect, metadata, numbered_stream, pages, plain_stream, playlist,
+    request::{HandlerFuture, Request},
     retired_output, source,
-    state::Front,
+    state::ServerState,
 };
 
 /// A request's head as it was received. The daemon's router needs it in this form.
@@ -27,11 +27,11 @@ pub(crate) enum RawHead {
 
 /// Routes a request. If the mount of a source or of a title update has a charset, `decode_in` decodes the head again.
 pub(crate) fn route(
-    front: &Front,
+    state: &ServerState,
     head: &mut RequestHead,
     decode_in: impl FnOnce(&str) -> Option<RequestHead>,
 ) -> Route {
-    let raft = &front.context().raft;
+    let raft = &state.context().raft;
     let route = raft.with_catalog(|catalog| alias::resolve(catalog, head));
     if let Route::Source { mount, .. } | Route::Metadata { mount, .. } = &route
         && let catalog = raft.catalog()
@@ -46,65 +46,65 @@ pub(crate) fn route(
 
 /// The response to a request, if its route allows keep-alive. Otherwise the request goes to [`start_handler`].
 pub(crate) async fn short_response(
-    front: &Front,
+    state: &ServerState,
     request: &Request,
     route: &Route,
-) -> Result<Option<Arc<Response>>, FrontError> {
+) -> Result<Option<Arc<Response>>, ConnectionError> {
     Ok(match route {
         Route::Playlist { mount, kind, head_only } => {
-            Some(playlist::answer(front, request, mount, *kind, !head_only).await.into())
+            Some(playlist::answer(state, request, mount, *kind, !head_only).await.into())
         }
-        Route::Listen { mount, head_only, passthrough: false } if icecast_redirect::applies(front, request) => {
-            icecast_redirect::listener(front, mount, *head_only).await.map(Arc::new)
+        Route::Listen { mount, head_only, passthrough: false } if icecast_redirect::applies(state, request) => {
+            icecast_redirect::listener(state, mount, *head_only).await.map(Arc::new)
         }
-        Route::Http if pages::is_health(&request.head) => Some(front.pages().health(&request.client).await?),
+        Route::Http if pages::is_health(&request.head) => Some(state.pages().health(&request.client).await?),
         _ => None,
     })
 }
 
 /// Starts a handler that takes over the connection. Each future is boxed separately, so that a listener's task is not
 /// as large as a source's.
-pub(crate) fn start_handler(front: Front, request: Request, route: Route, raw_head: RawHead) -> Served {
+pub(crate) fn start_handler(state: ServerState, request: Request, route: Route, raw_head: RawHead) -> HandlerFuture {
     let is_retired = |mount| {
-        let ctx = front.context();
+        let ctx = state.context();
         let sending = ctx.transcoders.sender(&ctx.config.http_listen, mount, &request.head, request.from.ip());
         sending.is_some_and(|sending| sending.is_retired())
     };
     match route {
         Route::Source { ref mount, .. } if is_retired(mount) => {
-            Box::pin(async move { retired_output::discard(front.context(), request).await })
+            Box::pin(async move { retired_output::discard(state.context(), request).await })
         }
-        Route::Source { mount, passthrough: false } if icecast_redirect::applies(&front, &request) => {
-            Box::pin(icecast_redirect::source(front, request, mount))
+        Route::Source { mount, passthrough: false } if icecast_redirect::applies(&state, &request) => {
+            Box::pin(icecast_redirect::source(state, request, mount))
         }
-        Route::IcecastLogin => Box::pin(icecast_login::serve(front, request)),
-        Route::Source { mount, .. } => Box::pin(source::serve(front, request, mount)),
+        Route::IcecastLogin => Box::pin(icecast_login::serve(state, request)),
+        Route::Source { mount, .. } => Box::pin(source::serve(state, request, mount)),
         Route::Listen { mount, head_only, passthrough } => {
-            Box::pin(plain_stream::serve(front, request, mount, head_only, passthrough))
+            Box::pin(plain_stream::serve(state, request, mount, head_only, passthrough))
         }
-        Route::Numbered(mount) => Box::pin(numbered_stream::serve(front, request, mount)),
+        Route::Numbered(mount) => Box::pin(numbered_stream::serve(state, request, mount)),
         Route::Metadata { mount, title, password } => {
-            Box::pin(async move { metadata::serve(&front, request, &mount, title, password.as_deref()).await })
+            Box::pin(async move { metadata::serve(&state, request, &mount, title, password.as_deref()).await })
         }
-        Route::Options => Box::pin(async move { request.answer(&options(&date::now())).await }),
-        Route::Poke => Box::pin(async move { request.answer(&poke(&date::now())).await }),
-        Route::Bad { status, reason } => Box::pin(async move { request.refuse(&Refuse::Other(status, reason)).await }),
-        Route::Http => start_page(front, request, raw_head),
+        Route::Options => Box::pin(async move { request.respond(&options(&date::now())).await }),
+        Route::Poke => Box::pin(async move { request.respond(&poke(&date::now())).await }),
+        Route::Bad { status, reason } => {
+            Box::pin(async move { request.refuse(&RefusalReason::Other(status, reason)).await })
+        }
+        Route::Http => start_page(state, request, raw_head),
         Route::Playlist { .. } | Route::Hls(..) => unreachable!("playlists and HLS are answered before this point"),
     }
 }
 
-fn start_page(front: Front, request: Request, raw_head: RawHead) -> Served {
+fn start_page(state: ServerState, request: Request, raw_head: RawHead) -> HandlerFuture {
     let Request { stream, client, head, rest, visit, .. } = request;
     match raw_head {
         RawHead::Http1(mut read) => {
             read.unsplit(rest);
-            Box::pin(async move { front.pages().serve_http1(stream, read.freeze(), (client, head), visit).await })
+            Box::pin(async move { state.pages().serve_http1(stream, read.freeze(), (client, head), visit).await })
         }
         RawHead::Http2(parts) => {
-            Box::pin(async move { front.pages().serve_http2(stream, *parts, (client, head), visit).await })
+            Box::pin(async move { state.pages().serve_http2(stream, *parts, (client, head), visit).await })
         }
     }
 }
-
-//~ front>state

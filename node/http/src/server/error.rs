@@ -2,16 +2,14 @@
 
 /// Why the server closed a connection.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum FrontError {
+pub(crate) enum ConnectionError {
     /// The connection failed, or the client closed it.
     #[error("the connection broke: {0}")]
     Io(#[from] std::io::Error),
     /// The client was too slow.
     #[error("{what} took too long")]
-    Slow {
+    TimedOut {
         /// The step that timed out.
         what: &'static str,
     },
 }
-
-//~ FrontError>ConnectionError Slow>TimedOut

@@ -3,7 +3,7 @@
 use std::{os::fd::AsRawFd, sync::Arc, time::Duration};
 
 use autoradio_icy::{forwarded::Client, head::MAX_HEAD_BYTES};
-use autoradio_runtime::connection_limits::{ConnectionLimits, Guest};
+use autoradio_runtime::connection_limits::{ConnectionLimiter, ConnectionPermit};
 
 use hyper::http::request::Parts;
 use tokio::{
@@ -12,8 +12,8 @@ use tokio::{
 };
 
 use super::{
-    FrontError, connection, liveness,
-    state::Front,
+    ConnectionError, connection, liveness,
+    state::ServerState,
     transport::{Http2Stream, Transport},
 };
 use crate::hls::rules as hls;
@@ -25,20 +25,20 @@ const WINDOW_BYTES: u32 = 256 * 1024;
 /// The send buffer per stream, in addition to the socket's buffer: one chunk.
 const SEND_BUFFER_BYTES: usize = 64 * 1024;
 /// A connection without requests is closed after this time.
-const IDLE_LIMIT: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long requests may take to finish after their connection has closed.
-const END_LIMIT: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often to check whether a request has become a listener or a source.
-const STAYS_EVERY: Duration = Duration::from_millis(250);
+const PIN_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Serves a connection until it ends.
 pub(crate) async fn serve(
-    front: Front,
-    door: ConnectionLimits,
+    state: ServerState,
+    limiter: ConnectionLimiter,
     transport: Transport,
     client: Box<Client>,
-    guest: Arc<Guest>,
-) -> Result<(), FrontError> {
+    permit: Arc<ConnectionPermit>,
+) -> Result<(), ConnectionError> {
     transport.socket().map(liveness::allow_pauses).transpose()?;
     let socket = transport.socket().as_ref().map(AsRawFd::as_raw_fd);
     let handshake = h2::server::Builder::new()
@@ -48,8 +48,8 @@ pub(crate) async fn serve(
         .initial_connection_window_size(WINDOW_BYTES)
         .max_send_buffer_size(SEND_BUFFER_BYTES)
         .handshake(transport);
-    let idle = || FrontError::Slow { what: "sending a request" };
-    let mut connection = timeout(IDLE_LIMIT, handshake).await.map_err(|_| idle())?.map_err(std::io::Error::other)?;
+    let idle = || ConnectionError::TimedOut { what: "sending a request" };
+    let mut connection = timeout(IDLE_TIMEOUT, handshake).await.map_err(|_| idle())?.map_err(std::io::Error::other)?;
     let (mut requests, mut is_closing) = (JoinSet::new(), false);
     let ended = loop {
         let is_idle = requests.is_empty();
@@ -61,52 +61,50 @@ pub(crate) async fn serve(
                 Some(Err(error)) => break Err(std::io::Error::other(error).into()),
                 // A stream that the client has reset no longer counts against its limit, but counts here until its task
                 // ends.
-                Some(Ok((request, respond))) if guest.work().is_some() && requests.len() < 2 * STREAMS_MAX as usize => {
+                Some(Ok((request, respond))) if permit.begin_request().is_some() && requests.len() < 2 * STREAMS_MAX as usize => {
                     // Close after HLS: a player that kept the connection would hang on it if this machine died.
                     if hls::resource(request.uri().path()).is_some() && !std::mem::replace(&mut is_closing, true) {
                         connection.graceful_shutdown();
                     }
                     let stream = Http2Stream::new(request, respond);
-                    requests.spawn(one(front.clone(), door.clone(), stream, client.clone(), guest.clone()));
+                    requests.spawn(serve_stream(state.clone(), limiter.clone(), stream, client.clone(), permit.clone()));
                 }
                 Some(Ok((_, mut respond))) => respond.send_reset(h2::Reason::REFUSED_STREAM),
             },
-            () = front.context().handover.closed.cancelled(), if !is_closing => {
+            () = state.context().handover.closed.cancelled(), if !is_closing => {
                 is_closing = true;
                 connection.graceful_shutdown();
             }
             // The descriptor is open for as long as `connection` lives.
-            () = sleep(IDLE_LIMIT) => if is_idle || socket.as_ref().is_some_and(liveness::is_gone) { break Err(idle()) },
+            () = sleep(IDLE_TIMEOUT) => if is_idle || socket.as_ref().is_some_and(liveness::is_gone) { break Err(idle()) },
         }
     };
     drop(connection);
     // Let each handler see its stream end, so that a source releases its claim.
-    let _or_aborted = timeout(END_LIMIT, async { while requests.join_next().await.is_some() {} }).await;
+    let _or_aborted = timeout(SHUTDOWN_TIMEOUT, async { while requests.join_next().await.is_some() {} }).await;
     ended
 }
 
-async fn one(
-    front: Front,
-    door: ConnectionLimits,
+async fn serve_stream(
+    state: ServerState,
+    limiter: ConnectionLimiter,
     (stream, parts): (Box<Http2Stream>, Box<Parts>),
     client: Box<Client>,
-    connection: Arc<Guest>,
+    connection: Arc<ConnectionPermit>,
 ) {
-    let _request = front.context().handover.request();
-    let Ok(guest) = door.enter(Some(client.address.ip())).await.map(Arc::new) else { return };
+    let _request = state.context().handover.request();
+    let Ok(permit) = limiter.admit(Some(client.address.ip())).await.map(Arc::new) else { return };
     // Only a listener or a source protects the connection from eviction.
-    let keep_place = async {
-        while !guest.stays() {
-            sleep(STAYS_EVERY).await;
+    let protect_connection = async {
+        while !permit.is_pinned() {
+            sleep(PIN_POLL_INTERVAL).await;
         }
-        let _place = connection.work();
+        let _busy = connection.begin_request();
         std::future::pending().await
     };
     tokio::select! {
-        () = connection::serve_http2(front, (Transport::Http2(stream), parts), client, guest.clone()) => {}
-        () = guest.must_go() => {}
-        () = keep_place => {}
+        () = connection::serve_http2(state, (Transport::Http2(stream), parts), client, permit.clone()) => {}
+        () = permit.evicted() => {}
+        () = protect_connection => {}
     }
 }
-
-//~ IDLE_LIMIT>IDLE_TIMEOUT END_LIMIT>SHUTDOWN_TIMEOUT STAYS_EVERY>PIN_POLL_INTERVAL one>serve_stream door>limiter guest>permit keep_place>protect_connection _place>_busy front>state

@@ -11,12 +11,12 @@ use std::{
 };
 
 use autoradio_icecast::{
-    Answered, Inlet, Inlets,
+    IcecastResponse, Inlet, Inlets,
     rules::{Login, Verdict},
 };
 use autoradio_icy::{
     head::{RequestHead, basic_authorization},
-    response_heads::Refuse,
+    response_heads::RefusalReason,
 };
 use autoradio_machine::MountName;
 use autoradio_placement::takeover::SOURCE_STALLED_MS;
@@ -25,49 +25,51 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::{FrontError, auth, liveness, request::Request, socket::Socket, source, state::Front, transport::Transport};
+use super::{
+    ConnectionError, auth, liveness, request::Request, socket::Socket, source, state::ServerState, transport::Transport,
+};
 
 /// The longest form: Icecast's own request limit, tripled for percent-encoding.
 const FORM_BYTES_MAX: u64 = 3 * 4_096;
 /// How long reading the form or writing the response may take. Icecast runs on this machine.
-const IO_LIMIT: Duration = Duration::from_secs(5);
+const IO_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait for the previous encoder to be found stalled and to disconnect.
-const INLET_LIMIT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 3_000);
-const INLET_EVERY: Duration = Duration::from_millis(50);
+const INLET_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 3_000);
+const INLET_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Icecast forwards an encoder's last bytes with at most this delay.
-const TRAILING: Duration = Duration::from_millis(500);
+const FORWARDING_DELAY: Duration = Duration::from_millis(500);
 /// Icecast's placeholders for stream details that the encoder did not send.
-const UNSAID: [&str; 4] = ["no name", "Unspecified name", "Unspecified description", "various"];
+const PLACEHOLDERS: [&str; 4] = ["no name", "Unspecified name", "Unspecified description", "various"];
 
 /// Responds to Icecast's authentication request, then serves the source that logged in.
-pub(crate) async fn serve(front: Front, mut request: Request) -> Result<(), FrontError> {
+pub(crate) async fn serve(front: ServerState, mut request: Request) -> Result<(), ConnectionError> {
     let (user, password) = request.head.basic_auth().unwrap_or_default();
     let Some(inlets) = front.redirects().inlets.clone().filter(|inlets| inlets.is_icecast(&user, &password)) else {
-        return request.refuse(&Refuse::Unauthorized).await;
+        return request.refuse(&RefusalReason::Unauthorized).await;
     };
     let (mut form, length) = (Vec::new(), request.head.content_length().unwrap_or(0).min(FORM_BYTES_MAX));
     let mut body = request.rest.chain(&mut request.stream).take(length);
-    timeout(IO_LIMIT, body.read_to_end(&mut form)).await.map_err(io::Error::from)??;
+    timeout(IO_TIMEOUT, body.read_to_end(&mut form)).await.map_err(io::Error::from)??;
     let Some(login) = Login::parse(&request.head, &form) else {
-        return request.refuse(&Refuse::Other(400, "not an Icecast source authentication request".into())).await;
+        return request.refuse(&RefusalReason::Other(400, "not an Icecast source authentication request".into())).await;
     };
     if inlets.is_feed(&login.password) {
-        return request.answer_http1(Verdict::Granted.answer().as_bytes()).await;
+        return request.respond_http1(Verdict::Granted.response().as_bytes()).await;
     }
     (request.head.headers, request.from) = (headers(&login), SocketAddr::new(login.from, 0));
-    let (mount, _works) = (&login.mount, request.guest.work());
+    let (mount, _in_flight) = (&login.mount, request.permit.begin_request());
     let inlet = match admit(&front, &inlets, &request, &login).await {
         Ok(Some(inlet)) => inlet,
-        Ok(None) => return request.answer_http1(Verdict::Granted.answer().as_bytes()).await,
+        Ok(None) => return request.respond_http1(Verdict::Granted.response().as_bytes()).await,
         Err(refuse) => {
             front.context().metrics.sources_refused_total.inc();
             tracing::info!(%mount, from = %login.from, "source refused at Icecast: {}", refuse.text());
-            return request.answer_http1(Verdict::Refused.answer().as_bytes()).await;
+            return request.respond_http1(Verdict::Refused.response().as_bytes()).await;
         }
     };
     let served = async {
-        let answer = Verdict::Source(mount).answer();
-        timeout(IO_LIMIT, request.stream.write_all(answer.as_bytes())).await.map_err(io::Error::from)??;
+        let answer = Verdict::Source(mount).response();
+        timeout(IO_TIMEOUT, request.stream.write_all(answer.as_bytes())).await.map_err(io::Error::from)??;
         let answered = inlet.listen().await?;
         describe(&mut request.head, &answered);
         (request.stream, request.rest) = (Transport::Plain(Socket::Registered(answered.stream)), answered.rest);
@@ -88,9 +90,9 @@ fn headers(login: &Login) -> Vec<(String, String)> {
 }
 
 /// Adds the stream details that Icecast reports to the request's headers.
-fn describe(head: &mut RequestHead, answered: &Answered) {
-    let said = answered.head.ice().into_iter().filter(|(_, text)| !UNSAID.contains(&text.as_str()));
-    head.headers.extend(said.map(|(name, text)| (format!("ice-{name}"), text)));
+fn describe(head: &mut RequestHead, answered: &IcecastResponse) {
+    let details = answered.head.ice().into_iter().filter(|(_, text)| !PLACEHOLDERS.contains(&text.as_str()));
+    head.headers.extend(details.map(|(name, text)| (format!("ice-{name}"), text)));
     head.headers.push(("content-type".into(), answered.head.content_type()));
     head.headers.extend(answered.head.metaint_bytes().map(|bytes| ("icy-metaint".into(), bytes.to_string())));
 }
@@ -98,23 +100,31 @@ fn describe(head: &mut RequestHead, answered: &Answered) {
 /// Checks a login, and returns the inlet for a source or `None` for a permitted title update. `Ingest::publish` makes
 /// the final decision later. These checks let Icecast reject a hopeless encoder at once, instead of accepting it and
 /// then disconnecting it.
-async fn admit(front: &Front, inlets: &Inlets, request: &Request, login: &Login) -> Result<Option<Inlet>, Refuse> {
+async fn admit(
+    front: &ServerState,
+    inlets: &Inlets,
+    request: &Request,
+    login: &Login,
+) -> Result<Option<Inlet>, RefusalReason> {
     let (ingest, mount, from) = (&front.context().ingest, &login.mount, login.from);
     let credentials = auth::basic_credentials(&request.head);
     let identity = ingest.authenticate(mount, &credentials, from).await.map_err(auth::rejection)?;
     let present = inlets.holder(mount);
     if login.is_title.unwrap_or(present.is_some()) {
         return if present.is_some_and(|holder| holder.user != login.user) {
-            Err(Refuse::MountInUse)
+            Err(RefusalReason::MountInUse)
         } else {
             Ok(None)
         };
     }
     ingest.check_remote_holder(mount, &identity, from).await.map_err(auth::rejection)?;
-    let inlet =
-        timeout(INLET_LIMIT, free_inlet(inlets, mount, &login.user)).await.ok().flatten().ok_or(Refuse::MountInUse)?;
+    let inlet = timeout(INLET_TIMEOUT, free_inlet(inlets, mount, &login.user))
+        .await
+        .ok()
+        .flatten()
+        .ok_or(RefusalReason::MountInUse)?;
     // An earlier encoder that could not be disconnected must not go on air under this login.
-    inlet.clear().await.map_err(|error| Refuse::Busy(format!("the local Icecast does not respond: {error}")))?;
+    inlet.clear().await.map_err(|error| RefusalReason::Busy(format!("the local Icecast does not respond: {error}")))?;
     Ok(Some(inlet))
 }
 
@@ -122,20 +132,18 @@ async fn admit(front: &Front, inlets: &Inlets, request: &Request, login: &Login)
 /// encoder proves to be alive, because Icecast 2.4 sends one authentication request at a time and the node's own
 /// listener request waits behind this one.
 async fn free_inlet(inlets: &Inlets, mount: &MountName, user: &str) -> Option<Inlet> {
-    let came = Instant::now();
+    let started = Instant::now();
     loop {
         if let Some(inlet) = inlets.take(mount, user) {
             return Some(inlet);
         }
         if let Some(holder) = inlets.holder(mount) {
             let socket = holder.socket?;
-            let idle = liveness::idle(&*socket).filter(|idle| *idle + TRAILING >= came.elapsed())?;
+            let idle = liveness::idle(&*socket).filter(|idle| *idle + FORWARDING_DELAY >= started.elapsed())?;
             if idle >= Duration::from_millis(SOURCE_STALLED_MS) {
-                let _or_has_ended = socket.shutdown(Shutdown::Both);
+                let _already_closed = socket.shutdown(Shutdown::Both);
             }
         }
-        sleep(INLET_EVERY).await;
+        sleep(INLET_POLL_INTERVAL).await;
     }
 }
-
-//~ IO_LIMIT>IO_TIMEOUT INLET_LIMIT>INLET_TIMEOUT INLET_EVERY>INLET_POLL_INTERVAL TRAILING>FORWARDING_DELAY UNSAID>PLACEHOLDERS said>details came>started _works>_in_flight _or_has_ended>_already_closed

@@ -18,52 +18,52 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use autoradio_machine::MountName;
 use autoradio_media::icy::IcyInserter;
-use autoradio_runtime::connection_limits::{Guest, Share};
-use autoradio_stream::logs::{Attendance, Burst, Joined, Listening};
+use autoradio_runtime::connection_limits::{ConnectionPermit, FairPermit};
+use autoradio_stream::logs::{Burst, ListenerHandle, ListenerRegistration, ListenerStart};
 use tokio::time::{Instant, error::Elapsed, timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use crate::{bandwidth::Reservation, context::Context, metrics::Counted};
+use crate::{bandwidth::Reservation, context::Context, metrics::ListenerGaugeGuard};
 pub(crate) use delivery::Delivery;
 use hold::until_current;
 pub(crate) use progress::Progress;
 
 /// How long to wait for the first frame of a mount that has a source.
-const JOIN_LIMIT: Duration = Duration::from_secs(10);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check a listener's TCP state. A probe is closed after this time, so that no client listens uncounted.
-const ASK_EVERY: Duration = Duration::from_secs(15);
+const LIVENESS_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Why a listener was disconnected.
-enum Ended {
+enum DisconnectReason {
     /// The client closed the connection, or the connection failed.
-    Gone,
+    Closed,
     /// The client did not read fast enough.
-    Slow(&'static str),
+    TooSlow(&'static str),
     /// The mount had no source for longer than its hold, or is starved.
     NoSource,
     /// The mount was deleted.
     Deleted,
     /// The stream's format changed, and the open response or the player cannot follow.
-    Other,
+    FormatChanged,
     /// An operator disconnected the listener.
     Killed,
 }
 
-impl Ended {
-    fn tell(self, ctx: &Context, mount: &MountName) {
+impl DisconnectReason {
+    fn log(self, ctx: &Context, mount: &MountName) {
         match self {
             Self::Killed => tracing::info!(%mount, "listener disconnected by an operator"),
-            Self::Gone => tracing::debug!(%mount, "listener gone"),
-            Self::Slow(why) => {
+            Self::Closed => tracing::debug!(%mount, "listener gone"),
+            Self::TooSlow(why) => {
                 ctx.metrics.slow_listeners_total.inc();
                 tracing::info!(%mount, "listener dropped for being too slow: {why}");
             }
-            Self::NoSource if ctx.on_air.isolation().is_starved(mount) => {
+            Self::NoSource if ctx.logs.isolation().is_starved(mount) => {
                 tracing::debug!(%mount, "listener disconnected: no majority and no audio");
             }
             Self::NoSource => tracing::info!(%mount, "listener disconnected: no source for longer than its hold"),
             Self::Deleted => tracing::debug!(%mount, "listener disconnected: the mount was deleted"),
-            Self::Other => {
+            Self::FormatChanged => {
                 tracing::info!(%mount, "listener disconnected: its player cannot decode the stream's new format")
             }
         }
@@ -74,34 +74,34 @@ impl Ended {
 pub(crate) struct Permit {
     /// One of `--max-clients`. A listener that is taken over from the previous process stays without one if there is
     /// none.
-    pub(crate) _slot: Option<Share>,
+    pub(crate) _slot: Option<FairPermit>,
     pub(crate) bandwidth: Reservation,
 }
 
 impl Permit {
     /// For a listener that is already connected, and so cannot be refused.
-    pub(crate) fn regardless(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
-        let (bandwidth, _) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), mount);
-        Self { _slot: ctx.listener_places.take(ip).ok(), bandwidth }
+    pub(crate) fn unchecked(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
+        let (bandwidth, _) = ctx.bandwidth.reserve(&ctx.logs, &ctx.view.now(), mount);
+        Self { _slot: ctx.listener_slots.acquire(ip).ok(), bandwidth }
     }
 }
 
 /// An admitted listener, without its connection.
 pub(crate) struct Listener {
     mount: MountName,
-    listening: Listening,
+    listening: ListenerHandle,
     progress: Progress,
     /// `None` for a probe.
-    attendance: Option<Attendance>,
+    attendance: Option<ListenerRegistration>,
     /// When the listener joined this mount in this process.
     joined_at: Instant,
     /// A transcoder stays connected however long the mount has no source.
     pub(crate) is_transcoder: bool,
-    _counted: Option<Counted>,
+    _counted: Option<ListenerGaugeGuard>,
     /// `None` for a transcoder.
     permit: Option<Permit>,
     /// The listener's permit from the connection limiter.
-    pub(crate) guest: Option<Arc<Guest>>,
+    pub(crate) connection_permit: Option<Arc<ConnectionPermit>>,
     /// A handover waits until this token is dropped.
     _stream: TaskTrackerToken,
 }
@@ -111,21 +111,21 @@ impl Listener {
     pub(crate) fn new(
         ctx: &Context,
         mount: MountName,
-        listening: Listening,
+        listening: ListenerHandle,
         progress: Progress,
         permit: Option<Permit>,
     ) -> Box<Self> {
         let is_person = !progress.player.is_probe;
         Box::new(Self {
-            attendance: is_person.then(|| ctx.on_air.audience().attend(&mount, progress.session.clone())),
+            attendance: is_person.then(|| ctx.logs.audience().register(&mount, progress.session.clone())),
             mount,
             listening,
             progress,
             joined_at: Instant::now(),
             is_transcoder: false,
-            _counted: is_person.then(|| Counted::new(&ctx.metrics)),
+            _counted: is_person.then(|| ListenerGaugeGuard::new(&ctx.metrics)),
             permit,
-            guest: None,
+            connection_permit: None,
             _stream: ctx.handover.stream(),
         })
     }
@@ -135,14 +135,14 @@ impl Listener {
 /// not play old audio.
 pub(crate) async fn join_now(
     ctx: &Context,
-    listening: &mut Listening,
+    listening: &mut ListenerHandle,
     burst: Burst,
-) -> Result<Option<Joined>, Elapsed> {
+) -> Result<Option<ListenerStart>, Elapsed> {
     let joined = async {
         until_current(ctx, listening.live()).await;
         listening.join(burst).await
     };
-    timeout(JOIN_LIMIT, joined).await
+    timeout(JOIN_TIMEOUT, joined).await
 }
 
 /// What a listener's response starts with.
@@ -152,5 +152,3 @@ pub(crate) struct Head {
     /// Inserts titles into the audio, if the response announced them.
     pub(crate) icy: Option<Box<IcyInserter>>,
 }
-
-//~ JOIN_LIMIT>JOIN_TIMEOUT ASK_EVERY>LIVENESS_INTERVAL Ended>DisconnectReason Other>FormatChanged Slow>TooSlow Gone>Closed tell>log guest>connection_permit regardless>unchecked

@@ -5,43 +5,43 @@ use std::net::IpAddr;
 use autoradio_icy::{
     forwarded::Client,
     paths::{STREAM_PREFIX, url_path},
-    response_heads::{Refuse, redirect},
+    response_heads::{RefusalReason, redirect},
     route::{is_never_redirected, redirected_target},
 };
 use autoradio_machine::{Mount, MountName};
 use autoradio_placement::{bandwidth::Room, fitness::is_alive};
-use autoradio_runtime::connection_limits::{NoPlace, Share};
+use autoradio_runtime::connection_limits::{FairPermit, SlotError};
 
 use super::{
-    FrontError, date,
+    ConnectionError, date,
     listener::{Permit, hold::check_audio},
     playlist,
     request::Request,
-    state::Front,
+    state::ServerState,
 };
 use crate::{bandwidth::Reservation, context::Context};
 
 /// Why a listener is not served here.
 pub(crate) enum Rejection {
-    Refused(Refuse),
+    Refused(RefusalReason),
     /// Holds the URL at another node.
     Redirected(String),
 }
 
-impl From<Refuse> for Rejection {
-    fn from(refuse: Refuse) -> Self {
+impl From<RefusalReason> for Rejection {
+    fn from(refuse: RefusalReason) -> Self {
         Self::Refused(refuse)
     }
 }
 
 impl Rejection {
     /// Sends the response, and ends the connection.
-    pub(crate) async fn send(self, request: Request) -> Result<(), FrontError> {
+    pub(crate) async fn send(self, request: Request) -> Result<(), ConnectionError> {
         match self {
             Self::Refused(refuse) => request.refuse(&refuse).await,
             Self::Redirected(url) => {
                 let response = redirect(&url, &date::now(), request.head.method != "HEAD");
-                request.answer(&response).await
+                request.respond(&response).await
             }
         }
     }
@@ -50,17 +50,16 @@ impl Rejection {
 /// This node's capacity for one more listener. It stays reserved until the decision is made, so that concurrent
 /// requests cannot share it.
 pub(crate) struct Offer {
-    slot: Result<Share, NoPlace>,
+    slot: Result<FairPermit, SlotError>,
     bandwidth: Reservation,
     bandwidth_room: Room,
 }
 
 impl Offer {
     pub(crate) fn new(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
-        let (bandwidth, bandwidth_room) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), mount);
-        let is_unfair =
-            ctx.bandwidth.is_scarce() && (ctx.listener_places.has_many(ip) || ctx.hls.has_many_arrivals(ip));
-        let slot = if is_unfair { Err(NoPlace::TooMany) } else { ctx.listener_places.take(ip) };
+        let (bandwidth, bandwidth_room) = ctx.bandwidth.reserve(&ctx.logs, &ctx.view.now(), mount);
+        let is_unfair = ctx.bandwidth.is_scarce() && (ctx.listener_slots.has_many(ip) || ctx.hls.has_many_arrivals(ip));
+        let slot = if is_unfair { Err(SlotError::TooMany) } else { ctx.listener_slots.acquire(ip) };
         Self { slot, bandwidth, bandwidth_room }
     }
 
@@ -69,11 +68,11 @@ impl Offer {
     }
 
     /// Admits a listener that stays at this node, if the limits allow it.
-    pub(crate) fn accept(self) -> Result<Permit, Refuse> {
+    pub(crate) fn accept(self) -> Result<Permit, RefusalReason> {
         self.accept_within(Room::Reserve)
     }
 
-    fn accept_within(self, bandwidth_room: Room) -> Result<Permit, Refuse> {
+    fn accept_within(self, bandwidth_room: Room) -> Result<Permit, RefusalReason> {
         let slot = self.slot.map_err(refusal_for)?;
         if self.bandwidth_room > bandwidth_room {
             return Err(no_bandwidth());
@@ -82,14 +81,14 @@ impl Offer {
     }
 
     /// Admits an HLS player that already listens. It has its slot at the node that counts it.
-    pub(crate) fn accept_counted(self) -> Result<Reservation, Refuse> {
+    pub(crate) fn accept_counted(self) -> Result<Reservation, RefusalReason> {
         if self.bandwidth_room > Room::Overdraft { Err(no_bandwidth()) } else { Ok(self.bandwidth) }
     }
 
     /// Redirects a request for HLS or for the numbered stream, if this node is full and another has more room.
     pub(crate) fn check_redirect(
         &self,
-        front: &Front,
+        state: &ServerState,
         request: &Request,
         mount: &MountName,
         seed: u64,
@@ -97,23 +96,23 @@ impl Offer {
         if self.room() == Room::Free || request.client.is_proxied || is_never_redirected(&request.head) {
             return Ok(());
         }
-        let other = playlist::other_node(front, mount, request.client.is_secure, self.room(), seed);
+        let other = playlist::other_node(state, mount, request.client.is_secure, self.room(), seed);
         other.map_or(Ok(()), |base| Err(Rejection::Redirected(base + &redirected_target(&request.head))))
     }
 }
 
 /// Admits a listener of the plain stream. `passthrough` rules out a redirect.
 pub(crate) fn admit(
-    front: &Front,
+    state: &ServerState,
     client: &Client,
     settings: &Mount,
     mount: &MountName,
     passthrough: bool,
 ) -> Result<Permit, Rejection> {
-    let ctx = front.context();
+    let ctx = state.context();
     let elsewhere = |room| {
         let base =
-            (!passthrough).then(|| playlist::other_node(front, mount, client.is_secure, room, fastrand::u64(..)))??;
+            (!passthrough).then(|| playlist::other_node(state, mount, client.is_secure, room, fastrand::u64(..)))??;
         Some(Rejection::Redirected(format!("{base}{STREAM_PREFIX}{}", url_path(mount))))
     };
     check_audio(ctx, mount).map_err(|refuse| elsewhere(Room::Exhausted).unwrap_or(refuse.into()))?;
@@ -130,44 +129,42 @@ pub(crate) fn admit(
 
 /// Admits a listener of the numbered stream. One that `resumes` has lost its connection to another node.
 pub(crate) fn admit_numbered(
-    front: &Front,
+    state: &ServerState,
     request: &Request,
     settings: &Mount,
     mount: &MountName,
     resumes: bool,
 ) -> Result<Permit, Rejection> {
-    check_mount(front.context(), settings, mount)?;
-    let offer = Offer::new(front.context(), request.from.ip(), mount);
-    offer.check_redirect(front, request, mount, fastrand::u64(..))?;
+    check_mount(state.context(), settings, mount)?;
+    let offer = Offer::new(state.context(), request.from.ip(), mount);
+    offer.check_redirect(state, request, mount, fastrand::u64(..))?;
     Ok(offer.accept_within(if resumes { Room::Overdraft } else { Room::Reserve })?)
 }
 
-fn no_bandwidth() -> Refuse {
-    Refuse::Busy("this node has reached its bandwidth limit (--bwlimit); try again later".into())
+fn no_bandwidth() -> RefusalReason {
+    RefusalReason::Busy("this node has reached its bandwidth limit (--bwlimit); try again later".into())
 }
 
 /// The response for a listener that gets no slot.
-fn refusal_for(no_place: NoPlace) -> Refuse {
-    Refuse::Busy(match no_place {
-        NoPlace::Full => "this node has reached its listener limit".into(),
-        NoPlace::TooMany => {
+fn refusal_for(reason: SlotError) -> RefusalReason {
+    RefusalReason::Busy(match reason {
+        SlotError::Full => "this node has reached its listener limit".into(),
+        SlotError::TooMany => {
             "too many listeners from this address; the remaining slots are reserved for others; try again later".into()
         }
     })
 }
 
 /// Rejects a listener if the mount is starved here, or has reached its limit of listeners in the whole cluster.
-pub(crate) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) -> Result<(), Refuse> {
+pub(crate) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) -> Result<(), RefusalReason> {
     check_audio(ctx, mount)?;
-    let Some(most) = settings.max_listeners else { return Ok(()) };
+    let Some(limit) = settings.max_listeners else { return Ok(()) };
     let view = ctx.view.now();
     let elsewhere = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(&view, **id));
-    let elsewhere = elsewhere.filter_map(|(_, heard)| heard.load.mounts.get(mount)).map(|log| log.listeners);
-    let here = [ctx.on_air.get(mount).map_or(0, |live| live.people()), ctx.on_air.heard_beside(mount)];
-    if elsewhere.chain(here).fold(0, u32::saturating_add) >= most {
-        return Err(Refuse::Busy(format!("{mount} has reached its listener limit ({most})")));
+    let elsewhere = elsewhere.filter_map(|(_, report)| report.load.mounts.get(mount)).map(|log| log.listeners);
+    let here = [ctx.logs.get(mount).map_or(0, |live| live.reported_listeners()), ctx.logs.indirect_listeners(mount)];
+    if elsewhere.chain(here).fold(0, u32::saturating_add) >= limit {
+        return Err(RefusalReason::Busy(format!("{mount} has reached its listener limit ({limit})")));
     }
     Ok(())
 }
-
-//~ no_place>reason most>limit heard>report front>state

@@ -10,17 +10,19 @@ use autoradio_runtime::tcp_info::tcp_info;
 use socket2::{SockRef, TcpKeepalive};
 
 /// The keepalive interval for an idle source, and the time without a reply after which the source counts as dead.
-const SOURCE_PROBE_EVERY: Duration = Duration::from_secs(2);
-const SOURCE_UNANSWERED_MAX: Duration = Duration::from_secs(10);
+const SOURCE_PROBE_INTERVAL: Duration = Duration::from_secs(2);
+const SOURCE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A listener counts as dead after this many unanswered retransmissions or probes, and this long without an ACK.
 const LISTENER_TRIES_MAX: u8 = 3;
-const LISTENER_UNANSWERED_MS_MAX: u32 = 30_000;
+const LISTENER_TIMEOUT_MS: u32 = 30_000;
 
 /// Makes a source's connection fail soon after its network link does.
 pub(crate) fn watch_source(socket: BorrowedFd<'_>) -> io::Result<()> {
     let socket = SockRef::from(&socket);
-    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(SOURCE_PROBE_EVERY).with_interval(SOURCE_PROBE_EVERY))?;
-    socket.set_tcp_user_timeout(Some(SOURCE_UNANSWERED_MAX))
+    socket.set_tcp_keepalive(
+        &TcpKeepalive::new().with_time(SOURCE_PROBE_INTERVAL).with_interval(SOURCE_PROBE_INTERVAL),
+    )?;
+    socket.set_tcp_user_timeout(Some(SOURCE_TIMEOUT))
 }
 
 /// Removes `TCP_USER_TIMEOUT` from a listener's connection, because it also closes the connection of a paused player
@@ -33,7 +35,7 @@ pub(crate) fn allow_pauses(socket: BorrowedFd<'_>) -> io::Result<()> {
 pub(crate) fn is_gone(socket: &impl AsRawFd) -> bool {
     tcp_info(socket).is_some_and(|info| {
         info.tcpi_retransmits.max(info.tcpi_probes) >= LISTENER_TRIES_MAX
-            && info.tcpi_last_ack_recv >= LISTENER_UNANSWERED_MS_MAX
+            && info.tcpi_last_ack_recv >= LISTENER_TIMEOUT_MS
     })
 }
 
@@ -41,5 +43,3 @@ pub(crate) fn is_gone(socket: &impl AsRawFd) -> bool {
 pub(crate) fn idle(socket: &impl AsRawFd) -> Option<Duration> {
     Some(Duration::from_millis(tcp_info(socket)?.tcpi_last_data_recv.into()))
 }
-
-//~ SOURCE_PROBE_EVERY>SOURCE_PROBE_INTERVAL SOURCE_UNANSWERED_MAX>SOURCE_TIMEOUT LISTENER_UNANSWERED_MS_MAX>LISTENER_TIMEOUT_MS

@@ -1,14 +1,14 @@
 //! `/admin/metadata`: Icecast's request for setting a mount's title.
 
 use autoradio_icy::{
-    response_heads::{METADATA_TAKEN, Refuse, document, metadata},
+    response_heads::{METADATA_UPDATED, RefusalReason, document, metadata},
     xml,
 };
 use autoradio_machine::MountName;
 use autoradio_stream::ingest::{Credentials, IngestError, TitleOutcome};
 use autoradio_text::Title;
 
-use super::{FrontError, auth, date, request::Request, state::Front};
+use super::{ConnectionError, auth, date, request::Request, state::ServerState};
 use crate::{context::Context, panel::rules::ADMIN};
 
 /// The response for a format without titles. The part before the colon is Icecast's wording.
@@ -17,25 +17,25 @@ const TITLES_UNSUPPORTED: &str =
 
 /// Handles a title update. `password` is SHOUTcast's `pass` query parameter.
 pub(crate) async fn serve(
-    front: &Front,
+    front: &ServerState,
     request: Request,
     mount: &MountName,
     title: Option<Title>,
     password: Option<&str>,
-) -> Result<(), FrontError> {
+) -> Result<(), ConnectionError> {
     let ctx = front.context();
     let credentials = credentials(ctx, &request, mount, password);
     let response = match ctx.ingest.update_title(mount, &credentials, request.from.ip(), title).await {
-        Ok(TitleOutcome::Accepted) => metadata(METADATA_TAKEN, &date::now()),
+        Ok(TitleOutcome::Accepted) => metadata(METADATA_UPDATED, &date::now()),
         Ok(TitleOutcome::StatusOnly) => {
             document(&date::now(), xml::XML, &xml::response(TITLES_UNSUPPORTED, false), true)
         }
         Err(IngestError::UnknownMount) => {
-            return request.refuse(&Refuse::Other(400, "Source does not exist".into())).await;
+            return request.refuse(&RefusalReason::Other(400, "Source does not exist".into())).await;
         }
         Err(error) => return request.refuse(&auth::rejection(error)).await,
     };
-    request.answer(&response).await
+    request.respond(&response).await
 }
 
 fn credentials(ctx: &Context, request: &Request, mount: &MountName, password: Option<&str>) -> Credentials {

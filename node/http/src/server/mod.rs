@@ -49,8 +49,8 @@ use autoradio_icecast::Inlets;
 use autoradio_runtime::date;
 use tokio::net::TcpListener;
 
-use crate::{context::Context, handover::Saved, redirect};
-pub(crate) use error::FrontError;
+use crate::{context::Context, handover::HandoverState, redirect};
+pub(crate) use error::ConnectionError;
 
 /// Starts the HTTP server on `listeners`. The router `pages` serves the pages. Returns the bound addresses, including
 /// any ports that the system chose.
@@ -58,14 +58,14 @@ pub fn start(
     context: &Context,
     listeners: Vec<TcpListener>,
     pages: axum::Router,
-    saved: Saved,
+    saved: HandoverState,
     inlets: Option<Inlets>,
 ) -> Vec<SocketAddr> {
     let addresses = listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
-    let front = state::Front::new(context, pages, redirect::Redirects::new(inlets));
-    let door = accept::door(&context.config.places);
-    resume::resume(&front, &door, saved);
-    https_port::start(&front, &door);
+    let front = state::ServerState::new(context, pages, redirect::Redirects::new(inlets));
+    let limiter = accept::connection_limiter(&context.config.connection_limits);
+    resume::resume(&front, &limiter, saved);
+    https_port::start(&front, &limiter);
     for listener in listeners {
         let listener = match listener.into_std() {
             Ok(listener) => listener,
@@ -74,13 +74,11 @@ pub fn start(
                 continue;
             }
         };
-        let own = (front.clone(), door.clone(), listener);
-        context.lasting.keep("HTTP server", own, |(front, door, listener), _| {
-            Box::pin(accept::accept(front.clone(), door.clone(), listener, None))
+        let own = (front.clone(), limiter.clone(), listener);
+        context.supervisor.supervise("HTTP server", own, |(front, limiter, listener), _| {
+            Box::pin(accept::accept(front.clone(), limiter.clone(), listener, None))
         });
     }
     crate::hls::start(context);
     addresses
 }
-
-//~ door>limiter

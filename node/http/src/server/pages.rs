@@ -8,7 +8,7 @@ use std::{
 };
 
 use autoradio_cluster::view::ViewHandle;
-use autoradio_events::Visit;
+use autoradio_events::RequestRecord;
 use autoradio_icy::{forwarded::Client, head::RequestHead, response_heads::Response, route::table::HEALTH_PATH};
 use autoradio_runtime::date;
 use axum::{Router, body::to_bytes};
@@ -30,15 +30,15 @@ use tokio::{
     time::timeout,
 };
 
-use super::{FrontError, transport::Transport};
+use super::{ConnectionError, transport::Transport};
 use crate::context::Context;
 
 /// The time allowed for producing a page and sending it.
-const PAGE_LIMIT: Duration = Duration::from_secs(30);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// hyper's timeout for the head, which is already buffered.
-const HEAD_LIMIT: Duration = Duration::from_secs(5);
+const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a health response is cached. A change of health takes far longer to reach the view.
-const HEALTH_FRESH: Duration = Duration::from_millis(5);
+const HEALTH_CACHE_TTL: Duration = Duration::from_millis(5);
 /// The health page is a single sentence.
 const HEALTH_BYTES_MAX: usize = 16 * 1024;
 
@@ -69,22 +69,22 @@ impl Pages {
         stream: Transport,
         read: Bytes,
         (client, head): (Client, RequestHead),
-        visit: Visit,
-    ) -> Result<(), FrontError> {
+        visit: RequestRecord,
+    ) -> Result<(), ConnectionError> {
         let (from, to) = split(stream);
         let io = TokioIo::new(join(Cursor::new(read).chain(from), to));
         let mut builder = http1::Builder::new();
         // Keep-alive is off, because the next request may be for a stream, which hyper cannot serve.
         // A client that closed only its sending side still gets its page.
-        builder.keep_alive(false).half_close(true).timer(TokioTimer::new()).header_read_timeout(HEAD_LIMIT);
+        builder.keep_alive(false).half_close(true).timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT);
         let (client, head, visit) = (&client, &head, &Mutex::new(visit));
         let service = service_fn(|request: hyper::Request<Incoming>| async move {
             let response = self.call(request.map(axum::body::Body::new), client, head).await;
             let (status, bytes) = (response.status().as_u16(), response.body().size_hint().lower());
-            visit.lock().expect("no thread panics while it holds this lock").answered(status, bytes);
+            visit.lock().expect("no thread panics while it holds this lock").record_response(status, bytes);
             Ok::<_, Infallible>(response)
         });
-        let served = timeout(PAGE_LIMIT, builder.serve_connection(io, service)).await.map_err(|_| timed_out())?;
+        let served = timeout(PAGE_TIMEOUT, builder.serve_connection(io, service)).await.map_err(|_| timed_out())?;
         Ok(served.map_err(io::Error::other)?)
     }
 
@@ -94,8 +94,8 @@ impl Pages {
         stream: Transport,
         mut parts: Parts,
         (client, head): (Client, RequestHead),
-        mut visit: Visit,
-    ) -> Result<(), FrontError> {
+        mut visit: RequestRecord,
+    ) -> Result<(), ConnectionError> {
         let Transport::Http2(mut stream) = stream else { return Err(io::Error::other("not an HTTP/2 stream").into()) };
         let is_head = parts.method == Method::HEAD;
         // Handlers see the origin form and a `Host` header, as on HTTP/1.
@@ -106,7 +106,7 @@ impl Pages {
         let served = async {
             let request = hyper::Request::from_parts(parts, axum::body::Body::empty());
             let (mut response, body) = self.call(request, &client, &head).await.into_parts();
-            visit.answered(response.status.as_u16(), body.size_hint().lower());
+            visit.record_response(response.status.as_u16(), body.size_hint().lower());
             let body = to_bytes(body, usize::MAX).await.map_err(io::Error::other)?;
             response.headers.entry(DATE).or_insert(HeaderValue::from_str(&date::now()).map_err(io::Error::other)?);
             if !body.is_empty() {
@@ -118,7 +118,7 @@ impl Pages {
             }
             stream.shutdown().await
         };
-        Ok(timeout(PAGE_LIMIT, served).await.map_err(|_| timed_out())??)
+        Ok(timeout(PAGE_TIMEOUT, served).await.map_err(|_| timed_out())??)
     }
 
     async fn call(
@@ -145,10 +145,10 @@ impl Pages {
     }
 
     /// The health response. Requests that arrive at the same moment share one response.
-    pub(crate) async fn health(&self, client: &Client) -> Result<Arc<Response>, FrontError> {
+    pub(crate) async fn health(&self, client: &Client) -> Result<Arc<Response>, ConnectionError> {
         let cache = &self.health_cache[usize::from(client.is_secure)];
         let cached = || cache.lock().expect("no thread panics while it holds this lock");
-        let fresh = cached().clone().filter(|(made, _)| made.elapsed() < HEALTH_FRESH);
+        let fresh = cached().clone().filter(|(made, _)| made.elapsed() < HEALTH_CACHE_TTL);
         if let Some((_, response)) = fresh {
             return Ok(response);
         }
@@ -158,7 +158,7 @@ impl Pages {
     }
 
     /// Calls the router directly, which avoids setting up a hyper connection for one line.
-    async fn check_health(&self, client: &Client) -> Result<Response, FrontError> {
+    async fn check_health(&self, client: &Client) -> Result<Response, ConnectionError> {
         let mut request = hyper::Request::new(axum::body::Body::empty());
         *request.uri_mut() = Uri::from_static(HEALTH_PATH);
         let Ok(page) = self.router.call(request).await;
@@ -177,8 +177,6 @@ impl Pages {
     }
 }
 
-fn timed_out() -> FrontError {
-    FrontError::Slow { what: "reading the page" }
+fn timed_out() -> ConnectionError {
+    ConnectionError::TimedOut { what: "reading the page" }
 }
-
-//~ PAGE_LIMIT>PAGE_TIMEOUT HEAD_LIMIT>HEAD_TIMEOUT HEALTH_FRESH>HEALTH_CACHE_TTL

@@ -4,26 +4,26 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_icy::{
     head::RequestHead,
-    response_heads::{ListenerAnswer, METAINT_BYTES, Refuse, Response, listener_head},
+    response_heads::{ListenerResponse, METAINT_BYTES, RefusalReason, Response, listener_head},
 };
 use autoradio_machine::{Mount, MountName};
 use autoradio_media::{Container, Format, MountLog, icy::IcyInserter};
-use autoradio_runtime::{connection_limits::Guest, date};
-use autoradio_stream::logs::{Burst, Joined, Listening, LiveMount, Session};
+use autoradio_runtime::{connection_limits::ConnectionPermit, date};
+use autoradio_stream::logs::{Burst, ListenerHandle, ListenerStart, LiveMount, Session};
 use tokio::time::Instant;
 
 use super::{
-    FrontError,
+    ConnectionError,
     listener::{
         Head, Listener, Permit, Progress,
-        hold::{RETURN_LIMIT, awaits_fallback, check_audio, hold_of, is_heard},
+        hold::{RECONNECT_GRACE, awaits_fallback, check_audio, hold_of, is_on_air},
         join_now, task,
     },
     listener_admission::admit,
     liveness,
     player::Player,
-    request::{Request, Served},
-    state::Front,
+    request::{HandlerFuture, Request},
+    state::ServerState,
     transport::Transport,
 };
 use crate::{bandwidth::SHORT_BURST, context::Context};
@@ -34,98 +34,100 @@ const TRANSCODER_BURST: Duration = Duration::from_secs(2);
 
 /// Serves a listener until it ends, or becomes a row.
 pub(crate) async fn serve(
-    front: Front,
+    state: ServerState,
     request: Request,
     mount: MountName,
     head_only: bool,
     passthrough: bool,
-) -> Result<(), FrontError> {
+) -> Result<(), ConnectionError> {
     // Boxed, so that the memory for admission is freed while the listener stays connected.
-    let Some((stream, listener)) = Box::pin(begin(&front, request, &mount, head_only, passthrough)).await? else {
+    let Some((stream, listener)) = Box::pin(open_stream(&state, request, &mount, head_only, passthrough)).await? else {
         return Ok(());
     };
-    task::serve(front.delivery().clone(), stream, listener, true).await
+    task::serve(state.delivery().clone(), stream, listener, true).await
 }
 
 /// Resumes a listener of the previous process. It is attached to its mount at once. The returned function serves it,
 /// given a connection permit.
 pub(crate) fn resume(
-    front: Front,
+    state: ServerState,
     live: &Arc<LiveMount>,
     stream: Transport,
     mut progress: Progress,
-) -> impl FnOnce(Option<Guest>) -> Served + Send + use<> {
-    progress.visit.resume(&front.context().reporter);
+) -> impl FnOnce(Option<ConnectionPermit>) -> HandlerFuture + Send + use<> {
+    progress.visit.resume(&state.context().reporter);
     let mut listening = if progress.player.is_probe { live.listen().as_probe() } else { live.listen() };
     listening = listening.with_one_chain(progress.player.one_chain);
-    listening.set_way(progress.way);
-    let permit = Permit::regardless(front.context(), progress.session.ip, live.name());
-    let mut listener = Listener::new(front.context(), live.name().clone(), listening, progress, Some(permit));
-    move |guest| {
-        listener.guest = guest.map(Arc::new);
-        Box::pin(task::serve(front.delivery().clone(), stream, listener, true))
+    listening.set_delivery(progress.way);
+    let permit = Permit::unchecked(state.context(), progress.session.ip, live.name());
+    let mut listener = Listener::new(state.context(), live.name().clone(), listening, progress, Some(permit));
+    move |connection_permit| {
+        listener.connection_permit = connection_permit.map(Arc::new);
+        Box::pin(task::serve(state.delivery().clone(), stream, listener, true))
     }
 }
 
 /// Rejects the request, answers `HEAD`, or admits the listener.
-async fn begin(
-    front: &Front,
+async fn open_stream(
+    state: &ServerState,
     mut request: Request,
     mount: &MountName,
     head_only: bool,
     passthrough: bool,
-) -> Result<Option<(Transport, Box<Listener>)>, FrontError> {
-    let ctx = front.context();
-    let Some(settings) = front.mount(mount).await else {
-        request.refuse(&Refuse::UnknownMount).await?;
+) -> Result<Option<(Transport, Box<Listener>)>, ConnectionError> {
+    let ctx = state.context();
+    let Some(settings) = state.mount(mount).await else {
+        request.refuse(&RefusalReason::UnknownMount).await?;
         return Ok(None);
     };
     let (agent, wants_titles) = (request.head.user_agent(), request.head.wants_icy_metadata());
-    if front.delivery().reconnects().is_stale(mount, request.from.ip(), agent, wants_titles, Instant::now()) {
-        request.refuse(&Refuse::Other(404, "the stream's format has changed; open the stream again".into())).await?;
+    if state.delivery().reconnects().is_stale(mount, request.from.ip(), agent, wants_titles, Instant::now()) {
+        request
+            .refuse(&RefusalReason::Other(404, "the stream's format has changed; open the stream again".into()))
+            .await?;
         return Ok(None);
     }
     let is_transcoder = ctx.transcoders.is_reader(&ctx.config.http_listen, mount, &request.head, request.from.ip());
     let passthrough = passthrough || request.client.is_proxied;
     let permit =
-        match (!is_transcoder).then(|| admit(front, &request.client, &settings, mount, passthrough)).transpose() {
+        match (!is_transcoder).then(|| admit(state, &request.client, &settings, mount, passthrough)).transpose() {
             Ok(permit) => permit,
             Err(rejection) => return rejection.send(request).await.map(|()| None),
         };
-    let hold = if is_transcoder { hold_of(ctx, mount) } else { hold_of(ctx, mount).min(RETURN_LIMIT) };
-    if !is_heard(ctx, mount, &settings, hold).await {
-        request.refuse(&Refuse::SilentMount).await?;
+    let hold = if is_transcoder { hold_of(ctx, mount) } else { hold_of(ctx, mount).min(RECONNECT_GRACE) };
+    if !is_on_air(ctx, mount, &settings, hold).await {
+        request.refuse(&RefusalReason::NoSource).await?;
         return Ok(None);
     }
     let mut player = if is_transcoder { Player::TRANSCODER } else { Player::of(&request.head, settings.chain) };
-    let wanted = settings.burst_ms.map_or(Burst::Usual, |ms| Burst::Of(Duration::from_millis(ms.into())));
+    let wanted = settings.burst_ms.map_or(Burst::Default, |ms| Burst::Fixed(Duration::from_millis(ms.into())));
     let burst = match &permit {
-        None => Burst::Of(TRANSCODER_BURST),
+        None => Burst::Fixed(TRANSCODER_BURST),
         Some(permit) if head_only || permit.bandwidth.try_burst(wanted) => wanted,
-        Some(_) => Burst::Of(SHORT_BURST),
+        Some(_) => Burst::Fixed(SHORT_BURST),
     };
     let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, burst, is_transcoder).await;
     // A stream of unknown codec could be anything, including a playlist whose URLs a transcoder would fetch.
-    let is_known = |joined: &Joined| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
+    let is_known = |joined: &ListenerStart| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
     let Some(joined) = joined.filter(|joined| !is_transcoder || is_known(joined)) else {
-        request.refuse(&check_audio(ctx, mount).err().unwrap_or(Refuse::SilentMount)).await?;
+        request.refuse(&check_audio(ctx, mount).err().unwrap_or(RefusalReason::NoSource)).await?;
         return Ok(None);
     };
-    let (response, icy) = head_of(ctx, &request, &settings, mount, &joined.burst.content_type);
+    let (response, icy) = response_head(ctx, &request, &settings, mount, &joined.burst.content_type);
     if head_only {
-        request.answer(&response).await?;
+        request.respond(&response).await?;
         return Ok(None);
     }
-    if !request.guest.stay() {
+    if !request.permit.pin() {
         return Ok(None);
     }
     request.stream.socket().map(liveness::allow_pauses).transpose()?;
     let session = Session::new(request.from.ip(), request.visit.user_agent());
-    request.visit = request.visit.listens(mount, player.is_probe);
+    request.visit = request.visit.start_listening(mount, player.is_probe);
     let head = Head { bytes: request.start_stream(&response)?, icy };
-    let progress = Progress::new(session, player, listening.way(), head, &joined, request.visit);
+    let progress = Progress::new(session, player, listening.delivery(), head, &joined, request.visit);
     let mut listener = Listener::new(ctx, mount.clone(), listening, progress, permit);
-    (listener.is_transcoder, listener.guest) = (is_transcoder, Some(request.guest));
+    (listener.is_transcoder, listener.connection_permit) = (is_transcoder, Some(request.permit));
     Ok(Some((request.stream, listener)))
 }
 
@@ -137,10 +139,10 @@ async fn join(
     player: &mut Player,
     burst: Burst,
     is_transcoder: bool,
-) -> (Listening, Option<Joined>) {
-    let listening = ctx.on_air.listen(mount, &ctx.raft.catalog());
+) -> (ListenerHandle, Option<ListenerStart>) {
+    let listening = ctx.logs.listen(mount, &ctx.raft.catalog());
     let mut listening = if player.is_probe { listening.as_probe() } else { listening };
-    let format = || ctx.on_air.get(mount)?.with_log(Format::of);
+    let format = || ctx.logs.get(mount)?.with_log(Format::of);
     let codec = || format().map(|format| format.describe()).unwrap_or_default();
     loop {
         listening = listening.with_one_chain(player.one_chain);
@@ -150,7 +152,7 @@ async fn join(
         };
         // The codec is known only after joining. Only Ogg has chains, so the log is not searched for other containers.
         let is_ogg = joined.as_ref().is_some_and(|it| Container::of_mime(&it.burst.content_type) == Container::Ogg);
-        if !is_ogg || player.one_chain || is_transcoder || !Player::stumbles(head, settings.chain, codec) {
+        if !is_ogg || player.one_chain || is_transcoder || !Player::needs_one_chain(head, settings.chain, codec) {
             return (listening, joined);
         }
         player.one_chain = true;
@@ -158,14 +160,14 @@ async fn join(
 }
 
 /// The response head, and the title inserter if the head announces titles.
-fn head_of(
+fn response_head(
     ctx: &Context,
     request: &Request,
     mount: &Mount,
     name: &MountName,
     content_type: &str,
 ) -> (Response, Option<Box<IcyInserter>>) {
-    let icy_metadata = Container::of_mime(content_type).takes_icy() && request.head.wants_icy_metadata();
+    let icy_metadata = Container::of_mime(content_type).supports_icy() && request.head.wants_icy_metadata();
     let catalog = ctx.raft.catalog();
     let ice = &mut catalog.origins.get(name).map_or_else(BTreeMap::new, |claim| claim.origin.ice.clone());
     if mount.title.is_none() && ice.get("name").is_none_or(String::is_empty) {
@@ -173,11 +175,9 @@ fn head_of(
         ice.insert("name".into(), name.to_string());
     }
     let date = date::now();
-    let bitrate_bits_per_s = ctx.on_air.get(name).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
+    let bitrate_bits_per_s = ctx.logs.get(name).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
     let response =
-        listener_head(&ListenerAnswer { date: &date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s });
+        listener_head(&ListenerResponse { date: &date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s });
     let metaint = usize::try_from(METAINT_BYTES).unwrap_or(usize::MAX);
     (response, icy_metadata.then(|| Box::new(IcyInserter::new(metaint))))
 }
-
-//~ head_of>response_head begin>open_stream guest>connection_permit front>state

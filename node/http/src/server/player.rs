@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// The newest libavformat that is known to follow changes (ffmpeg 7.0). The version in ffmpeg 9.0 does not pass new
 /// Vorbis codebooks to the decoder, and stops when the sample rate or the channels change.
-const LAVF_FOLLOWS: u32 = 61;
+const LAVF_VERSION_MAX: u32 = 61;
 /// A request for a range that ends at or before this byte is a probe.
 const PROBE_BYTES_MAX: u64 = 1024;
 
@@ -44,13 +44,13 @@ impl Player {
         };
         let range_end = head.header("range").and_then(|range| range.strip_prefix("bytes=0-")?.parse::<u64>().ok());
         // A web page sees the stream end, and reconnects.
-        let is_lost = is_browser || lavf.is_some_and(|version| version > LAVF_FOLLOWS);
+        let cannot_follow = is_browser || lavf.is_some_and(|version| version > LAVF_VERSION_MAX);
         Self {
-            one_chain: !asked_chain(head).or(chain).unwrap_or(!is_browser || head.wants_icy_metadata()),
+            one_chain: !requested_chain(head).or(chain).unwrap_or(!is_browser || head.wants_icy_metadata()),
             // mpv does not report its libavformat version. Noise is worse than a disconnect, after which mpv plays the
             // next playlist entry.
-            one_setup: is_lost || ["mpv", "VLC/", "MPlayer"].iter().any(|name| agent.contains(name)),
-            one_format: is_lost || agent.contains("VLC/"),
+            one_setup: cannot_follow || ["mpv", "VLC/", "MPlayer"].iter().any(|name| agent.contains(name)),
+            one_format: cannot_follow || agent.contains("VLC/"),
             one_rate: is_browser || agent.contains("VLC/"),
             is_probe: head.method == "HEAD" || range_end.is_some_and(|end| end <= PROBE_BYTES_MAX),
         }
@@ -59,10 +59,10 @@ impl Player {
     /// Whether the player needs a single Ogg stream for this codec (`ogg opus …`), unless the URL or the mount decides.
     /// MPlayer stops at the second stream of any codec but Vorbis. libavformat passes FLAC's headers to the decoder and
     /// shows no title. VLC drops the first second of each FLAC stream.
-    pub(crate) fn stumbles(head: &RequestHead, chain: Option<bool>, codec: impl Fn() -> String) -> bool {
+    pub(crate) fn needs_one_chain(head: &RequestHead, chain: Option<bool>, codec: impl Fn() -> String) -> bool {
         let is = |name| head.user_agent().starts_with(name);
         let is_one_of = |codecs: &[&str]| codecs.iter().any(|name| codec().starts_with(name));
-        asked_chain(head).or(chain).is_none()
+        requested_chain(head).or(chain).is_none()
             && match is("MPlayer") {
                 true => is_one_of(&["ogg opus", "ogg flac"]),
                 false => ["Lavf/", "libmpv", "mpv", "VLC/"].into_iter().any(is) && is_one_of(&["ogg flac"]),
@@ -81,7 +81,7 @@ impl Player {
 }
 
 /// The value of `?chain=`.
-fn asked_chain(head: &RequestHead) -> Option<bool> {
+fn requested_chain(head: &RequestHead) -> Option<bool> {
     match head.parameter("chain")? {
         "1" | "true" | "yes" | "on" => Some(true),
         "0" | "false" | "no" | "off" => Some(false),
@@ -113,8 +113,8 @@ mod tests {
     }
 
     #[test]
-    fn who_stumbles_over_a_codecs_chain_gets_none_unless_he_asks() {
-        for (query, agent, stumbles) in [
+    fn players_that_fail_on_chains_get_one_only_on_request() {
+        for (query, agent, needs_one_chain) in [
             ("", "VLC/3.0.18", [false, false, true]),
             ("", "MPlayer 1.5", [false, true, true]),
             ("?chain=1", "MPlayer 1.5", [false; 3]),
@@ -123,13 +123,17 @@ mod tests {
             let text = format!("GET /a{query} HTTP/1.0\nUser-Agent: {agent}\n\n");
             let HeadResult::Head { head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
             let codecs = ["ogg vorbis", "ogg opus", "ogg flac"];
-            assert_eq!(codecs.map(|codec| Player::stumbles(&head, None, || codec.into())), stumbles, "{text}");
+            assert_eq!(
+                codecs.map(|codec| Player::needs_one_chain(&head, None, || codec.into())),
+                needs_one_chain,
+                "{text}"
+            );
         }
     }
 
     /// When an encoder reconnected with another quality setting, ffmpeg 9 produced very loud noise.
     #[test]
-    fn who_cannot_go_on_is_let_go() {
+    fn players_follow_only_the_changes_they_can_decode() {
         let changes = [Change::Setup, Change::Format, Change::Stream];
         for (agent, follows) in [
             ("Lavf/59.27.100", [true, true, false]),
@@ -147,5 +151,3 @@ mod tests {
         }
     }
 }
-
-//~ LAVF_FOLLOWS>LAVF_VERSION_MAX stumbles>needs_one_chain asked_chain>requested_chain is_lost>cannot_follow who_stumbles_over_a_codecs_chain_gets_none_unless_he_asks>players_that_fail_on_chains_get_one_only_on_request who_cannot_go_on_is_let_go>players_follow_only_the_changes_they_can_decode

@@ -3,7 +3,7 @@
 use autoradio_icy::{
     forwarded::Client,
     paths::url_path,
-    response_heads::{Refuse, Response, document, refusal},
+    response_heads::{RefusalReason, Response, document, refusal},
     route::PlaylistKind,
 };
 use autoradio_machine::{Member, MountName, NodeId};
@@ -15,7 +15,7 @@ use autoradio_placement::{
     isolation::nodes_with_audio,
 };
 
-use super::{date, listener::hold::check_audio, request::Request, state::Front};
+use super::{date, listener::hold::check_audio, request::Request, state::ServerState};
 use crate::context::Context;
 
 /// The number of nodes in a playlist: enough to survive two failures, and few enough for hardware radios.
@@ -23,17 +23,17 @@ const NODES_MAX: usize = 4;
 
 /// The response to a request for a playlist.
 pub(crate) async fn answer(
-    front: &Front,
+    state: &ServerState,
     request: &Request,
     mount: &MountName,
     kind: PlaylistKind,
     with_body: bool,
 ) -> Response {
-    let Some(settings) = front.mount(mount).await else {
-        return refusal(&Refuse::UnknownMount, &date::now(), with_body);
+    let Some(settings) = state.mount(mount).await else {
+        return refusal(&RefusalReason::UnknownMount, &date::now(), with_body);
     };
-    let urls = urls_for(front.context(), &request.client, mount);
-    if let Err(refuse) = check_audio(front.context(), mount)
+    let urls = urls_for(state.context(), &request.client, mount);
+    if let Err(refuse) = check_audio(state.context(), mount)
         && urls.is_empty()
     {
         return refusal(&refuse, &date::now(), with_body);
@@ -52,7 +52,7 @@ pub(crate) fn urls_for(ctx: &Context, client: &Client, mount: &MountName) -> Vec
     let view = ctx.view.now();
     let members = nodes_for(ctx, &view, mount).into_iter().filter_map(|id| view.catalog.members.get(&id));
     let urls: Vec<_> = members.filter_map(|member| url_at(&view, member, mount, client.is_secure)).collect();
-    if ctx.on_air.isolation().is_starved(mount) {
+    if ctx.logs.isolation().is_starved(mount) {
         return if client.is_proxied { Vec::new() } else { urls };
     }
     // Behind a proxy the nodes' own addresses are unreachable, and a node without a public address has no URL. Use the
@@ -83,27 +83,31 @@ fn base_at(view: &ClusterView, member: &Member, is_secure: bool) -> Option<Strin
 
 /// The base URL of a node with more room than this node's `room`. The listener counts towards that node's load from now
 /// on.
-pub(crate) fn other_node(front: &Front, mount: &MountName, is_secure: bool, room: Room, seed: u64) -> Option<String> {
-    let view = front.context().view.now();
+pub(crate) fn other_node(
+    state: &ServerState,
+    mount: &MountName,
+    is_secure: bool,
+    room: Room,
+    seed: u64,
+) -> Option<String> {
+    let view = state.context().view.now();
     let base_of = |node: &NodeId| base_at(&view, view.catalog.members.get(node)?, is_secure);
-    let node = if front.context().on_air.isolation().is_starved(mount) {
+    let node = if state.context().logs.isolation().is_starved(mount) {
         let is_drained = |node: &NodeId| view.catalog.members.get(node).is_some_and(|member| member.drained);
         nodes_with_audio(&view, mount).into_iter().find(|node| !is_drained(node) && base_of(node).is_some())?
     } else {
-        redirect_target(&front.foreseen(&view), mount, room, seed, |member| {
+        redirect_target(&state.projected_view(&view), mount, room, seed, |member| {
             !is_secure || base_of(&member.id).is_some()
         })?
     };
-    front.sent_to(&view, node, mount);
+    state.record_redirect(&view, node, mount);
     base_of(&node)
 }
 
 /// The nodes for a mount's listeners, best first. If the mount is starved here, only those that have its audio.
 fn nodes_for(ctx: &Context, view: &ClusterView, mount: &MountName) -> Vec<NodeId> {
-    if ctx.on_air.isolation().is_starved(mount) {
+    if ctx.logs.isolation().is_starved(mount) {
         return nodes_with_audio(view, mount).into_iter().take(NODES_MAX).collect();
     }
     best_nodes(view, &view.settings.lb_policy, mount, NODES_MAX, fastrand::u64(..))
 }
-
-//~ front>state

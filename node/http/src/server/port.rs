@@ -19,9 +19,9 @@ use super::{accept_batching::Batch, socket::unless_blocked};
 /// TCP keepalive probes an idle connection after this time, and then at each `KEEP_ALIVE_INTERVAL`. This detects a dead
 /// host while nothing is written.
 const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(20);
-const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(5);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// A connection fails when written data stays unacknowledged for this long.
-const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(30);
+const ACK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The kernel's send buffer. About half of it holds audio and the rest is overhead. That is 15 s at 128 kbit/s, and
 /// enough for 10 Mbit/s to another continent. With autotuning the buffer grows to megabytes per listener, and a
@@ -44,7 +44,8 @@ impl<'a> Port<'a> {
     /// `listener` must be non-blocking.
     pub(crate) fn new(listener: &'a TcpListener) -> Self {
         let socket = SockRef::from(listener);
-        if let Err(error) = socket.listen(BACKLOG).and_then(|()| prepare(&socket)).and_then(|()| defer_accept(listener))
+        if let Err(error) =
+            socket.listen(BACKLOG).and_then(|()| set_options(&socket)).and_then(|()| defer_accept(listener))
         {
             tracing::warn!(%error, "cannot set a listening socket's options; bursts of connections will be accepted more slowly");
         }
@@ -60,7 +61,7 @@ impl<'a> Port<'a> {
                 None => unless_blocked(self.try_accept()),
             };
             if let Some(accepted) = accepted {
-                self.batch.accepted();
+                self.batch.count_connection();
                 return accepted;
             }
             if let Some(pause) = self.batch.end(Instant::now()) {
@@ -73,15 +74,16 @@ impl<'a> Port<'a> {
     }
 
     /// Records that the last connection was an HLS request that has been answered.
-    pub(crate) fn was_hls(&mut self) {
-        self.batch.was_hls();
+    pub(crate) fn count_hls(&mut self) {
+        self.batch.count_hls();
     }
 
     fn try_accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         let (socket, from) = SockRef::from(self.listener).accept4(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC)?;
         // A connection inherits the listening socket's options. Only connections that were queued before this process
         // started lack them.
-        let prepared = socket.tcp_nodelay().and_then(|has| if has { Ok(()) } else { prepare(&SockRef::from(&socket)) });
+        let prepared =
+            socket.tcp_nodelay().and_then(|has| if has { Ok(()) } else { set_options(&SockRef::from(&socket)) });
         let from = prepared.ok().and(from.as_socket()).ok_or(io::ErrorKind::ConnectionAborted)?;
         // systemd's socket reports IPv4 clients as IPv4-mapped IPv6 addresses.
         Ok((socket.into(), SocketAddr::new(from.ip().to_canonical(), from.port())))
@@ -117,10 +119,10 @@ fn defer_accept(listener: &TcpListener) -> io::Result<()> {
     if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
-fn prepare(socket: &SockRef<'_>) -> io::Result<()> {
+fn set_options(socket: &SockRef<'_>) -> io::Result<()> {
     socket.set_send_buffer_size(SEND_BUFFER_BYTES)?;
-    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEP_ALIVE_AFTER).with_interval(KEEP_ALIVE_EVERY))?;
-    socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX))?;
+    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEP_ALIVE_AFTER).with_interval(KEEP_ALIVE_INTERVAL))?;
+    socket.set_tcp_user_timeout(Some(ACK_TIMEOUT))?;
     // Set this last: `try_accept` takes it as proof that all options are set.
     socket.set_tcp_nodelay(true)
 }
@@ -130,7 +132,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_connection_has_its_options_whether_it_came_before_the_port_had_them_or_after() {
+    async fn queued_and_new_connections_get_the_socket_options() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let _before = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
@@ -146,5 +148,3 @@ mod tests {
         }
     }
 }
-
-//~ KEEP_ALIVE_EVERY>KEEP_ALIVE_INTERVAL UNACKNOWLEDGED_MAX>ACK_TIMEOUT was_hls>count_hls prepare>set_options a_connection_has_its_options_whether_it_came_before_the_port_had_them_or_after>queued_and_new_connections_get_the_socket_options

@@ -9,19 +9,19 @@ use tokio::{
     time::timeout,
 };
 
-use super::{FrontError, request::Request};
+use super::{ConnectionError, request::Request};
 use crate::context::Context;
 
 /// How long writing the response may take.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Discards the stream until liquidsoap exits. Liquidsoap is a child of this process, and is killed when its job ends.
-pub(crate) async fn discard(ctx: &Context, mut request: Request) -> Result<(), FrontError> {
-    if !request.guest.stay() {
+pub(crate) async fn discard(ctx: &Context, mut request: Request) -> Result<(), ConnectionError> {
+    if !request.permit.pin() {
         return Ok(());
     }
     let response = timeout(RESPONSE_TIMEOUT, request.stream.accept_source(SOURCE_OK)).await;
-    response.map_err(|_| FrontError::Slow { what: "sending the response" })??;
+    response.map_err(|_| ConnectionError::TimedOut { what: "sending the response" })??;
     ctx.stop.run_until_cancelled(copy(&mut request.stream, &mut sink())).await.transpose()?;
     Ok(())
 }

@@ -4,27 +4,27 @@ use std::{io, time::Duration};
 
 use autoradio_icy::{
     forwarded::Client,
-    sender_messages::{REPORT_EVERY_MS, Report, SenderOptions},
+    sender_messages::{REPORT_INTERVAL_MS, Report, SenderOptions},
 };
 use autoradio_machine::MountName;
-use autoradio_placement::senders::{addresses, should_be_left};
+use autoradio_placement::senders::{addresses, should_sender_leave};
 use autoradio_stream::{
     ingest::Publication,
-    origin::{Body, Ended, release},
+    origin::{Body, EndReason, release},
 };
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use tokio::{
     io::{AsyncWrite, AsyncWriteExt},
     sync::watch,
     time::{MissedTickBehavior, interval},
 };
 
-use super::{FrontError, request::close_with, transport::Transport};
+use super::{ConnectionError, request::close_with, transport::Transport};
 use crate::context::Context;
 
 /// One in this many reports lists the nodes, if their order has changed. Load reports lag by less than these two
 /// seconds.
-const NODES_EVERY: u64 = 2_000 / REPORT_EVERY_MS;
+const REPORTS_PER_NODE_LIST: u64 = 2_000 / REPORT_INTERVAL_MS;
 
 /// Plays the sender's frames until its connection ends. The connection is never handed over, because the sender
 /// reconnects.
@@ -34,10 +34,10 @@ pub(crate) async fn run(
     mut stream: Transport,
     (publication, mut body): (Publication, Body),
     options: SenderOptions,
-) -> Result<(), FrontError> {
+) -> Result<(), ConnectionError> {
     let (mut pump, titles) = publication.into_parts();
     // The caller passes only senders, and a sender's pump always has reports.
-    let Some(reports) = pump.number(options.is_resumed) else { return Ok(()) };
+    let Some(reports) = pump.enable_numbering(options.is_resumed) else { return Ok(()) };
     if pump.would_repeat() {
         // Without a first report, every release of the sender tries the next node, which takes this claim over.
         tracing::info!(%mount, from = %client.address, "sender refused: another node has more of its stream");
@@ -47,23 +47,23 @@ pub(crate) async fn run(
     let (mut read, write) = tokio::io::split(&mut stream);
     let ended = tokio::select! {
         biased;
-        () = ctx.handover.frozen.cancelled() => Ended::Stopped,
+        () = ctx.handover.frozen.cancelled() => EndReason::Stopped,
         // Poll the pump first, so that every received frame reaches the log even if reports can no longer be written.
         ended = pump.run(&mut read, &mut body, titles) => ended,
-        error = report(ctx, (&mount, &client), &reports, write) => Ended::Broke(error.into()),
+        error = report(ctx, (&mount, &client), &reports, write) => EndReason::ReadFailed(error.into()),
     };
     let (epoch, is_on_air, from) = (pump.epoch(), pump.is_on_air(), client.address);
     drop((pump, counted));
     tracing::info!(%mount, %from, epoch, "off air: {ended}");
     let is_kicked = is_on_air && ctx.raft.catalog().mounts.get(&mount).is_some_and(|it| it.kicked_epoch == epoch);
     let refused = match &ended {
-        Ended::Done => String::new(),
-        Ended::Unplayable(why) => {
+        EndReason::Finished => String::new(),
+        EndReason::Unplayable(why) => {
             ctx.metrics.sources_refused_total.inc();
-            ctx.on_air.shows().refuse(&mount, why.to_string());
+            ctx.logs.shows().record_refusal(&mount, why.to_string());
             ended.to_string()
         }
-        Ended::Deleted | Ended::Revoked => ended.to_string(),
+        EndReason::Deleted | EndReason::Revoked => ended.to_string(),
         _ if is_kicked => "an operator disconnected the source".to_owned(),
         // Keep the claim, so that no lower priority gets in before the sender reconnects. If it does not, the sweep
         // releases the claim.
@@ -83,20 +83,20 @@ async fn report(
     reports: &watch::Receiver<Report>,
     mut to: impl AsyncWrite + Unpin,
 ) -> io::Error {
-    let mut ticks = interval(Duration::from_millis(REPORT_EVERY_MS));
+    let mut ticks = interval(Duration::from_millis(REPORT_INTERVAL_MS));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut count, mut named, mut recent) = (0, Vec::new(), None);
+    let (mut count, mut listed_nodes, mut recent) = (0, Vec::new(), None);
     loop {
         ticks.tick().await;
-        let mut report = Report { alone: should_be_left(&ctx.view.now()), ..reports.value() };
-        if count % NODES_EVERY == 0 {
+        let mut report = Report { alone: should_sender_leave(&ctx.view.now()), ..reports.value() };
+        if count % REPORTS_PER_NODE_LIST == 0 {
             let view = ctx.view.now();
             report.node = view.catalog.members.get(&view.me).map(|me| me.name.clone()).unwrap_or_default();
-            let newest = ctx.on_air.get(mount).and_then(|live| live.newest()).map(|at| (at.epoch, at.seq));
+            let newest = ctx.logs.get(mount).and_then(|live| live.newest()).map(|at| (at.epoch, at.seq));
             let nodes = addresses(&view, client.is_secure, mount, std::mem::replace(&mut recent, newest));
             // A sender behind a proxy cannot reach the nodes' own addresses.
-            if !client.is_proxied && nodes != named {
-                named.clone_from(&nodes);
+            if !client.is_proxied && nodes != listed_nodes {
+                listed_nodes.clone_from(&nodes);
                 report.nodes = nodes;
             }
         }
@@ -106,5 +106,3 @@ async fn report(
         }
     }
 }
-
-//~ NODES_EVERY>REPORTS_PER_NODE_LIST named>listed_nodes

@@ -15,27 +15,27 @@ use tokio::{
 };
 use tokio_util::sync::WaitForCancellationFuture;
 
-use super::{FrontError, transport::Transport};
+use super::{ConnectionError, transport::Transport};
 use crate::context::Context;
 
 /// The maximum number of requests per connection, as in nginx.
 pub(crate) const REQUESTS_MAX: u32 = 1_000;
 /// The keep-alive timeout. It is as short as Apache's, because some players read a playlist until the connection
 /// closes.
-const IDLE_LIMIT: Duration = Duration::from_secs(5);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a client may take to read a short response.
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most input that is discarded after the last response.
-const READ_OVER_BYTES_MAX: u64 = 64 * 1024;
+const DISCARD_BYTES_MAX: u64 = 64 * 1024;
 
 /// Whether a request has no body.
-pub(crate) fn is_whole(head: &RequestHead) -> bool {
+pub(crate) fn has_no_body(head: &RequestHead) -> bool {
     matches!(head.method.as_str(), "GET" | "HEAD") && !head.is_chunked() && head.content_length().unwrap_or(0) == 0
 }
 
 /// Writes a response and leaves the connection open.
-pub(crate) async fn write_kept(stream: &mut Transport, response: &[u8]) -> Result<(), FrontError> {
-    in_time(async {
+pub(crate) async fn write_keep_alive(stream: &mut Transport, response: &[u8]) -> Result<(), ConnectionError> {
+    with_write_timeout(async {
         stream.write_all(response).await?;
         stream.flush().await
     })
@@ -44,21 +44,25 @@ pub(crate) async fn write_kept(stream: &mut Transport, response: &[u8]) -> Resul
 
 /// The events that close a keep-alive connection between requests. Both futures are reused, because they are costly to
 /// create and cheap to poll.
-pub(crate) struct Idle<'a> {
+pub(crate) struct IdleTimer<'a> {
     limit: Pin<Box<Sleep>>,
     /// A handover does not wait for the next request.
     closed: Pin<Box<WaitForCancellationFuture<'a>>>,
 }
 
-impl<'a> Idle<'a> {
+impl<'a> IdleTimer<'a> {
     pub(crate) fn new(ctx: &'a Context) -> Self {
-        Self { limit: Box::pin(sleep(IDLE_LIMIT)), closed: Box::pin(ctx.handover.closed.cancelled()) }
+        Self { limit: Box::pin(sleep(IDLE_TIMEOUT)), closed: Box::pin(ctx.handover.closed.cancelled()) }
     }
 
     /// Waits for the first bytes of the next request. A request that has already arrived wins over the timeout and the
     /// handover.
-    pub(crate) async fn another_comes(&mut self, stream: &mut Transport, read: &mut BytesMut) -> io::Result<bool> {
-        self.limit.as_mut().reset(Instant::now() + IDLE_LIMIT);
+    pub(crate) async fn next_request_arrives(
+        &mut self,
+        stream: &mut Transport,
+        read: &mut BytesMut,
+    ) -> io::Result<bool> {
+        self.limit.as_mut().reset(Instant::now() + IDLE_TIMEOUT);
         tokio::select! {
             biased;
             count = stream.read_buf(read) => Ok(count? > 0),
@@ -74,8 +78,8 @@ pub(crate) async fn write_last(
     head: &[u8],
     body: &[u8],
     may_send_more: bool,
-) -> Result<(), FrontError> {
-    in_time(async {
+) -> Result<(), ConnectionError> {
+    with_write_timeout(async {
         let mut answer = Buf::chain(head, body);
         if let Transport::Plain(socket) = stream {
             answer.advance(socket.send_before_end(&[head, body].map(IoSlice::new))?);
@@ -85,28 +89,26 @@ pub(crate) async fn write_last(
         // Closing with unread input resets the connection, and the client may never see the response. So briefly
         // discard what a source sends without waiting, and any remaining TLS records.
         if may_send_more || !matches!(stream, Transport::Plain(_)) {
-            tokio::io::copy(&mut stream.take(READ_OVER_BYTES_MAX), &mut tokio::io::sink()).await?;
+            tokio::io::copy(&mut stream.take(DISCARD_BYTES_MAX), &mut tokio::io::sink()).await?;
         }
         Ok(())
     })
     .await
 }
 
-async fn in_time(written: impl Future<Output = io::Result<()>>) -> Result<(), FrontError> {
-    Ok(within(ANSWER_LIMIT, "reading the response", written).await??)
+async fn with_write_timeout(written: impl Future<Output = io::Result<()>>) -> Result<(), ConnectionError> {
+    Ok(with_timeout(WRITE_TIMEOUT, "reading the response", written).await??)
 }
 
 /// Runs `work` with a timeout. The clock is read only if `work` has to wait, which is rare.
-pub(crate) async fn within<T>(
+pub(crate) async fn with_timeout<T>(
     limit: Duration,
     what: &'static str,
     work: impl Future<Output = T>,
-) -> Result<T, FrontError> {
+) -> Result<T, ConnectionError> {
     tokio::select! {
         biased;
         done = work => Ok(done),
-        () = async { sleep(limit).await } => Err(FrontError::Slow { what }),
+        () = async { sleep(limit).await } => Err(ConnectionError::TimedOut { what }),
     }
 }
-
-//~ IDLE_LIMIT>IDLE_TIMEOUT ANSWER_LIMIT>WRITE_TIMEOUT READ_OVER_BYTES_MAX>DISCARD_BYTES_MAX is_whole>has_no_body write_kept>write_keep_alive another_comes>next_request_arrives in_time>with_write_timeout within>with_timeout Idle>IdleTimer

@@ -54,13 +54,13 @@ impl Socket {
 
     /// Sends as much as fits with `MSG_MORE`, so that the last data and the FIN share a packet. Returns the number of
     /// bytes sent.
-    pub(crate) fn send_before_end(&self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
-        self.try_send(pieces, libc::MSG_MORE).unwrap_or(Ok(0))
+    pub(crate) fn send_before_end(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.try_send(slices, libc::MSG_MORE).unwrap_or(Ok(0))
     }
 
     /// `None` if the call would block.
-    fn try_send(&self, pieces: &[IoSlice<'_>], flags: libc::c_int) -> Option<io::Result<usize>> {
-        unless_blocked(SockRef::from(&self.fd()?).send_vectored_with_flags(pieces, flags | libc::MSG_NOSIGNAL))
+    fn try_send(&self, slices: &[IoSlice<'_>], flags: libc::c_int) -> Option<io::Result<usize>> {
+        unless_blocked(SockRef::from(&self.fd()?).send_vectored_with_flags(slices, flags | libc::MSG_NOSIGNAL))
     }
 
     fn registered(&mut self) -> io::Result<Pin<&mut TcpStream>> {
@@ -102,14 +102,14 @@ impl AsyncWrite for Socket {
     fn poll_write_vectored(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        pieces: &[IoSlice<'_>],
+        slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         if matches!(*self, Self::Unregistered { .. })
-            && let Some(sent) = self.try_send(pieces, 0)
+            && let Some(sent) = self.try_send(slices, 0)
         {
             return Poll::Ready(sent);
         }
-        self.registered()?.poll_write_vectored(cx, pieces)
+        self.registered()?.poll_write_vectored(cx, slices)
     }
 
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     /// A socket that has received these bytes, and its peer.
-    async fn after(bytes: &[u8]) -> (Socket, TcpStream) {
+    async fn socket_with_input(bytes: &[u8]) -> (Socket, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         client.write_all(bytes).await.unwrap();
@@ -141,8 +141,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_that_is_there_is_answered_without_the_runtime_and_a_second_read_is_not() {
-        let (mut socket, mut client) = after(b"ab").await;
+    async fn socket_registers_only_on_the_second_read() {
+        let (mut socket, mut client) = socket_with_input(b"ab").await;
         assert_eq!(socket.read_u8().await.unwrap(), b'a');
         socket.write_all(b"c").await.unwrap();
         assert_eq!(client.read_u8().await.unwrap(), b'c');
@@ -152,8 +152,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn more_than_fits_is_waited_for_and_arrives_whole() {
-        let (mut socket, mut client) = after(b"a").await;
+    async fn write_larger_than_the_buffer_arrives_complete() {
+        let (mut socket, mut client) = socket_with_input(b"a").await;
         SockRef::from(&socket.fd().unwrap()).set_send_buffer_size(4_096).unwrap();
         let (sent, mut got): (Vec<u8>, _) = ((0..=250).cycle().take(1 << 20).collect(), Vec::new());
         let send = async {
@@ -165,5 +165,3 @@ mod tests {
         assert!(got == sent && matches!(socket, Socket::Registered(_)));
     }
 }
-
-//~ pieces>slices after>socket_with_input a_request_that_is_there_is_answered_without_the_runtime_and_a_second_read_is_not>socket_registers_only_on_the_second_read more_than_fits_is_waited_for_and_arrives_whole>write_larger_than_the_buffer_arrives_complete

@@ -3,25 +3,25 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_icy::{
-    response_heads::{Refuse, SOURCE_CONTINUE, SOURCE_OK, refusal},
-    sender_messages::{SWITCHED, SenderOptions, sender_of},
+    response_heads::{RefusalReason, SOURCE_CONTINUE, SOURCE_OK, refusal},
+    sender_messages::{SWITCHING_PROTOCOLS, SenderOptions, sender_of},
 };
 use autoradio_machine::MountName;
-use autoradio_sources::Sending;
+use autoradio_sources::TranscoderOutput;
 use autoradio_stream::{
     ingest::{IngestError, Publication, PublishRequest, Publisher},
     logs::LiveMount,
-    origin::{Body, Ended, SavedPump},
+    origin::{Body, EndReason, SavedPump},
 };
 use serde::{Deserialize, Serialize};
 use socket2::SockRef;
 use tokio::time::timeout;
 
 use super::{
-    FrontError, auth, carry_over, date, liveness,
+    ConnectionError, auth, carry_over, date, liveness,
     request::{Request, close_with},
     sender,
-    state::Front,
+    state::ServerState,
     transport::Transport,
 };
 use crate::{context::Context, handover::Role};
@@ -34,7 +34,7 @@ const RECEIVE_BUFFER_BYTES: usize = 256 * 1024;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serves a source until it ends.
-pub(crate) async fn serve(front: Front, request: Request, mount: MountName) -> Result<(), FrontError> {
+pub(crate) async fn serve(front: ServerState, request: Request, mount: MountName) -> Result<(), ConnectionError> {
     let ctx = front.context();
     if let Some(socket) = request.stream.socket() {
         SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
@@ -51,20 +51,20 @@ pub(crate) async fn serve(front: Front, request: Request, mount: MountName) -> R
     let Request { mut stream, from, client, head, rest, mut visit, .. } = request;
     let is_sender = sender_of(&head).is_some();
     let response = match is_sender {
-        true => SWITCHED,
+        true => SWITCHING_PROTOCOLS,
         false if head.expects_continue() => SOURCE_CONTINUE,
         false => SOURCE_OK,
     };
     let written = timeout(RESPONSE_TIMEOUT, stream.accept_source(response)).await;
     if !matches!(written, Ok(Ok(()))) {
         publisher.cancel();
-        return Err(FrontError::Slow { what: "sending the response" });
+        return Err(ConnectionError::TimedOut { what: "sending the response" });
     }
-    visit.answered(200, response.len() as u64);
+    visit.record_response(200, response.len() as u64);
     ctx.metrics.sources_total.inc();
     let (publication, body) = (publisher.start().await, Body::new(&head, rest));
     if is_sender {
-        return sender::run(ctx, (mount, client), stream, (publication, body), SenderOptions::of(&head)).await;
+        return sender::run(ctx, (mount, client), stream, (publication, body), SenderOptions::from_head(&head)).await;
     }
     run(ctx, (mount, from), stream, (publication.with_metaint(head.metaint_bytes()), body)).await
 }
@@ -74,7 +74,7 @@ async fn publish(
     ctx: &Context,
     request: &Request,
     mount: &MountName,
-) -> Result<(Publisher, Option<Sending>), IngestError> {
+) -> Result<(Publisher, Option<TranscoderOutput>), IngestError> {
     let head = &request.head;
     let transcoder = ctx.transcoders.sender(&ctx.config.http_listen, mount, head, request.from.ip());
     let credentials = transcoder.as_ref().map_or_else(|| auth::basic_credentials(head), auth::transcoder_credentials);
@@ -83,10 +83,10 @@ async fn publish(
         user_agent: head.user_agent().to_owned(),
         stream_info: head.ice(),
         sender: sender_of(head),
-        sender_options: SenderOptions::of(head),
+        sender_options: SenderOptions::from_head(head),
         ..PublishRequest::new(mount.clone(), request.from, credentials)
     };
-    Ok((ctx.ingest.publish(source, &request.guest).await?, transcoder))
+    Ok((ctx.ingest.publish(source, &request.permit).await?, transcoder))
 }
 
 /// The state of a source that is passed to the next process. Other releases read its serialized form.
@@ -99,11 +99,11 @@ pub(crate) struct SavedSource {
 
 /// Serves a source that the previous process handed over, until it ends.
 pub(crate) async fn resume(
-    front: Front,
+    front: ServerState,
     live: Arc<LiveMount>,
     stream: Transport,
     saved: SavedSource,
-) -> Result<(), FrontError> {
+) -> Result<(), ConnectionError> {
     let (ctx, mount) = (front.context(), live.name().clone());
     let publication = ctx.ingest.resume(live, saved.from, saved.pump).await;
     run(ctx, (mount, saved.from), stream, (publication, saved.body)).await
@@ -115,13 +115,13 @@ async fn run(
     (mount, from): (MountName, SocketAddr),
     mut stream: Transport,
     (publication, mut body): (Publication, Body),
-) -> Result<(), FrontError> {
+) -> Result<(), ConnectionError> {
     let _counted = ctx.handover.stream();
     let stopped = publication.run(&mut stream, &mut body, &ctx.handover.frozen).await;
-    if let Some(Ended::Unplayable(why)) = stopped.reason() {
+    if let Some(EndReason::Unplayable(why)) = stopped.reason() {
         ctx.metrics.sources_refused_total.inc();
         // This error follows the 200, because encoders send no audio to inspect until they have received that.
-        let refuse = Refuse::Other(415, format!("The source is refused: {why}"));
+        let refuse = RefusalReason::Other(415, format!("The source is refused: {why}"));
         stopped.finish();
         return close_with(&mut stream, &refusal(&refuse, &date::now(), true).to_bytes()).await;
     }

@@ -4,17 +4,17 @@ use std::sync::{Arc, Mutex};
 
 use autoradio_machine::{Mount, MountName, NodeId};
 use autoradio_placement::ClusterView;
-use autoradio_runtime::connection_limits::Seldom;
+use autoradio_runtime::connection_limits::LogThrottle;
 
 use super::{listener::Delivery, pages::Pages};
 use crate::{
     context::Context,
-    redirect::{Redirects, recent::SentAway},
+    redirect::{Redirects, recent::RecentRedirects},
 };
 
 /// The state that all connections share. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Front {
+pub(crate) struct ServerState {
     inner: Arc<Inner>,
 }
 
@@ -22,21 +22,21 @@ struct Inner {
     context: Context,
     pages: Pages,
     delivery: Delivery,
-    full: Seldom,
+    limit_warning: LogThrottle,
     redirects: Redirects,
-    sent_away: Mutex<SentAway>,
+    recent_redirects: Mutex<RecentRedirects>,
 }
 
-impl Front {
+impl ServerState {
     pub(crate) fn new(context: &Context, pages: axum::Router, redirects: Redirects) -> Self {
         Self {
             inner: Arc::new(Inner {
                 context: context.clone(),
                 pages: Pages::new(context, pages),
                 delivery: Delivery::start(context),
-                full: Seldom::default(),
+                limit_warning: LogThrottle::default(),
                 redirects,
-                sent_away: Mutex::default(),
+                recent_redirects: Mutex::default(),
             }),
         }
     }
@@ -60,18 +60,22 @@ impl Front {
     }
 
     /// The view, plus the listeners that were redirected to other nodes and are not in their load reports yet.
-    pub(crate) fn foreseen(&self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
-        self.inner.sent_away.lock().expect("no thread panics while it holds this lock").foreseen(view)
+    pub(crate) fn projected_view(&self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
+        self.inner.recent_redirects.lock().expect("no thread panics while it holds this lock").projected(view)
     }
 
     /// Records that a listener was redirected to `node`.
-    pub(crate) fn sent_to(&self, view: &ClusterView, node: NodeId, mount: &MountName) {
-        self.inner.sent_away.lock().expect("no thread panics while it holds this lock").note(view, node, mount);
+    pub(crate) fn record_redirect(&self, view: &ClusterView, node: NodeId, mount: &MountName) {
+        self.inner
+            .recent_redirects
+            .lock()
+            .expect("no thread panics while it holds this lock")
+            .record(view, node, mount);
     }
 
     /// Throttles the warning that the connection limit is reached.
-    pub(crate) fn full(&self) -> &Seldom {
-        &self.inner.full
+    pub(crate) fn limit_warning(&self) -> &LogThrottle {
+        &self.inner.limit_warning
     }
 
     /// A mount's settings, or `None` if the mount does not exist.
@@ -79,5 +83,3 @@ impl Front {
         self.context().claims.context().find_mount(name).await
     }
 }
-
-//~ Front>ServerState full>limit_warning foreseen>projected_view sent_to>record_redirect sent_away>recent_redirects

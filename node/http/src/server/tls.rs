@@ -7,40 +7,40 @@ use autoradio_icy::{
     forwarded::{Client, is_trusted},
     proxy_protocol::{Preamble, preamble},
 };
-use autoradio_runtime::connection_limits::{ConnectionLimits, Guest};
+use autoradio_runtime::connection_limits::{ConnectionLimiter, ConnectionPermit};
 use rustls::ServerConfig;
 use tokio::{io::AsyncReadExt, net::TcpStream, time::timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::{
-    FrontError, connection, http2,
-    state::Front,
-    transport::{Encrypted, Transport},
+    ConnectionError, connection, http2,
+    state::ServerState,
+    transport::{TlsConnection, Transport},
 };
 use crate::context::Context;
 
 /// The timeout of the handshake: three round trips on a bad link.
-const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client waits for a newly started node to load its certificate.
-const CERTIFICATE_LIMIT: Duration = Duration::from_secs(2);
+const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Serves a connection until it ends.
 pub(crate) async fn serve(
-    (front, door, config): (Front, ConnectionLimits, Arc<ServerConfig>),
+    (state, limiter, config): (ServerState, ConnectionLimiter, Arc<ServerConfig>),
     (stream, from): (std::net::TcpStream, SocketAddr),
-    (guest, request): (Arc<Guest>, TaskTrackerToken),
+    (permit, request): (Arc<ConnectionPermit>, TaskTrackerToken),
 ) {
     // Boxed, so that the handshake's memory is freed while a listener stays connected.
-    let opened = Box::pin(timeout(HANDSHAKE_LIMIT, handshake(front.context(), config, stream, from))).await;
+    let opened = Box::pin(timeout(HANDSHAKE_TIMEOUT, handshake(state.context(), config, stream, from))).await;
     let served = match opened {
         Ok(Ok((stream, client))) if stream.is_http2() => {
             // Each stream takes its own handover token.
             drop(request);
-            Box::pin(http2::serve(front, door, Transport::Tls(stream), client, guest)).await
+            Box::pin(http2::serve(state, limiter, Transport::Tls(stream), client, permit)).await
         }
-        Ok(Ok((stream, client))) => return connection::serve(front, Transport::Tls(stream), client, guest).await,
+        Ok(Ok((stream, client))) => return connection::serve(state, Transport::Tls(stream), client, permit).await,
         Ok(Err(error)) => Err(error.into()),
-        Err(_) => Err(FrontError::Slow { what: "the handshake" }),
+        Err(_) => Err(ConnectionError::TimedOut { what: "the handshake" }),
     };
     if let Err(error) = served {
         tracing::debug!(%from, %error, "connection ended");
@@ -52,27 +52,31 @@ async fn handshake(
     config: Arc<ServerConfig>,
     stream: std::net::TcpStream,
     from: SocketAddr,
-) -> io::Result<(Box<Encrypted>, Box<Client>)> {
-    timeout(CERTIFICATE_LIMIT, ctx.certificate.is_there())
+) -> io::Result<(Box<TlsConnection>, Box<Client>)> {
+    timeout(CERTIFICATE_TIMEOUT, ctx.certificate.wait_until_set())
         .await
         .map_err(|_| io::Error::other("there is no certificate"))?;
     let mut stream = TcpStream::from_std(stream)?;
-    let named = if is_trusted(&ctx.config.trusted_proxies, from.ip()) { proxied(&mut stream).await? } else { None };
+    let named =
+        if is_trusted(&ctx.config.trusted_proxies, from.ip()) { read_proxy_header(&mut stream).await? } else { None };
     let (stream, _) = tls::accept(stream, config).await.map_err(io::Error::other)?;
-    Ok((Box::new(Encrypted(stream)), Box::new(Client { is_secure: true, ..named.unwrap_or_else(|| Client::at(from)) })))
+    Ok((
+        Box::new(TlsConnection(stream)),
+        Box::new(Client { is_secure: true, ..named.unwrap_or_else(|| Client::at(from)) }),
+    ))
 }
 
 /// Reads the PROXY header, if there is one, and returns the client that it names. Consumes no bytes after the header.
-async fn proxied(stream: &mut TcpStream) -> io::Result<Option<Client>> {
-    let (mut seen, mut piece) = (Vec::new(), [0; 256]);
+async fn read_proxy_header(stream: &mut TcpStream) -> io::Result<Option<Client>> {
+    let (mut seen, mut buffer) = (Vec::new(), [0; 256]);
     loop {
-        let (taken, more) = (seen.len(), stream.peek(&mut piece).await?);
-        seen.extend_from_slice(&piece[..more]);
+        let (taken, more) = (seen.len(), stream.peek(&mut buffer).await?);
+        seen.extend_from_slice(&buffer[..more]);
         match preamble(&seen) {
             Preamble::None => return Ok(None),
-            Preamble::Incomplete if more > 0 => stream.read_exact(&mut piece[..more]).await?,
+            Preamble::Incomplete if more > 0 => stream.read_exact(&mut buffer[..more]).await?,
             Preamble::Header(length, client) => {
-                stream.read_exact(&mut piece[..length.saturating_sub(taken).min(more)]).await?;
+                stream.read_exact(&mut buffer[..length.saturating_sub(taken).min(more)]).await?;
                 return Ok(client);
             }
             Preamble::Incomplete | Preamble::Bad => {
@@ -89,16 +93,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_handshake_is_left_whole_with_a_proxys_header_and_without() {
+    async fn reading_the_proxy_header_leaves_the_handshake_intact() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         for (header, port) in [("PROXY TCP4 192.0.2.7 192.0.2.1 4000 443\r\n", Some(4000)), ("", None)] {
             let mut proxy = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
             proxy.write_all(format!("{header}\x16\x03").as_bytes()).await.unwrap();
             let (mut stream, _) = listener.accept().await.unwrap();
-            assert_eq!(proxied(&mut stream).await.unwrap().map(|client| client.address.port()), port);
+            assert_eq!(read_proxy_header(&mut stream).await.unwrap().map(|client| client.address.port()), port);
             assert_eq!(stream.read_u16().await.unwrap(), 0x1603);
         }
     }
 }
-
-//~ HANDSHAKE_LIMIT>HANDSHAKE_TIMEOUT CERTIFICATE_LIMIT>CERTIFICATE_TIMEOUT door>limiter guest>permit proxied>read_proxy_header piece>buffer the_handshake_is_left_whole_with_a_proxys_header_and_without>reading_the_proxy_header_leaves_the_handshake_intact front>state

@@ -25,21 +25,21 @@ pub(crate) enum Transport {
     /// A plain TCP connection.
     Plain(Socket),
     /// A TLS connection.
-    Tls(Box<Encrypted>),
+    Tls(Box<TlsConnection>),
     /// One stream of an HTTP/2 connection.
     Http2(Box<Http2Stream>),
 }
 
 /// A connection with TLS.
-pub(crate) struct Encrypted(pub(crate) TlsStream<TcpStream>);
+pub(crate) struct TlsConnection(pub(crate) TlsStream<TcpStream>);
 
-impl Encrypted {
+impl TlsConnection {
     pub(crate) fn is_http2(&self) -> bool {
         self.0.get_ref().1.alpn_protocol() == Some(b"h2")
     }
 }
 
-impl Drop for Encrypted {
+impl Drop for TlsConnection {
     /// Sends `close_notify` if that needs no waiting. Without it, clients treat the end of the response as an error.
     fn drop(&mut self) {
         let _tried = Pin::new(&mut self.0).poll_shutdown(&mut Context::from_waker(Waker::noop()));
@@ -114,9 +114,9 @@ impl AsyncWrite for Transport {
     fn poll_write_vectored(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
+        slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        inner!(self, stream => Pin::new(stream).poll_write_vectored(cx, pieces))
+        inner!(self, stream => Pin::new(stream).poll_write_vectored(cx, slices))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -131,5 +131,3 @@ impl AsyncWrite for Transport {
         inner!(self, stream => Pin::new(stream).poll_shutdown(cx))
     }
 }
-
-//~ Encrypted>TlsConnection pieces>slices

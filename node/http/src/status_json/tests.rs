@@ -33,20 +33,20 @@ fn ours() {
 }
 
 #[test]
-fn the_dead_do_not_count() {
+fn dead_nodes_are_left_out_of_totals() {
     let mut it = on_air();
-    it.heard(3).age_ms = 5_000;
+    it.report(3).age_ms = 5_000;
     let found = status(&it.view);
     assert_eq!((found.cluster.listeners, found.mounts[0].listeners), (5, 5));
-    assert_eq!((found.nodes[2].is_alive, found.cluster.health), (false, HealthWord::Degraded));
+    assert_eq!((found.nodes[2].is_alive, found.cluster.health), (false, HealthStatus::Degraded));
     assert_eq!(found.nodes[2].state, "it has been unreachable for 5 s");
-    it.heard(2).age_ms = 5_000;
+    it.report(2).age_ms = 5_000;
     assert_eq!(status(&it.view).mounts[0].state, "held");
     assert_eq!(status(&it.view).mounts[1].state, "silent");
 }
 
 #[test]
-fn icecasts_form() {
+fn icecast_status_has_icecasts_format() {
     let mut it = on_air();
     insta::assert_snapshot!(serde_json::to_string_pretty(&icecast(&it)).unwrap(), @r##"
     {
@@ -82,7 +82,7 @@ fn icecasts_form() {
 
 /// The page is rendered once and shared by requests for different host names.
 #[test]
-fn only_the_host_is_put_in_for_each_who_asks() {
+fn only_the_host_placeholder_is_replaced() {
     let mut it = on_air();
     let title = "\u{1}\u{1} \\u0001\\u0001 \\\u{1}";
     it.load(2).mounts.get_mut(&autoradio_placement::example::name("/a.mp3")).unwrap().title = title.into();
@@ -94,5 +94,3 @@ fn only_the_host_is_put_in_for_each_who_asks() {
         assert_eq!(read["icestats"]["source"]["title"], "\\u0001\\u0001 \\", "nothing else is replaced");
     }
 }
-
-//~ the_dead_do_not_count>dead_nodes_are_left_out_of_totals icecasts_form>icecast_status_has_icecasts_format only_the_host_is_put_in_for_each_who_asks>only_the_host_placeholder_is_replaced

@@ -17,13 +17,13 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 
 /// Covers a request and its response.
-const REQUEST_LIMIT: Duration = Duration::from_secs(40);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
 /// Applies to each of the CA's addresses, so that IPv4 is tried when IPv6 is broken.
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The largest real response is a certificate chain of a few kilobytes.
-const ANSWER_BYTES_MAX: usize = 256 * 1024;
+const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Opens a connection per request. An order takes about a dozen requests, once every two months.
 #[derive(Clone)]
@@ -31,7 +31,7 @@ pub(super) struct Client(TlsConnector);
 
 impl Client {
     /// Loads the system's CA certificates. Blocks on disk IO.
-    pub(super) fn trusting_the_system() -> Result<Self, crate::error::Error> {
+    pub(super) fn with_system_roots() -> Result<Self, crate::error::Error> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         if roots.is_empty() {
@@ -43,7 +43,7 @@ impl Client {
         Ok(Self(Arc::new(config).into()))
     }
 
-    async fn ask(self, mut request: Request<BodyWrapper<Bytes>>) -> Result<BytesResponse, Failure> {
+    async fn send(self, mut request: Request<BodyWrapper<Bytes>>) -> Result<BytesResponse, BoxError> {
         let uri = request.uri().clone();
         let authority = uri.authority().filter(|_| uri.scheme_str() == Some("https")).ok_or("not an https:// URL")?;
         let host = authority.host().trim_matches(['[', ']']);
@@ -52,14 +52,14 @@ impl Client {
         request.headers_mut().insert(HOST, authority.as_str().parse()?);
         *request.uri_mut() = uri.path_and_query().map_or("/", |path| path.as_str()).parse()?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        let answer = async {
+        let response = async {
             let (head, body) = sender.send_request(request).await?.into_parts();
-            let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await?.to_bytes();
+            let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await?.to_bytes();
             Ok(Response::from_parts(head, Full::new(body)).into())
         };
         tokio::select! {
             biased;
-            answer = answer => answer,
+            response = response => response,
             Err(error) = connection => Err(error.into()),
         }
     }
@@ -68,7 +68,7 @@ impl Client {
 async fn connect(host: &str, port: u16) -> std::io::Result<TcpStream> {
     let mut last = std::io::ErrorKind::NotFound.into();
     for address in lookup_host((host, port)).await? {
-        match timeout(CONNECT_LIMIT, TcpStream::connect(address)).await {
+        match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => return stream.set_nodelay(true).map(|()| stream),
             Ok(Err(error)) => last = error,
             Err(elapsed) => last = elapsed.into(),
@@ -81,10 +81,8 @@ impl HttpClient for Client {
     fn request(&self, request: Request<BodyWrapper<Bytes>>) -> BoxFuture<'static, Result<BytesResponse, Error>> {
         let (client, uri) = (self.clone(), request.uri().clone());
         Box::pin(async move {
-            let answer = timeout(REQUEST_LIMIT, client.ask(request)).await.unwrap_or_else(|late| Err(late.into()));
-            answer.map_err(|error| Error::Other(format!("request to {uri} failed: {error}").into()))
+            let response = timeout(REQUEST_TIMEOUT, client.send(request)).await.unwrap_or_else(|late| Err(late.into()));
+            response.map_err(|error| Error::Other(format!("request to {uri} failed: {error}").into()))
         })
     }
 }
-
-//~ REQUEST_LIMIT>REQUEST_TIMEOUT CONNECT_LIMIT>CONNECT_TIMEOUT ANSWER_BYTES_MAX>RESPONSE_BYTES_MAX trusting_the_system>with_system_roots ask>send answer>response Failure>BoxError

@@ -10,7 +10,7 @@ use instant_acme::{
 };
 
 use super::{
-    Wanted,
+    AcmeConfig,
     account::account,
     nonce::{insist, is_problem},
     propagation,
@@ -18,20 +18,24 @@ use super::{
 use crate::{
     Context,
     error::Error,
-    store::{self, ACCOUNT_KEY, Issued, Secrets},
+    store::{self, ACCOUNT_KEY, Secrets, StoredCertificate},
 };
 
 /// How to poll the CA for the state of an order.
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(180));
 /// Attempts to download the certificate. It counts against the CA's weekly limit as soon as it is issued.
-const FETCH_TRIES: u32 = 5;
+const FETCH_ATTEMPTS: u32 = 5;
 /// Initial and maximum delay between those attempts.
-const FETCH_EVERY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
+const FETCH_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
 const NO_DNS: AcmeError = AcmeError::Str("no dns-01 challenge was offered");
 
-pub(super) async fn order(ctx: &Context, secrets: &Secrets<'_>, wanted: &Wanted) -> Result<Issued, Error> {
-    let account = account(secrets, wanted).await?;
-    let names = [wanted.domain.clone(), format!("*.{}", wanted.domain)].map(Identifier::Dns);
+pub(super) async fn order(
+    ctx: &Context,
+    secrets: &Secrets<'_>,
+    config: &AcmeConfig,
+) -> Result<StoredCertificate, Error> {
+    let account = account(secrets, config).await?;
+    let names = [config.domain.clone(), format!("*.{}", config.domain)].map(Identifier::Dns);
     let new = NewOrder::new(&names);
     let order = insist!(account.new_order(&new));
     // The CA returns `unauthorized` for a deactivated account (RFC 8555 §7.3.6).
@@ -44,22 +48,22 @@ pub(super) async fn order(ctx: &Context, secrets: &Secrets<'_>, wanted: &Wanted)
     if !values.is_empty() {
         store::put(&ctx.raft, ACME_CHALLENGE_KEY, values.join("\n")).await?;
         propagation::wait(&ctx.view.now(), &values).await?;
-        declare(&mut order).await?;
+        mark_ready(&mut order).await?;
     }
     let status = insist!(order.poll_ready(&POLLING));
     if order.state().status == OrderStatus::Invalid {
-        return Err(Error::Invalid(insist!(reason(&mut order))?));
+        return Err(Error::ValidationFailed(insist!(failure_detail(&mut order))?));
     }
     status?;
     let key_pem = insist!(order.finalize())?;
-    let (mut tries, mut backoff) = (1..FETCH_TRIES, Backoff::new(FETCH_EVERY.0, FETCH_EVERY.1));
+    let (mut tries, mut backoff) = (1..FETCH_ATTEMPTS, Backoff::new(FETCH_BACKOFF.0, FETCH_BACKOFF.1));
     let chain_pem = loop {
         match insist!(order.poll_certificate(&POLLING)) {
-            Err(_) if tries.next().is_some() => tokio::time::sleep(backoff.step()).await,
+            Err(_) if tries.next().is_some() => tokio::time::sleep(backoff.next_delay()).await,
             fetched => break fetched?,
         }
     };
-    Ok(Issued { domain: wanted.domain.clone(), directory: wanted.directory.clone(), chain_pem, key_pem })
+    Ok(StoredCertificate { domain: config.domain.clone(), directory: config.directory.clone(), chain_pem, key_pem })
 }
 
 /// Returns the TXT values to publish. Names that the CA has already validated need none.
@@ -74,7 +78,7 @@ async fn challenges(order: &mut Order) -> Result<Vec<String>, AcmeError> {
 }
 
 /// Notifies the CA that the challenges are ready for validation.
-async fn declare(order: &mut Order) -> Result<(), AcmeError> {
+async fn mark_ready(order: &mut Order) -> Result<(), AcmeError> {
     let mut all = order.authorizations();
     while let Some(mut authorization) = all.next().await.transpose()? {
         if authorization.status == AuthorizationStatus::Pending {
@@ -89,7 +93,7 @@ async fn declare(order: &mut Order) -> Result<(), AcmeError> {
 }
 
 /// Returns the CA's error detail for the failed challenge.
-async fn reason(order: &mut Order) -> Result<String, AcmeError> {
+async fn failure_detail(order: &mut Order) -> Result<String, AcmeError> {
     let mut all = order.authorizations();
     while let Some(mut authorization) = all.next().await.transpose()? {
         let challenges = &authorization.refresh().await?.challenges;
@@ -99,5 +103,3 @@ async fn reason(order: &mut Order) -> Result<String, AcmeError> {
     }
     Ok("no reason given".into())
 }
-
-//~ FETCH_TRIES>FETCH_ATTEMPTS FETCH_EVERY>FETCH_BACKOFF declare>mark_ready reason>failure_detail wanted>config

@@ -25,13 +25,13 @@ use crate::error::Error;
 /// Resolvers only use the standard port.
 const PORT: u16 = 53;
 /// How long to wait for a server that responds without the challenge.
-const BEHIND_LIMIT: Duration = Duration::from_secs(120);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
 /// A server that does not respond for this long is skipped, as the CA's resolver will skip it. A dead node must not
 /// block renewal.
-const SILENCE_LIMIT: Duration = Duration::from_secs(10);
+const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Applies to a single query.
-const ANSWER_LIMIT: Duration = Duration::from_secs(1);
-const ASK_EVERY: Duration = Duration::from_millis(250);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Waits until every address of every name server either serves all `values` or is unreachable.
 pub(super) async fn wait(view: &ClusterView, values: &[String]) -> Result<(), Error> {
@@ -51,7 +51,7 @@ async fn addresses(view: &ClusterView, host: &str) -> Vec<SocketAddr> {
     if let Some(member) = member {
         return member.public.ips.iter().map(|ip| SocketAddr::new(*ip, PORT)).collect();
     }
-    if let Ok(Ok(found)) = timeout(SILENCE_LIMIT, lookup_host((host, PORT))).await {
+    if let Ok(Ok(found)) = timeout(UNREACHABLE_TIMEOUT, lookup_host((host, PORT))).await {
         return found.collect();
     }
     tracing::warn!(host, "cannot resolve a name server; not waiting for it to serve the ACME challenge");
@@ -59,13 +59,13 @@ async fn addresses(view: &ClusterView, host: &str) -> Vec<SocketAddr> {
 }
 
 async fn wait_for(server: String, address: SocketAddr, name: &str, values: &[String]) -> Result<(), Error> {
-    let (began, mut heard) = (Instant::now(), Instant::now());
+    let (began, mut last_response) = (Instant::now(), Instant::now());
     loop {
-        match timeout(ANSWER_LIMIT, ask(address, name)).await.ok().flatten() {
+        match timeout(RESPONSE_TIMEOUT, query_txt(address, name)).await.ok().flatten() {
             Some(given) if values.iter().all(|value| given.contains(value)) => return Ok(()),
-            Some(_) if began.elapsed() >= BEHIND_LIMIT => return Err(Error::Behind(server)),
-            Some(_) => heard = Instant::now(),
-            None if heard.elapsed() >= SILENCE_LIMIT => {
+            Some(_) if began.elapsed() >= PROPAGATION_TIMEOUT => return Err(Error::NotPropagated(server)),
+            Some(_) => last_response = Instant::now(),
+            None if last_response.elapsed() >= UNREACHABLE_TIMEOUT => {
                 tracing::warn!(
                     server,
                     "a name server does not answer for the zone; not waiting for it to serve the ACME challenge"
@@ -74,12 +74,12 @@ async fn wait_for(server: String, address: SocketAddr, name: &str, values: &[Str
             }
             None => {}
         }
-        sleep(ASK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Queries the name's TXT records. Returns `None` without an authoritative response.
-async fn ask(server: SocketAddr, name: &str) -> Option<Vec<String>> {
+async fn query_txt(server: SocketAddr, name: &str) -> Option<Vec<String>> {
     let mut question = Message::query();
     question.add_query(Query::query(Name::from_ascii(name).ok()?, RecordType::TXT));
     let any: IpAddr = if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
@@ -103,24 +103,24 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_server_that_is_behind_is_asked_until_it_has_all() {
+    async fn lagging_server_is_polled_until_it_has_all_values() {
         let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let (name, values) = ("_acme-challenge.radio.test.", ["apex".to_owned(), "wildcard".to_owned()]);
-        let mut asked = 0;
+        let mut queries = 0;
         let answering = async {
             loop {
                 let mut packet = [0; 512];
                 let (length, from) = server.recv_from(&mut packet).await.unwrap();
                 let mut answer = Message::from_vec(&packet[..length]).unwrap().into_response();
                 answer.metadata.authoritative = true;
-                for text in ["old", "apex", "wildcard"].into_iter().take(asked) {
+                for text in ["old", "apex", "wildcard"].into_iter().take(queries) {
                     answer.add_answer(Record::from_rdata(
                         name.parse().unwrap(),
                         1,
                         RData::TXT(TXT::new(vec![text.into()])),
                     ));
                 }
-                asked += 1;
+                queries += 1;
                 server.send_to(&answer.to_vec().unwrap(), from).await.unwrap();
             }
         };
@@ -128,8 +128,6 @@ mod tests {
             () = answering => {}
             waited = wait_for("ns".into(), server.local_addr().unwrap(), name, &values) => waited.unwrap(),
         }
-        assert!(asked >= 4, "{asked}");
+        assert!(queries >= 4, "{queries}");
     }
 }
-
-//~ BEHIND_LIMIT>PROPAGATION_TIMEOUT SILENCE_LIMIT>UNREACHABLE_TIMEOUT ANSWER_LIMIT>RESPONSE_TIMEOUT ASK_EVERY>POLL_INTERVAL heard>last_response ask>query_txt asked>queries a_server_that_is_behind_is_asked_until_it_has_all>lagging_server_is_polled_until_it_has_all_values

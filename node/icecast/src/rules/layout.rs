@@ -19,24 +19,24 @@ pub enum Layout {
 impl Layout {
     /// The path to which the daemon feeds a mount.
     #[must_use]
-    pub fn fed(self, mount: &MountName) -> String {
+    pub fn feed_path(self, mount: &MountName) -> String {
         format!("{}{mount}", self.prefix())
     }
 
     /// The path of the on-demand relay that fetches a mount from the HTTP server.
     #[must_use]
-    pub fn relayed(self, mount: &MountName) -> String {
-        format!("{STREAM_PREFIX}{}", self.fed(mount))
+    pub fn relay_path(self, mount: &MountName) -> String {
+        format!("{STREAM_PREFIX}{}", self.feed_path(mount))
     }
 
     /// The secret path at which the daemon reads an encoder's audio.
     #[must_use]
-    pub fn inlet(mount: &MountName, secret: &str) -> String {
+    pub fn inlet_path(mount: &MountName, secret: &str) -> String {
         format!("{STREAM_PREFIX}/admin/{secret}{mount}")
     }
 
     /// The mount that is fed at a path. A relay, which is below a further `/_stream`, is not a mount.
-    pub(super) fn fed_at(self, path: &str) -> Option<MountName> {
+    pub(super) fn mount_of_feed(self, path: &str) -> Option<MountName> {
         let name = path.strip_prefix(self.prefix())?;
         let is_internal = name.strip_prefix(STREAM_PREFIX).is_some_and(|rest| rest.starts_with('/'));
         MountName::parse(name).ok().filter(|_| !is_internal)
@@ -49,5 +49,3 @@ impl Layout {
         }
     }
 }
-
-//~ fed>feed_path relayed>relay_path inlet>inlet_path fed_at>mount_of_feed

@@ -15,7 +15,7 @@ use super::{Dialect, Doc, IcecastConfig, Layout};
 /// The user name in Icecast's authentication requests.
 pub const LOGIN_USER: &str = "icecast";
 /// The response header that carries the result for 2.5. Icecast 2.4 has a default header.
-const RESULT: &str = "x-icecast-auth-result";
+const RESULT_HEADER: &str = "x-icecast-auth-result";
 
 /// Icecast runs a thread for each mount with URL authentication. During a reload, new listeners wait 85 ms per such
 /// mount (measured with 2.4.4).
@@ -86,14 +86,14 @@ pub enum Verdict<'a> {
 impl Verdict<'_> {
     /// The complete HTTP response, with the headers for both 2.4 and 2.5.
     #[must_use]
-    pub fn answer(self) -> String {
-        let granted = format!("icecast-auth-user: 1\r\n{RESULT}: ok\r\n");
+    pub fn response(self) -> String {
+        let granted = format!("icecast-auth-user: 1\r\n{RESULT_HEADER}: ok\r\n");
         let headers = match self {
             Self::Source(mount) => {
                 format!("{granted}x-icecast-auth-alter-action: rewrite\r\nx-icecast-auth-alter-argument: {mount}\r\n")
             }
             Self::Granted => granted,
-            Self::Refused => format!("{RESULT}: failed\r\n"),
+            Self::Refused => format!("{RESULT_HEADER}: failed\r\n"),
         };
         format!("HTTP/1.0 200 OK\r\n{headers}Content-Length: 0\r\n\r\n")
     }
@@ -101,8 +101,9 @@ impl Verdict<'_> {
 
 /// The authentication URL of a mount, or `None` if Icecast does not accept sources for it.
 fn url(config: &IcecastConfig, name: &MountName) -> Option<String> {
-    let front = config.front.filter(|_| config.layout == Layout::WithSources && config.inlets.contains(name))?;
-    Some(format!("http://{front}{LOGIN_PATH}?mount={}", percent_encode(name.as_str(), b"/.")))
+    let http_address =
+        config.http_address.filter(|_| config.layout == Layout::WithSources && config.inlets.contains(name))?;
+    Some(format!("http://{http_address}{LOGIN_PATH}?mount={}", percent_encode(name.as_str(), b"/.")))
 }
 
 /// Writes the hidden mount that encoders send to.
@@ -118,22 +119,22 @@ pub(super) fn inlet(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
                 doc.element("authentication", &[("type", "url")], |doc| options(doc, config, &[("stream_auth", &url)]))
             }
             Dialect::V25 => {
-                let may = [
+                let rules = [
                     ("match-admin", "metadata"),
                     ("nomatch-admin", "*"),
                     ("nomatch-web", "*"),
                     ("allow-admin", "metadata"),
                 ];
-                role(doc, config, &url, "title", &may);
+                role(doc, config, &url, "title", &rules);
             }
         }
     });
 }
 
 /// Writes the authentication of the feed's mount, where the alias of 2.5 also sends encoders.
-pub(super) fn of_feed(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
+pub(super) fn feed_authentication(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
     if let Some(url) = url(config, name).filter(|_| config.dialect == Dialect::V25) {
-        let may = [
+        let rules = [
             ("match-method", "source,put"),
             ("nomatch-admin", "*"),
             ("allow-method", "source,put"),
@@ -141,14 +142,14 @@ pub(super) fn of_feed(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
             ("deny-admin", "*"),
             ("may-alter", "rewrite"),
         ];
-        role(doc, config, &url, "source", &may);
+        role(doc, config, &url, "source", &rules);
     }
 }
 
-fn role(doc: &mut Doc, config: &IcecastConfig, url: &str, action: &str, may: &[(&str, &str)]) {
+fn role(doc: &mut Doc, config: &IcecastConfig, url: &str, action: &str, rules: &[(&str, &str)]) {
     doc.element("authentication", &[], |doc| {
-        doc.element("role", &[&[("type", "url"), ("name", action)], may].concat(), |doc| {
-            options(doc, config, &[("client_add", url), ("action_add", action), ("header_auth", RESULT)]);
+        doc.element("role", &[&[("type", "url"), ("name", action)], rules].concat(), |doc| {
+            options(doc, config, &[("client_add", url), ("action_add", action), ("header_auth", RESULT_HEADER)]);
         });
     });
 }
@@ -158,5 +159,3 @@ fn options(doc: &mut Doc, config: &IcecastConfig, own: &[(&str, &str)]) {
         doc.empty("option", &[("name", name), ("value", value)]);
     }
 }
-
-//~ answer>response may>rules of_feed>feed_authentication front>http_address RESULT>RESULT_HEADER

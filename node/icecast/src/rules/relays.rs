@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use autoradio_machine::{Catalog, Mount, MountName};
 
 /// In a cluster of up to this size, every node has every live mount, as its origin or one of two followers.
-const ALL_COPY_MAX: usize = 3;
+const FULL_REPLICATION_NODES_MAX: usize = 3;
 
 /// The mounts that need an on-demand relay from the HTTP server, because this node may not feed them. The result does
 /// not depend on which mounts are live, so sources come and go without a reload. A relay in `before` stays as long as
@@ -13,7 +13,7 @@ const ALL_COPY_MAX: usize = 3;
 #[must_use]
 pub fn relayed(before: &BTreeSet<MountName>, catalog: &Catalog) -> BTreeSet<MountName> {
     let may_be_unfed = |name: &MountName, mount: &Mount| {
-        catalog.members.len() > ALL_COPY_MAX
+        catalog.members.len() > FULL_REPLICATION_NODES_MAX
             || before.contains(name)
             || mount.relay.as_ref().is_some_and(|relay| relay.on_demand)
     };
@@ -26,7 +26,7 @@ mod tests {
     use autoradio_placement::example::{Example, name};
 
     #[test]
-    fn relays_are_where_a_node_may_lack_a_mount_and_nobody_is_let_go_by_a_new_configuration() {
+    fn relay_is_added_when_needed_and_kept_until_the_mount_is_deleted() {
         let (none, one) = (BTreeSet::new(), BTreeSet::from([name("/a")]));
         let [mut three, mut four] = [3, 4].map(Example::nodes);
         three.on_air("/a", 2, 7, 1, &[2]);
@@ -38,5 +38,3 @@ mod tests {
         assert_eq!(relayed(&one, &three.view.catalog), none, "the mount was deleted");
     }
 }
-
-//~ ALL_COPY_MAX>FULL_REPLICATION_NODES_MAX relays_are_where_a_node_may_lack_a_mount_and_nobody_is_let_go_by_a_new_configuration>relay_is_added_when_needed_and_kept_until_the_mount_is_deleted

@@ -17,7 +17,7 @@ fn config() -> IcecastConfig {
         relay_password: "r3lay".into(),
         max_clients: 500,
         source_timeout_s: 60,
-        front: Some(([127, 0, 0, 1], 80).into()),
+        http_address: Some(([127, 0, 0, 1], 80).into()),
         base_dir: "/usr/share/icecast2".into(),
         log_dir: "/var/lib/autoradio/icecast".into(),
         web_root: "/usr/share/icecast2/web".into(),
@@ -41,8 +41,8 @@ fn the_whole_file() {
     let text = icecast_xml(&config(), &mounts, &rates, &relays);
     insta::assert_snapshot!(text);
     assert_eq!(text, icecast_xml(&config(), &mounts, &rates, &relays));
-    let without_front = icecast_xml(&IcecastConfig { front: None, ..config() }, &mounts, &rates, &relays);
-    assert!(!without_front.contains("relay>") && !without_front.contains("fallback"));
+    let without_http = icecast_xml(&IcecastConfig { http_address: None, ..config() }, &mounts, &rates, &relays);
+    assert!(!without_http.contains("relay>") && !without_http.contains("fallback"));
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn with_sources_in_both_dialects() {
         let config = IcecastConfig { dialect: Dialect::of(version), layout: Layout::WithSources, ..config() };
         icecast_xml(&config, &mounts, &BTreeMap::new(), &[name("/a&b.mp3")].into())
     });
-    assert_ne!(mark(&old), mark(&new));
+    assert_ne!(config_marker(&old), config_marker(&new));
     insta::assert_snapshot!(old + &new);
     assert_eq!(
         ["Icecast 2.4.0-kh22", "", "Icecast 2.4.99.3"].map(Dialect::of),
@@ -100,5 +100,3 @@ proptest::proptest! {
         proptest::prop_assert_eq!(found.get("stream-description").cloned().unwrap_or_default(), clean(&description));
     }
 }
-
-//~ without_front>without_http

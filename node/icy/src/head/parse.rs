@@ -14,11 +14,11 @@ const MAX_LEADING_NEWLINES: usize = 4;
 const MAX_METHOD_BYTES: usize = 24;
 
 /// The status and the reason with which a request is rejected.
-type Refused = (u16, &'static str);
+type Rejection = (u16, &'static str);
 
-const TOO_LONG: Refused = (431, "the request's head is longer than 16 KiB");
-const TOO_MANY_HEADERS: Refused = (431, "the request has more than 64 headers");
-const MALFORMED_HEADER: Refused = (400, "a header line is malformed");
+const TOO_LONG: Rejection = (431, "the request's head is longer than 16 KiB");
+const TOO_MANY_HEADERS: Rejection = (431, "the request has more than 64 headers");
+const MALFORMED_HEADER: Rejection = (400, "a header line is malformed");
 
 /// Parses a head from the start of a connection's bytes. Cheap enough to call after every read.
 ///
@@ -29,13 +29,13 @@ const MALFORMED_HEADER: Refused = (400, "a header line is malformed");
 /// conflicting lengths, a length together with chunked encoding, and duplicate `Host` headers.
 #[must_use]
 pub fn parse_head(bytes: &[u8]) -> HeadResult {
-    parse_head_in(bytes, None)
+    parse_head_with_charset(bytes, None)
 }
 
 /// Like [`parse_head`], but decodes titles and names that are not UTF-8 in the mount's `charset`, if it has one.
 #[must_use]
-pub fn parse_head_in(bytes: &[u8], charset: Option<&str>) -> HeadResult {
-    match read(bytes, charset.and_then(|name| charset::named(name.as_bytes()))) {
+pub fn parse_head_with_charset(bytes: &[u8], charset: Option<&str>) -> HeadResult {
+    match read(bytes, charset.and_then(|name| charset::by_label(name.as_bytes()))) {
         Ok(Some((head, body_offset))) => HeadResult::Head { head, body_offset },
         Ok(None) if bytes.len() >= MAX_HEAD_BYTES => HeadResult::Bad { status: TOO_LONG.0, reason: TOO_LONG.1 },
         Ok(None) => HeadResult::Incomplete,
@@ -72,10 +72,10 @@ pub fn head_from_parts(
     }
     let line = (method.as_bytes(), target.as_bytes().trim_ascii(), Version::Http10);
     let headers = headers.iter().map(|(name, value)| (*name, value.trim_ascii()));
-    decode(line, headers, charset.and_then(|name| charset::named(name.as_bytes())))
+    decode(line, headers, charset.and_then(|name| charset::by_label(name.as_bytes())))
 }
 
-fn read(bytes: &[u8], usual: Option<&'static Encoding>) -> Result<Option<(RequestHead, usize)>, Refused> {
+fn read(bytes: &[u8], fallback: Option<&'static Encoding>) -> Result<Option<(RequestHead, usize)>, Rejection> {
     let window = bytes.get(..MAX_HEAD_BYTES).unwrap_or(bytes);
     let blank = window.iter().take_while(|b| matches!(b, b'\r' | b'\n')).take(MAX_LEADING_NEWLINES * 2).count();
     let rest = window.get(blank..).unwrap_or_default();
@@ -84,14 +84,14 @@ fn read(bytes: &[u8], usual: Option<&'static Encoding>) -> Result<Option<(Reques
     let line = rest.get(..line_end).unwrap_or_default();
     let line = request_line(line.strip_suffix(b"\r").unwrap_or(line))?;
     let after_line = rest.get(line_end + 1..).unwrap_or_default();
-    let mut room = [httparse::EMPTY_HEADER; MAX_HEADERS];
-    let (length, raw) = match httparse::parse_headers(after_line, &mut room) {
+    let mut header_slots = [httparse::EMPTY_HEADER; MAX_HEADERS];
+    let (length, raw) = match httparse::parse_headers(after_line, &mut header_slots) {
         Ok(httparse::Status::Complete(found)) => found,
         Ok(httparse::Status::Partial) => return Ok(None),
         Err(httparse::Error::TooManyHeaders) => return Err(TOO_MANY_HEADERS),
         Err(_) => return Err(MALFORMED_HEADER),
     };
-    let head = decode(line, raw.iter().map(|header| (header.name, header.value)), usual)?;
+    let head = decode(line, raw.iter().map(|header| (header.name, header.value)), fallback)?;
     Ok(Some((head, blank + line_end + 1 + length)))
 }
 
@@ -99,10 +99,10 @@ fn read(bytes: &[u8], usual: Option<&'static Encoding>) -> Result<Option<(Reques
 fn decode<'a>(
     (method, target, version): (&[u8], &[u8], Version),
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
-    usual: Option<&'static Encoding>,
-) -> Result<RequestHead, Refused> {
-    let headers = headers.map(|(name, value)| (name.to_ascii_lowercase(), trimmed(to_text(value, usual)))).collect();
-    let decoded = parse_target(target, usual).map_err(|reason| (400, reason))?;
+    fallback: Option<&'static Encoding>,
+) -> Result<RequestHead, Rejection> {
+    let headers = headers.map(|(name, value)| (name.to_ascii_lowercase(), trimmed(to_text(value, fallback)))).collect();
+    let decoded = parse_target(target, fallback).map_err(|reason| (400, reason))?;
     let head = RequestHead {
         method: to_text(method, None),
         target: to_text(target, None),
@@ -116,7 +116,7 @@ fn decode<'a>(
     Ok(head)
 }
 
-fn check_no_controls(line: &[u8]) -> Result<(), Refused> {
+fn check_no_controls(line: &[u8]) -> Result<(), Rejection> {
     if line.iter().any(u8::is_ascii_control) {
         return Err((400, "the request line has control characters"));
     }
@@ -128,7 +128,7 @@ fn trimmed(text: String) -> String {
 }
 
 /// Rejects non-HTTP input from its first bytes, such as a TLS ClientHello on the plain port.
-fn check_method_so_far(rest: &[u8]) -> Result<(), Refused> {
+fn check_method_so_far(rest: &[u8]) -> Result<(), Rejection> {
     let end = rest.iter().position(|b| *b == b' ');
     let method = rest.get(..end.unwrap_or(rest.len())).unwrap_or_default();
     if rest.first() == Some(&0x16) {
@@ -146,7 +146,7 @@ fn is_token_byte(byte: u8) -> bool {
 }
 
 /// Splits `METHOD target VERSION` at the first and last space, so the target may contain spaces.
-fn request_line(line: &[u8]) -> Result<(&[u8], &[u8], Version), Refused> {
+fn request_line(line: &[u8]) -> Result<(&[u8], &[u8], Version), Rejection> {
     check_no_controls(line)?;
     let malformed = (400, "the request line must be METHOD /path HTTP/1.x");
     let first = line.iter().position(|b| *b == b' ').ok_or(malformed)?;
@@ -165,7 +165,7 @@ fn request_line(line: &[u8]) -> Result<(&[u8], &[u8], Version), Refused> {
 }
 
 /// Rejects heads in which the length of the body is ambiguous (RFC 9112 §6.3).
-fn check_framing(head: &RequestHead) -> Result<(), Refused> {
+fn check_framing(head: &RequestHead) -> Result<(), Rejection> {
     let values = |name: &'static str| head.headers.iter().filter(move |(n, _)| n == name).map(|(_, v)| v.as_str());
     let mut lengths = values("content-length");
     let length = lengths.next();
@@ -192,7 +192,7 @@ fn check_framing(head: &RequestHead) -> Result<(), Refused> {
     Ok(())
 }
 
-fn check_host(head: &RequestHead) -> Result<(), Refused> {
+fn check_host(head: &RequestHead) -> Result<(), Rejection> {
     let hosts = head.headers.iter().filter(|(n, _)| n == "host").count();
     if hosts > 1 {
         return Err((400, "the request has more than one Host header"));
@@ -202,5 +202,3 @@ fn check_host(head: &RequestHead) -> Result<(), Refused> {
     }
     Ok(())
 }
-
-//~ Refused>Rejection parse_head_in>parse_head_with_charset usual>fallback room>header_slots

@@ -1,7 +1,7 @@
 use super::*;
 
 /// Parses a complete head, and checks that every shorter prefix is reported as incomplete.
-pub(crate) fn whole(text: &str) -> RequestHead {
+pub(crate) fn parse_complete(text: &str) -> RequestHead {
     let bytes = text.as_bytes();
     let HeadResult::Head { head, body_offset } = parse_head(bytes) else { panic!("{:?}: {text}", parse_head(bytes)) };
     for cut in 0..body_offset {
@@ -18,11 +18,11 @@ fn status(text: &str) -> u16 {
 }
 
 #[test]
-fn a_put_of_ffmpeg_is_read() {
+fn ffmpeg_put_is_parsed() {
     let text = "PUT /live.ogg HTTP/1.1\r\nUser-Agent: Lavf/59.27.100\r\nAccept: */*\r\nExpect: 100-continue\r\nConnection: close\r\n\
          Host: 10.0.0.1:80\r\nContent-Type: application/ogg\r\nIcy-MetaData: 1\r\nAuthorization: Basic c291cmNlOmhhY2ttZQ==\r\n\
          Ice-Public: 0\r\nIce-Name: Radio\r\nIce-Description: two\r\nIce-URL: http://x/\r\nIce-Genre: talk\r\n\r\nOggS";
-    let head = whole(text);
+    let head = parse_complete(text);
     assert_eq!((head.method.as_str(), head.path.as_str(), head.version), ("PUT", "/live.ogg", Version::Http11));
     assert!(head.expects_continue() && !head.is_chunked() && head.wants_icy_metadata() && !head.wants_range());
     assert_eq!(head.basic_auth(), Some(("source".into(), "hackme".into())));
@@ -38,7 +38,7 @@ fn a_put_of_ffmpeg_is_read() {
 fn ice_headers_are_cleaned_and_bounded() {
     let long = "x".repeat(2000);
     let many: String = (0..40).map(|n| format!("icy-x{n}: 1\r\n")).collect();
-    let head = whole(&format!(
+    let head = parse_complete(&format!(
         "SOURCE /a ICE/1.0\r\nicy-name: old\r\nice-name: new\r\nicy-br:128\r\nicy-pub:1\r\nice-audio-info: a=b;c=d\r\nice-description: {long}\r\n{many}\r\n"
     ));
     let ice = head.ice();
@@ -59,18 +59,21 @@ fn latin1_names_are_kept() {
 }
 
 #[test]
-fn lenient_where_it_does_no_harm() {
-    assert_eq!(whole("\r\nGET /a HTTP/1.0\r\n\r\n").path, "/a");
-    assert_eq!(whole("GET /a HTTP/1.0\n\n").path, "/a");
-    assert_eq!(whole("SOURCE /a ICE/1.0\r\nHost:x\r\n\r\n").version, Version::Ice10);
-    let head = whole("GET /admin.cgi?mode=updinfo&song=Nina Simone - Sinnerman HTTP/1.0\r\n\r\n");
+fn harmless_deviations_are_accepted() {
+    assert_eq!(parse_complete("\r\nGET /a HTTP/1.0\r\n\r\n").path, "/a");
+    assert_eq!(parse_complete("GET /a HTTP/1.0\n\n").path, "/a");
+    assert_eq!(parse_complete("SOURCE /a ICE/1.0\r\nHost:x\r\n\r\n").version, Version::Ice10);
+    let head = parse_complete("GET /admin.cgi?mode=updinfo&song=Nina Simone - Sinnerman HTTP/1.0\r\n\r\n");
     assert_eq!(head.parameter("song"), Some("Nina Simone - Sinnerman"));
-    assert_eq!(whole("PUT /a HTTP/1.1\r\nContent-Length: 5\r\nContent-Length: 5\r\n\r\n").content_length(), Some(5));
-    assert!(whole("SOURCE /a HTTP/1.1\r\n\r\n").header("host").is_none());
+    assert_eq!(
+        parse_complete("PUT /a HTTP/1.1\r\nContent-Length: 5\r\nContent-Length: 5\r\n\r\n").content_length(),
+        Some(5)
+    );
+    assert!(parse_complete("SOURCE /a HTTP/1.1\r\n\r\n").header("host").is_none());
 }
 
 #[test]
-fn refused_where_readers_could_disagree() {
+fn ambiguous_requests_are_rejected() {
     let get = |headers: &str| format!("GET /a HTTP/1.1\r\nHost: x\r\n{headers}\r\n\r\n");
     for (headers, expected) in [
         ("Content-Length : 5", 400),
@@ -107,14 +110,14 @@ fn heads_are_bounded() {
     assert_eq!(status(&format!("GET /{} HTTP/1.0\r\n", "a".repeat(MAX_HEAD_BYTES))), 431);
     let many: String = (0..65).map(|n| format!("X-{n}: 1\r\n")).collect();
     assert_eq!(status(&format!("GET /a HTTP/1.0\r\n{many}\r\n")), 431);
-    let room: String = (0..64).map(|n| format!("X-{n}: 1\r\n")).collect();
-    assert_eq!(whole(&format!("GET /a HTTP/1.0\r\n{room}\r\n")).headers.len(), MAX_HEADERS);
+    let at_limit: String = (0..64).map(|n| format!("X-{n}: 1\r\n")).collect();
+    assert_eq!(parse_complete(&format!("GET /a HTTP/1.0\r\n{at_limit}\r\n")).headers.len(), MAX_HEADERS);
     assert_eq!(status(&"\n".repeat(MAX_HEAD_BYTES)), 400);
 }
 
 #[test]
 fn credentials_are_read_with_and_without_padding() {
-    let auth = |value: &str| whole(&format!("PUT /a HTTP/1.1\r\nAuthorization: {value}\r\n\r\n")).basic_auth();
+    let auth = |value: &str| parse_complete(&format!("PUT /a HTTP/1.1\r\nAuthorization: {value}\r\n\r\n")).basic_auth();
     let pair = |user: &str, password: &str| Some((user.to_owned(), password.to_owned()));
     assert_eq!(auth("Basic c291cmNlOmhhY2ttZQ=="), pair("source", "hackme"));
     assert_eq!(auth("basic  c291cmNlOmhhY2ttZQ"), pair("source", "hackme"));
@@ -127,12 +130,12 @@ fn credentials_are_read_with_and_without_padding() {
 }
 
 #[test]
-fn accept_is_understood() {
-    let head = |accept: &str| whole(&format!("GET / HTTP/1.0\r\nAccept: {accept}\r\n\r\n"));
+fn accept_header_is_matched() {
+    let head = |accept: &str| parse_complete(&format!("GET / HTTP/1.0\r\nAccept: {accept}\r\n\r\n"));
     assert!(head("text/html,application/xhtml+xml;q=0.9").accepts("text/html"));
     assert!(head("audio/*").accepts("audio/mpeg") && !head("audio/*").accepts("text/html"));
     assert!(head("*/*;q=0.1").accepts("text/html"));
-    assert!(whole("GET / HTTP/1.0\r\n\r\n").accepts("text/html"));
+    assert!(parse_complete("GET / HTTP/1.0\r\n\r\n").accepts("text/html"));
 }
 
 proptest::proptest! {
@@ -176,5 +179,3 @@ fn head_from_parts_agrees_with_the_parser() {
         assert_eq!(head_from_parts(method, target, &headers, None), expected, "{method} {target}");
     }
 }
-
-//~ whole>parse_complete room>at_limit a_put_of_ffmpeg_is_read>ffmpeg_put_is_parsed lenient_where_it_does_no_harm>harmless_deviations_are_accepted refused_where_readers_could_disagree>ambiguous_requests_are_rejected accept_is_understood>accept_header_is_matched

@@ -12,7 +12,7 @@ fn text(response: &Response) -> String {
 
 fn listener(ice: &[(&str, &str)], mount: &Mount, icy_metadata: bool) -> String {
     let ice = ice.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect();
-    text(&listener_head(&ListenerAnswer {
+    text(&listener_head(&ListenerResponse {
         bitrate_bits_per_s: 0,
         date: DATE,
         content_type: "audio/mpeg",
@@ -74,14 +74,14 @@ fn listeners() {
 }
 
 #[test]
-fn nobody_can_smuggle_lines_into_a_head() {
+fn header_injection_is_prevented() {
     let mount = Mount { genre: Some("a\r\nX-Evil: 1\r\n\r\nbody".into()), ..Mount::default() };
     let long = "ü".repeat(2000);
     let head = listener(&[("name", "x\nX-Evil: 2"), ("description", &long)], &mount, false);
     assert!(!head.contains("\nX-Evil"), "{head}");
     assert!(head.contains("icy-genre: aX-Evil: 1body\n"));
     assert!(head.lines().all(|line| line.len() < 600));
-    let refused = text(&refusal(&Refuse::Other(400, "a\r\n\r\nb".into()), "x\r\ny", true));
+    let refused = text(&refusal(&RefusalReason::Other(400, "a\r\n\r\nb".into()), "x\r\ny", true));
     assert!(refused.contains("Date: xy\n") && refused.ends_with("\n\nab\n"), "{refused}");
 }
 
@@ -93,19 +93,19 @@ fn sources() {
 #[test]
 fn refusals() {
     let found: Vec<String> = [
-        Refuse::Unauthorized,
-        Refuse::MountInUse,
-        Refuse::UnknownMount,
-        Refuse::SilentMount,
-        Refuse::Busy("this node has as many listeners as --max-clients allows".into()),
-        Refuse::Other(405, "only GET".into()),
+        RefusalReason::Unauthorized,
+        RefusalReason::MountInUse,
+        RefusalReason::UnknownMount,
+        RefusalReason::NoSource,
+        RefusalReason::Busy("this node has as many listeners as --max-clients allows".into()),
+        RefusalReason::Other(405, "only GET".into()),
     ]
     .iter()
     .map(|r| {
         let whole = text(&refusal(r, DATE, true));
         let lines = whole.lines().filter(|l| {
             !l.is_empty()
-                && !NOT_CACHED.iter().any(|(name, value)| *l == format!("{name}: {value}"))
+                && !NO_CACHE_HEADERS.iter().any(|(name, value)| *l == format!("{name}: {value}"))
                 && !["Server", "Date", "Content-", "X-Content-", "Connection"].iter().any(|n| l.starts_with(n))
         });
         lines.collect::<Vec<_>>().join(" | ")
@@ -120,12 +120,12 @@ fn refusals() {
     HTTP/1.0 405 Method Not Allowed | Allow: GET, HEAD, PUT, SOURCE, OPTIONS | only GET
     "##);
     assert!(text(&poke(DATE)).starts_with("HTTP/1.0 400 Bad Request\n"));
-    assert!(text(&refusal(&Refuse::UnknownMount, DATE, false)).ends_with("Access-Control-Allow-Origin: *\n\n"));
+    assert!(text(&refusal(&RefusalReason::UnknownMount, DATE, false)).ends_with("Access-Control-Allow-Origin: *\n\n"));
 }
 
 #[test]
 fn file_heads() {
-    let head = |length, caching, is_private| text(&head_of_file(DATE, "audio/aac", length, caching, is_private));
+    let head = |length, caching, is_private| text(&file_head(DATE, "audio/aac", length, caching, is_private));
     let start =
         format!("HTTP/1.0 200 OK\nServer: autoradio\nConnection: close\nDate: {DATE}\nContent-Type: audio/aac\n");
     let sandbox = "Accept-Ranges: none\nX-Content-Type-Options: nosniff\nContent-Security-Policy: sandbox\n";
@@ -140,7 +140,7 @@ fn file_heads() {
 
 #[test]
 fn documents() {
-    insta::assert_snapshot!(text(&metadata(METADATA_TAKEN, DATE)), @r##"
+    insta::assert_snapshot!(text(&metadata(METADATA_UPDATED, DATE)), @r##"
     HTTP/1.0 200 OK
     Server: autoradio
     Connection: Close
@@ -179,5 +179,3 @@ fn documents() {
     let head = text(&document(DATE, "audio/x-mpegurl", "http://x/\n", false));
     assert!(head.contains("Content-Length: 10\n") && head.ends_with("\n\n"));
 }
-
-//~ nobody_can_smuggle_lines_into_a_head>header_injection_is_prevented

@@ -3,7 +3,7 @@ use crate::head::{HeadResult, parse_head};
 use super::*;
 
 /// Routes a head that is written on one line, with `|` for each line break.
-fn decide(text: &str) -> String {
+fn route_of(text: &str) -> String {
     let bytes = format!("{}\r\n\r\n", text.replace('|', "\r\n"));
     let HeadResult::Head { head, .. } = parse_head(bytes.as_bytes()) else {
         panic!("{text}: {:?}", parse_head(bytes.as_bytes()))
@@ -40,7 +40,7 @@ fn decide(text: &str) -> String {
 /// The others are reconstructed from the encoders' known behaviour.
 #[test]
 fn real_sources() {
-    for (who, head, expected) in [
+    for (client, head, expected) in [
         (
             "ffmpeg",
             "PUT /live.ogg HTTP/1.1|User-Agent: Lavf/59.27.100|Accept: */*|Expect: 100-continue|Connection: close|Host: 127.0.0.98:80|Content-Type: application/ogg|Icy-MetaData: 1|Ice-Name: x|Ice-Public: 0|Authorization: Basic c291cmNlOmhhY2ttZQ==",
@@ -89,14 +89,14 @@ fn real_sources() {
         ),
         ("pass through", "PUT /_stream/dir/live.mp3 HTTP/1.1|Host: x", "source /dir/live.mp3 passthrough"),
     ] {
-        assert_eq!(decide(head), expected, "{who}");
+        assert_eq!(route_of(head), expected, "{client}");
     }
 }
 
 /// mpv's head is a recording. The others are reconstructed from the clients' known behaviour.
 #[test]
 fn real_players_and_title_senders() {
-    for (who, head, expected) in [
+    for (client, head, expected) in [
         (
             "mpv",
             "GET /live.ogg HTTP/1.1|User-Agent: libmpv|Accept: */*|Range: bytes=0-|Connection: close|Host: 127.0.0.98:80|Icy-MetaData: 1",
@@ -138,7 +138,7 @@ fn real_players_and_title_senders() {
         ("no title", "GET /admin/metadata?mode=updinfo&mount=/a.mp3 HTTP/1.0", "no title"),
         ("an empty title", "GET /admin/metadata?mode=updinfo&mount=/a.mp3&song= HTTP/1.0", "title /a.mp3 \"\" None"),
     ] {
-        assert_eq!(decide(head), expected, "{who}");
+        assert_eq!(route_of(head), expected, "{client}");
     }
 }
 
@@ -178,10 +178,8 @@ fn paths() {
         ("GET /admin/metadata?mode=updinfo HTTP/1.0", "bad 400"),
         ("GET /admin/metadata?mode=updinfo&mount=a HTTP/1.0", "bad 400"),
     ] {
-        assert_eq!(decide(head), expected, "{head}");
+        assert_eq!(route_of(head), expected, "{head}");
     }
-    assert_eq!(decide(&format!("GET /{} HTTP/1.0", "a".repeat(255))), "bad 404");
-    assert_eq!(decide(&format!("PUT /{} HTTP/1.0", "a".repeat(254))), format!("source /{}", "a".repeat(254)));
+    assert_eq!(route_of(&format!("GET /{} HTTP/1.0", "a".repeat(255))), "bad 404");
+    assert_eq!(route_of(&format!("PUT /{} HTTP/1.0", "a".repeat(254))), format!("source /{}", "a".repeat(254)));
 }
-
-//~ who>client decide>route_of

@@ -4,10 +4,10 @@ use super::*;
 
 /// Builds an AAC-LC frame, 44100 Hz stereo, whose payload contains no sync word.
 fn frame(len: usize, fill: u8) -> Vec<u8> {
-    with(len, fill, 4, 2, 0, true)
+    frame_with(len, fill, 4, 2, 0, true)
 }
 
-fn with(len: usize, fill: u8, rate: u8, channels: u8, blocks: u8, no_checksum: bool) -> Vec<u8> {
+fn frame_with(len: usize, fill: u8, rate: u8, channels: u8, blocks: u8, no_checksum: bool) -> Vec<u8> {
     let mut frame = vec![fill & 0x7f; len];
     frame[..7].copy_from_slice(&[
         0xff,
@@ -21,9 +21,9 @@ fn with(len: usize, fill: u8, rate: u8, channels: u8, blocks: u8, no_checksum: b
     frame
 }
 
-fn run(pieces: &[&[u8]]) -> (Vec<Cut>, AdtsParser) {
+fn run(chunks: &[&[u8]]) -> (Vec<Cut>, AdtsParser) {
     let mut parser = AdtsParser::default();
-    let mut cuts: Vec<_> = pieces.iter().flat_map(|piece| parser.push(&Bytes::copy_from_slice(piece))).collect();
+    let mut cuts: Vec<_> = chunks.iter().flat_map(|chunk| parser.push(&Bytes::copy_from_slice(chunk))).collect();
     cuts.extend(parser.finish());
     (cuts, parser)
 }
@@ -33,23 +33,23 @@ fn data(cuts: &[Cut]) -> Vec<u8> {
 }
 
 #[test]
-fn headers_say_length_rate_and_blocks() {
+fn header_gives_length_rate_and_block_count() {
     let (cuts, parser) = run(&[&frame(8191, 1), &frame(8, 2)]);
     assert_eq!(
         cuts.iter().map(|cut| (cut.data.len(), cut.duration_us)).collect::<Vec<_>>(),
         [(8191, 23_219), (8, 23_220)]
     );
     assert_eq!(parser.describe(), "aac 44100 Hz stereo");
-    let four = with(50, 0, 3, 7, 3, false);
+    let four = frame_with(50, 0, 3, 7, 3, false);
     let (cuts, parser) = run(&[&four, &four]);
     assert_eq!(cuts[1].duration_us, 85_333);
     assert_eq!(parser.describe(), "aac 48000 Hz 8 channels");
-    assert!(run(&[&with(9, 0, 3, 1, 0, false).repeat(2)]).0.is_empty(), "a frame without a payload is rejected");
-    assert!(run(&[&with(20, 0, 13, 1, 0, true).repeat(2)]).0.is_empty(), "a reserved sample rate is rejected");
+    assert!(run(&[&frame_with(9, 0, 3, 1, 0, false).repeat(2)]).0.is_empty(), "a frame without a payload is rejected");
+    assert!(run(&[&frame_with(20, 0, 13, 1, 0, true).repeat(2)]).0.is_empty(), "a reserved sample rate is rejected");
 }
 
 #[test]
-fn a_frame_comes_with_its_last_byte() {
+fn frame_is_emitted_when_its_last_byte_arrives() {
     let mut parser = AdtsParser::default();
     let (first, second) = (frame(300, 1), frame(350, 2));
     assert!(parser.push(&Bytes::from(first.clone())).is_empty(), "the first frame waits for the next header");
@@ -59,7 +59,7 @@ fn a_frame_comes_with_its_last_byte() {
 }
 
 #[test]
-fn half_a_frame_is_never_given() {
+fn partial_frame_is_never_emitted() {
     let (a, b) = (frame(300, 1), frame(310, 2));
     let (cuts, parser) = run(&[&a[7..], &a, &b, &a, &b[..200]]);
     assert_eq!(data(&cuts), [&a[..], &b, &a].concat());
@@ -87,5 +87,3 @@ proptest! {
         prop_assert_eq!(whole_parser.skipped_bytes() as usize + data(&whole).len(), stream.len());
     }
 }
-
-//~ with>frame_with pieces>chunks piece>chunk headers_say_length_rate_and_blocks>header_gives_length_rate_and_block_count a_frame_comes_with_its_last_byte>frame_is_emitted_when_its_last_byte_arrives half_a_frame_is_never_given>partial_frame_is_never_emitted

@@ -1,10 +1,10 @@
 //! Recognizes a stream's format from its magic bytes.
 
-use super::Unplayable;
+use super::UnplayableError;
 use crate::{Container, flac, ts};
 
 /// Bytes needed to match the longest magic number.
-const MARK_BYTES: usize = 8;
+const MAGIC_BYTES: usize = 8;
 
 /// The format that a stream's first bytes indicate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,16 +12,16 @@ pub(super) enum Signature {
     /// A container that has a parser.
     Known(Container),
     /// The MIME type of a container that has no parser, but that players can join at any byte.
-    Passes(&'static str),
-    Refused(Unplayable),
+    Passthrough(&'static str),
+    Refused(UnplayableError),
     /// No magic number matched, so the parsers must decide.
     None,
 }
 
 /// Returns the stream's signature, or `None` if more bytes are needed.
 pub(super) fn signature(start: &[u8]) -> Option<Signature> {
-    let file = |name: &str| Signature::Refused(Unplayable::FileFormat(name.into()));
-    Some(match start.get(..MARK_BYTES)? {
+    let file = |name: &str| Signature::Refused(UnplayableError::FileFormat(name.into()));
+    Some(match start.get(..MAGIC_BYTES)? {
         [b'O', b'g', b'g', b'S', ..] => Signature::Known(Container::Ogg),
         [0x1a, 0x45, 0xdf, 0xa3, ..] => Signature::Known(Container::WebM),
         mark if mark.starts_with(flac::MAGIC) => Signature::Known(Container::Flac),
@@ -30,11 +30,11 @@ pub(super) fn signature(start: &[u8]) -> Option<Signature> {
         [b'F', b'L', b'V', 1, ..] => file("FLV"),
         [0x30, 0x26, 0xb2, 0x75, ..] => file("Windows Media"),
         [.., b'f', b't', b'y', b'p'] => file("MP4"),
-        [b'N', b'S', b'V', ..] => Signature::Passes("video/nsv"),
+        [b'N', b'S', b'V', ..] => Signature::Passthrough("video/nsv"),
         // The AC-3 sync word, followed by a valid bitstream version.
-        [0x0b, 0x77, _, _, _, version, ..] if matches!(version >> 3, 6 | 8 | 16) => Signature::Passes("audio/ac3"),
+        [0x0b, 0x77, _, _, _, version, ..] if matches!(version >> 3, 6 | 8 | 16) => Signature::Passthrough("audio/ac3"),
         [ts::SYNC, ..] if [*start.get(ts::PACKET_BYTES)?, *start.get(2 * ts::PACKET_BYTES)?] == [ts::SYNC; 2] => {
-            Signature::Passes("video/mp2t")
+            Signature::Passthrough("video/mp2t")
         }
         _ => Signature::None,
     })
@@ -42,9 +42,7 @@ pub(super) fn signature(start: &[u8]) -> Option<Signature> {
 
 /// Whether the bytes received so far could start a format that is parsed or rejected.
 pub(super) fn may_be_known(start: &[u8]) -> bool {
-    const MARKS: [&[u8]; 6] = [b"OggS", b"\x1a\x45\xdf\xa3", flac::MAGIC, b"ID3", b"RIFF", b"\0\0\0"];
+    const MAGIC_NUMBERS: [&[u8]; 6] = [b"OggS", b"\x1a\x45\xdf\xa3", flac::MAGIC, b"ID3", b"RIFF", b"\0\0\0"];
     let begins = |with: &&[u8]| start.iter().zip(with.iter()).all(|(one, other)| one == other);
-    matches!(start, [0xff] | [0xff, 0xe0..=0xff, ..]) || MARKS.iter().any(begins)
+    matches!(start, [0xff] | [0xff, 0xe0..=0xff, ..]) || MAGIC_NUMBERS.iter().any(begins)
 }
-
-//~ MARK_BYTES>MAGIC_BYTES Passes>Passthrough MARKS>MAGIC_NUMBERS

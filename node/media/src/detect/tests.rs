@@ -21,19 +21,19 @@ fn webm() -> Vec<u8> {
 }
 
 /// Feeds the stream in chunks of `chunk` bytes. Returns the detected type and the bytes of all frames.
-fn detect(announced: &str, stream: &[u8], piece: usize) -> (String, Vec<u8>) {
+fn detect(announced: &str, stream: &[u8], chunk: usize) -> (String, Vec<u8>) {
     let mut detector = Detector::new(announced);
-    let mut pieces = stream.chunks(piece).map(Bytes::copy_from_slice);
-    let mut found = pieces.by_ref().find_map(|piece| detector.push(&piece)).unwrap_or_else(|| detector.finish());
+    let mut chunks = stream.chunks(chunk).map(Bytes::copy_from_slice);
+    let mut found = chunks.by_ref().find_map(|chunk| detector.push(&chunk)).unwrap_or_else(|| detector.finish());
     let mut cuts = std::mem::take(&mut found.cuts);
-    pieces.for_each(|piece| cuts.extend(found.parser.push(&piece)));
+    chunks.for_each(|chunk| cuts.extend(found.parser.push(&chunk)));
     cuts.extend(found.parser.finish());
     (found.content_type, cuts.iter().flat_map(|cut| cut.data.to_vec()).collect())
 }
 
 /// Without detection, a source with a wrong type goes on air but listeners receive nothing.
 #[test]
-fn what_comes_is_what_counts() {
+fn content_overrides_the_announced_type() {
     let ogg = opus(7, "Song", 30).to_vec();
     for (stream, container, right) in [
         (mp3(), Container::Mp3, "audio/mpeg"),
@@ -55,10 +55,10 @@ fn what_comes_is_what_counts() {
             assert!(!plain.is_empty());
             let tagged = [&b"ID3\x04\0\0\0\0\x10\0"[..], &mp3()[..2048], &stream].concat();
             assert_eq!(detect(announced, &tagged, 7).1, plain, "{right} as {announced}, after a tag");
-            for piece in [100, 1_400, 16_384] {
-                let (found, frames) = detect(announced, &stream, piece);
+            for chunk in [100, 1_400, 16_384] {
+                let (found, frames) = detect(announced, &stream, chunk);
                 let wanted = if Container::of_mime(announced) == container { announced } else { right };
-                assert_eq!(found, wanted, "{announced}, {piece} bytes at a time");
+                assert_eq!(found, wanted, "{announced}, {chunk} bytes at a time");
                 assert_eq!(frames, plain, "{right} as {announced}: nothing is lost");
             }
         }
@@ -66,7 +66,7 @@ fn what_comes_is_what_counts() {
 }
 
 #[test]
-fn what_is_strange_passes_as_it_is() {
+fn unknown_formats_pass_through() {
     let noise: Vec<u8> = (0..200_000_u32).map(|n| (n.wrapping_mul(2_654_435_761) >> 25) as u8).collect();
     // The first byte passes at once, so that low-rate sources are not delayed.
     assert!(Detector::new("application/x-own").push(&Bytes::from_static(b"a")).is_some());
@@ -86,13 +86,13 @@ fn what_is_strange_passes_as_it_is() {
 }
 
 #[test]
-fn what_nobody_could_play_is_said_to_be_so() {
+fn unplayable_streams_are_reported() {
     let headless = opus(7, "Song", 2_000).slice(47..);
     for (stream, why) in [
-        (Bytes::from("<html>".repeat(20_000)), Unplayable::NoFrames),
-        (headless, Unplayable::NoFrames),
-        (Bytes::from_static(b"RIFF\xff\xff\xff\xffWAVEfmt "), Unplayable::FileFormat("WAV".into())),
-        (Bytes::from_static(b"\0\0\0\x1cftypM4A "), Unplayable::FileFormat("MP4".into())),
+        (Bytes::from("<html>".repeat(20_000)), UnplayableError::NoFrames),
+        (headless, UnplayableError::NoFrames),
+        (Bytes::from_static(b"RIFF\xff\xff\xff\xffWAVEfmt "), UnplayableError::FileFormat("WAV".into())),
+        (Bytes::from_static(b"\0\0\0\x1cftypM4A "), UnplayableError::FileFormat("MP4".into())),
     ] {
         for announced in ["audio/mpeg", "application/ogg", "application/octet-stream", ""] {
             let mut detector = Detector::new(announced);
@@ -104,12 +104,10 @@ fn what_nobody_could_play_is_said_to_be_so() {
 
 proptest! {
     #[test]
-    fn any_bytes_are_something(pieces in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..400), 0..50)) {
+    fn any_input_gets_a_content_type(chunks in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..400), 0..50)) {
         let mut detector = Detector::new("audio/mpeg");
-        let found = pieces.iter().find_map(|piece| detector.push(&Bytes::copy_from_slice(piece)));
+        let found = chunks.iter().find_map(|chunk| detector.push(&Bytes::copy_from_slice(chunk)));
         let found = found.unwrap_or_else(|| detector.finish());
         prop_assert!(!found.content_type.is_empty());
     }
 }
-
-//~ piece>chunk pieces>chunks what_comes_is_what_counts>content_overrides_the_announced_type what_is_strange_passes_as_it_is>unknown_formats_pass_through what_nobody_could_play_is_said_to_be_so>unplayable_streams_are_reported any_bytes_are_something>any_input_gets_a_content_type

@@ -4,12 +4,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::frame::FrameHeader;
-use crate::{Cut, FrameKind, Joint, MountLog};
+use crate::{Cut, FrameKind, MountLog, SpliceKind};
 
 /// Splices one epoch.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FlacSplice {
-    joint: Joint,
+    joint: SpliceKind,
     /// The header that listeners have already received.
     header: Option<Bytes>,
     next_number: u64,
@@ -17,14 +17,14 @@ pub(crate) struct FlacSplice {
 
 impl FlacSplice {
     /// Creates a splicer that continues `log`. `joint` is the splice kind that the content types suggest.
-    pub(crate) fn new(joint: Joint, log: &MountLog) -> Self {
+    pub(crate) fn new(joint: SpliceKind, log: &MountLog) -> Self {
         let header = log.newest().and_then(|newest| log.header_for(newest)).map(|header| header.data);
         let last = log.frames().rfind(|frame| frame.kind != FrameKind::Title);
         let last = last.and_then(|frame| FrameHeader::parse(&frame.data));
         Self { joint, header, next_number: last.map_or(0, |last| last.number + last.step()) }
     }
 
-    pub(crate) fn joint(&self) -> Joint {
+    pub(crate) fn joint(&self) -> SpliceKind {
         self.joint
     }
 
@@ -33,7 +33,7 @@ impl FlacSplice {
         if cut.kind == FrameKind::Header {
             match self.header.replace(cut.data.clone()) {
                 Some(before) if before == cut.data => return None,
-                Some(_) => self.joint = Joint::NewChain,
+                Some(_) => self.joint = SpliceKind::NewChain,
                 None => {}
             }
             self.next_number = 0;

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::{Joint, LogLimits, MountLog};
+use crate::{LogLimits, MountLog, SpliceKind};
 
 const START: &[u8] = b"fLaC\x00\0\0\x22\x10\0\x10\0\0\0\x0f\0\0\x0f\x0a\xc4\x42\xf0\0\0\0\x01sixteen byte MD5";
 const FRAME: Bytes = Bytes::from_static(b"\xff\xf8\x69\x18\0\0\xbf\x03\x58\xfd\x03\x12\x8b\xaa\x9a");
@@ -18,19 +18,19 @@ pub(crate) fn flac(frames: u64) -> Vec<u8> {
     metadata.into_iter().chain((0..frames).flat_map(frame)).collect()
 }
 
-fn cut(parser: &mut FlacParser, stream: &[u8], piece: usize) -> Vec<Cut> {
-    let mut cuts: Vec<_> = stream.chunks(piece).flat_map(|piece| parser.push(&Bytes::copy_from_slice(piece))).collect();
+fn cut(parser: &mut FlacParser, stream: &[u8], chunk: usize) -> Vec<Cut> {
+    let mut cuts: Vec<_> = stream.chunks(chunk).flat_map(|chunk| parser.push(&Bytes::copy_from_slice(chunk))).collect();
     cuts.extend(parser.finish());
     cuts
 }
 
 #[test]
-fn two_files_are_one_stream_however_they_come() {
+fn two_files_become_one_stream_at_any_chunk_size() {
     assert_eq!(frame(0), FRAME);
-    for piece in [1, 7, 100_000] {
+    for chunk in [1, 7, 100_000] {
         let (mut parser, log) = (FlacParser::default(), MountLog::new(LogLimits::default()));
-        let mut splice = FlacSplice::new(Joint::First, &log);
-        let cuts = cut(&mut parser, &flac(100).repeat(2), piece);
+        let mut splice = FlacSplice::new(SpliceKind::First, &log);
+        let cuts = cut(&mut parser, &flac(100).repeat(2), chunk);
         let sent: Vec<_> = cuts.into_iter().filter_map(|cut| splice.push(cut)).map(|cut| cut.data).collect();
         assert!(sent[0].starts_with(b"fLaC\x80") && sent[0].ends_with(&[0; 20]), "length and MD5 are cleared");
         assert_eq!(sent[1..], (0..200).map(frame).collect::<Vec<_>>());
@@ -39,7 +39,7 @@ fn two_files_are_one_stream_however_they_come() {
 }
 
 #[test]
-fn a_tag_at_a_files_end_does_not_cost_the_next_file() {
+fn trailing_tag_does_not_hide_the_next_file() {
     let cuts = cut(&mut FlacParser::default(), &[&flac(10), &b"TAG of a song"[..], &flac(10)].concat(), 50);
     assert_eq!((cuts.iter().filter(|cut| cut.kind == FrameKind::Header).count(), cuts.len()), (2, 21));
 }
@@ -62,5 +62,3 @@ fn damage_costs_a_few_frames() {
         }
     }
 }
-
-//~ piece>chunk two_files_are_one_stream_however_they_come>two_files_become_one_stream_at_any_chunk_size a_tag_at_a_files_end_does_not_cost_the_next_file>trailing_tag_does_not_hide_the_next_file

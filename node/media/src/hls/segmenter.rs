@@ -30,7 +30,7 @@ impl Segmenter {
     /// starts at `start_s`.
     #[must_use]
     pub fn new(log: &MountLog, content_type: &str, start_s: u64, was_off_air: bool) -> Self {
-        let mut it = Self {
+        let mut segmenter = Self {
             container: Container::of_mime(content_type),
             demuxer: log.newest().map(|newest| Demuxer::at(log, newest)).unwrap_or_default(),
             time_flicks: (start_s / SEGMENT_S).saturating_mul(SEGMENT_FLICKS),
@@ -38,20 +38,21 @@ impl Segmenter {
             discontinuity: 0,
             title: log.title().unwrap_or_default(),
         };
-        let Some(mark) = log.marks().next_back() else { return it };
+        let Some(mark) = log.marks().next_back() else { return segmenter };
         // Older versions cut shorter segments, so their timeline would need months to catch up with their segment
         // numbers.
-        let goes_on = !was_off_air && mark.start_flicks / SEGMENT_FLICKS >= mark.number;
-        if let Some((track, packets)) = log.packets_between(mark, None).filter(|_| goes_on) {
-            it.time_flicks = mark.start_flicks.saturating_add(track.duration_flicks(&packets));
-            (it.open, it.discontinuity) = (Some((mark.number, track)), mark.discontinuity);
+        let is_continuous = !was_off_air && mark.start_flicks / SEGMENT_FLICKS >= mark.number;
+        if let Some((track, packets)) = log.packets_between(mark, None).filter(|_| is_continuous) {
+            segmenter.time_flicks = mark.start_flicks.saturating_add(track.duration_flicks(&packets));
+            (segmenter.open, segmenter.discontinuity) = (Some((mark.number, track)), mark.discontinuity);
         } else {
             // Skip a number, also if frames of the open segment are missing, so that new audio is never taken for its
             // remainder.
-            it.time_flicks = it.time_flicks.max(mark.number.saturating_add(2).saturating_mul(SEGMENT_FLICKS));
-            it.discontinuity = mark.discontinuity.saturating_add(1);
+            segmenter.time_flicks =
+                segmenter.time_flicks.max(mark.number.saturating_add(2).saturating_mul(SEGMENT_FLICKS));
+            segmenter.discontinuity = mark.discontinuity.saturating_add(1);
         }
-        it
+        segmenter
     }
 
     /// Processes the next frames and returns the marks of the segments that start in them.
@@ -86,5 +87,3 @@ impl Segmenter {
         marks
     }
 }
-
-//~ goes_on>is_continuous it>segmenter

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::{
     Cut, EpochStart, FLICKS_PER_S, LogLimits, MountLog, Parser, Position, Splicer,
-    numbered_stream::PieceReader,
+    numbered_stream::ChunkReader,
     ogg::tests::{OPUS_20_MS, opus, opus_head, opus_tags, page},
 };
 
@@ -61,7 +61,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
-    fn origins_change_and_followers_come_anywhere_and_no_segment_shows_it(changes in 1..1_199u32, joins in 0..1_200u64) {
+    fn segments_are_identical_across_origin_changes_and_followers(changes in 1..1_199u32, joins in 0..1_200u64) {
         let (mut whole, mut spliced, mut follower) = (empty(), empty(), empty());
         send(&mut whole, 1, "audio/mpeg", "A", mp3(0..1_200, true));
         let mut cuts = mp3(0..1_200, true);
@@ -73,29 +73,29 @@ proptest! {
         prop_assert!(data(&whole) == data(&spliced));
         copy(&whole, &mut follower, |position| position.seq >= joins);
         prop_assert!(segments(&whole).ends_with(&segments(&follower)));
-        let heard: Vec<u8> = segments(&spliced).iter().flat_map(without_tag).collect();
-        prop_assert!(mp3(0..1_200, true).into_iter().flat_map(|cut| cut.data).collect::<Vec<_>>().starts_with(&heard));
+        let received: Vec<u8> = segments(&spliced).iter().flat_map(without_tag).collect();
+        prop_assert!(mp3(0..1_200, true).into_iter().flat_map(|cut| cut.data).collect::<Vec<_>>().starts_with(&received));
     }
 
     #[test]
-    fn the_numbered_stream_goes_on_at_the_very_next_frame(had in 0..299u64) {
+    fn numbered_stream_resumes_at_the_next_frame(had in 0..299u64) {
         let mut log = empty();
         send(&mut log, 1, "audio/mpeg", "", mp3(0..150, true));
         send(&mut log, 2, "audio/mpeg", "B", mp3(150..300, true));
         let after = if had < 150 { Position { epoch: 1, seq: had } } else { Position { epoch: 2, seq: had - 149 } };
-        let mut reader = PieceReader::new(&log, Some(after), 0, vec!["audio/mpeg".into()]).unwrap();
-        let pieces: Vec<_> = std::iter::from_fn(|| reader.next(&log).unwrap()).collect();
-        let heard: Vec<u8> = pieces.iter().flat_map(|piece| piece.data.clone()).collect();
+        let mut reader = ChunkReader::new(&log, Some(after), 0, vec!["audio/mpeg".into()]).unwrap();
+        let chunks: Vec<_> = std::iter::from_fn(|| reader.next(&log).unwrap()).collect();
+        let received: Vec<u8> = chunks.iter().flat_map(|chunk| chunk.data.clone()).collect();
         let sent = mp3(0..300, true).into_iter().skip(had as usize + 1).flat_map(|cut| cut.data);
-        prop_assert!(heard.into_iter().eq(sent));
-        prop_assert_eq!(pieces.iter().filter_map(|piece| piece.title.as_ref().map(autoradio_text::Title::text)).collect::<Vec<_>>(), ["B"]);
-        prop_assert_eq!(pieces.last().map(|piece| piece.upto), log.newest());
+        prop_assert!(received.into_iter().eq(sent));
+        prop_assert_eq!(chunks.iter().filter_map(|chunk| chunk.title.as_ref().map(autoradio_text::Title::text)).collect::<Vec<_>>(), ["B"]);
+        prop_assert_eq!(chunks.last().map(|chunk| chunk.upto), log.newest());
     }
 }
 
 proptest! {
     #[test]
-    fn no_header_makes_a_panic(kind in 0..3usize, at in 0..40usize, byte: u8) {
+    fn corrupt_headers_never_panic(kind in 0..3usize, at in 0..40usize, byte: u8) {
         let (content_type, mut stream) = [
             ("audio/flac", crate::flac::tests::flac(3)),
             ("audio/aac", [0xff, 0xf0, 0x50, 0x80, 0x01, 0x5f, 0xfc, 1, 2, 3].repeat(9)),
@@ -108,12 +108,12 @@ proptest! {
         }
         let mut log = empty();
         send(&mut log, 1, content_type, "", Parser::new(content_type).push(&stream.into()));
-        PieceReader::new(&log, None, u64::MAX, Vec::new()).map(|mut reader| reader.next(&log).unwrap());
+        ChunkReader::new(&log, None, u64::MAX, Vec::new()).map(|mut reader| reader.next(&log).unwrap());
     }
 }
 
 #[test]
-fn a_segment_with_a_gap_is_none() {
+fn segment_with_a_gap_is_not_built() {
     let (mut origin, mut follower) = (empty(), empty());
     send(&mut origin, 1, "audio/mpeg", "", mp3(0..900, true));
     copy(&origin, &mut follower, |position| position.seq != 300);
@@ -133,7 +133,7 @@ fn frames_that_the_next_origin_never_had_are_in_no_segment() {
 }
 
 #[test]
-fn after_a_time_off_the_air_the_timeline_begins_anew_and_never_further_back() {
+fn timeline_restarts_after_off_air_and_never_goes_back() {
     let mut log = empty();
     send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
     let frame = log.frames().next().unwrap();
@@ -143,7 +143,7 @@ fn after_a_time_off_the_air_the_timeline_begins_anew_and_never_further_back() {
 }
 
 #[test]
-fn numbers_go_on_rising_after_an_origin_that_cut_shorter_segments() {
+fn numbers_keep_rising_after_an_origin_with_shorter_segments() {
     let (mut ours, mut theirs) = (empty(), empty());
     send(&mut ours, 1, "audio/mpeg", "", mp3(0..100, true));
     theirs.begin_epoch(ours.epoch_start(1).unwrap().clone()).unwrap();
@@ -199,5 +199,3 @@ fn a_long_page_is_several_segments_and_a_new_song_is_no_discontinuity() {
     assert!(second.data.ends_with(&[b"mdat", &OPUS_40_MS.repeat(150)[..]].concat()));
     assert!(second.data.windows(6).any(|part| part == b"\x03Title"));
 }
-
-//~ heard>received pieces>chunks piece>chunk origins_change_and_followers_come_anywhere_and_no_segment_shows_it>segments_are_identical_across_origin_changes_and_followers the_numbered_stream_goes_on_at_the_very_next_frame>numbered_stream_resumes_at_the_next_frame no_header_makes_a_panic>corrupt_headers_never_panic a_segment_with_a_gap_is_none>segment_with_a_gap_is_not_built after_a_time_off_the_air_the_timeline_begins_anew_and_never_further_back>timeline_restarts_after_off_air_and_never_goes_back numbers_go_on_rising_after_an_origin_that_cut_shorter_segments>numbers_keep_rising_after_an_origin_with_shorter_segments

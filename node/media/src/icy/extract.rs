@@ -9,14 +9,14 @@ use super::UNIT_BYTES;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
     /// Audio bytes without metadata.
-    Sound(Bytes),
+    Audio(Bytes),
     /// The raw text of a metadata block, in an unknown charset and padded with zeros.
     Block(Vec<u8>),
 }
 
 /// The extractor's position in the stream.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-enum At {
+enum State {
     /// In audio, with this many bytes left before the next block.
     Sound(usize),
     /// The next byte is a block's length.
@@ -29,39 +29,39 @@ enum At {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct IcyExtractor {
     metaint: usize,
-    at: At,
+    at: State,
 }
 
 impl IcyExtractor {
     /// Creates an extractor for a stream with a block after every `metaint` bytes of audio. `metaint` must not be 0.
     #[must_use]
     pub fn new(metaint: usize) -> Self {
-        Self { metaint, at: At::Sound(metaint) }
+        Self { metaint, at: State::Sound(metaint) }
     }
 
     /// Splits the next bytes into audio and complete metadata blocks.
     pub fn push(&mut self, bytes: &Bytes) -> Vec<Part> {
         let (mut parts, mut rest) = (Vec::new(), bytes.clone());
         while !rest.is_empty() {
-            self.at = match std::mem::replace(&mut self.at, At::Length) {
-                At::Sound(left) => {
-                    let sound = rest.split_to(left.min(rest.len()));
-                    let left = left - sound.len();
-                    parts.push(Part::Sound(sound));
-                    if left == 0 { At::Length } else { At::Sound(left) }
+            self.at = match std::mem::replace(&mut self.at, State::Length) {
+                State::Sound(left) => {
+                    let audio = rest.split_to(left.min(rest.len()));
+                    let left = left - audio.len();
+                    parts.push(Part::Audio(audio));
+                    if left == 0 { State::Length } else { State::Sound(left) }
                 }
-                At::Length => match rest.split_to(1).first().map_or(0, |units| usize::from(*units) * UNIT_BYTES) {
-                    0 => At::Sound(self.metaint),
-                    bytes => At::Block(bytes, Vec::new()),
+                State::Length => match rest.split_to(1).first().map_or(0, |units| usize::from(*units) * UNIT_BYTES) {
+                    0 => State::Sound(self.metaint),
+                    bytes => State::Block(bytes, Vec::new()),
                 },
-                At::Block(left, mut text) => {
-                    let came = rest.split_to(left.min(rest.len()));
-                    text.extend_from_slice(&came);
-                    if came.len() < left {
-                        At::Block(left - came.len(), text)
+                State::Block(left, mut text) => {
+                    let chunk = rest.split_to(left.min(rest.len()));
+                    text.extend_from_slice(&chunk);
+                    if chunk.len() < left {
+                        State::Block(left - chunk.len(), text)
                     } else {
                         parts.push(Part::Block(text));
-                        At::Sound(self.metaint)
+                        State::Sound(self.metaint)
                     }
                 }
             };
@@ -76,30 +76,28 @@ mod tests {
     use crate::icy::IcyInserter;
 
     #[test]
-    fn what_was_put_in_is_taken_out_however_it_is_cut() {
-        let sound: Bytes = (0..5_000u32).map(|n| (n % 251) as u8).collect::<Vec<_>>().into();
-        let with_titles = |inserter: &mut IcyInserter, sound: &Bytes, title: &str| {
-            inserter.insert(sound, Some(&title.into())).concat()
+    fn inserted_titles_are_extracted_at_any_chunk_size() {
+        let audio: Bytes = (0..5_000u32).map(|n| (n % 251) as u8).collect::<Vec<_>>().into();
+        let with_titles = |inserter: &mut IcyInserter, audio: &Bytes, title: &str| {
+            inserter.insert(audio, Some(&title.into())).concat()
         };
         let mut inserter = IcyInserter::new(700);
-        let first = with_titles(&mut inserter, &sound.slice(..2_000), "One");
+        let first = with_titles(&mut inserter, &audio.slice(..2_000), "One");
         let stream: Bytes =
-            [first, with_titles(&mut inserter, &sound.slice(2_000..), "Two, and longer than a unit")].concat().into();
+            [first, with_titles(&mut inserter, &audio.slice(2_000..), "Two, and longer than a unit")].concat().into();
         for step in [1, 7, 100, 6_000] {
-            let (mut extractor, mut heard, mut titles) = (IcyExtractor::new(700), Vec::new(), Vec::new());
+            let (mut extractor, mut extracted, mut titles) = (IcyExtractor::new(700), Vec::new(), Vec::new());
             for from in (0..stream.len()).step_by(step) {
                 for part in extractor.push(&stream.slice(from..(from + step).min(stream.len()))) {
                     match part {
-                        Part::Sound(bytes) => heard.extend_from_slice(&bytes),
+                        Part::Audio(bytes) => extracted.extend_from_slice(&bytes),
                         Part::Block(text) => titles.push(String::from_utf8(text).unwrap()),
                     }
                 }
             }
-            assert!(heard == sound, "in steps of {step}");
+            assert!(extracted == audio, "in steps of {step}");
             let titles: Vec<_> = titles.iter().map(|title| title.trim_end_matches('\0')).collect();
             assert_eq!(titles, ["StreamTitle='One';", "StreamTitle='Two, and longer than a unit';"]);
         }
     }
 }
-
-//~ At>State Sound#0>Audio sound>audio came>chunk heard>extracted what_was_put_in_is_taken_out_however_it_is_cut>inserted_titles_are_extracted_at_any_chunk_size

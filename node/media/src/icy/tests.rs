@@ -30,7 +30,7 @@ fn a_block_is_padded_to_its_length() {
 
 /// Players would otherwise show "Rock 'n'; Roll" as "Rock 'n".
 #[test]
-fn a_title_never_ends_before_its_end() {
+fn terminator_within_a_title_is_escaped() {
     let block = block("Rock 'n'; Roll'");
     let text = std::str::from_utf8(&block[1..]).unwrap().trim_end_matches('\0');
     assert_eq!(text, "StreamTitle='Rock 'n\u{2019}; Roll'';");
@@ -95,15 +95,13 @@ proptest! {
 }
 
 #[test]
-fn an_address_is_a_field_of_its_own_and_nothing_else_is() {
+fn url_has_its_own_field_and_cannot_be_injected() {
     let mut inserter = IcyInserter::new(1);
-    let mut told = |text, url| {
+    let mut block_text = |text, url| {
         let sent = inserter.insert(&Bytes::from_static(b"x"), Some(&Title::new(text, url))).concat();
         String::from_utf8_lossy(&sent[2..]).trim_end_matches('\0').to_owned()
     };
-    assert_eq!(told("Don't", "http://a/';b"), "StreamTitle='Don't';StreamUrl='http://a/%27;b';");
-    assert_eq!(told("Next", ""), "StreamTitle='Next';StreamUrl='';");
-    assert_eq!(told("A';StreamUrl='x", ""), "StreamTitle='A’;StreamUrl=’x';");
+    assert_eq!(block_text("Don't", "http://a/';b"), "StreamTitle='Don't';StreamUrl='http://a/%27;b';");
+    assert_eq!(block_text("Next", ""), "StreamTitle='Next';StreamUrl='';");
+    assert_eq!(block_text("A';StreamUrl='x", ""), "StreamTitle='A’;StreamUrl=’x';");
 }
-
-//~ told>block_text a_title_never_ends_before_its_end>terminator_within_a_title_is_escaped an_address_is_a_field_of_its_own_and_nothing_else_is>url_has_its_own_field_and_cannot_be_injected

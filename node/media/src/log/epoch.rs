@@ -47,7 +47,7 @@ impl Epoch {
 
     /// Returns a frame's play time. If other frames of the epoch have durations, a frame without one counts as 0. An
     /// example is an Ogg page on which no packet ends.
-    pub(super) fn plays_us(&self, frame: &Frame) -> u64 {
+    pub(super) fn play_time_us(&self, frame: &Frame) -> u64 {
         match audio(frame) {
             None => 0,
             Some((_, bytes)) if self.duration_us == 0 => nominal_us(bytes),
@@ -70,5 +70,3 @@ fn audio(frame: &Frame) -> Option<(u64, u64)> {
     let is_audio = matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
     is_audio.then(|| (frame.duration_us.into(), frame.data.len() as u64))
 }
-
-//~ plays_us>play_time_us

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
     use crate::{
         EpochStart, LogLimits,
-        ogg::{Marks, Page},
+        ogg::{Page, PageFields},
     };
 
     fn play(log: &mut MountLog, epoch: u64, continues: Option<Position>, seconds: u64) {
@@ -74,7 +74,7 @@ mod tests {
         log.append(frame(0, FrameKind::Header, Page::of(0, 7, 0, &[b"OpusHead"]).data)).unwrap();
         let last_page = |serial| {
             let page = Page::of(0, serial, 1, &[]);
-            frame(1, FrameKind::Continue, page.with(Marks { eos: true, ..page.marks }))
+            frame(1, FrameKind::Continue, page.with(PageFields { eos: true, ..page.marks }))
         };
         assert_eq!([7, 8].map(|serial| log.ends_foreign_chain(&last_page(serial))), [false, true]);
     }

@@ -30,7 +30,7 @@ pub(super) struct Frames {
     unpacked: Vec<Frame>,
     unpacked_bytes: usize,
     /// The unused part of the current shared allocation.
-    room: BytesMut,
+    spare: BytesMut,
     len: usize,
 }
 
@@ -116,11 +116,11 @@ impl Frames {
         if data.len() > SHARED_BYTES / 2 {
             return Bytes::copy_from_slice(data);
         }
-        if self.room.capacity() < data.len() {
-            self.room = BytesMut::with_capacity(SHARED_BYTES);
+        if self.spare.capacity() < data.len() {
+            self.spare = BytesMut::with_capacity(SHARED_BYTES);
         }
-        self.room.extend_from_slice(data);
-        self.room.split().freeze()
+        self.spare.extend_from_slice(data);
+        self.spare.split().freeze()
     }
 
     fn pack(&mut self) {
@@ -257,5 +257,3 @@ mod tests {
         }
     }
 }
-
-//~ room>spare

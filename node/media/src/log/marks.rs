@@ -34,13 +34,13 @@ impl MountLog {
 
     /// Whether the position is in an epoch that ended long before the current audio began.
     #[must_use]
-    pub(crate) fn is_past(&self, position: Position) -> bool {
+    pub(crate) fn is_outdated(&self, position: Position) -> bool {
         position.epoch < self.joins_from
     }
 
     /// Whether a later epoch continues from before this frame. The new origin could not fetch the frame, so other nodes
     /// may lack it too.
-    fn is_disowned(&self, frame: &Frame) -> bool {
+    fn is_orphaned(&self, frame: &Frame) -> bool {
         let later = self.epochs.iter().filter(|known| known.start.epoch > frame.position.epoch && known.has_frames());
         later.filter_map(|known| known.start.continues).any(|last| last < frame.position)
     }
@@ -57,7 +57,7 @@ impl MountLog {
         let frames = self.frames.range(from.frame..).take_while(|frame| to.is_none_or(|to| frame.position <= to.frame));
         let (mut demuxer, mut before) = (Demuxer::at(self, from.frame), None);
         let (mut track, mut all) = (None, Vec::new());
-        for frame in frames.filter(|frame| !self.is_disowned(frame)) {
+        for frame in frames.filter(|frame| !self.is_orphaned(frame)) {
             let position = frame.position;
             if before
                 .replace(position)
@@ -65,15 +65,15 @@ impl MountLog {
             {
                 return None;
             }
-            let Some((its, mut packets)) = demuxer.push(self.container(position.epoch)?, &frame) else { continue };
+            let Some((frame_track, mut packets)) = demuxer.push(self.container(position.epoch)?, &frame) else {
+                continue;
+            };
             if let Some(to) = to.filter(|to| to.frame == position) {
                 packets.truncate(to.packet as usize);
             }
             all.extend(packets.into_iter().skip(if position == from.frame { from.packet as usize } else { 0 }));
-            track.get_or_insert(its);
+            track.get_or_insert(frame_track);
         }
         track.map(|track| (track, all)).filter(|_| to.is_none_or(|to| before == Some(to.frame)))
     }
 }
-
-//~ is_past>is_outdated is_disowned>is_orphaned its>frame_track

@@ -68,15 +68,15 @@ mod tests {
     use super::*;
     use crate::{EpochStart, Frame, FrameKind, LogLimits};
 
-    fn append(log: &mut MountLog, epoch: u64, seq: u64, said: Option<(u64, u64)>) {
+    fn append(log: &mut MountLog, epoch: u64, seq: u64, progress_mark: Option<(u64, u64)>) {
         let position = Position { epoch, seq };
         log.begin_epoch(EpochStart { epoch, content_type: "audio/mpeg".into(), continues: None }).unwrap();
-        said.into_iter().for_each(|(sender, next)| log.mark_progress(Progress { position, sender, next }));
+        progress_mark.into_iter().for_each(|(sender, next)| log.mark_progress(Progress { position, sender, next }));
         log.append(Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data: Bytes::new() }).unwrap();
     }
 
     #[test]
-    fn a_copy_knows_how_far_the_sender_came_wherever_it_begins_and_ends() {
+    fn replica_of_any_range_knows_the_senders_progress() {
         let nexts = [11, 12, 12, 12, 13, 15, 16];
         let mut log = MountLog::new(LogLimits::default());
         (0..).zip(nexts).for_each(|(seq, next)| append(&mut log, 3, seq, Some((9, next))));
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_known_behind_other_sources_for_as_long_as_a_frame_is_there() {
+    fn progress_is_known_while_one_of_the_senders_frames_is_retained() {
         let mut log = MountLog::new(LogLimits::default());
         (0..1_000).for_each(|seq| append(&mut log, 3, seq, Some((9, 2 * seq))));
         assert!(log.progress.len() <= 42, "{} marks", log.progress.len());
@@ -102,5 +102,3 @@ mod tests {
         assert_eq!(log.progress_of(9), None);
     }
 }
-
-//~ said>progress_mark a_copy_knows_how_far_the_sender_came_wherever_it_begins_and_ends>replica_of_any_range_knows_the_senders_progress it_is_known_behind_other_sources_for_as_long_as_a_frame_is_there>progress_is_known_while_one_of_the_senders_frames_is_retained

@@ -104,7 +104,7 @@ proptest! {
     }
 
     #[test]
-    fn sums_are_those_of_the_frames(epochs in epochs(), limits in limits()) {
+    fn totals_match_the_frames(epochs in epochs(), limits in limits()) {
         let log = origin(&epochs, limits);
         prop_assert_eq!(log.bytes, log.frames().map(|frame| cost_bytes(&frame)).sum::<usize>());
         let frames_us = log.frames().map(|frame| u64::from(frame.duration_us)).sum::<u64>();
@@ -114,5 +114,3 @@ proptest! {
         prop_assert!(log.frames().zip(log.frames().skip(1)).all(|(a, b)| a.position < b.position));
     }
 }
-
-//~ sums_are_those_of_the_frames>totals_match_the_frames

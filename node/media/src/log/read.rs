@@ -50,8 +50,8 @@ impl MountLog {
     }
 
     /// Returns a frame's play time, estimated from its size if the epoch's frames have no durations.
-    pub(super) fn plays_us(&self, frame: &Frame) -> u64 {
-        self.epoch(frame.position.epoch).map_or(0, |epoch| epoch.plays_us(frame))
+    pub(super) fn play_time_us(&self, frame: &Frame) -> u64 {
+        self.epoch(frame.position.epoch).map_or(0, |epoch| epoch.play_time_us(frame))
     }
 
     /// All retained frames, in order.
@@ -75,7 +75,7 @@ impl MountLog {
             Some(after) => {
                 let oldest = self.oldest();
                 if oldest.is_some_and(|oldest| !self.follows_directly(after, oldest) && after < oldest) {
-                    return Err(LogError::Fallen { after, oldest });
+                    return Err(LogError::Evicted { after, oldest });
                 }
                 Bound::Excluded(after)
             }
@@ -152,7 +152,7 @@ impl MountLog {
             if content_type(frame.position.epoch) != wanted || frame.position.epoch < self.joins_from {
                 break;
             }
-            behind_us += self.plays_us(&frame);
+            behind_us += self.play_time_us(&frame);
             if frame.kind == FrameKind::Join {
                 best = Some(frame.position);
                 if behind_us >= burst_us {
@@ -170,18 +170,18 @@ impl MountLog {
     /// Measures a burst that ends at `upto` and has at least `min_us` and `min_bytes`. Returns the time from its start
     /// to the newest frame, in microseconds.
     #[must_use]
-    pub fn burst_us(&self, upto: Position, least_us: u64, least_bytes: usize) -> u64 {
+    pub fn burst_us(&self, upto: Position, min_us: u64, min_bytes: usize) -> u64 {
         let (mut after_us, mut us, mut bytes) = (0, 0, 0);
         for frame in
             self.frames.iter().rev().filter(|frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue))
         {
-            if frame.position <= upto && us >= least_us && bytes >= least_bytes {
+            if frame.position <= upto && us >= min_us && bytes >= min_bytes {
                 break;
             }
             if frame.position > upto {
-                after_us += self.plays_us(&frame);
+                after_us += self.play_time_us(&frame);
             } else {
-                us += self.plays_us(&frame);
+                us += self.play_time_us(&frame);
                 bytes += burst_bytes(&frame);
             }
         }
@@ -211,5 +211,3 @@ impl MountLog {
         self.epochs.iter().filter(|epoch| epoch.has_frames())
     }
 }
-
-//~ plays_us>play_time_us least_us>min_us least_bytes>min_bytes

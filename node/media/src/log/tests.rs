@@ -26,7 +26,7 @@ fn start(epoch: u64, content_type: &str, continues: Option<Position>) -> EpochSt
     EpochStart { epoch, content_type: content_type.into(), continues }
 }
 
-fn begun(content_type: &str) -> MountLog {
+fn empty_log(content_type: &str) -> MountLog {
     let mut log = MountLog::new(LogLimits { duration_us_max: 1_000_000, bytes_max: 1_000_000 });
     log.begin_epoch(start(1, content_type, None)).unwrap();
     log
@@ -34,7 +34,7 @@ fn begun(content_type: &str) -> MountLog {
 
 /// Builds a log with `count` join frames in epoch 1.
 fn with_frames(count: u64) -> MountLog {
-    let mut log = begun(MP3);
+    let mut log = empty_log(MP3);
     (0..count).for_each(|seq| log.append(join(1, seq)).unwrap());
     log
 }
@@ -44,7 +44,7 @@ fn positions(frames: &[Frame]) -> Vec<(u64, u64)> {
 }
 
 #[test]
-fn frames_are_taken_in_order() {
+fn frames_are_accepted_only_in_order() {
     let mut log = with_frames(3);
     assert_eq!(log.append(join(1, 2)), Err(LogError::Duplicate(at(1, 2))));
     assert_eq!(log.append(join(1, 4)), Err(LogError::Gap { frame: at(1, 4), newest: Some(at(1, 2)) }));
@@ -58,14 +58,14 @@ fn frames_are_taken_in_order() {
 
 #[test]
 fn an_empty_log_begins_anywhere() {
-    let mut log = begun(MP3);
+    let mut log = empty_log(MP3);
     assert_eq!((log.oldest(), log.newest(), log.join_point(0), log.title()), (None, None, None, None));
     assert_eq!(log.after(Some(at(1, 3)), 1000), Ok(vec![]));
     assert_eq!(log.append(join(1, 70)), Ok(()));
 }
 
 #[test]
-fn an_old_epoch_is_over_with_the_first_frame_of_the_next() {
+fn old_epoch_is_stale_after_the_first_frame_of_the_next() {
     let mut log = with_frames(2);
     log.begin_epoch(start(3, MP3, Some(at(1, 2)))).unwrap();
     assert_eq!(log.append(join(1, 2)), Ok(()), "the old epoch's tail is still accepted");
@@ -80,7 +80,7 @@ fn an_old_epoch_is_over_with_the_first_frame_of_the_next() {
 }
 
 #[test]
-fn what_an_epoch_continues_says_what_is_missing() {
+fn missing_frames_are_counted_across_epochs() {
     let missing = |continues, seq| {
         let mut log = with_frames(2);
         log.begin_epoch(start(3, MP3, continues)).unwrap();
@@ -99,7 +99,7 @@ fn what_an_epoch_continues_says_what_is_missing() {
 }
 
 #[test]
-fn a_log_forgets_by_duration_and_by_bytes() {
+fn log_evicts_by_duration_and_by_size() {
     let log = with_frames(30);
     assert_eq!((log.oldest(), log.newest()), (Some(at(1, 20)), Some(at(1, 29))));
     assert_eq!(log.frames().count(), 10);
@@ -116,19 +116,19 @@ fn a_log_forgets_by_duration_and_by_bytes() {
 }
 
 #[test]
-fn bytes_of_unknown_duration_make_a_burst_by_a_nominal_rate_and_are_forgotten_by_size_alone() {
-    let mut log = begun("application/octet-stream");
+fn untimed_frames_use_a_nominal_rate_and_are_evicted_only_by_size() {
+    let mut log = empty_log("application/octet-stream");
     // A second of 128 kbit/s is 16,000 bytes.
-    let piece = |seq| Frame { duration_us: 0, data: Bytes::from(vec![0; 1600]), ..join(1, seq) };
-    (0..30).for_each(|seq| log.append(piece(seq)).unwrap());
+    let untimed = |seq| Frame { duration_us: 0, data: Bytes::from(vec![0; 1600]), ..join(1, seq) };
+    (0..30).for_each(|seq| log.append(untimed(seq)).unwrap());
     assert_eq!(log.frames().count(), 30, "frames without durations are not evicted by time");
     assert_eq!(log.join_point(500_000).unwrap().first, at(1, 25));
     assert_eq!(log.bitrate_bits_per_s(), 0);
 }
 
 #[test]
-fn frames_within_timed_ones_add_no_time() {
-    let mut log = begun(OGG);
+fn untimed_frames_among_timed_ones_add_no_time() {
+    let mut log = empty_log(OGG);
     for seq in 0..40 {
         let frame = frame(1, seq, if seq % 2 == 0 { FrameKind::Join } else { FrameKind::Continue });
         log.append(Frame { duration_us: if seq % 2 == 0 { 100_000 } else { 0 }, ..frame }).unwrap();
@@ -139,32 +139,32 @@ fn frames_within_timed_ones_add_no_time() {
 }
 
 #[test]
-fn readers_get_what_follows() {
+fn after_returns_the_following_frames() {
     let mut log = with_frames(15);
     assert_eq!(log.after(None, 250).map(|f| positions(&f)), Ok(vec![(1, 5), (1, 6)]));
     assert_eq!(log.after(Some(at(1, 12)), 1).map(|f| positions(&f)), Ok(vec![(1, 13)]), "at least one");
     assert_eq!(log.after(Some(at(1, 14)), 1000), Ok(vec![]));
     assert_eq!(log.after(Some(at(1, 4)), 1).map(|f| positions(&f)), Ok(vec![(1, 5)]));
-    let fallen = |after| Err(LogError::Fallen { after, oldest: Some(at(1, 5)) });
-    assert_eq!(log.after(Some(at(1, 3)), 1), fallen(at(1, 3)));
-    assert_eq!(log.after(Some(at(0, u64::MAX)), 1), fallen(at(0, u64::MAX)));
+    let evicted = |after| Err(LogError::Evicted { after, oldest: Some(at(1, 5)) });
+    assert_eq!(log.after(Some(at(1, 3)), 1), evicted(at(1, 3)));
+    assert_eq!(log.after(Some(at(0, u64::MAX)), 1), evicted(at(0, u64::MAX)));
 
     log.begin_epoch(start(2, MP3, Some(at(1, 14)))).unwrap();
     (0..10).for_each(|seq| log.append(join(2, seq)).unwrap());
     assert_eq!(log.oldest(), Some(at(2, 0)));
     assert_eq!(log.after(Some(at(1, 14)), 1).map(|f| positions(&f)), Ok(vec![(2, 0)]));
     assert_eq!(log.after(Some(at(1, u64::MAX)), 1).map(|f| positions(&f)), Ok(vec![(2, 0)]));
-    let fallen = LogError::Fallen { after: at(1, 13), oldest: Some(at(2, 0)) };
-    assert_eq!(log.after(Some(at(1, 13)), 1), Err(fallen));
+    let evicted = LogError::Evicted { after: at(1, 13), oldest: Some(at(2, 0)) };
+    assert_eq!(log.after(Some(at(1, 13)), 1), Err(evicted));
 }
 
 #[test]
-fn a_listener_starts_a_burst_back() {
+fn listener_starts_one_burst_behind_the_newest_frame() {
     let log = with_frames(9);
     for (burst_us, seq) in [(0, 8), (100_000, 8), (100_001, 7), (500_000, 4), (60_000_000, 0)] {
         assert_eq!(log.join_point(burst_us), Some(JoinPoint { first: at(1, seq), header: None }), "{burst_us}");
     }
-    let mut log = begun(OGG);
+    let mut log = empty_log(OGG);
     log.append(frame(1, 0, FrameKind::Header)).unwrap();
     assert_eq!(log.join_point(0), None);
     log.append(frame(1, 1, FrameKind::Continue)).unwrap();
@@ -176,8 +176,8 @@ fn a_listener_starts_a_burst_back() {
 }
 
 #[test]
-fn a_header_stays_in_force_when_it_has_left_the_log() {
-    let mut log = begun(OGG);
+fn header_outlives_its_eviction() {
+    let mut log = empty_log(OGG);
     log.append(frame(1, 0, FrameKind::Header)).unwrap();
     (1..40).for_each(|seq| log.append(join(1, seq)).unwrap());
     assert!(log.oldest() > Some(at(1, 0)));
@@ -196,8 +196,8 @@ fn a_header_stays_in_force_when_it_has_left_the_log() {
 }
 
 #[test]
-fn a_follower_is_told_the_header() {
-    let mut log = begun(OGG);
+fn set_header_accepts_only_an_older_header() {
+    let mut log = empty_log(OGG);
     log.set_header(frame(1, 0, FrameKind::Header));
     log.append(join(1, 50)).unwrap();
     log.set_header(frame(1, 60, FrameKind::Header));
@@ -206,7 +206,7 @@ fn a_follower_is_told_the_header() {
 
 #[test]
 fn another_content_type_is_another_stream() {
-    let mut log = begun(OGG);
+    let mut log = empty_log(OGG);
     log.append(frame(1, 0, FrameKind::Header)).unwrap();
     (1..5).for_each(|seq| log.append(join(1, seq)).unwrap());
     log.begin_epoch(start(2, MP3, Some(at(1, 4)))).unwrap();
@@ -221,14 +221,14 @@ fn another_content_type_is_another_stream() {
 
 #[test]
 fn a_title_frame_of_an_older_node_is_kept_as_sent_and_read_clean() {
-    let (mut log, sent) = (begun(OGG), "a';\r\nb");
+    let (mut log, sent) = (empty_log(OGG), "a';\r\nb");
     log.append(title(1, 0, sent)).unwrap();
     assert_eq!(log.title().unwrap().text(), "a’; b");
     assert_eq!(log.frames().next().unwrap().data, sent);
 }
 
 #[test]
-fn the_newest_title_is_in_force() {
+fn newest_title_outlives_its_frame() {
     let mut log = with_frames(2);
     log.append(title(1, 2, "a")).unwrap();
     log.append(title(1, 3, "b")).unwrap();
@@ -250,9 +250,9 @@ fn epochs_without_frames_are_bounded() {
 
 /// If frames were kept as slices of 16 KiB read buffers, 40 s of MP3 would hold 27 MB.
 #[test]
-fn what_is_kept_keeps_nothing_of_the_buffer_that_it_was_read_into() {
+fn retained_frames_do_not_reference_the_read_buffer() {
     let read = Bytes::from(vec![7; 16 * 1024]);
-    let mut log = begun(OGG);
+    let mut log = empty_log(OGG);
     log.set_header(Frame { data: read.slice(5..90), ..frame(1, 0, FrameKind::Header) });
     log.append(Frame { data: read.slice(90..500), ..join(1, 1) }).unwrap();
     log.append(Frame { data: read.slice(500..510), ..title(1, 2, "") }).unwrap();
@@ -260,5 +260,3 @@ fn what_is_kept_keeps_nothing_of_the_buffer_that_it_was_read_into() {
     assert!(read.is_unique());
     assert_eq!(log.frames().map(|frame| frame.data.len()).collect::<Vec<_>>(), [410, 10, 300]);
 }
-
-//~ begun>empty_log piece>untimed fallen>evicted frames_are_taken_in_order>frames_are_accepted_only_in_order an_old_epoch_is_over_with_the_first_frame_of_the_next>old_epoch_is_stale_after_the_first_frame_of_the_next what_an_epoch_continues_says_what_is_missing>missing_frames_are_counted_across_epochs a_log_forgets_by_duration_and_by_bytes>log_evicts_by_duration_and_by_size bytes_of_unknown_duration_make_a_burst_by_a_nominal_rate_and_are_forgotten_by_size_alone>untimed_frames_use_a_nominal_rate_and_are_evicted_only_by_size frames_within_timed_ones_add_no_time>untimed_frames_among_timed_ones_add_no_time readers_get_what_follows>after_returns_the_following_frames a_listener_starts_a_burst_back>listener_starts_one_burst_behind_the_newest_frame a_header_stays_in_force_when_it_has_left_the_log>header_outlives_its_eviction a_follower_is_told_the_header>set_header_accepts_only_an_older_header the_newest_title_is_in_force>newest_title_outlives_its_frame what_is_kept_keeps_nothing_of_the_buffer_that_it_was_read_into>retained_frames_do_not_reference_the_read_buffer

@@ -14,9 +14,9 @@ fn with_header(header: u32, fill: u8) -> Vec<u8> {
     frame
 }
 
-fn run(pieces: &[&[u8]]) -> (Vec<Cut>, Mp3Parser) {
+fn run(chunks: &[&[u8]]) -> (Vec<Cut>, Mp3Parser) {
     let mut parser = Mp3Parser::default();
-    let mut cuts: Vec<_> = pieces.iter().flat_map(|piece| parser.push(&Bytes::copy_from_slice(piece))).collect();
+    let mut cuts: Vec<_> = chunks.iter().flat_map(|chunk| parser.push(&Bytes::copy_from_slice(chunk))).collect();
     cuts.extend(parser.finish());
     (cuts, parser)
 }
@@ -26,7 +26,7 @@ fn data(cuts: &[Cut]) -> Vec<u8> {
 }
 
 #[test]
-fn lengths_are_those_of_the_standard() {
+fn frame_lengths_match_the_standard() {
     let len = |header| parse(header).map(|h| (h.len, h.samples, h.rate_hz, h.kbit_per_s, h.channels));
     assert_eq!(len(0xfffb_9000), Some((417, 1152, 44_100, 128, 2)));
     assert_eq!(len(0xfffb_9200), Some((418, 1152, 44_100, 128, 2)));
@@ -47,7 +47,7 @@ fn lengths_are_those_of_the_standard() {
 }
 
 #[test]
-fn a_frame_comes_with_its_last_byte() {
+fn frame_is_emitted_when_its_last_byte_arrives() {
     let mut parser = Mp3Parser::default();
     let first = frame(9, 0, 1);
     assert!(parser.push(&Bytes::from(first.clone())).is_empty(), "the first frame waits for the next header");
@@ -68,13 +68,13 @@ fn durations_do_not_drift() {
 }
 
 #[test]
-fn a_variable_bit_rate_is_not_told() {
+fn variable_bit_rate_is_omitted_from_the_description() {
     let (_, parser) = run(&[&frame(9, 0, 0), &frame(10, 0, 0)]);
     assert_eq!(parser.describe(), "mp3 44100 Hz stereo");
 }
 
 #[test]
-fn garbage_is_passed_over_and_counted() {
+fn garbage_is_skipped_and_counted() {
     let (a, b) = (frame(9, 0, 1), frame(9, 0, 2));
     // The garbage is a partial frame and a false header that no second header confirms.
     let garbage = [&a[100..], &[0xff, 0xfb, 0x90, 0x00, 7, 7]].concat();
@@ -84,7 +84,7 @@ fn garbage_is_passed_over_and_counted() {
 }
 
 #[test]
-fn another_rate_is_taken_once_it_is_confirmed() {
+fn new_sample_rate_is_accepted_once_confirmed() {
     let (a, b) = (frame(9, 0, 1), with_header(0xfffb_9400, 2));
     let (cuts, parser) = run(&[&a, &a, &b, &b]);
     assert_eq!(data(&cuts), [&a[..], &a, &b, &b].concat());
@@ -93,7 +93,7 @@ fn another_rate_is_taken_once_it_is_confirmed() {
 }
 
 #[test]
-fn the_last_frame_comes_at_the_end_if_it_is_whole() {
+fn finish_emits_the_last_frame_only_if_complete() {
     let a = frame(9, 0, 1);
     assert_eq!(data(&run(&[&a]).0), a, "a single frame is emitted at the end");
     let (cuts, parser) = run(&[&a, &a, &a[..300]]);
@@ -105,14 +105,14 @@ fn the_last_frame_comes_at_the_end_if_it_is_whole() {
 }
 
 #[test]
-fn tags_are_passed_over() {
+fn tags_are_skipped() {
     let a = frame(9, 0, 1);
     // A tag of 300 bytes full of headers, with a footer.
     let tag = [&b"ID3\x04\x00\x10\x00\x00\x02\x2c"[..], &[0xff, 0xfb, 0x90, 0x00].repeat(75), &[0; 10]].concat();
     let v1 = [&b"TAG"[..], &[b'x'; 125]].concat();
     let stream = [&tag[..], &a, &a, &v1, &tag, &a, &a].concat();
-    for piece in [1, 7, stream.len()] {
-        let (cuts, parser) = run(&stream.chunks(piece).collect::<Vec<_>>());
+    for chunk in [1, 7, stream.len()] {
+        let (cuts, parser) = run(&stream.chunks(chunk).collect::<Vec<_>>());
         assert_eq!(data(&cuts), a.repeat(4));
         assert_eq!(parser.skipped_bytes() as usize, 2 * tag.len() + v1.len());
     }
@@ -121,7 +121,7 @@ fn tags_are_passed_over() {
 }
 
 #[test]
-fn a_header_about_a_file_is_dropped() {
+fn xing_info_and_vbri_frames_are_dropped() {
     for (name, header, at) in [
         (b"Xing", 0xfffb_9000u32, 36),
         (b"Info", 0xfffb_90c0, 21),
@@ -130,12 +130,12 @@ fn a_header_about_a_file_is_dropped() {
         (b"Info", 0xfff3_8400, 21),
         (b"Info", 0xfff3_84c0, 13),
     ] {
-        let mut about = with_header(header, 0);
-        about[at..at + 4].copy_from_slice(name);
+        let mut info_frame = with_header(header, 0);
+        info_frame[at..at + 4].copy_from_slice(name);
         let a = with_header(header, 1);
-        let (cuts, parser) = run(&[&about, &a, &a]);
+        let (cuts, parser) = run(&[&info_frame, &a, &a]);
         assert_eq!(data(&cuts), a.repeat(2));
-        assert_eq!(parser.skipped_bytes(), about.len() as u64);
+        assert_eq!(parser.skipped_bytes(), info_frame.len() as u64);
     }
 }
 
@@ -158,5 +158,3 @@ proptest! {
         prop_assert_eq!(whole_parser.skipped_bytes() as usize + data(&whole).len(), stream.len());
     }
 }
-
-//~ pieces>chunks piece>chunk about>info_frame lengths_are_those_of_the_standard>frame_lengths_match_the_standard a_frame_comes_with_its_last_byte>frame_is_emitted_when_its_last_byte_arrives a_variable_bit_rate_is_not_told>variable_bit_rate_is_omitted_from_the_description garbage_is_passed_over_and_counted>garbage_is_skipped_and_counted another_rate_is_taken_once_it_is_confirmed>new_sample_rate_is_accepted_once_confirmed the_last_frame_comes_at_the_end_if_it_is_whole>finish_emits_the_last_frame_only_if_complete tags_are_passed_over>tags_are_skipped a_header_about_a_file_is_dropped>xing_info_and_vbri_frames_are_dropped

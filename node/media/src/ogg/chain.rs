@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     codec::Codec,
     comments,
-    page::{Marks, Page, pages},
+    page::{Page, PageFields, pages},
 };
 
 /// Limit on logical streams per chain: enough for audio, video, an index and some languages. Icecast users have one or
@@ -29,7 +29,7 @@ const PAGE_BODY_BYTES_MAX: usize = 255 * 255;
 
 /// Error for a packet that should be a header packet but is not.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct NoHeader;
+pub(crate) struct InvalidHeader;
 
 /// A logical stream and its header packets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ pub(crate) struct Stream {
 impl Stream {
     /// Creates a stream from its BOS page.
     pub(crate) fn new(page: &Page) -> Self {
-        let first = page.pieces().first().map_or(&[][..], |piece| piece.data).to_vec();
+        let first = page.packet_parts().first().map_or(&[][..], |part| part.data).to_vec();
         let codec = Codec::of(&first);
         let complete = codec.more_headers() == Some(0);
         let (serial, sequence) = (page.marks.serial, page.marks.sequence);
@@ -54,20 +54,20 @@ impl Stream {
     }
 
     /// Adds a header page that follows the BOS page. Data after the last header packet is ignored.
-    pub(crate) fn take(&mut self, page: &Page) -> Result<(), NoHeader> {
+    pub(crate) fn push_page(&mut self, page: &Page) -> Result<(), InvalidHeader> {
         self.sequence = page.marks.sequence;
-        for piece in page.pieces() {
+        for part in page.packet_parts() {
             if self.complete {
                 break;
             }
-            if piece.starts {
+            if part.starts {
                 self.partial.clear();
             }
-            self.partial.extend_from_slice(piece.data);
+            self.partial.extend_from_slice(part.data);
             // Keep more of the comment packet, because the title may follow cover art.
             self.partial.truncate(if self.headers.len() == 1 { super::HEADER_BYTES_MAX } else { PAGE_BODY_BYTES_MAX });
-            if piece.ends {
-                self.take_packet()?;
+            if part.ends {
+                self.finish_packet()?;
             }
         }
         if self.codec == Codec::Skeleton && page.marks.eos {
@@ -76,7 +76,7 @@ impl Stream {
         Ok(())
     }
 
-    fn take_packet(&mut self) -> Result<(), NoHeader> {
+    fn finish_packet(&mut self) -> Result<(), InvalidHeader> {
         let packet = std::mem::take(&mut self.partial);
         let index = self.headers.len();
         let is_header = self.codec.is_header(index, &packet);
@@ -86,7 +86,7 @@ impl Stream {
             return Ok(());
         }
         if !is_header || index >= PACKETS_MAX {
-            return Err(NoHeader);
+            return Err(InvalidHeader);
         }
         let last_block = packet.first().is_some_and(|first| first & FLAC_LAST != 0);
         if let Codec::Vorbis { modes, .. } = &mut self.codec
@@ -169,7 +169,7 @@ impl Stream {
         };
         let page = |(sequence, packet): (u32, &Vec<u8>)| {
             let page = (packet.len() < PAGE_BODY_BYTES_MAX).then(|| Page::of(0, serial, sequence, &[packet]))?;
-            Some(page.with(Marks { bos: sequence == 0, ..page.marks }))
+            Some(page.with(PageFields { bos: sequence == 0, ..page.marks }))
         };
         (0..).zip([&first, &second].into_iter().chain(rest)).map(page).collect()
     }
@@ -179,15 +179,13 @@ impl Stream {
 pub(crate) fn streams(header: &Bytes) -> Vec<Stream> {
     let mut streams: Vec<Stream> = Vec::new();
     for page in pages(header) {
-        let room = streams.len() < STREAMS_MAX;
+        let has_room = streams.len() < STREAMS_MAX;
         match streams.iter_mut().find(|stream| stream.serial == page.marks.serial) {
             // This parser emits no invalid headers, but another version's parser might.
-            Some(stream) => drop(stream.take(&page)),
-            None if page.marks.bos && room => streams.push(Stream::new(&page)),
+            Some(stream) => drop(stream.push_page(&page)),
+            None if page.marks.bos && has_room => streams.push(Stream::new(&page)),
             None => {}
         }
     }
     streams
 }
-
-//~ NoHeader>InvalidHeader take>push_page take_packet>finish_packet piece>part room>has_room

@@ -215,7 +215,7 @@ impl Codec {
     }
 
     /// Whether granule positions count samples.
-    pub(crate) fn is_sound(&self) -> bool {
+    pub(crate) fn is_audio(&self) -> bool {
         matches!(self, Self::Vorbis { .. } | Self::Opus { .. } | Self::Flac { .. } | Self::Speex { .. })
     }
 
@@ -229,16 +229,16 @@ impl Codec {
 
     /// Returns a description such as `vorbis 44100 Hz stereo`.
     pub(crate) fn describe(&self) -> String {
-        let sound = |name: &str, rate: u32, channels: u32| match channels {
+        let audio = |name: &str, rate: u32, channels: u32| match channels {
             1 => format!("{name} {rate} Hz mono"),
             2 => format!("{name} {rate} Hz stereo"),
             n => format!("{name} {rate} Hz {n} channels"),
         };
         match self {
-            Self::Vorbis { rate, channels, .. } => sound("vorbis", *rate, (*channels).into()),
-            Self::Opus { channels } => sound("opus", OPUS_HZ, (*channels).into()),
-            Self::Flac { rate, channels, .. } => sound("flac", *rate, (*channels).into()),
-            Self::Speex { rate, channels, .. } => sound("speex", *rate, *channels),
+            Self::Vorbis { rate, channels, .. } => audio("vorbis", *rate, (*channels).into()),
+            Self::Opus { channels } => audio("opus", OPUS_HZ, (*channels).into()),
+            Self::Flac { rate, channels, .. } => audio("flac", *rate, (*channels).into()),
+            Self::Speex { rate, channels, .. } => audio("speex", *rate, *channels),
             Self::Theora { width, height, .. } => format!("theora {width}x{height}"),
             Self::Skeleton => String::new(),
             Self::Unknown => "unknown".into(),
@@ -279,5 +279,3 @@ fn flac_samples(head: &[u8]) -> i64 {
         _ => 0,
     }
 }
-
-//~ is_sound>is_audio sound>audio

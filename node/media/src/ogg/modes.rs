@@ -43,8 +43,8 @@ impl Modes {
                 break;
             }
             flags.push(bits(setup, start, 1) == Some(1));
-            let said = start.checked_sub(COUNT_BITS).and_then(|at| bits(setup, at, COUNT_BITS));
-            if said.is_some_and(|said| said as usize + 1 == count) {
+            let stated = start.checked_sub(COUNT_BITS).and_then(|at| bits(setup, at, COUNT_BITS));
+            if stated.is_some_and(|stated| stated as usize + 1 == count) {
                 found = flags.iter().rev().copied().collect();
             }
         }
@@ -81,5 +81,3 @@ impl Modes {
         samples
     }
 }
-
-//~ said>stated

@@ -23,7 +23,7 @@ const EOS: u8 = 4;
 
 /// The result of looking for a page at the start of a buffer.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Found {
+pub(crate) enum PageMatch {
     /// A complete page of this length.
     Page(usize),
     /// This many bytes that belong to no page.
@@ -34,7 +34,7 @@ pub(crate) enum Found {
 
 /// The header fields that can change when a page is rewritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Marks {
+pub(crate) struct PageFields {
     pub(crate) bos: bool,
     pub(crate) eos: bool,
     /// The raw granule position, which is -1 if no packet ends on the page.
@@ -48,12 +48,12 @@ pub(crate) struct Marks {
 pub(crate) struct Page {
     pub(crate) data: Bytes,
     pub(crate) continued: bool,
-    pub(crate) marks: Marks,
+    pub(crate) marks: PageFields,
 }
 
 /// The part of a packet that is on one page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Piece<'a> {
+pub(crate) struct PacketPart<'a> {
     pub(crate) data: &'a [u8],
     /// The packet starts here.
     pub(crate) starts: bool,
@@ -79,21 +79,21 @@ fn checksum(page: &[u8]) -> Option<u32> {
 }
 
 /// Looks for a page at the start of `data`. A page with a wrong checksum counts as junk up to the next capture pattern.
-pub(crate) fn find(data: &[u8]) -> Found {
+pub(crate) fn find(data: &[u8]) -> PageMatch {
     let prefix = data.len().min(CAPTURE.len());
     if data.get(..prefix) != CAPTURE.get(..prefix) {
-        return Found::Junk(junk(data, 1));
+        return PageMatch::Junk(junk(data, 1));
     }
     let version = data.get(CAPTURE.len());
     if version.is_some_and(|version| *version != 0) {
-        return Found::Junk(junk(data, 1));
+        return PageMatch::Junk(junk(data, 1));
     }
-    let Some(len) = measure(data) else { return Found::Incomplete };
-    let Some(page) = data.get(..len) else { return Found::Incomplete };
+    let Some(len) = measure(data) else { return PageMatch::Incomplete };
+    let Some(page) = data.get(..len) else { return PageMatch::Incomplete };
     if checksum(page) == field(page, AT_CRC).map(u32::from_le_bytes) {
-        Found::Page(len)
+        PageMatch::Page(len)
     } else {
-        Found::Junk(junk(data, 1))
+        PageMatch::Junk(junk(data, 1))
     }
 }
 
@@ -114,7 +114,7 @@ impl Page {
             return None;
         }
         let flags = *data.get(AT_FLAGS)?;
-        let marks = Marks {
+        let marks = PageFields {
             bos: flags & BOS != 0,
             eos: flags & EOS != 0,
             granule: i64::from_le_bytes(field(&data, AT_GRANULE)?),
@@ -133,18 +133,18 @@ impl Page {
                 std::iter::repeat_n(LACING_OPEN, packet.len() / usize::from(LACING_OPEN)).chain([rest])
             })
             .collect();
-        Self::laced(false, Marks { bos: false, eos: false, granule, serial, sequence }, &lacing, packets)
+        Self::laced(false, PageFields { bos: false, eos: false, granule, serial, sequence }, &lacing, packets)
     }
 
-    fn laced(continued: bool, marks: Marks, lacing: &[u8], body: &[&[u8]]) -> Self {
+    fn laced(continued: bool, marks: PageFields, lacing: &[u8], body: &[&[u8]]) -> Self {
         let mut data = BytesMut::zeroed(HEAD_BYTES);
         data.get_mut(..CAPTURE.len()).expect("the field is within the header").copy_from_slice(CAPTURE);
         *data.get_mut(AT_SEGMENTS).expect("the field is within the header") =
             u8::try_from(lacing.len()).unwrap_or(u8::MAX);
         data.extend_from_slice(lacing);
-        body.iter().for_each(|piece| data.extend_from_slice(piece));
+        body.iter().for_each(|part| data.extend_from_slice(part));
         // Start from different fields, so that `with` writes the header and its checksum.
-        let unmarked = Marks { bos: !marks.bos, ..marks };
+        let unmarked = PageFields { bos: !marks.bos, ..marks };
         let data = Self { data: data.freeze(), continued, marks: unmarked }.with(marks);
         Self { data, continued, marks }
     }
@@ -160,25 +160,25 @@ impl Page {
     }
 
     /// Whether the last packet continues on the next page.
-    pub(crate) fn open(&self) -> bool {
+    pub(crate) fn ends_mid_packet(&self) -> bool {
         self.lacing().last() == Some(&LACING_OPEN)
     }
 
     /// The packets and the parts of packets on the page.
-    pub(crate) fn pieces(&self) -> Vec<Piece<'_>> {
+    pub(crate) fn packet_parts(&self) -> Vec<PacketPart<'_>> {
         let lacing = self.lacing();
         let mut body = self.data.get(HEAD_BYTES + lacing.len()..).unwrap_or(&[]);
-        let (mut pieces, mut len, mut starts) = (Vec::new(), 0, !self.continued);
+        let (mut packet_parts, mut len, mut starts) = (Vec::new(), 0, !self.continued);
         for (index, segment) in lacing.iter().enumerate() {
             len += usize::from(*segment);
             let ends = *segment != LACING_OPEN;
             if ends || index + 1 == lacing.len() {
                 let (data, rest) = body.split_at_checked(len).unwrap_or((body, &[]));
-                pieces.push(Piece { data, starts, ends });
+                packet_parts.push(PacketPart { data, starts, ends });
                 (body, len, starts) = (rest, 0, true);
             }
         }
-        pieces
+        packet_parts
     }
 
     /// Splits the page after `packets` packets. The first half gets `granule` and the previous sequence number, and the
@@ -190,15 +190,15 @@ impl Page {
         let (before, after) = lacing.split_at_checked(at)?;
         let before_bytes = before.iter().map(|segment| usize::from(*segment)).sum();
         let bodies = self.data.get(HEAD_BYTES + lacing.len()..)?.split_at_checked(before_bytes)?;
-        let first = Marks { eos: false, granule, sequence: self.marks.sequence.wrapping_sub(1), ..self.marks };
+        let first = PageFields { eos: false, granule, sequence: self.marks.sequence.wrapping_sub(1), ..self.marks };
         Some([
             Self::laced(self.continued, first, before, &[bodies.0]),
-            Self::laced(false, Marks { bos: false, ..self.marks }, after, &[bodies.1]),
+            Self::laced(false, PageFields { bos: false, ..self.marks }, after, &[bodies.1]),
         ])
     }
 
     /// Returns the page's bytes with new header fields and checksum. Does not copy if the fields are unchanged.
-    pub(crate) fn with(&self, marks: Marks) -> Bytes {
+    pub(crate) fn with(&self, marks: PageFields) -> Bytes {
         if marks == self.marks {
             return self.data.clone();
         }
@@ -231,11 +231,11 @@ pub(crate) fn pages(data: &Bytes) -> Vec<Page> {
 /// The result is empty for a packet that starts before `pages`.
 pub(crate) fn packet_heads<'a>(pages: impl Iterator<Item = &'a Page>) -> Vec<&'a [u8]> {
     let (mut heads, mut head): (Vec<&[u8]>, &[u8]) = (Vec::new(), &[]);
-    for piece in pages.flat_map(Page::pieces) {
-        if piece.starts {
-            head = piece.data;
+    for part in pages.flat_map(Page::packet_parts) {
+        if part.starts {
+            head = part.data;
         }
-        if piece.ends {
+        if part.ends {
             heads.push(std::mem::take(&mut head));
         }
     }
@@ -244,15 +244,15 @@ pub(crate) fn packet_heads<'a>(pages: impl Iterator<Item = &'a Page>) -> Vec<&'a
 
 /// Returns the complete packets of one logical stream in a frame.
 pub(crate) fn packets(data: &Bytes, serial: u32) -> Vec<Bytes> {
-    let (mut packets, mut begun) = (Vec::new(), None::<Vec<u8>>);
+    let (mut packets, mut partial) = (Vec::new(), None::<Vec<u8>>);
     for page in pages(data).iter().filter(|page| page.marks.serial == serial) {
-        for piece in page.pieces() {
-            match (piece.starts, piece.ends, begun.take()) {
-                (true, true, _) => packets.push(page.data.slice_ref(piece.data)),
-                (true, false, _) => begun = Some(piece.data.to_vec()),
+        for part in page.packet_parts() {
+            match (part.starts, part.ends, partial.take()) {
+                (true, true, _) => packets.push(page.data.slice_ref(part.data)),
+                (true, false, _) => partial = Some(part.data.to_vec()),
                 (false, ends, Some(mut packet)) => {
-                    packet.extend_from_slice(piece.data);
-                    if ends { packets.push(packet.into()) } else { begun = Some(packet) }
+                    packet.extend_from_slice(part.data);
+                    if ends { packets.push(packet.into()) } else { partial = Some(packet) }
                 }
                 (false, _, None) => {}
             }
@@ -260,5 +260,3 @@ pub(crate) fn packets(data: &Bytes, serial: u32) -> Vec<Bytes> {
     }
     packets
 }
-
-//~ Found>PageMatch Marks>PageFields Piece>PacketPart pieces>packet_parts piece>part open>ends_mid_packet begun>partial

@@ -24,7 +24,7 @@ fn raw_page(flags: u8, granule: i64, serial: u32, sequence: u32, lacing: &[u8], 
     data.extend_from_slice(body);
     let page = Page::new(data.freeze()).unwrap();
     // `with` computes the checksum only if the fields differ.
-    let marks = Marks { bos: flags & 2 != 0, eos: flags & 4 != 0, granule, serial, sequence };
+    let marks = PageFields { bos: flags & 2 != 0, eos: flags & 4 != 0, granule, serial, sequence };
     assert_ne!(marks, page.marks);
     page.with(marks)
 }
@@ -78,7 +78,7 @@ fn headers_are_one_frame_and_pages_are_timed() {
 }
 
 #[test]
-fn a_bad_page_is_passed_over_and_counted() {
+fn corrupt_page_is_skipped_and_counted() {
     let mut data = BytesMut::from(&opus(7, "a", 3)[..]);
     let whole = cuts(&data.clone().freeze());
     let bad = whole[2].data.len();
@@ -121,7 +121,7 @@ fn a_new_chain_has_its_own_header() {
 }
 
 #[test]
-fn headers_have_a_bound() {
+fn header_size_is_bounded() {
     let mut parser = OggParser::default();
     parser.push(&page(2, 0, 7, 0, &[&opus_head(2, 56)]));
     for sequence in 1..50 {
@@ -149,7 +149,7 @@ fn modes_are_read_from_the_end_of_the_setup_header() {
 
 proptest! {
     #[test]
-    fn any_split_gives_the_same(pages in 1u32..6, at in prop::collection::vec(1usize..80, 1..200)) {
+    fn any_split_gives_the_same_cuts(pages in 1u32..6, at in prop::collection::vec(1usize..80, 1..200)) {
         let data: Bytes = [opus(7, "a", pages), opus(9, "b", pages)].concat().into();
         let whole = cuts(&data);
         let (mut parser, mut rest, mut parts) = (OggParser::default(), data.clone(), Vec::new());
@@ -162,7 +162,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_borne(bytes in prop::collection::vec(any::<u8>(), 0..400), lead in 0usize..4) {
+    fn arbitrary_bytes_are_emitted_or_skipped(bytes in prop::collection::vec(any::<u8>(), 0..400), lead in 0usize..4) {
         let leads: [&[u8]; 4] = [b"\x01vorbis", b"\x80theora", b"\x7fFLAC", b"Speex   "];
         let first = [leads[lead], &bytes].concat();
         let data = [
@@ -200,7 +200,7 @@ fn flac_headers_end_with_the_first_audio_frame() {
 
 /// Large cover art must not prevent a song from playing.
 #[test]
-fn a_cover_passes_and_one_that_is_too_large_is_left_out() {
+fn cover_art_is_kept_unless_too_large() {
     for (cover_pages, is_kept) in [(22, true), (40, false)] {
         let mut tags = opus_tags("Song");
         tags.resize(cover_pages * 255 * 255, b'c');
@@ -217,5 +217,3 @@ fn a_cover_passes_and_one_that_is_too_large_is_left_out() {
         assert_eq!(streams(&cuts[0].data)[0].title(), Some("Song".into()));
     }
 }
-
-//~ a_bad_page_is_passed_over_and_counted>corrupt_page_is_skipped_and_counted headers_have_a_bound>header_size_is_bounded any_split_gives_the_same>any_split_gives_the_same_cuts any_bytes_are_borne>arbitrary_bytes_are_emitted_or_skipped a_cover_passes_and_one_that_is_too_large_is_left_out>cover_art_is_kept_unless_too_large

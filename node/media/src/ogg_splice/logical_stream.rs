@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Cut, FrameKind,
-    ogg::{Codec, Marks, Page, Stream, packet_heads},
+    ogg::{Codec, Page, PageFields, Stream, packet_heads},
 };
 
 /// Duration of a chain's first page. Measured with VLC 3.0: with a single packet, VLC resets its clock about half the
@@ -15,7 +15,7 @@ const OPENING_US: i64 = 150_000;
 
 /// The rewriting state of one logical stream.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Lane {
+pub(super) struct LogicalStream {
     /// The headers that the source sent most recently.
     stream: Stream,
     pub(super) serial_in: u32,
@@ -38,7 +38,7 @@ pub(super) struct Lane {
     origin_us: Option<i64>,
 }
 
-impl Lane {
+impl LogicalStream {
     /// Creates the state for a stream that is already in the log.
     pub(super) fn in_log(stream: Stream) -> Self {
         let serial = stream.serial;
@@ -63,12 +63,12 @@ impl Lane {
     }
 
     /// Whether a stream is a Skeleton index, which has no audio to continue.
-    pub(super) fn indexes(stream: &Stream) -> bool {
+    pub(super) fn is_skeleton(stream: &Stream) -> bool {
         stream.codec == Codec::Skeleton
     }
 
     pub(super) fn is_index(&self) -> bool {
-        Self::indexes(&self.stream)
+        Self::is_skeleton(&self.stream)
     }
 
     /// Whether a decoder of this stream can continue with the packets of `stream`.
@@ -78,7 +78,7 @@ impl Lane {
     }
 
     /// Returns the state for continuing this output stream with `stream` as its input.
-    pub(super) fn go_on(&self, stream: &Stream) -> Self {
+    pub(super) fn continue_with(&self, stream: &Stream) -> Self {
         Self {
             serial_in: stream.serial,
             sequence_offset: None,
@@ -106,18 +106,18 @@ impl Lane {
 
     /// Splits the first audio page so that the chain starts with a short page. VLC is silent for the duration of a
     /// chain's first page.
-    pub(super) fn opening(&mut self, page: &Page) -> Option<[Page; 2]> {
+    pub(super) fn split_first_page(&mut self, page: &Page) -> Option<[Page; 2]> {
         if self.end.is_some() || page.marks.serial != self.serial_in || page.marks.eos {
             return None;
         }
         let (codec, heads) = (&self.stream.codec, packet_heads(std::iter::once(page)));
-        let least_units = codec.units_in(OPENING_US)?;
-        let packets = (1..heads.len()).find(|packets| codec.units_of(&heads[..*packets], None) >= least_units)?;
+        let min_units = codec.units_in(OPENING_US)?;
+        let packets = (1..heads.len()).find(|packets| codec.units_of(&heads[..*packets], None) >= min_units)?;
         let (first, rest) = heads.split_at_checked(packets)?;
         let rest_units = codec.units_of(rest, codec.block(first.last()?));
         let granule = page.granule()?.checked_sub(rest_units)?;
         let two =
-            page.split(packets, granule).filter(|_| codec.is_sound() && granule >= codec.units_of(first, None))?;
+            page.split(packets, granule).filter(|_| codec.is_audio() && granule >= codec.units_of(first, None))?;
         self.sequence_offset = None;
         Some(two)
     }
@@ -125,7 +125,7 @@ impl Lane {
     /// Builds an empty EOS page. Returns `None` if the stream has had no audio.
     pub(super) fn last_page(&self) -> Option<Cut> {
         let page = Page::of(self.end?, self.serial_out, self.next_sequence, &[]);
-        Some(Cut { kind: FrameKind::Continue, duration_us: 0, data: page.with(Marks { eos: true, ..page.marks }) })
+        Some(Cut { kind: FrameKind::Continue, duration_us: 0, data: page.with(PageFields { eos: true, ..page.marks }) })
     }
 
     fn end_units(&self) -> i64 {
@@ -181,7 +181,7 @@ impl Lane {
     }
 
     /// Computes the granule offset as soon as the source's start time is known.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn compute_offset(&mut self) {
         let (None, Some(start)) = (self.offset, self.start) else { return };
         let codec = &self.stream.codec;
         let own = self.end_units().saturating_sub(start);
@@ -196,7 +196,7 @@ impl Lane {
     /// Rewrites a header page for output.
     pub(super) fn header_page(&self, page: &Page) -> Bytes {
         let eos = page.marks.eos && self.is_index();
-        page.with(Marks { serial: self.serial_out, eos, ..page.marks })
+        page.with(PageFields { serial: self.serial_out, eos, ..page.marks })
     }
 
     /// Rewrites an audio page for output.
@@ -204,7 +204,7 @@ impl Lane {
         let offset = self.next_sequence.wrapping_sub(page.marks.sequence);
         let sequence = page.marks.sequence.wrapping_add(*self.sequence_offset.get_or_insert(offset));
         let granule = page.granule().map_or(page.marks.granule, |granule| self.granule(page, granule));
-        let marks = Marks { bos: false, eos: false, granule, serial: self.serial_out, sequence };
+        let marks = PageFields { bos: false, eos: false, granule, serial: self.serial_out, sequence };
         let data = page.with(marks);
         self.observe(&[&Page { marks, ..page.clone() }]);
         data
@@ -220,5 +220,3 @@ impl Lane {
         codec.shifted(out, full.saturating_sub(codec.units(out)).max(0))
     }
 }
-
-//~ Lane>LogicalStream go_on>continue_with indexes>is_skeleton opening>split_first_page settle>compute_offset least_units>min_units

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use crate::{
-    EpochStart, Frame, FrameKind, Joint, LogLimits, MountLog, Parser, Splicer,
+    EpochStart, Frame, FrameKind, LogLimits, MountLog, Parser, SpliceKind, Splicer,
     ogg::{
         Page, pages,
         tests::{OPUS_20_MS, cuts, opus, opus_head, opus_tags, page},
@@ -14,7 +14,7 @@ use crate::{
 const MIME: &str = "application/ogg";
 
 /// Appends an epoch without its last `cut` frames.
-fn epoch(log: &mut MountLog, data: &Bytes, cut: usize) -> (Option<Joint>, Vec<Frame>) {
+fn epoch(log: &mut MountLog, data: &Bytes, cut: usize) -> (Option<SpliceKind>, Vec<Frame>) {
     let number = log.newest().map_or(1, |newest| newest.epoch + 1);
     let mut splicer = Splicer::new(number, MIME, log);
     let start = EpochStart { epoch: number, content_type: MIME.into(), continues: log.newest() };
@@ -41,7 +41,7 @@ fn another_setup_begins_a_chain_with_a_fresh_serial() {
     let mono = [page(2, 0, 7, 0, &[&opus_head(1, 56)]), page(0, 0, 7, 1, &[&opus_tags("b")])];
     let mono = [mono.concat(), page(0, 960, 7, 2, &[OPUS_20_MS]).to_vec()].concat().into();
     let (joint, frames) = epoch(&mut log, &mono, 0);
-    assert_eq!(joint, Some(Joint::NewChain));
+    assert_eq!(joint, Some(SpliceKind::NewChain));
     assert_eq!(frames[0].kind, FrameKind::Header);
     let serials: Vec<_> = frames.iter().flat_map(|frame| pages(&frame.data)).map(|page| page.marks.serial).collect();
     assert_eq!(serials, [8, 8, 8]);
@@ -53,7 +53,7 @@ fn a_title_within_an_epoch_begins_a_chain_and_the_same_one_does_not() {
     let data = [opus(7, "a", 2), opus(8, "a", 2), opus(8, "b", 2)].concat().into();
     let (joint, frames) = epoch(&mut log, &data, 0);
     let kinds: Vec<_> = frames.iter().map(|frame| frame.kind == FrameKind::Header).collect();
-    assert_eq!(joint, Some(Joint::First));
+    assert_eq!(joint, Some(SpliceKind::First));
     assert_eq!(kinds, [true, false, false, false, false, false, true, false, false]);
 }
 
@@ -65,7 +65,7 @@ fn the_first_page_after_a_title_is_short_and_no_packet_is_lost() {
     let sound = [1, 2].map(|n| page(0, 48_000 * i64::from(n), 8, n + 1, &[OPUS_20_MS; 50])).concat();
     epoch(&mut log, &[&opus(7, "a", 2)[..], &head, &sound].concat().into(), 0);
     let of_b = all_pages(&log).into_iter().filter(|page| page.marks.serial == 8).skip(2);
-    let seen: Vec<_> = of_b.map(|page| (page.marks.sequence, page.marks.granule, page.pieces().len())).collect();
+    let seen: Vec<_> = of_b.map(|page| (page.marks.sequence, page.marks.granule, page.packet_parts().len())).collect();
     assert_eq!(seen, [(2, 7_680, 8), (3, 48_000, 42), (4, 96_000, 50)]);
     // The parser accepts only pages with a correct checksum.
     let whole: Bytes = log.frames().flat_map(|frame| frame.data.to_vec()).collect::<Vec<_>>().into();
@@ -73,25 +73,25 @@ fn the_first_page_after_a_title_is_short_and_no_packet_is_lost() {
 }
 
 #[test]
-fn an_encoder_that_is_under_way_goes_on_at_the_end() {
+fn already_running_encoder_continues_at_the_log_end() {
     let mut log = log();
     epoch(&mut log, &opus(7, "a", 2), 0);
     let head = [page(2, 0, 3, 0, &[&opus_head(2, 9)]), page(0, 0, 3, 1, &[&opus_tags("b")])].concat();
     let late = [head, page(0, 960_000, 3, 50, &[OPUS_20_MS; 5]).to_vec()].concat().into();
     let (joint, frames) = epoch(&mut log, &late, 0);
-    assert_eq!(joint, Some(Joint::Continued));
+    assert_eq!(joint, Some(SpliceKind::Continued));
     let page = &pages(&frames[0].data)[0];
     assert_eq!((page.marks.granule, page.marks.sequence, page.marks.serial), (14_400, 4, 7));
 }
 
 proptest! {
     #[test]
-    fn epochs_run_on(a in 1u32..8, cut in 0usize..8, b in 1u32..8, c in 1u32..8) {
+    fn epochs_form_one_continuous_stream(a in 1u32..8, cut in 0usize..8, b in 1u32..8, c in 1u32..8) {
         let mut log = log();
         epoch(&mut log, &opus(7, "a", a), cut);
         for (serial, count) in [(7, b), (99, c)] {
             let (joint, frames) = epoch(&mut log, &opus(serial, "other", count), 0);
-            prop_assert_eq!(joint, Some(Joint::Continued));
+            prop_assert_eq!(joint, Some(SpliceKind::Continued));
             prop_assert!(frames.iter().all(|frame| frame.kind == FrameKind::Join));
         }
         let pages = all_pages(&log);
@@ -108,7 +108,7 @@ proptest! {
     }
 
     #[test]
-    fn any_header_and_pages_are_borne(bytes in prop::collection::vec(any::<u8>(), 0..200), granule in any::<i64>()) {
+    fn arbitrary_headers_and_pages_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), granule in any::<i64>()) {
         let mut log = log();
         epoch(&mut log, &opus(7, "a", 2), 0);
         let theora = [&b"\x80theora"[..], &bytes, &[1; 40]].concat();
@@ -119,5 +119,3 @@ proptest! {
         }
     }
 }
-
-//~ an_encoder_that_is_under_way_goes_on_at_the_end>already_running_encoder_continues_at_the_log_end epochs_run_on>epochs_form_one_continuous_stream any_header_and_pages_are_borne>arbitrary_headers_and_pages_never_panic

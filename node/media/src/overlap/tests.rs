@@ -40,7 +40,7 @@ fn numbers(cuts: &[Cut]) -> Vec<u32> {
 }
 
 #[test]
-fn what_was_heard_is_left_out_and_nothing_more() {
+fn exactly_the_duplicate_audio_is_dropped() {
     let log = log("audio/mpeg", &[stream(1..=100)]);
     let burst = cuts("audio/mpeg", &stream(60..=130));
     for step in [1, 7, 100] {
@@ -53,7 +53,7 @@ fn what_was_heard_is_left_out_and_nothing_more() {
 }
 
 #[test]
-fn silence_says_nothing_of_the_place_and_is_not_heard_twice() {
+fn silence_is_neither_matched_nor_repeated() {
     let silence = [0; 20];
     let log = log("audio/mpeg", &[stream((1..=50).chain(silence))]);
     let mut overlap = Overlap::new("audio/mpeg", &log);
@@ -66,50 +66,50 @@ fn silence_says_nothing_of_the_place_and_is_not_heard_twice() {
 }
 
 #[test]
-fn a_gap_is_a_gap_and_costs_half_a_second() {
+fn stream_without_overlap_passes_after_half_a_second() {
     let log = log("audio/mpeg", &[stream(1..=50)]);
     let mut overlap = Overlap::new("audio/mpeg", &log);
     assert!(overlap.push(cuts("audio/mpeg", &stream(70..=90)), NOW).is_empty());
-    let new = overlap.push(cuts("audio/mpeg", &stream(91..=92)), SURE);
+    let new = overlap.push(cuts("audio/mpeg", &stream(91..=92)), MATCH_WAIT);
     assert_eq!(numbers(&new), (70..=92).collect::<Vec<_>>());
-    assert_eq!(numbers(&overlap.push(cuts("audio/mpeg", &stream(1..=2)), SURE)), [1, 2]);
+    assert_eq!(numbers(&overlap.push(cuts("audio/mpeg", &stream(1..=2)), MATCH_WAIT)), [1, 2]);
 }
 
 /// This happens if a fallback played in between, or if the previous connection lost audio.
 #[test]
-fn the_logs_end_need_not_be_there() {
+fn overlap_need_not_include_the_log_end() {
     let log = log("audio/mpeg", &[stream(1..=50), stream(1_000..=1_020)]);
     let mut overlap = Overlap::new("audio/mpeg", &log);
     assert!(overlap.push(cuts("audio/mpeg", &stream(40..=90)), NOW).is_empty());
-    assert_eq!(numbers(&overlap.push(Vec::new(), SURE)), (51..=90).collect::<Vec<_>>());
+    assert_eq!(numbers(&overlap.push(Vec::new(), MATCH_WAIT)), (51..=90).collect::<Vec<_>>());
 }
 
 #[test]
-fn who_is_far_behind_is_heard_in_the_end() {
+fn lagging_server_is_played_after_the_timeout() {
     let log = log("audio/mpeg", &[stream(1..=500)]);
     let mut overlap = Overlap::new("audio/mpeg", &log);
-    let mut heard = Vec::new();
+    let mut played = Vec::new();
     for (second, from) in (0..4).zip((100..).step_by(38)) {
-        let came = cuts("audio/mpeg", &stream(from..from + 38));
-        heard.extend(overlap.push(came, Duration::from_millis(second * 400)));
+        let arrived = cuts("audio/mpeg", &stream(from..from + 38));
+        played.extend(overlap.push(arrived, Duration::from_millis(second * 400)));
     }
-    assert_eq!(heard.len(), 0, "all frames before the timeout are duplicates");
-    assert!(overlap.push(cuts("audio/mpeg", &stream(252..=253)), LIMIT).is_empty());
-    assert_eq!(numbers(&overlap.push(cuts("audio/mpeg", &stream(254..=255)), LIMIT)), [254, 255]);
+    assert_eq!(played.len(), 0, "all frames before the timeout are duplicates");
+    assert!(overlap.push(cuts("audio/mpeg", &stream(252..=253)), SEARCH_TIMEOUT).is_empty());
+    assert_eq!(numbers(&overlap.push(cuts("audio/mpeg", &stream(254..=255)), SEARCH_TIMEOUT)), [254, 255]);
 }
 
 /// Pages are rewritten on their way into the log.
 #[test]
-fn pages_are_known_by_their_packets() {
+fn ogg_pages_are_matched_by_their_packets() {
     let opus = |serial: u32, title: &str, from: u32, to: u32| -> Bytes {
         let packet = |n: u32| [&[0xfc][..], &n.to_be_bytes(), &[0x33; 40]].concat();
-        let sound = (from..=to).flat_map(|n| {
+        let audio = (from..=to).flat_map(|n| {
             let packets: Vec<Vec<u8>> = (0..5).map(|part| packet(n * 5 + part)).collect();
             let packets: Vec<&[u8]> = packets.iter().map(Vec::as_slice).collect();
             page(0, i64::from(n) * 4_800, serial, n + 1, &packets).to_vec()
         });
         let head = [page(2, 0, serial, 0, &[&opus_head(2, 56)]), page(0, 0, serial, 1, &[&opus_tags(title)])].concat();
-        head.into_iter().chain(sound).collect::<Vec<_>>().into()
+        head.into_iter().chain(audio).collect::<Vec<_>>().into()
     };
     let log = log("audio/ogg", &[opus(7, "a", 1, 5), opus(8, "a", 900, 930)]);
     let mut overlap = Overlap::new("application/ogg", &log);
@@ -120,7 +120,7 @@ fn pages_are_known_by_their_packets() {
 }
 
 #[test]
-fn blocks_of_webm_are_known_by_their_ends() {
+fn webm_blocks_are_matched_by_their_ends() {
     use crate::webm::testing::{audio_track, cluster_head, element, header};
     let clusters = |from: u32, to: u32| {
         (from..to).flat_map(|second| {
@@ -137,12 +137,12 @@ fn blocks_of_webm_are_known_by_their_ends() {
     let mut overlap = Overlap::new("audio/webm", &log);
     let mut new = overlap.push(cuts("audio/webm", &stream(15, 25)), NOW);
     new.extend(overlap.finish());
-    let sound: u64 = new.iter().map(|cut| u64::from(cut.duration_us)).sum();
-    assert!((4_900_000..=5_300_000).contains(&sound), "expected 5 s of new audio, got {sound} µs");
+    let audio: u64 = new.iter().map(|cut| u64::from(cut.duration_us)).sum();
+    assert!((4_900_000..=5_300_000).contains(&audio), "expected 5 s of new audio, got {audio} µs");
 }
 
 #[test]
-fn nothing_is_held_after_another_codec_or_where_nothing_was() {
+fn nothing_is_buffered_after_another_codec_or_an_empty_log() {
     let frames = cuts("audio/mpeg", &stream(1..=3));
     for log in [MountLog::new(LogLimits::default()), log("application/x-strange", &[stream(1..=3)])] {
         assert_eq!(Overlap::new("audio/mpeg", &log).push(frames.clone(), NOW), frames);
@@ -154,5 +154,3 @@ fn nothing_is_held_after_another_codec_or_where_nothing_was() {
     log.append(Frame { position, kind: FrameKind::Join, duration_us: 0, data: Bytes::from_static(b"x") }).unwrap();
     assert_eq!(Overlap::new("audio/mpeg", &log).push(frames.clone(), NOW), frames);
 }
-
-//~ heard>played came>arrived sound>audio what_was_heard_is_left_out_and_nothing_more>exactly_the_duplicate_audio_is_dropped silence_says_nothing_of_the_place_and_is_not_heard_twice>silence_is_neither_matched_nor_repeated a_gap_is_a_gap_and_costs_half_a_second>stream_without_overlap_passes_after_half_a_second the_logs_end_need_not_be_there>overlap_need_not_include_the_log_end who_is_far_behind_is_heard_in_the_end>lagging_server_is_played_after_the_timeout pages_are_known_by_their_packets>ogg_pages_are_matched_by_their_packets blocks_of_webm_are_known_by_their_ends>webm_blocks_are_matched_by_their_ends nothing_is_held_after_another_codec_or_where_nothing_was>nothing_is_buffered_after_another_codec_or_an_empty_log

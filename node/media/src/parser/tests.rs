@@ -31,7 +31,7 @@ fn an_unknown_codec_passes_as_bytes() {
 }
 
 #[test]
-fn a_known_codec_says_what_it_is() {
+fn known_codec_is_described() {
     let mut parser = Parser::new("audio/mpeg");
     assert_eq!(parser.describe(), "");
     let mut frame = vec![0; 417];
@@ -40,5 +40,3 @@ fn a_known_codec_says_what_it_is() {
     assert_eq!(cuts.len(), 2);
     assert_eq!((parser.describe().as_str(), parser.skipped_bytes()), ("mp3 44100 Hz mono 128 kbit/s", 2));
 }
-
-//~ a_known_codec_says_what_it_is>known_codec_is_described

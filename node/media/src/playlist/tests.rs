@@ -45,10 +45,8 @@ fn xspf_names_all_nodes() {
 }
 
 #[test]
-fn a_url_keeps_to_its_line() {
+fn url_cannot_inject_a_line() {
     let list = pls("", &["http://a/x\nFile2=http://evil/".into()]);
     assert_eq!(list.lines().filter(|line| line.starts_with("File")).count(), 1);
     assert_eq!(m3u("t", &[]), "#EXTM3U\n");
 }
-
-//~ a_url_keeps_to_its_line>url_cannot_inject_a_line

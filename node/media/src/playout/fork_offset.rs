@@ -30,7 +30,7 @@ impl ForkOffset {
         start_lead_us: i64,
         buffer: PlayerBuffer,
     ) -> Option<Duration> {
-        let lead_us = self.lead_us(clock, now)?.max(-micros(buffer.most));
+        let lead_us = self.lead_us(clock, now)?.max(-micros(buffer.max));
         Some(start_lead_us.saturating_sub(lead_us)).filter(|gap_us| *gap_us > TOLERANCE_US).map(duration)
     }
 
@@ -45,17 +45,17 @@ impl ForkOffset {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::playout::lacked_after_fork;
+    use crate::playout::missing_after_fork;
 
     const NOW: Duration = Duration::from_secs(100);
     const BUFFER: PlayerBuffer =
-        PlayerBuffer { least: Duration::from_secs(5), most: Duration::from_secs(5), frame: Duration::ZERO };
+        PlayerBuffer { min: Duration::from_secs(5), max: Duration::from_secs(5), frame: Duration::ZERO };
 
     /// Simulates a node that had this lead at each of two forks, while the other side had a lead of zero.
     fn at_second_fork(lead_us: i64) -> (ForkOffset, PlayoutClock) {
         let (mut offset, mut clock) = (ForkOffset::default(), PlayoutClock::default());
         clock.set_lead(NOW, lead_us);
-        assert_eq!((offset.shortfall(clock, NOW, 0, BUFFER), lacked_after_fork(25_000, 0, lead_us)), (None, None));
+        assert_eq!((offset.shortfall(clock, NOW, 0, BUFFER), missing_after_fork(25_000, 0, lead_us)), (None, None));
         offset.adopt(&mut clock, NOW, 0);
         clock.set_lead(NOW, lead_us);
         (offset, clock)
@@ -70,14 +70,14 @@ mod tests {
     #[test]
     fn small_gains_are_skipped_when_they_add_up() {
         let (offset, clock) = at_second_fork(400_000);
-        assert_eq!(lacked_after_fork(25_000, 0, offset.lead_us(clock, NOW).unwrap()), Some(Duration::ZERO));
+        assert_eq!(missing_after_fork(25_000, 0, offset.lead_us(clock, NOW).unwrap()), Some(Duration::ZERO));
     }
 
     #[test]
     fn outdated_log_is_filled_by_one_burst_at_most_and_leaves_no_offset() {
         let (mut offset, mut clock) = (ForkOffset::default(), PlayoutClock::default());
         clock.set_lead(NOW, -90_000_000);
-        assert_eq!(offset.shortfall(clock, NOW, 0, BUFFER), Some(BUFFER.most));
+        assert_eq!(offset.shortfall(clock, NOW, 0, BUFFER), Some(BUFFER.max));
         assert_eq!(offset.shortfall(clock, NOW, -40_000_000, BUFFER), None);
         offset.adopt(&mut clock, NOW, 0);
         assert_eq!(offset.lead_us(clock, NOW), Some(0));

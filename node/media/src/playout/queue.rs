@@ -2,33 +2,33 @@
 
 use std::collections::VecDeque;
 
-use crate::{Cut, FrameKind, Numbered, Piece};
+use crate::{Cut, FrameKind, NumberedItem, StreamItem};
 
 /// Bookkeeping cost per item, so that the number of empty items is bounded too.
-const OVERHEAD_BYTES: usize = size_of::<Numbered>();
+const OVERHEAD_BYTES: usize = size_of::<NumberedItem>();
 
 /// A queue of stream items that can be trimmed at the front without losing the current headers or title.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    pieces: VecDeque<Numbered>,
+    items: VecDeque<NumberedItem>,
     audio_us: i64,
     bytes: usize,
     /// The headers in effect at the front of the queue.
-    header: Option<Piece>,
+    header: Option<StreamItem>,
     /// The newest title that was dropped.
-    title: Option<Piece>,
+    title: Option<StreamItem>,
     /// [`NumberedItem::next`] of the last item that left the queue.
     next: u64,
 }
 
-fn cost(piece: &Numbered) -> (i64, usize) {
-    (piece.piece.duration_us().into(), piece.piece.data().len() + OVERHEAD_BYTES)
+fn cost(item: &NumberedItem) -> (i64, usize) {
+    (item.item.duration_us().into(), item.item.data().len() + OVERHEAD_BYTES)
 }
 
-fn kind(piece: &Numbered) -> Option<FrameKind> {
-    match &piece.piece {
-        Piece::Cut(Cut { kind, .. }) => Some(*kind),
-        Piece::Title(_) | Piece::End => None,
+fn kind(item: &NumberedItem) -> Option<FrameKind> {
+    match &item.item {
+        StreamItem::Cut(Cut { kind, .. }) => Some(*kind),
+        StreamItem::Title(_) | StreamItem::End => None,
     }
 }
 
@@ -41,39 +41,39 @@ impl Queue {
         self.bytes
     }
 
-    pub(super) fn front(&self) -> Option<&Numbered> {
-        self.pieces.front()
+    pub(super) fn front(&self) -> Option<&NumberedItem> {
+        self.items.front()
     }
 
     /// Whether a decoder can start at any of the frames.
     pub(super) fn has_join_point(&self) -> bool {
-        self.pieces.iter().any(|piece| matches!(kind(piece), Some(FrameKind::Join | FrameKind::Header)))
+        self.items.iter().any(|item| matches!(kind(item), Some(FrameKind::Join | FrameKind::Header)))
     }
 
     /// Whether other audio can be inserted before the first item.
     pub(super) fn starts_at_join_point(&self) -> bool {
-        self.front().is_some_and(|piece| kind(piece) == Some(FrameKind::Join))
+        self.front().is_some_and(|item| kind(item) == Some(FrameKind::Join))
     }
 
-    pub(super) fn push(&mut self, piece: Numbered) {
-        let (us, bytes) = cost(&piece);
+    pub(super) fn push(&mut self, item: NumberedItem) {
+        let (us, bytes) = cost(&item);
         (self.audio_us, self.bytes) = (self.audio_us + us, self.bytes + bytes);
-        self.pieces.push_back(piece);
+        self.items.push_back(item);
     }
 
-    pub(super) fn pop(&mut self) -> Option<Numbered> {
-        let piece = self.pieces.pop_front()?;
-        let (us, bytes) = cost(&piece);
-        (self.audio_us, self.bytes, self.next) = (self.audio_us - us, self.bytes - bytes, piece.next);
-        if kind(&piece) == Some(FrameKind::Header) {
-            self.header = Some(piece.piece.clone());
+    pub(super) fn pop(&mut self) -> Option<NumberedItem> {
+        let item = self.items.pop_front()?;
+        let (us, bytes) = cost(&item);
+        (self.audio_us, self.bytes, self.next) = (self.audio_us - us, self.bytes - bytes, item.next);
+        if kind(&item) == Some(FrameKind::Header) {
+            self.header = Some(item.item.clone());
         }
-        Some(piece)
+        Some(item)
     }
 
     /// Drops the first item.
     pub(super) fn discard(&mut self) {
-        if let Some(Numbered { piece: title @ Piece::Title(_), .. }) = self.pop() {
+        if let Some(NumberedItem { item: title @ StreamItem::Title(_), .. }) = self.pop() {
             self.title = Some(title);
         }
     }
@@ -82,14 +82,14 @@ impl Queue {
     /// dropped.
     pub(super) fn keep_newest(&mut self, keep_us: i64) -> bool {
         let (mut left_us, mut count) = (self.audio_us, 0);
-        for (index, piece) in self.pieces.iter().enumerate() {
+        for (index, item) in self.items.iter().enumerate() {
             if left_us < keep_us {
                 break;
             }
-            if kind(piece) == Some(FrameKind::Join) {
+            if kind(item) == Some(FrameKind::Join) {
                 count = index;
             }
-            left_us -= cost(piece).0;
+            left_us -= cost(item).0;
         }
         (0..count).for_each(|_| self.discard());
         count > 0
@@ -97,22 +97,20 @@ impl Queue {
 
     /// Drops the items before the first join point. Returns whether a join point was found.
     pub(super) fn seek_join_point(&mut self) -> bool {
-        while self.front().is_some_and(|piece| kind(piece) != Some(FrameKind::Join)) {
+        while self.front().is_some_and(|item| kind(item) != Some(FrameKind::Join)) {
             self.discard();
         }
         self.front().is_some()
     }
 
     /// Returns the title and headers that must precede the front of the queue after other audio or a skip.
-    pub(super) fn preamble(&mut self) -> Vec<Numbered> {
-        let pieces = self.title.take().into_iter().chain(self.header.clone());
-        pieces.map(|piece| Numbered { next: self.next, piece }).collect()
+    pub(super) fn preamble(&mut self) -> Vec<NumberedItem> {
+        let items = self.title.take().into_iter().chain(self.header.clone());
+        items.map(|item| NumberedItem { next: self.next, item }).collect()
     }
 
     /// Sets the current headers of a stream that another process began.
     pub(super) fn set_header(&mut self, header: Option<Cut>) {
-        self.header = header.map(Piece::Cut);
+        self.header = header.map(StreamItem::Cut);
     }
 }
-
-//~ pieces>items piece>item

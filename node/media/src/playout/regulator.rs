@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{LeadTrend, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros, queue::Queue};
-use crate::{Cut, Numbered, Piece};
+use crate::{Cut, NumberedItem, StreamItem};
 
 /// A source is not read while this much of it is queued, in microseconds: two long HLS segments.
 const QUEUE_US_MAX: i64 = 20_000_000;
@@ -45,9 +45,9 @@ pub enum SourceKind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Append these items to the log.
-    Play(Vec<Numbered>),
+    Play(Vec<NumberedItem>),
     /// Frames were dropped or inserted. Start a new splice, and append these headers and titles.
-    Splice(Vec<Numbered>),
+    Splice(Vec<NumberedItem>),
     /// Append this much of another programme, if the mount has one, and then call [`Regulator::require_join_point`].
     Fill(Duration),
 }
@@ -147,14 +147,14 @@ impl Regulator {
     }
 
     /// Queues an item that has arrived.
-    pub fn push(&mut self, now: Duration, piece: Numbered, buffer: PlayerBuffer) {
-        if matches!(piece.piece, Piece::Cut(_)) {
-            self.note_arrival(now, piece.piece.duration_us().into(), buffer);
+    pub fn push(&mut self, now: Duration, item: NumberedItem, buffer: PlayerBuffer) {
+        if matches!(item.item, StreamItem::Cut(_)) {
+            self.note_arrival(now, item.item.duration_us().into(), buffer);
         }
-        self.queue.push(piece);
+        self.queue.push(item);
         if self.is_covered && matches!(self.state, State::OffAir | State::Joining) {
             self.needs_splice |=
-                self.queue.keep_newest(if self.is_timed { micros(buffer.most) + self.kept_us() } else { 0 });
+                self.queue.keep_newest(if self.is_timed { micros(buffer.max) + self.kept_us() } else { 0 });
             while self.queue.bytes() >= QUEUE_BYTES_MAX {
                 self.queue.discard();
                 self.needs_splice = true;
@@ -178,7 +178,7 @@ impl Regulator {
         // A pause is not a stall if the source sends in large chunks or was being throttled.
         let chunk = duration(before.delivery.1).saturating_sub(before.last.saturating_sub(before.delivery.0));
         let is_chunked = before.last < before.delivery.0 + PAUSE && chunk >= pause / 2;
-        let has_stalled = !std::mem::take(&mut self.was_throttled) && !is_chunked && pause > buffer.most + PAUSE;
+        let has_stalled = !std::mem::take(&mut self.was_throttled) && !is_chunked && pause > buffer.max + PAUSE;
         // The players have run dry. Sending them the whole backlog would add a permanent delay.
         if has_stalled && self.state == State::Playing && self.kind != SourceKind::LiveSender {
             (self.state, self.is_covered, self.has_run_dry) = (State::Joining, self.kind != SourceKind::File, true);
@@ -295,7 +295,7 @@ impl Regulator {
         let arrivals = self.arrivals.filter(|_| self.has_queued())?;
         let resends = self.resends && !self.is_covered;
         if !resends || self.kind != SourceKind::LiveSender {
-            clock.limit_deficit(now, buffer.most.max(arrivals.frame));
+            clock.limit_deficit(now, buffer.max.max(arrivals.frame));
         }
         let mut gap_us = 0;
         match clock.deficit(now) {
@@ -358,14 +358,14 @@ impl Regulator {
             self.start_period_end = now + START_PERIOD;
         }
         let sets_clock = !self.is_timed || now < self.start_period_end;
-        let (lead_us, mut played_us, mut pieces) = (clock.lead_us(now).unwrap_or(0), 0, Vec::new());
-        while let Some(length_us) = self.queue.front().map(|piece| i64::from(piece.piece.duration_us()))
+        let (lead_us, mut played_us, mut items) = (clock.lead_us(now).unwrap_or(0), 0, Vec::new());
+        while let Some(length_us) = self.queue.front().map(|item| i64::from(item.item.duration_us()))
             && (sets_clock || lead_us + played_us + length_us.min(FRAME_US_MAX) <= TOLERANCE_US)
         {
             played_us += length_us;
-            pieces.extend(self.queue.pop());
+            items.extend(self.queue.pop());
         }
-        if pieces.is_empty() {
+        if items.is_empty() {
             return None;
         }
         if !self.is_timed {
@@ -375,8 +375,6 @@ impl Regulator {
         } else if played_us > 0 {
             self.shortfall = self.trend.record(now, lead_us + played_us).or(self.shortfall);
         }
-        Some(Step::Play(pieces))
+        Some(Step::Play(items))
     }
 }
-
-//~ piece>item pieces>items

@@ -3,10 +3,10 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use super::*;
-use crate::{Cut, FrameKind, Numbered, Piece};
+use crate::{Cut, FrameKind, NumberedItem, StreamItem};
 
 const BUFFER: PlayerBuffer =
-    PlayerBuffer { least: Duration::from_secs(5), most: Duration::from_secs(5), frame: Duration::ZERO };
+    PlayerBuffer { min: Duration::from_secs(5), max: Duration::from_secs(5), frame: Duration::ZERO };
 
 /// One source on one mount, with a fallback that always has audio.
 struct Station {
@@ -33,7 +33,7 @@ impl Station {
         for _ in 0..frames {
             self.sent += 1;
             let cut = Cut { kind: FrameKind::Join, duration_us: self.frame.as_micros() as u32, data: Bytes::new() };
-            self.regulator.push(self.now, Numbered { next: self.sent, piece: Piece::Cut(cut) }, BUFFER);
+            self.regulator.push(self.now, NumberedItem { next: self.sent, item: StreamItem::Cut(cut) }, BUFFER);
         }
         while let Some(step) = self.regulator.step(self.now, &mut self.clock, BUFFER) {
             match step {
@@ -219,8 +219,8 @@ fn long_first_frame_after_late_headers_starts_the_clock() {
     let (mut regulator, mut clock) = (Regulator::new(SourceKind::Live), PlayoutClock::default());
     regulator.go_on_air();
     for (now_s, kind, duration_us) in [(0, FrameKind::Header, 0), (5, FrameKind::Join, 2_000_000)] {
-        let (now, piece) = (Duration::from_secs(now_s), Piece::Cut(Cut { kind, duration_us, data: Bytes::new() }));
-        let numbered = Numbered { next: 0, piece };
+        let (now, piece) = (Duration::from_secs(now_s), StreamItem::Cut(Cut { kind, duration_us, data: Bytes::new() }));
+        let numbered = NumberedItem { next: 0, item: piece };
         regulator.push(now, numbered.clone(), BUFFER);
         assert_eq!(regulator.step(now, &mut clock, BUFFER), Some(Step::Play(vec![numbered])));
     }
@@ -251,8 +251,10 @@ fn encoder_after_an_uploaded_file_becomes_live() {
 fn headers_that_were_dropped_with_a_backlog_are_spliced_in() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.now += Duration::from_secs(12);
-    let piece =
-        |kind, duration_us| Numbered { next: 0, piece: Piece::Cut(Cut { kind, duration_us, data: Bytes::new() }) };
+    let piece = |kind, duration_us| NumberedItem {
+        next: 0,
+        item: StreamItem::Cut(Cut { kind, duration_us, data: Bytes::new() }),
+    };
     station.regulator.push(station.now, piece(FrameKind::Header, 0), BUFFER);
     (0..12).for_each(|_| station.regulator.push(station.now, piece(FrameKind::Join, 1_000_000), BUFFER));
     let step = station.regulator.step(station.now + Duration::from_secs(1), &mut station.clock, BUFFER);
@@ -275,7 +277,7 @@ fn clock_that_is_200_ppm_off_adds_no_memory_or_delay_in_a_month() {
 
 #[test]
 fn subscriber_is_not_sent_audio_for_time_that_it_has_played() {
-    assert_eq!(lacked_after_fork(25_000_000, 0, -300_000), Some(Duration::from_millis(300)));
-    assert_eq!(lacked_after_fork(25_000_000, 0, -25_000_000), None, "the subscriber has played nothing");
-    assert_eq!(lacked_after_fork(0, -3_000_000, 0), None, "this log is behind");
+    assert_eq!(missing_after_fork(25_000_000, 0, -300_000), Some(Duration::from_millis(300)));
+    assert_eq!(missing_after_fork(25_000_000, 0, -25_000_000), None, "the subscriber has played nothing");
+    assert_eq!(missing_after_fork(0, -3_000_000, 0), None, "this log is behind");
 }

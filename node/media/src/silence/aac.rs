@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     adts::{Adts, BLOCK_SAMPLES, HEADER_BYTES, RATES_HZ},
-    sync::{Codec as _, Found},
+    sync::{Codec as _, HeaderMatch},
 };
 
 /// The ids of syntactic elements.
@@ -30,11 +30,11 @@ type Element = (u32, u32);
 pub(super) fn adts<'a>(recent: impl Iterator<Item = &'a Bytes>, rate: BitRate) -> Option<Packet> {
     let mut recent = recent.peekable();
     let last = *recent.peek()?;
-    let Found::Header(header) = Adts::header(last) else { return None };
+    let HeaderMatch::Header(header) = Adts::header(last) else { return None };
     let mut head = *last.first_chunk::<HEADER_BYTES>()?;
     let (config, elements) = match (head[2] & 1) << 2 | head[3] >> 6 {
         0 => recent
-            .take_while(|frame| matches!(Adts::header(frame), Found::Header(other) if other.key == header.key))
+            .take_while(|frame| matches!(Adts::header(frame), HeaderMatch::Header(other) if other.key == header.key))
             // A checksum follows the header unless the protection bit is set.
             .find_map(|frame| program_config(frame.get(HEADER_BYTES + if frame[1] & 1 == 0 { 2 } else { 0 }..)?))?,
         layout => (&[][..], standard_elements(layout.into())?),

@@ -8,7 +8,7 @@ use crate::{
     flac::{CRC_8, CRC_16},
     mp3::MpegAudio,
     ogg::Codec,
-    sync::{Codec as _, Found},
+    sync::{Codec as _, HeaderMatch},
 };
 
 /// At this rate the smallest bursts (64 KiB, in Ogg and WebM 80 KiB) last no longer than their usual time.
@@ -62,7 +62,7 @@ impl Packet {
 /// An MPEG audio frame with the header of `frame`. Zeros mean "no data" in layer III and "no bits allocated" in layers I and II
 /// (ISO 11172-3 §2.4.1).
 pub(super) fn mpeg(frame: &[u8]) -> Option<Packet> {
-    let Found::Header(header) = MpegAudio::header(frame) else { return None };
+    let HeaderMatch::Header(header) = MpegAudio::header(frame) else { return None };
     let mut head = *frame.first_chunk::<4>()?;
     // No checksum.
     head[1] |= 1;

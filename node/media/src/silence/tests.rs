@@ -24,7 +24,7 @@ fn mp3_frames(count: usize) -> Bytes {
 }
 
 #[test]
-fn frames_are_those_of_the_same_stream() {
+fn silent_frames_match_the_stream_format() {
     for (content_type, data) in [
         ("audio/mpeg", mp3_frames(4)),
         // Layer I, and ADTS frames with two blocks each.
@@ -34,11 +34,11 @@ fn frames_are_those_of_the_same_stream() {
     ] {
         let log = log(content_type, &data);
         let cuts = Silence::after(&log).unwrap().next(Duration::from_millis(500));
-        let heard: Bytes = cuts.iter().flat_map(|cut| cut.data.to_vec()).collect::<Vec<_>>().into();
+        let stream: Bytes = cuts.iter().flat_map(|cut| cut.data.to_vec()).collect::<Vec<_>>().into();
         let mut parser = Parser::new(content_type);
-        let again = [parser.push(&heard), parser.finish()].concat();
-        assert_eq!((again.len(), parser.skipped_bytes()), (cuts.len(), 0), "{content_type}");
-        assert!(again[0].duration_us.abs_diff(cuts[0].duration_us) <= 1, "{content_type}");
+        let reparsed = [parser.push(&stream), parser.finish()].concat();
+        assert_eq!((reparsed.len(), parser.skipped_bytes()), (cuts.len(), 0), "{content_type}");
+        assert!(reparsed[0].duration_us.abs_diff(cuts[0].duration_us) <= 1, "{content_type}");
         let mut own = Parser::new(content_type);
         own.push(&data);
         assert_eq!(parser.describe(), own.describe());
@@ -48,7 +48,7 @@ fn frames_are_those_of_the_same_stream() {
 }
 
 #[test]
-fn an_ogg_stream_goes_on_in_silence_without_new_headers() {
+fn ogg_silence_continues_without_new_headers() {
     let mut log = log("audio/ogg", &opus(7, "First", 3));
     let mut silence = Silence::after(&log).unwrap();
     let mut splicer = Splicer::new(2, "audio/ogg", &log);
@@ -61,9 +61,7 @@ fn an_ogg_stream_goes_on_in_silence_without_new_headers() {
 }
 
 #[test]
-fn what_is_not_known_has_none() {
+fn empty_log_and_unknown_codec_have_no_silence() {
     assert!(Silence::after(&MountLog::new(LogLimits::default())).is_none());
     assert!(Silence::after(&log("application/x-a", &Bytes::from_static(&[1; 100]))).is_none());
 }
-
-//~ heard>stream again>reparsed frames_are_those_of_the_same_stream>silent_frames_match_the_stream_format an_ogg_stream_goes_on_in_silence_without_new_headers>ogg_silence_continues_without_new_headers what_is_not_known_has_none>empty_log_and_unknown_codec_have_no_silence

@@ -31,13 +31,13 @@ fn frames_and_titles_are_numbered_together() {
 }
 
 #[test]
-fn the_joint_says_what_was_before() {
+fn splice_kind_depends_on_the_previous_container() {
     for (before, content_type, joint) in [
-        (None, "audio/mpeg", Joint::First),
-        (Some("audio/mpeg"), "audio/mpeg", Joint::Continued),
-        (Some("audio/mp3"), "audio/mpeg; x=y", Joint::Continued),
-        (Some("audio/aac"), "audio/mpeg", Joint::NewChain),
-        (Some("application/ogg"), "audio/aac", Joint::NewChain),
+        (None, "audio/mpeg", SpliceKind::First),
+        (Some("audio/mpeg"), "audio/mpeg", SpliceKind::Continued),
+        (Some("audio/mp3"), "audio/mpeg; x=y", SpliceKind::Continued),
+        (Some("audio/aac"), "audio/mpeg", SpliceKind::NewChain),
+        (Some("application/ogg"), "audio/aac", SpliceKind::NewChain),
     ] {
         let mut splicer = Splicer::new(5, content_type, &log_of(before));
         splicer.title(&"before the first frame".into());
@@ -54,7 +54,7 @@ fn a_long_title_is_cut() {
 }
 
 #[test]
-fn the_log_takes_what_the_splicer_gives() {
+fn log_accepts_the_splicers_frames() {
     let mut log = log_of(Some("audio/mpeg"));
     let mut splicer = Splicer::new(5, "audio/mpeg", &log);
     log.begin_epoch(EpochStart { epoch: 5, content_type: "audio/mpeg".into(), continues: log.newest() }).unwrap();
@@ -83,7 +83,7 @@ fn an_unsafe_ogg_comment_is_replaced_and_a_safe_one_is_kept() {
 }
 
 #[test]
-fn a_title_from_outside_begins_an_ogg_chain_and_no_sound_is_lost() {
+fn external_title_begins_an_ogg_chain_without_losing_audio() {
     use crate::ogg::{
         pages, streams,
         tests::{cuts, opus},
@@ -101,5 +101,3 @@ fn a_title_from_outside_begins_an_ogg_chain_and_no_sound_is_lost() {
     assert_eq!(marks[2..], [(7, 2, 4_800), (7, 3, 4_800), (8, 0, 0), (8, 1, 0), (8, 2, 4_800), (8, 3, 9_600)]);
     assert!(pages(&frames[2].data)[0].marks.eos);
 }
-
-//~ the_joint_says_what_was_before>splice_kind_depends_on_the_previous_container the_log_takes_what_the_splicer_gives>log_accepts_the_splicers_frames a_title_from_outside_begins_an_ogg_chain_and_no_sound_is_lost>external_title_begins_an_ogg_chain_without_losing_audio

@@ -35,7 +35,7 @@ pub(crate) struct Block {
 impl Block {
     /// Parses a complete element from a cluster whose time code is `cluster_time`.
     pub(crate) fn parse(whole: &[u8], element: Element, cluster_time: i64) -> Option<Self> {
-        let Place { time_at, track, relative, key } = Place::find(whole, element)?;
+        let BlockInfo { time_at, track, relative, key } = BlockInfo::find(whole, element)?;
         Some(Self { data: whole.to_vec(), time_at, track, time: cluster_time + i64::from(relative), key })
     }
 
@@ -58,14 +58,14 @@ impl Block {
 }
 
 /// A block's header fields and the offset of its time code.
-struct Place {
+struct BlockInfo {
     time_at: usize,
     track: u64,
     relative: i16,
     key: bool,
 }
 
-impl Place {
+impl BlockInfo {
     /// Parses a complete SimpleBlock or BlockGroup (RFC 9559 §10.1, §10.2).
     fn find(whole: &[u8], element: Element) -> Option<Self> {
         let payload = whole.get(element.header_len..)?;
@@ -117,7 +117,7 @@ impl Cluster {
     }
 
     /// Whether the block's time relative to this cluster fits in 16 bits.
-    pub(crate) fn reaches(&self, block: &Block) -> bool {
+    pub(crate) fn can_hold(&self, block: &Block) -> bool {
         i16::try_from(block.time - self.time).is_ok()
     }
 
@@ -161,11 +161,11 @@ pub(crate) fn with_time(cluster: &Bytes, time: i64) -> Bytes {
 }
 
 /// Returns the times of a cluster's earliest and latest blocks, relative to its time code.
-pub(crate) fn reach(cluster: &[u8]) -> (i64, i64) {
+pub(crate) fn time_range(cluster: &[u8]) -> (i64, i64) {
     let blocks = ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[]));
     let times = blocks.filter_map(|child| {
         let ebml::Head::Element(element) = ebml::head(child.whole) else { return None };
-        Place::find(child.whole, element).map(|place| i64::from(place.relative))
+        BlockInfo::find(child.whole, element).map(|place| i64::from(place.relative))
     });
     times.fold((0, 0), |(earliest, latest), time| (earliest.min(time), latest.max(time)))
 }
@@ -184,5 +184,3 @@ pub(crate) fn packets(cluster: &Bytes, track: u64) -> Vec<Bytes> {
     });
     packets.flatten().map(|packet| cluster.slice_ref(packet)).collect()
 }
-
-//~ Place>BlockInfo reaches>can_hold reach>time_range

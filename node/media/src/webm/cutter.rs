@@ -25,12 +25,12 @@ pub(crate) struct Cutter {
     /// of the durations must still track them.
     mark: i64,
     /// One entry per track that has had a block. Bounded by the number of tracks in the setup.
-    seen: Vec<Seen>,
+    seen: Vec<TrackTiming>,
 }
 
 /// The timing of a track's latest block.
 #[derive(Debug, Serialize, Deserialize)]
-struct Seen {
+struct TrackTiming {
     track: u64,
     time: i64,
     /// The time since the previous block. Used as this block's duration until the next block arrives.
@@ -53,14 +53,14 @@ impl Cutter {
             // With very coarse ticks the limit is 0, and every block starts a new cluster.
             let limit = self.setup.ticks(CUT_US_MAX);
             let relative = block.time - cluster.time;
-            !cluster.reaches(&block)
+            !cluster.can_hold(&block)
                 || relative >= limit
                 || relative <= -limit
                 || (block.key && Some(block.track) == video)
                 || cluster.len() + block.len() > CUT_BYTES_MAX
         });
         let cut = if full { self.flush(Some(block.time)) } else { None };
-        self.see(&block);
+        self.update_timing(&block);
         match &mut self.cluster {
             Some(cluster) => cluster.push(block),
             None => self.cluster = Some(Cluster::new(block, video)),
@@ -68,7 +68,7 @@ impl Cutter {
         cut
     }
 
-    fn see(&mut self, block: &Block) {
+    fn update_timing(&mut self, block: &Block) {
         let longest = self.setup.ticks(STEP_US_MAX);
         match self.seen.iter_mut().find(|seen| seen.track == block.track) {
             Some(seen) => {
@@ -78,7 +78,7 @@ impl Cutter {
                 }
                 seen.time = block.time;
             }
-            None => self.seen.push(Seen { track: block.track, time: block.time, step: 0 }),
+            None => self.seen.push(TrackTiming { track: block.track, time: block.time, step: 0 }),
         }
     }
 
@@ -99,5 +99,3 @@ impl Cutter {
         Some(Cut { kind, duration_us, data: cluster.finish() })
     }
 }
-
-//~ Seen>TrackTiming see>update_timing

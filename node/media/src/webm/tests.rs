@@ -25,13 +25,13 @@ fn audio_is_cut_by_time() {
     assert_eq!(cuts[0].kind, FrameKind::Header);
     assert_eq!(times(&cuts), (0..20).map(|n| 37_000 + n * 100).collect::<Vec<_>>());
     assert!(cuts[1..].iter().all(|cut| cut.kind == FrameKind::Join && cut.duration_us == 100_000));
-    assert_eq!(cluster::reach(&cuts[1].data), (0, 80));
+    assert_eq!(cluster::time_range(&cuts[1].data), (0, 80));
     assert_eq!(parser.describe(), "webm opus 48000 Hz stereo");
     assert_eq!(parser.skipped_bytes(), 0);
 }
 
 #[test]
-fn what_is_cut_is_cut_the_same_again() {
+fn reparsing_the_output_gives_the_same_cuts() {
     let (cuts, _) = parse(&[opus(), audio_clusters(0, 3)].concat());
     let joined: Vec<u8> = cuts.iter().flat_map(|cut| cut.data.to_vec()).collect();
     assert_eq!(parse(&joined).0, cuts);
@@ -74,7 +74,7 @@ fn durations_do_not_drift_where_frames_are_sent_out_of_order() {
 }
 
 #[test]
-fn a_block_group_keeps_what_it_has() {
+fn block_group_keeps_its_children() {
     let block = element(id::BLOCK, &[&[0x81, 0, 50, 0], b"sound"]);
     let group = element(id::BLOCK_GROUP, &[&element(0x75A2, &[&[1]]), &block, &element(id::REFERENCE_BLOCK, &[&[1]])]);
     let (cuts, _) = parse(&[opus(), cluster_head(1000), simple_block(1, 30, true), group.clone()].concat());
@@ -86,7 +86,7 @@ fn a_block_group_keeps_what_it_has() {
 }
 
 #[test]
-fn the_header_has_no_duration_and_no_places() {
+fn header_has_no_duration_and_no_seek_head() {
     let (cuts, _) = parse(&opus());
     let [header] = &cuts[..] else { panic!("{cuts:?}") };
     let has = |needle: &[u8]| header.data.windows(needle.len()).any(|window| window == needle);
@@ -104,7 +104,7 @@ fn the_unit_of_time_codes_is_kept() {
 }
 
 #[test]
-fn garbage_is_passed_over_and_counted() {
+fn garbage_is_skipped_and_counted() {
     let garbage = [0xFFu8, 0, 0x1F, 0x43, 3, 4, 5];
     let bytes = [&opus()[..], &audio_clusters(0, 1), &garbage, &audio_clusters(1000, 1)].concat();
     let (cuts, parser) = parse(&bytes);
@@ -122,21 +122,21 @@ fn a_second_header_is_a_cut() {
 }
 
 #[test]
-fn sizes_that_cannot_be_are_refused() {
-    let lie = |id: u32| {
+fn oversized_elements_are_rejected() {
+    let oversized = |id: u32| {
         let mut out = Vec::new();
         super::ebml::put_id(&mut out, id);
         out.extend(super::ebml::size8(1 << 40));
         out
     };
     for id in [id::EBML, id::INFO, id::TRACKS, id::TIMECODE, id::SIMPLE_BLOCK, id::TAGS] {
-        let (cuts, _) = parse(&[opus(), audio_clusters(0, 1), lie(id), audio_clusters(1000, 1)].concat());
+        let (cuts, _) = parse(&[opus(), audio_clusters(0, 1), oversized(id), audio_clusters(1000, 1)].concat());
         assert_eq!(times(&cuts).len(), 20, "{id:x}");
     }
 }
 
 #[test]
-fn a_title_in_vorbis_headers_makes_no_other_setup() {
+fn vorbis_comments_do_not_affect_the_setup() {
     let private = |comment: &[u8], setup: &[u8]| {
         let mut private = vec![2, 2, comment.len() as u8];
         private.extend([b"id", comment, setup].concat());
@@ -192,5 +192,3 @@ proptest! {
         parse(&[opus(), cluster_head(u32::MAX), bytes].concat());
     }
 }
-
-//~ lie>oversized what_is_cut_is_cut_the_same_again>reparsing_the_output_gives_the_same_cuts a_block_group_keeps_what_it_has>block_group_keeps_its_children the_header_has_no_duration_and_no_places>header_has_no_duration_and_no_seek_head garbage_is_passed_over_and_counted>garbage_is_skipped_and_counted sizes_that_cannot_be_are_refused>oversized_elements_are_rejected a_title_in_vorbis_headers_makes_no_other_setup>vorbis_comments_do_not_affect_the_setup

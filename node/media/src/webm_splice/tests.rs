@@ -2,12 +2,12 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use crate::{
-    EpochStart, Frame, FrameKind, Joint, LogLimits, MountLog, Parser, Splicer,
+    EpochStart, Frame, FrameKind, LogLimits, MountLog, Parser, SpliceKind, Splicer,
     webm::{cluster, testing::*},
 };
 
 /// Sends one stream as the next epoch.
-fn epoch(log: &mut MountLog, epoch: u64, bytes: &[u8], ends: bool) -> (Vec<Frame>, Option<Joint>) {
+fn epoch(log: &mut MountLog, epoch: u64, bytes: &[u8], ends: bool) -> (Vec<Frame>, Option<SpliceKind>) {
     let mut parser = Parser::new("audio/webm");
     let mut splicer = Splicer::new(epoch, "audio/webm", log);
     let start = EpochStart { epoch, content_type: "audio/webm".into(), continues: log.newest() };
@@ -32,12 +32,12 @@ fn opus() -> Vec<u8> {
 }
 
 #[test]
-fn equal_tracks_go_on_without_a_header() {
+fn equal_tracks_continue_without_a_header() {
     let mut log = MountLog::new(LogLimits::default());
     let (_, joint) = epoch(&mut log, 1, &[opus(), audio_clusters(7, 2)].concat(), true);
-    assert_eq!(joint, Some(Joint::First));
+    assert_eq!(joint, Some(SpliceKind::First));
     let (frames, joint) = epoch(&mut log, 2, &[opus(), audio_clusters(90_000, 2)].concat(), true);
-    assert_eq!(joint, Some(Joint::Continued));
+    assert_eq!(joint, Some(SpliceKind::Continued));
     assert_eq!(times(&frames), (0..20).map(|n| 2007 + n * 100).collect::<Vec<_>>());
     // Continue after a stream that was itself rewritten. The next two streams end without being flushed.
     let (frames, _) = epoch(&mut log, 5, &[opus(), audio_clusters(0, 1)].concat(), false);
@@ -53,11 +53,11 @@ fn other_tracks_are_a_new_chain() {
     epoch(&mut log, 1, &[opus(), audio_clusters(0, 2)].concat(), true);
     let other = header(&[&audio_track(1, "A_OPUS", b"OpusHead of another")]);
     let (frames, joint) = epoch(&mut log, 2, &[other.clone(), audio_clusters(500, 1)].concat(), true);
-    assert_eq!((joint, frames[0].kind, times(&frames)[0]), (Some(Joint::NewChain), FrameKind::Header, 2000));
+    assert_eq!((joint, frames[0].kind, times(&frames)[0]), (Some(SpliceKind::NewChain), FrameKind::Header, 2000));
     // After an epoch with only a header, time continues from the previous chain.
     epoch(&mut log, 3, &opus(), true);
     let (frames, joint) = epoch(&mut log, 4, &[opus(), audio_clusters(40, 1)].concat(), true);
-    assert_eq!((joint, times(&frames)[0]), (Some(Joint::Continued), 3000));
+    assert_eq!((joint, times(&frames)[0]), (Some(SpliceKind::Continued), 3000));
 }
 
 #[test]
@@ -65,16 +65,16 @@ fn a_second_header_of_the_same_source_is_spliced_too() {
     let mut log = MountLog::new(LogLimits::default());
     let twice = [opus(), audio_clusters(0, 1), opus(), audio_clusters(0, 1)].concat();
     let (frames, joint) = epoch(&mut log, 1, &twice, true);
-    assert_eq!(joint, Some(Joint::First));
+    assert_eq!(joint, Some(SpliceKind::First));
     assert_eq!(times(&frames), (0..20).map(|n| n * 100).collect::<Vec<_>>());
 }
 
 #[test]
-fn a_log_that_has_forgotten_the_header_frame_still_goes_on() {
+fn splice_continues_after_the_header_frame_is_evicted() {
     let mut log = MountLog::new(LogLimits { duration_us_max: 500_000, ..LogLimits::default() });
     epoch(&mut log, 1, &[opus(), audio_clusters(0, 2)].concat(), true);
     let (frames, joint) = epoch(&mut log, 2, &[opus(), audio_clusters(0, 1)].concat(), true);
-    assert_eq!((joint, times(&frames)[0]), (Some(Joint::Continued), 2000));
+    assert_eq!((joint, times(&frames)[0]), (Some(SpliceKind::Continued), 2000));
 }
 
 proptest! {
@@ -108,5 +108,3 @@ proptest! {
         epoch(&mut log, 3, &whole, true);
     }
 }
-
-//~ equal_tracks_go_on_without_a_header>equal_tracks_continue_without_a_header a_log_that_has_forgotten_the_header_frame_still_goes_on>splice_continues_after_the_header_frame_is_evicted

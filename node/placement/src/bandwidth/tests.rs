@@ -31,7 +31,7 @@ fn listeners_count_at_once_and_follow_their_mounts_bit_rate() {
 }
 
 #[test]
-fn bursts_get_only_the_bandwidth_that_nobody_needs() {
+fn bursts_get_only_spare_bandwidth() {
     let mut ledger = Ledger::default();
     let mut granted = |needed, now_ms| {
         ledger.refresh(|_| 0, needed, now_ms);
@@ -71,5 +71,3 @@ fn room_depends_on_the_need_and_for_an_earlier_version_on_the_measured_rate() {
     assert!(!has_room(&member, &full, ONE));
     assert!(has_room(&member, &Load { bwlimit_is_guess: true, ..full }, ONE));
 }
-
-//~ bursts_get_only_the_bandwidth_that_nobody_needs>bursts_get_only_spare_bandwidth

@@ -24,60 +24,60 @@ pub struct Delegation {
     pub resolved: BTreeSet<IpAddr>,
 }
 
-pub(super) fn judge(view: &ClusterView, found: Option<&Result<Delegation, String>>) -> Vec<Finding> {
+pub(super) fn check(view: &ClusterView, found: Option<&Result<Delegation, String>>) -> Vec<Finding> {
     let domain = &view.settings.domain;
     let found = match found {
         Some(Ok(found)) => found,
         Some(Err(why)) => {
-            let cure = "Check the domain's spelling, or try another resolver: radioctl doctor --resolver ADDRESS.";
-            return vec![Finding::problem(TOPIC, format!("{domain} cannot be looked up: {why}."), cure)];
+            let fix = "Check the domain's spelling, or try another resolver: radioctl doctor --resolver ADDRESS.";
+            return vec![Finding::problem(TOPIC, format!("{domain} cannot be looked up: {why}."), fix)];
         }
         None => {
             let text = "The cluster has no domain, so listeners must use the address of a single node.";
             return vec![Finding::note(TOPIC, text, "radioctl cluster set domain radio.example.org")];
         }
     };
-    let mut findings = records(view, found);
+    let mut findings = check_records(view, found);
     let is_ours = |ip: &&IpAddr| view.catalog.members.values().any(|member| member.public.ips.contains(ip));
-    let foreign = listed(found.resolved.iter().filter(|ip| !is_ours(ip)));
+    let foreign = comma_separated(found.resolved.iter().filter(|ip| !is_ours(ip)));
     if !foreign.is_empty() {
-        let cure =
+        let fix =
             format!("Remove the address records of {domain} from {}, and wait for their TTL to expire.", found.parent);
-        findings.push(Finding::problem(TOPIC, format!("{domain} resolves to {foreign}, which no node has."), cure));
+        findings.push(Finding::problem(TOPIC, format!("{domain} resolves to {foreign}, which no node has."), fix));
     } else if findings.is_empty() && found.resolved.is_empty() {
-        let cure = "Open UDP and TCP port 53 to the internet. After a change, wait for the resolver's cache to expire.";
-        findings.push(Finding::problem(TOPIC, format!("{domain} is delegated, but does not resolve."), cure));
+        let fix = "Open UDP and TCP port 53 to the internet. After a change, wait for the resolver's cache to expire.";
+        findings.push(Finding::problem(TOPIC, format!("{domain} is delegated, but does not resolve."), fix));
     } else if findings.is_empty() {
-        let (servers, resolved) = (listed(found.servers.keys()), listed(&found.resolved));
+        let (servers, resolved) = (comma_separated(found.servers.keys()), comma_separated(&found.resolved));
         findings.push(Finding::ok(TOPIC, format!("{domain} is delegated to {servers}, and resolves to {resolved}.")));
     }
     findings
 }
 
 /// Finds missing or wrong NS and glue records.
-fn records(view: &ClusterView, Delegation { parent, servers, .. }: &Delegation) -> Vec<Finding> {
+fn check_records(view: &ClusterView, Delegation { parent, servers, .. }: &Delegation) -> Vec<Finding> {
     let (domain, wanted) = (&view.settings.domain, nameservers(view));
     let mut findings = Vec::new();
     let missing: Vec<_> = wanted.iter().filter(|host| !servers.contains_key(*host)).collect();
     if !missing.is_empty() {
         let lines = missing.iter().map(|host| format!("\n{domain}. 3600 IN NS {host}.{}", glue(view, host)));
-        let cure = format!("Add to the zone {parent}:{}", lines.collect::<String>());
-        let text = format!("{parent} does not delegate {domain} to {}.", listed(&missing));
+        let fix = format!("Add to the zone {parent}:{}", lines.collect::<String>());
+        let text = format!("{parent} does not delegate {domain} to {}.", comma_separated(&missing));
         // Two delegated servers are enough to survive the loss of one.
         let finding = if wanted.len() - missing.len() >= 2 { Finding::note } else { Finding::problem };
-        findings.push(finding(TOPIC, text, cure));
+        findings.push(finding(TOPIC, text, fix));
     }
     for (host, given) in servers {
         let own = addresses(view, host);
         if !wanted.contains(host) {
             let text = format!("{parent} delegates to {host}, which is not one of the cluster's name servers.");
-            let cure =
+            let fix =
                 "Remove that NS record, or add the server to the cluster: radioctl cluster set nameservers NAME,NAME.";
-            findings.push(Finding::problem(TOPIC, text, cure));
+            findings.push(Finding::problem(TOPIC, text, fix));
         } else if !own.is_empty() && (given.is_empty() || !given.is_subset(&own)) {
-            let given = if given.is_empty() { "missing".to_owned() } else { listed(given) };
-            let cure = format!("Replace its glue records in the zone {parent} with:{}", glue(view, host));
-            findings.push(Finding::problem(TOPIC, format!("The glue of {host} is {given}."), cure));
+            let given = if given.is_empty() { "missing".to_owned() } else { comma_separated(given) };
+            let fix = format!("Replace its glue records in the zone {parent} with:{}", glue(view, host));
+            findings.push(Finding::problem(TOPIC, format!("The glue of {host} is {given}."), fix));
         }
     }
     findings
@@ -95,8 +95,6 @@ fn glue(view: &ClusterView, host: &str) -> String {
     addresses(view, host).iter().map(line).collect()
 }
 
-fn listed(all: impl IntoIterator<Item = impl ToString>) -> String {
+fn comma_separated(all: impl IntoIterator<Item = impl ToString>) -> String {
     all.into_iter().map(|one| one.to_string()).collect::<Vec<_>>().join(", ")
 }
-
-//~ judge>check cure>fix records>check_records listed>comma_separated

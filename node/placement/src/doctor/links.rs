@@ -17,7 +17,7 @@ const TOPIC: &str = "links";
 /// The maximum number of peers that get their own finding. The rest are only counted.
 const PEERS_MAX: usize = 8;
 
-pub(super) fn judge(view: &ClusterView) -> Vec<Finding> {
+pub(super) fn check(view: &ClusterView) -> Vec<Finding> {
     let measured = |node: &NodeId| {
         let status = peer_status(view, *node)?;
         Some((*node, status.link?, status.replication_lag_ms))
@@ -41,7 +41,7 @@ pub(super) fn judge(view: &ClusterView) -> Vec<Finding> {
 fn lossy_without_bbr(view: &ClusterView) -> Option<Finding> {
     let needs_bbr = |link: &Link| link.loss_ppm >= LOSSY_PPM && !link.uses_bbr;
     let nodes =
-        view.loads.iter().filter(|(node, heard)| is_alive(view, **node) && heard.load.links.values().any(needs_bbr));
+        view.loads.iter().filter(|(node, report)| is_alive(view, **node) && report.load.links.values().any(needs_bbr));
     let nodes: Vec<NodeId> = nodes.map(|(node, _)| *node).collect();
     (!nodes.is_empty()).then(|| {
         let text = format!("Links from {} lose packets, and BBR is not allowed there.", node_labels(view, &nodes));
@@ -60,17 +60,15 @@ mod tests {
 
     #[test]
     fn the_worst_peers_come_first_and_loss_without_bbr_is_noted() {
-        let mut it = Example::nodes(50);
-        it.load(1).links = (2..=50).map(|node| (node, Link::default())).collect();
-        it.load(1).links.insert(30, Link { rtt_ms: 150, ..Link::default() });
-        it.load(30).links.insert(1, Link { rtt_ms: 150, loss_ppm: 12_000, uses_bbr: false });
-        it.load(40).replication_lag_ms.insert(7, 1_500);
-        let texts: Vec<String> = judge(&it.view).into_iter().map(|finding| finding.text).collect();
+        let mut cluster = Example::nodes(50);
+        cluster.load(1).links = (2..=50).map(|node| (node, Link::default())).collect();
+        cluster.load(1).links.insert(30, Link { rtt_ms: 150, ..Link::default() });
+        cluster.load(30).links.insert(1, Link { rtt_ms: 150, loss_ppm: 12_000, uses_bbr: false });
+        cluster.load(40).replication_lag_ms.insert(7, 1_500);
+        let texts: Vec<String> = check(&cluster.view).into_iter().map(|finding| finding.text).collect();
         assert_eq!(texts.len(), PEERS_MAX + 2);
         assert_eq!(texts[0], "host1 to host40: round trip 0 ms, 0.0 % loss, replication lag 1.5 s.");
         assert_eq!(texts[1], "host1 to host30: round trip 150 ms, 1.2 % loss, replication lag 0.0 s.");
         assert_eq!(texts[PEERS_MAX + 1], "Links from host30 lose packets, and BBR is not allowed there.");
     }
 }
-
-//~ judge>check heard>report it>cluster

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::NodeId;
 
-use super::{Certificate, Examination, Examined, Finding};
+use super::{Certificate, Diagnostics, DiagnosticsResult, Finding};
 use crate::{
     ClusterView,
     label::{compare_names, node_label},
@@ -22,17 +22,18 @@ const DAY_S: i64 = 86_400;
 const ICECAST_MIN: [u32; 3] = [2, 4, 4];
 const LIQUIDSOAP_MIN: [u32; 3] = [2, 1, 0];
 
-pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> Vec<Finding> {
-    let answered = || nodes.iter().filter_map(|(id, it)| Some((*id, it.asked_ms, it.answer.as_ref().ok()?)));
-    let mut offsets: Vec<i64> = answered().map(|(_, asked_ms, found)| offset_ms(asked_ms, found).0).collect();
+pub(super) fn check(view: &ClusterView, nodes: &BTreeMap<NodeId, DiagnosticsResult>) -> Vec<Finding> {
+    let responses = || nodes.iter().filter_map(|(id, it)| Some((*id, it.request_times_ms, it.response.as_ref().ok()?)));
+    let mut offsets: Vec<i64> =
+        responses().map(|(_, request_times_ms, found)| offset_ms(request_times_ms, found).0).collect();
     offsets.sort_unstable();
     let median_ms = offsets.get(offsets.len() / 2).copied().unwrap_or(0);
     let mut all = Vec::new();
-    for (id, asked_ms, found) in answered() {
+    for (id, request_times_ms, found) in responses() {
         let mut findings = vec![files(found), disk(found), icecast(found), liquidsoap(view, id)];
-        let (offset_ms, error_ms) = offset_ms(asked_ms, found);
+        let (offset_ms, error_ms) = offset_ms(request_times_ms, found);
         findings.extend((offsets.len() > 1).then(|| clock(offset_ms.saturating_sub(median_ms), error_ms)));
-        let now_s = asked_ms.1.cast_signed().saturating_add(median_ms) / 1_000;
+        let now_s = request_times_ms.1.cast_signed().saturating_add(median_ms) / 1_000;
         findings.extend(found.certificates.iter().map(|it| certificate(it, now_s)));
         if view.catalog.members.get(&id).is_some_and(|it| it.peer_urls.iter().any(|url| url.starts_with("http://"))) {
             findings.push(Finding::note("certificates", "no TLS between nodes", "radioctl cluster secure"));
@@ -43,16 +44,16 @@ pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> V
         (one.topic, &one.text).cmp(&(other.topic, &other.text)).then_with(|| compare_names(a, b))
     });
     // Merge identical findings of several nodes.
-    let together = |same: &[(String, Finding)]| {
+    let merge = |same: &[(String, Finding)]| {
         let names: Vec<&str> = same.iter().map(|(name, _)| name.as_str()).collect();
         let (_, finding) = same.first()?;
         Some(Finding { text: format!("{}: {}.", names.join(", "), finding.text), ..finding.clone() })
     };
-    all.chunk_by(|(_, one), (_, other)| one == other).filter_map(together).collect()
+    all.chunk_by(|(_, one), (_, other)| one == other).filter_map(merge).collect()
 }
 
 /// The offset of a node's clock from this node's, and its error bound, computed as in NTP (RFC 5905 §8).
-fn offset_ms((sent, received): (u64, u64), found: &Examination) -> (i64, u64) {
+fn offset_ms((sent, received): (u64, u64), found: &Diagnostics) -> (i64, u64) {
     let there = found.clock_ms.0.wrapping_sub(sent).cast_signed();
     let back = found.clock_ms.1.wrapping_sub(received).cast_signed();
     (there.midpoint(back), there.abs_diff(back) / 2)
@@ -62,24 +63,24 @@ fn clock(off_ms: i64, error_ms: u64) -> Finding {
     if off_ms.unsigned_abs() <= CLOCK_OFF_MAX_MS + error_ms {
         return Finding::ok("clock", "in sync with the other nodes");
     }
-    let way = if off_ms > 0 { "ahead of" } else { "behind" };
-    let text = format!("{} s {way} the other nodes", (off_ms.unsigned_abs() + 500) / 1_000);
+    let direction = if off_ms > 0 { "ahead of" } else { "behind" };
+    let text = format!("{} s {direction} the other nodes", (off_ms.unsigned_abs() + 500) / 1_000);
     Finding::problem("clock", text, "Enable time synchronization: timedatectl set-ntp true.")
 }
 
-fn files(found: &Examination) -> Finding {
-    let Examination { open_files: open, open_files_max: most, open_files_wanted: wanted, .. } = *found;
-    let cure = |limit: u64| format!("Set LimitNOFILE={limit} (systemctl edit autoradio-node), or lower --max-clients.");
+fn files(found: &Diagnostics) -> Finding {
+    let Diagnostics { open_files: open, open_files_max: most, open_files_wanted: wanted, .. } = *found;
+    let fix = |limit: u64| format!("Set LimitNOFILE={limit} (systemctl edit autoradio-node), or lower --max-clients.");
     if most < wanted {
-        Finding::problem("files", format!("may open {most} files, and needs {wanted}"), cure(wanted))
+        Finding::problem("files", format!("may open {most} files, and needs {wanted}"), fix(wanted))
     } else if open > most / 10 * 9 {
-        Finding::problem("files", format!("has {open} of {most} files open"), cure(most.saturating_mul(2)))
+        Finding::problem("files", format!("has {open} of {most} files open"), fix(most.saturating_mul(2)))
     } else {
         Finding::ok("files", format!("may open {most} files, and needs {wanted}"))
     }
 }
 
-fn disk(found: &Examination) -> Finding {
+fn disk(found: &Diagnostics) -> Finding {
     let (free, needed) = (found.disk_available_bytes, found.disk_needed_bytes);
     if free >= needed.saturating_add(DISK_SPARE_BYTES) {
         return Finding::ok("disk", format!("{} MiB free", free >> 20));
@@ -88,35 +89,35 @@ fn disk(found: &Examination) -> Finding {
     Finding::problem("disk", text, "Free up space in the node's --data-dir, or keep fewer --nightly-snapshots.")
 }
 
-fn icecast(found: &Examination) -> Finding {
+fn icecast(found: &Diagnostics) -> Finding {
     match &found.icecast {
         None => {
             Finding::note("icecast", "not installed, or turned off", "Needed only for port 8000: apt install icecast2.")
         }
-        Some(Ok(said)) => version("icecast", said, ICECAST_MIN),
+        Some(Ok(reported)) => version("icecast", reported, ICECAST_MIN),
         Some(Err(why)) => Finding::problem("icecast", why, "apt reinstall icecast2, or correct --icecast."),
     }
 }
 
 fn liquidsoap(view: &ClusterView, node: NodeId) -> Finding {
-    match view.loads.get(&node).map_or("", |heard| &heard.load.transcoder.program) {
+    match view.loads.get(&node).map_or("", |report| &report.load.transcoder.program) {
         "" => Finding::note(
             "liquidsoap",
             "not installed, or turned off",
             "Needed only for transcoding: apt install liquidsoap.",
         ),
-        said => version("liquidsoap", said, LIQUIDSOAP_MIN),
+        reported => version("liquidsoap", reported, LIQUIDSOAP_MIN),
     }
 }
 
 /// Checks a version string such as `Icecast 2.4.4` against the oldest tested version.
-fn version(topic: &'static str, said: &str, least: [u32; 3]) -> Finding {
-    let mut numbers = said.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
-    if least.map(|_| numbers.next().unwrap_or(0)) >= least {
-        return Finding::ok(topic, said);
+fn version(topic: &'static str, reported: &str, minimum: [u32; 3]) -> Finding {
+    let mut numbers = reported.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
+    if minimum.map(|_| numbers.next().unwrap_or(0)) >= minimum {
+        return Finding::ok(topic, reported);
     }
-    let cure = format!("Upgrade it to {} or later.", least.map(|number| number.to_string()).join("."));
-    Finding::problem(topic, format!("{said} is older than the oldest tested version"), cure)
+    let fix = format!("Upgrade it to {} or later.", minimum.map(|number| number.to_string()).join("."));
+    Finding::problem(topic, format!("{reported} is older than the oldest tested version"), fix)
 }
 
 fn certificate(Certificate { name, valid_s, renewal }: &Certificate, now_s: i64) -> Finding {
@@ -130,5 +131,3 @@ fn certificate(Certificate { name, valid_s, renewal }: &Certificate, now_s: i64)
         left_s => Finding::ok("certificates", format!("{name} is valid for {} days", left_s / DAY_S)),
     }
 }
-
-//~ judge>check cure>fix said>reported least>minimum way>direction heard>report together>merge answered>responses asked_ms>request_times_ms

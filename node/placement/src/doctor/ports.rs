@@ -7,7 +7,7 @@ use autoradio_machine::NodeId;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use super::{Examined, Finding};
+use super::{DiagnosticsResult, Finding};
 use crate::{
     ClusterView,
     fitness::is_alive,
@@ -53,14 +53,14 @@ pub fn probes(view: &ClusterView) -> Vec<Probe> {
     let ring = members.values().filter(|it| it.id > view.me).chain(members.values().filter(|it| it.id < view.me));
     let mut probes = Vec::new();
     for member in ring.filter(|member| is_alive(view, member.id)).take(NEIGHBOURS) {
-        let Some(heard) = view.loads.get(&member.id) else { continue };
+        let Some(report) = view.loads.get(&member.id) else { continue };
         let mut ports = vec![(Service::Front, member.public.http_port)];
-        let https = Url::parse(&heard.load.https.url).ok().and_then(|url| url.port_or_known_default());
+        let https = Url::parse(&report.load.https.url).ok().and_then(|url| url.port_or_known_default());
         ports.extend(https.map(|port| (Service::Front, port)));
-        if heard.load.icecast == "running" {
+        if report.load.icecast == "running" {
             ports.push((Service::Icecast, member.public.icecast_port));
         }
-        if heard.load.dns == DNS_SERVING {
+        if report.load.dns == DNS_SERVING {
             ports.extend([(Service::DnsUdp, DNS_PORT), (Service::DnsTcp, DNS_PORT)]);
         }
         for ip in member.public.ips.iter().filter(|ip| own.iter().any(|own| own.is_ipv4() == ip.is_ipv4())) {
@@ -71,17 +71,18 @@ pub fn probes(view: &ClusterView) -> Vec<Probe> {
     probes
 }
 
-pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> Vec<Finding> {
+pub(super) fn check(view: &ClusterView, nodes: &BTreeMap<NodeId, DiagnosticsResult>) -> Vec<Finding> {
     let mut failures: BTreeMap<Probe, Vec<(NodeId, &String)>> = BTreeMap::new();
-    for (from, examined) in nodes {
-        for (probe, failure) in examined.answer.iter().flat_map(|answer| &answer.ports) {
+    for (from, result) in nodes {
+        for (probe, failure) in result.response.iter().flat_map(|answer| &answer.ports) {
             failures.entry(*probe).or_default().extend(failure.iter().map(|why| (*from, why)));
         }
     }
-    let mut findings: Vec<_> = failures.iter().filter_map(|(probe, failed)| closed(view, probe, failed)).collect();
+    let mut findings: Vec<_> =
+        failures.iter().filter_map(|(probe, failed)| unreachable_port(view, probe, failed)).collect();
     if failures.is_empty() {
-        let cure = "Try from another machine: curl http://NODE/healthz; dig @NODE DOMAIN.";
-        findings.push(Finding::note(TOPIC, "There is no other node to test the ports from.", cure));
+        let fix = "Try from another machine: curl http://NODE/healthz; dig @NODE DOMAIN.";
+        findings.push(Finding::note(TOPIC, "There is no other node to test the ports from.", fix));
     } else if findings.is_empty() {
         findings
             .push(Finding::ok(TOPIC, format!("All {} public ports are reachable from other nodes.", failures.len())));
@@ -89,12 +90,12 @@ pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> V
     findings
 }
 
-fn closed(view: &ClusterView, probe: &Probe, failed: &[(NodeId, &String)]) -> Option<Finding> {
+fn unreachable_port(view: &ClusterView, probe: &Probe, failed: &[(NodeId, &String)]) -> Option<Finding> {
     let (_, why) = failed.first()?;
     let from = node_labels(view, &failed.iter().map(|(from, _)| *from).collect::<Vec<_>>());
-    let (who, ip, port) = (node_label(view, probe.node), probe.address.ip(), probe.address.port());
+    let (name, ip, port) = (node_label(view, probe.node), probe.address.ip(), probe.address.port());
     let protocol = if probe.service == Service::DnsUdp { "udp" } else { "tcp" };
-    let text = format!("Port {port}/{protocol} of {who} ({ip}) is not reachable from {from}: {why}.");
+    let text = format!("Port {port}/{protocol} of {name} ({ip}) is not reachable from {from}: {why}.");
     Some(match probe.service {
         Service::Icecast => {
             Finding::note(TOPIC, text, "Open the port if listeners should connect to Icecast directly.")
@@ -102,9 +103,7 @@ fn closed(view: &ClusterView, probe: &Probe, failed: &[(NodeId, &String)]) -> Op
         _ => Finding::problem(
             TOPIC,
             text,
-            format!("Open the port in the firewall of {who}, or correct the node's --public-ip."),
+            format!("Open the port in the firewall of {name}, or correct the node's --public-ip."),
         ),
     })
 }
-
-//~ judge>check cure>fix heard>report who>name closed>unreachable_port examined>result

@@ -23,13 +23,11 @@ pub fn peer_status(view: &ClusterView, node: NodeId) -> Option<PeerStatus> {
     let load = &view.loads.get(&node).filter(|_| is_alive(view, node))?.load;
     let (outbound, inbound) = (reported(view, view.me, node), reported(view, node, view.me));
     let loss_ppm = [outbound, inbound].iter().flatten().map(|link| link.loss_ppm).max().unwrap_or(0);
-    let living = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
-    let newest = living.map(|(_, heard)| heard.load.applied_index).max().unwrap_or(0);
+    let reachable = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
+    let newest = reachable.map(|(_, report)| report.load.applied_index).max().unwrap_or(0);
     Some(PeerStatus {
         link: outbound.or(inbound).map(|link| Link { loss_ppm, ..link }),
         replication_lag_ms: load.replication_lag_ms.values().copied().max().unwrap_or(0),
         log_lag_entries: newest.saturating_sub(load.applied_index),
     })
 }
-
-//~ heard>report living>reachable

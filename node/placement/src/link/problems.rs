@@ -8,10 +8,10 @@ use super::{Link, describe, reported};
 use crate::{
     ClusterView, MountLoad,
     fitness::is_alive,
-    followers::{FOLLOWERS, Spread},
+    followers::{FOLLOWERS, FollowerPool},
     label::node_label,
-    log_holders::Logs,
-    reach::Closed,
+    log_holders::LogHolders,
+    reach::BlockedPort,
 };
 
 /// A link counts as overloaded from this lag. TCP retransmissions cause less, and a player's buffer holds about this
@@ -47,10 +47,10 @@ type Ends = (NodeId, NodeId);
 
 /// The problems, the worst first. A link with a `closed` port is left out, because that is reported as the cause.
 #[must_use]
-pub fn problems(view: &ClusterView, closed: &[Closed]) -> Vec<Problem> {
+pub fn problems(view: &ClusterView, closed: &[BlockedPort]) -> Vec<Problem> {
     let mut found: BTreeMap<Ends, Shortfall<'_>> = BTreeMap::new();
-    for (&to, heard) in view.loads.iter().filter(|(node, _)| is_alive(view, **node)) {
-        for (&from, &lag_ms) in &heard.load.replication_lag_ms {
+    for (&to, report) in view.loads.iter().filter(|(node, _)| is_alive(view, **node)) {
+        for (&from, &lag_ms) in &report.load.replication_lag_ms {
             if lag_ms >= LAG_MAX_MS && is_alive(view, from) {
                 found.entry((from, to)).or_default().lag_ms = lag_ms;
             }
@@ -74,7 +74,7 @@ pub fn problems(view: &ClusterView, closed: &[Closed]) -> Vec<Problem> {
 
 /// The live mounts that have too few copies to outlive their origin, by origin and follower.
 fn missing_copies(view: &ClusterView) -> Vec<(Ends, &MountName)> {
-    let (logs, spread) = (Logs::of(view), Spread::of(view));
+    let (logs, spread) = (LogHolders::of(view), FollowerPool::of(view));
     let alive: BTreeSet<NodeId> = view.catalog.members.keys().copied().filter(|id| is_alive(view, *id)).collect();
     let mut missing = Vec::new();
     for (mount, claim) in view.catalog.origins.iter() {
@@ -139,49 +139,47 @@ fn lagging_upstream(view: &ClusterView, node: NodeId, receiver: NodeId) -> Optio
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{example::Example, reach::Unreached};
+    use crate::{example::Example, reach::ConnectFailure};
 
-    fn texts(it: &Example) -> Vec<String> {
-        problems(&it.view, &[]).into_iter().map(|problem| problem.text).collect()
+    fn texts(cluster: &Example) -> Vec<String> {
+        problems(&cluster.view, &[]).into_iter().map(|problem| problem.text).collect()
     }
 
     #[test]
     fn a_lossy_link_is_reported_once_for_all_its_mounts() {
-        let mut it = Example::nodes(3);
-        (0..100).for_each(|n| it.on_air(&format!("/m{n}"), 1, 7, 9, &[1, 3]));
-        it.load(1).links.insert(2, Link { rtt_ms: 150, loss_ppm: 10_000, uses_bbr: false });
-        it.load(2).replication_lag_ms.insert(1, 12_400);
+        let mut cluster = Example::nodes(3);
+        (0..100).for_each(|n| cluster.on_air(&format!("/m{n}"), 1, 7, 9, &[1, 3]));
+        cluster.load(1).links.insert(2, Link { rtt_ms: 150, loss_ppm: 10_000, uses_bbr: false });
+        cluster.load(2).replication_lag_ms.insert(1, 12_400);
         let expected = format!(
             "The link from host1 to host2 (round trip 150 ms, 1.0 % loss) cannot carry its streams: host2 is 12 s behind and \
              has no current copy of /m0 and 99 more. Packet loss slows TCP down. Allow BBR on host1 ({ALLOW_BBR}) and \
              restart its node."
         );
-        assert_eq!(texts(&it), [expected]);
-        it.load(1).links.get_mut(&2).unwrap().uses_bbr = true;
-        assert!(texts(&it)[0].ends_with("report the loss to the provider."));
-        let closed = Closed { node: 1, to: vec![2], open_to: vec![3], unreached: Unreached::default() };
-        assert_eq!(problems(&it.view, &[closed]), []);
+        assert_eq!(texts(&cluster), [expected]);
+        cluster.load(1).links.get_mut(&2).unwrap().uses_bbr = true;
+        assert!(texts(&cluster)[0].ends_with("report the loss to the provider."));
+        let closed = BlockedPort { node: 1, to: vec![2], open_to: vec![3], unreached: ConnectFailure::default() };
+        assert_eq!(problems(&cluster.view, &[closed]), []);
     }
 
     #[test]
     fn short_lag_and_lag_behind_a_dead_node_are_no_link_problem() {
-        let mut it = Example::nodes(3);
-        it.load(2).replication_lag_ms = [(1, LAG_MAX_MS - 1), (3, 9_000)].into();
-        it.heard(3).age_ms = 9_000;
-        assert_eq!(problems(&it.view, &[]), []);
+        let mut cluster = Example::nodes(3);
+        cluster.load(2).replication_lag_ms = [(1, LAG_MAX_MS - 1), (3, 9_000)].into();
+        cluster.report(3).age_ms = 9_000;
+        assert_eq!(problems(&cluster.view, &[]), []);
     }
 
     #[test]
     fn fifty_lagging_nodes_take_five_lines_and_inherited_lag_names_its_origin() {
-        let mut it = Example::nodes(50);
-        it.load(2).replication_lag_ms.insert(1, 9_000);
-        (3..=50).for_each(|node| it.load(node).replication_lag_ms = [(2, 8_000)].into());
-        let texts = texts(&it);
+        let mut cluster = Example::nodes(50);
+        cluster.load(2).replication_lag_ms.insert(1, 9_000);
+        (3..=50).for_each(|node| cluster.load(node).replication_lag_ms = [(2, 8_000)].into());
+        let texts = texts(&cluster);
         assert_eq!(texts.len(), LINES_MAX);
         assert!(texts[0].starts_with("The link from host1 to host2 cannot"), "{texts:?}");
         assert!(texts[1].ends_with("host2 itself is behind host1; fix that link first."), "{texts:?}");
         assert!(texts[4].starts_with("45 more links"), "{texts:?}");
     }
 }
-
-//~ heard#0>report it>cluster

@@ -2,7 +2,7 @@
 
 use autoradio_machine::NodeId;
 
-use super::survival;
+use super::fault_tolerance;
 use crate::{
     ClusterView,
     label::{node_label, sorted_labels},
@@ -14,7 +14,7 @@ use crate::{
 pub enum UnsafeRemoval {
     /// The member is the only voter.
     #[error("{name} is the only node that votes: removing it would destroy the cluster")]
-    Only {
+    LastVoter {
         /// The member's name.
         name: String,
     },
@@ -48,11 +48,11 @@ pub fn check_removal(view: &ClusterView, id: NodeId) -> Result<(), UnsafeRemoval
     let rest: Vec<NodeId> = view.voters.iter().copied().filter(|voter| *voter != id).collect();
     let name = node_label(view, id);
     if rest.is_empty() {
-        return Err(UnsafeRemoval::Only { name });
+        return Err(UnsafeRemoval::LastVoter { name });
     }
     let (live, silent): (Vec<NodeId>, Vec<NodeId>) =
-        rest.iter().copied().partition(|voter| reach::counts(view, *voter));
-    let quorum = survival(rest.len(), live.len()).quorum;
+        rest.iter().copied().partition(|voter| reach::counts_for_majority(view, *voter));
+    let quorum = fault_tolerance(rest.len(), live.len()).quorum;
     if live.len() >= quorum {
         return Ok(());
     }
@@ -67,7 +67,7 @@ mod tests {
     use autoradio_machine::{Catalog, Member};
 
     use super::*;
-    use crate::Heard;
+    use crate::LoadReport;
 
     fn view(voters: &[NodeId], live: &[NodeId]) -> ClusterView {
         let member = |id: &NodeId| (*id, Arc::new(Member { id: *id, name: format!("host{id}"), ..Member::default() }));
@@ -75,13 +75,13 @@ mod tests {
             me: 1,
             catalog: Catalog { members: voters.iter().map(member).collect(), ..Catalog::default() },
             voters: voters.to_vec(),
-            loads: live.iter().map(|id| (*id, Heard::default())).collect(),
+            loads: live.iter().map(|id| (*id, LoadReport::default())).collect(),
             ..ClusterView::default()
         }
     }
 
     #[test]
-    fn the_dead_may_always_go_and_the_living_only_where_the_rest_has_a_majority() {
+    fn removal_requires_a_majority_of_the_remaining_voters() {
         assert_eq!(check_removal(&view(&[1, 2, 3], &[1, 2, 3]), 2), Ok(()));
         assert_eq!(check_removal(&view(&[1, 2, 3], &[1, 2]), 3), Ok(()), "the node is dead");
         assert_eq!(check_removal(&view(&[1, 2, 3], &[1, 2, 3]), 9), Ok(()), "the node is not a voter");
@@ -96,5 +96,3 @@ mod tests {
         assert!(last.to_string().contains("only node that votes"), "{last}");
     }
 }
-
-//~ Only>LastVoter the_dead_may_always_go_and_the_living_only_where_the_rest_has_a_majority>removal_requires_a_majority_of_the_remaining_voters

@@ -25,7 +25,7 @@ fn relay(it: &mut Example, on_demand: bool) {
 }
 
 fn of(it: &Example) -> Playing {
-    playing(&it.view, &Logs::of(&it.view), &name("/a"), &it.view.catalog.mounts[&name("/a")])
+    playing(&it.view, &LogHolders::of(&it.view), &name("/a"), &it.view.catalog.mounts[&name("/a")])
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn each_state_has_a_kind_and_a_reason() {
             origin(it).source = "/b".into();
         },
         |it| [2, 3].into_iter().for_each(|node| it.log("/a", node, 7, 9).live = false),
-        |it| (it.heard(2).age_ms, it.log("/a", 3, 7, 9).live) = (9_000, false),
+        |it| (it.report(2).age_ms, it.log("/a", 3, 7, 9).live) = (9_000, false),
         |it| it.view.catalog.origins.clear(),
         |it| {
             it.view.catalog.origins.clear();
@@ -93,7 +93,7 @@ fn relay_failure_at_another_node_is_shown_but_not_in_public() {
     assert!(found.detail.as_ref().is_some_and(|it| it.ends_with("404") && !it.contains("pw") && !it.contains("key")));
     assert!(!serde_json::to_string(&found).unwrap().contains("up.test"));
     it.view.catalog.origins.clear();
-    assert!(of_active_mounts(&it.view, &Logs::of(&it.view))[&name("/a")].impaired);
+    assert!(of_active_mounts(&it.view, &LogHolders::of(&it.view))[&name("/a")].impaired);
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn waiting_sources_are_listed_and_a_djs_login_is_not_public() {
 fn time_counts_from_the_last_change_of_programme() {
     let (mut it, mut tracker) = (on_air(), ChangeTracker::default());
     let mut since = |it: &mut Example, now_ms| {
-        it.load(1).playing_changed_ms = tracker.observe(&it.view, &Logs::of(&it.view), now_ms);
+        it.load(1).playing_changed_ms = tracker.observe(&it.view, &LogHolders::of(&it.view), now_ms);
         of(it).since_ms
     };
     assert_eq!(since(&mut it, 100_000), Some(40_000));
@@ -121,5 +121,5 @@ fn time_counts_from_the_last_change_of_programme() {
     origin(&mut it).since_ms = Some(119_000);
     assert_eq!(since(&mut it, 120_000), Some(119_000));
     it.view.catalog.mounts.clear();
-    assert!(tracker.observe(&it.view, &Logs::of(&it.view), 130_000).is_empty());
+    assert!(tracker.observe(&it.view, &LogHolders::of(&it.view), 130_000).is_empty());
 }

@@ -5,7 +5,7 @@ mod placement;
 mod problems;
 
 pub use leases::{Lease, lease, provisional_revision};
-pub use placement::{Job, Vacancy, by_lease, check, is_gone, vacancies, wait};
+pub use placement::{Job, Vacancy, by_lease, check, claim_delay, is_gone, vacancies};
 pub use problems::problems;
 
 use std::collections::BTreeSet;

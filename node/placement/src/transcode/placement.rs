@@ -13,22 +13,22 @@ use autoradio_machine::{
 use super::TranscoderLoad;
 use crate::{
     ClusterView,
-    fitness::{Unfit, fitness, is_alive},
+    fitness::{IneligibleReason, eligibility, is_alive},
     seeded_hash::{hash, mix},
-    takeover::{Decision, HolderAnswer, patience_ms},
+    takeover::{Decision, HolderResponse, response_timeout_ms},
     task_assignment::turn,
 };
 
 /// The maximum number of outputs of one process. They must fit in one script and one transaction.
 const OUTPUTS_MAX: usize = 16;
 /// Idle CPU is compared in steps of this size, so that mounts are spread over nodes with similar load.
-const ALIKE_PERCENT: u8 = 20;
+const IDLE_STEP_PERCENT: u8 = 20;
 /// Each node in the ranking waits this much longer than the one before it, so that only one node claims a job.
-const APART: Duration = Duration::from_millis(300);
+const STAGGER: Duration = Duration::from_millis(300);
 /// Mounts that are created within this time share one process, because a running process cannot add outputs.
-const GATHER: Duration = Duration::from_millis(1_500);
+const BATCH_WINDOW: Duration = Duration::from_millis(1_500);
 /// The head start of a node that already transcodes the same source.
-const LEFT_TO_MAKERS: Duration = Duration::from_secs(3);
+const HEAD_START: Duration = Duration::from_secs(3);
 /// The maximum length of a chain of mounts that are transcoded from each other.
 const CHAIN_MAX: usize = 8;
 
@@ -63,29 +63,30 @@ pub fn vacancies(
 ) -> Vec<Vacancy> {
     let catalog = &view.catalog;
     let is_live = |source: &MountName| {
-        let logs = view.loads.values().filter_map(|heard| heard.load.mounts.get(source));
+        let logs = view.loads.values().filter_map(|report| report.load.mounts.get(source));
         catalog.mounts.contains_key(source) && logs.into_iter().any(|log| log.live)
     };
     let mut found: BTreeMap<(&MountName, Option<&MountName>), Vacancy> = BTreeMap::new();
     for (name, mount) in catalog.mounts.iter() {
-        let is_there = |made: &&Transcode| catalog.origins.contains_key(&made.source) || is_live(&made.source);
-        let Some(made) = mount.transcode.as_ref().filter(is_there) else { continue };
+        let has_input =
+            |transcode: &&Transcode| catalog.origins.contains_key(&transcode.source) || is_live(&transcode.source);
+        let Some(transcode) = mount.transcode.as_ref().filter(has_input) else { continue };
         let claim = catalog.transcoders.get(name);
         // Leave unsupported codecs to other nodes, so that they do not keep this node from producing the rest.
         let is_mine = claim.is_some_and(|claim| claim.node == view.me);
-        if !is_mine && !view.loads.get(&view.me).is_some_and(|heard| heard.load.transcoder.has(made.codec)) {
+        if !is_mine && !view.loads.get(&view.me).is_some_and(|report| report.load.transcoder.has(transcode.codec)) {
             continue;
         }
         if !is_vacant(name, claim.map(|claim| claim.node)) {
             continue;
         }
         let none = || Vacancy {
-            job: Job { source: made.source.clone(), outputs: BTreeMap::new() },
+            job: Job { source: transcode.source.clone(), outputs: BTreeMap::new() },
             expected: BTreeMap::new(),
         };
-        let vacancy = found.entry((&made.source, is_isolated(name).then_some(name))).or_insert_with(none);
+        let vacancy = found.entry((&transcode.source, is_isolated(name).then_some(name))).or_insert_with(none);
         if vacancy.expected.len() < OUTPUTS_MAX {
-            vacancy.job.outputs.insert(name.clone(), made.clone());
+            vacancy.job.outputs.insert(name.clone(), transcode.clone());
             vacancy.expected.insert(name.clone(), claim.map_or(0, |claim| claim.revision));
         }
     }
@@ -107,28 +108,28 @@ pub fn by_lease(catalog: &Catalog, mount: &MountName, present: &Claim, newcomer:
 /// to a query. A missing report alone proves nothing: a node that has just started or resumed has no recent reports
 /// from any peer.
 #[must_use]
-pub fn is_gone(heard_age_ms: Option<u64>, answer: HolderAnswer) -> bool {
+pub fn is_gone(report_age_ms: Option<u64>, answer: HolderResponse) -> bool {
     match answer {
-        HolderAnswer::Answered { .. } => false,
-        HolderAnswer::Ended => true,
-        HolderAnswer::NoAnswer { asked_ms } => asked_ms >= patience_ms(heard_age_ms),
+        HolderResponse::Responded { .. } => false,
+        HolderResponse::Exited => true,
+        HolderResponse::NoResponse { waited_ms: asked_ms } => asked_ms >= response_timeout_ms(report_age_ms),
     }
 }
 
 /// Whether a node with this report can encode every output of the job.
-fn can_make(load: &TranscoderLoad, job: &Job) -> bool {
-    job.outputs.values().all(|made| load.has(made.codec))
+fn can_encode(load: &TranscoderLoad, job: &Job) -> bool {
+    job.outputs.values().all(|transcode| load.has(transcode.codec))
 }
 
 /// How long this node waits before it takes a job; `None` if it cannot run the job. A node that already transcodes the
 /// same source goes first, because it has decoded it. Next come nodes that are in service and have idle CPU.
 #[must_use]
-pub fn wait(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
+pub fn claim_delay(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
     let job = &vacancy.job;
-    let can = |node: NodeId| {
-        is_alive(view, node) && view.loads.get(&node).is_some_and(|heard| can_make(&heard.load.transcoder, job))
+    let is_capable = |node: NodeId| {
+        is_alive(view, node) && view.loads.get(&node).is_some_and(|report| can_encode(&report.load.transcoder, job))
     };
-    if !can(view.me) || !view.catalog.members.contains_key(&view.me) {
+    if !is_capable(view.me) || !view.catalog.members.contains_key(&view.me) {
         return None;
     }
     let claims = || view.catalog.transcoders.iter().map(|(name, claim)| (name, claim.node));
@@ -136,24 +137,26 @@ pub fn wait(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
         // No other node takes a mount whose lease holder is alive.
         return Some(Duration::ZERO);
     }
-    let is_made_of_it = |name: &MountName| {
+    let has_same_source = |name: &MountName| {
         view.catalog.mounts.get(name).and_then(|mount| mount.transcode.as_ref()).is_some_and(|t| t.source == job.source)
     };
-    let others = claims().filter(|(name, node)| !job.outputs.contains_key(*name) && is_made_of_it(name) && can(*node));
-    let makers: BTreeSet<NodeId> = others.map(|(_, node)| node).collect();
+    let others =
+        claims().filter(|(name, node)| !job.outputs.contains_key(*name) && has_same_source(name) && is_capable(*node));
+    let transcoding_nodes: BTreeSet<NodeId> = others.map(|(_, node)| node).collect();
     let is_new = vacancy.expected.values().any(|revision| *revision == 0);
-    let gather = if is_new && !makers.is_empty() { GATHER } else { Duration::ZERO };
-    if makers.contains(&view.me) {
-        return Some(gather);
+    let batch_window = if is_new && !transcoding_nodes.is_empty() { BATCH_WINDOW } else { Duration::ZERO };
+    if transcoding_nodes.contains(&view.me) {
+        return Some(batch_window);
     }
     let seed = hash(job.source.as_str());
     let rank = |node: NodeId| {
-        let out_of_service = matches!(fitness(view, node), Err(Unfit::Drained | Unfit::NotReady));
-        let idle = view.loads.get(&node).map_or(0, |heard| heard.load.transcoder.idle_percent);
-        (out_of_service, Reverse(idle / ALIKE_PERCENT), Reverse(mix(seed ^ mix(node))), node)
+        let out_of_service =
+            matches!(eligibility(view, node), Err(IneligibleReason::Drained | IneligibleReason::NotReady));
+        let idle = view.loads.get(&node).map_or(0, |report| report.load.transcoder.idle_percent);
+        (out_of_service, Reverse(idle / IDLE_STEP_PERCENT), Reverse(mix(seed ^ mix(node))), node)
     };
-    let turn = APART * turn(view, can, rank)?;
-    Some(if makers.is_empty() { turn } else { gather + LEFT_TO_MAKERS + turn })
+    let turn = STAGGER * turn(view, is_capable, rank)?;
+    Some(if transcoding_nodes.is_empty() { turn } else { batch_window + HEAD_START + turn })
 }
 
 /// Validates a transcoding mount: its source must exist, and the chain of sources must not lead back to the mount.
@@ -161,9 +164,9 @@ pub fn wait(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
 /// # Errors
 /// A message that names the problem and its fix.
 pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
-    let mut made = mount.transcode.clone();
+    let mut transcode = mount.transcode.clone();
     for _ in 0..CHAIN_MAX {
-        let Some(Transcode { source, .. }) = made else { return Ok(()) };
+        let Some(Transcode { source, .. }) = transcode else { return Ok(()) };
         if source == *name {
             return Err(format!("{name} would be transcoded from itself; pass another mount to --source"));
         }
@@ -179,7 +182,7 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), S
         if source_mount.fallback.iter().any(falls_back) {
             return Err(format!("{name} is a fallback of {source}, so it would transcode its own output"));
         }
-        made = source_mount.transcode.clone();
+        transcode = source_mount.transcode.clone();
     }
     Err(format!(
         "{name} would be transcoded through more than {CHAIN_MAX} other mounts; use the first mount of the chain as its source"
@@ -193,7 +196,7 @@ mod tests {
     use super::*;
     use crate::example::{Example, name};
 
-    fn made_of(source: &str, codec: Codec) -> Transcode {
+    fn transcoded_from(source: &str, codec: Codec) -> Transcode {
         Transcode::new(name(source), codec)
     }
 
@@ -202,7 +205,7 @@ mod tests {
         let mut it = Example::nodes(3);
         it.on_air("/live", 1, 7, 10, &[1]);
         for path in ["/a", "/b"] {
-            it.mount(path).transcode = Some(made_of("/live", Codec::Mp3));
+            it.mount(path).transcode = Some(transcoded_from("/live", Codec::Mp3));
         }
         for node in 1..=3 {
             let load = &mut it.load(node).transcoder;
@@ -217,15 +220,16 @@ mod tests {
 
     fn waits(it: &Example, gone: NodeId) -> Vec<Option<u64>> {
         let vacancy = vacant(it, gone).remove(0);
-        let wait = |me| Some(wait(&ClusterView { me, ..it.view() }, &vacancy)?.as_millis().try_into().unwrap());
-        (1..=3).map(wait).collect()
+        let claim_delay =
+            |me| Some(claim_delay(&ClusterView { me, ..it.view() }, &vacancy)?.as_millis().try_into().unwrap());
+        (1..=3).map(claim_delay).collect()
     }
 
     #[test]
-    fn mounts_of_one_source_are_one_job_until_somebody_has_them() {
+    fn unleased_mounts_of_one_source_form_one_job() {
         let mut it = example();
         it.mount("/silent");
-        it.mount("/c").transcode = Some(made_of("/silent", Codec::Mp3));
+        it.mount("/c").transcode = Some(transcoded_from("/silent", Codec::Mp3));
         let found = vacant(&it, 9);
         assert_eq!(found.len(), 1, "/silent has no source");
         let claim = it.view.catalog.origins.remove(&name("/live")).unwrap();
@@ -241,14 +245,14 @@ mod tests {
     #[test]
     fn isolated_mount_gets_a_job_of_its_own() {
         let mut it = example();
-        it.mount("/c").transcode = Some(made_of("/live", Codec::Mp3));
+        it.mount("/c").transcode = Some(transcoded_from("/live", Codec::Mp3));
         let found = vacancies(&it.view, |_, _| true, |mount| *mount == name("/b"));
         let jobs: Vec<Vec<_>> = found.iter().map(|it| it.job.outputs.keys().map(MountName::as_str).collect()).collect();
         assert_eq!(jobs, [vec!["/a", "/c"], vec!["/b"]]);
     }
 
     #[test]
-    fn each_node_that_can_has_a_turn_of_its_own_and_who_has_time_the_first() {
+    fn capable_nodes_take_turns_and_the_idlest_goes_first() {
         let mut it = example();
         let mut all = waits(&it, 9);
         all.sort_unstable();
@@ -259,12 +263,12 @@ mod tests {
         assert_eq!(waits(&it, 9)[2], Some(0));
         it.load(3).transcoder.codecs.clear();
         assert_eq!(waits(&it, 9)[2], None);
-        it.heard(1).age_ms = 60_000;
+        it.report(1).age_ms = 60_000;
         assert_eq!(waits(&it, 9), [None, Some(0), None]);
     }
 
     #[test]
-    fn who_makes_others_of_the_source_comes_first_and_gathers_what_is_new() {
+    fn node_with_the_same_source_goes_first_and_batches_new_mounts() {
         let mut it = example();
         it.view.catalog.transcoders.insert(name("/a"), Transcoding { node: 2, revision: 50 });
         let found = waits(&it, 9);
@@ -272,7 +276,7 @@ mod tests {
         assert!(found[0].min(found[2]) >= Some(4_500), "{found:?}");
         // The mounts of a dead node are taken over without delay.
         it.view.catalog.transcoders.insert(name("/b"), Transcoding { node: 3, revision: 60 });
-        it.heard(3).age_ms = 60_000;
+        it.report(3).age_ms = 60_000;
         assert_eq!(waits(&it, 3)[1..], [Some(0), None]);
         // So are the node's own mounts from before a restart.
         assert_eq!(waits(&it, 2)[1], Some(0));
@@ -297,36 +301,35 @@ mod tests {
     /// Regression test: a restarted node took the mounts of all other nodes, because it had not received their reports
     /// yet.
     #[test]
-    fn who_is_not_heard_is_asked_before_it_is_taken_for_dead() {
-        let answered = HolderAnswer::Answered { has_source: false, source_idle_ms: 0, epoch: 0 };
-        let silent = |asked_ms| HolderAnswer::NoAnswer { asked_ms };
+    fn node_without_reports_is_queried_before_it_counts_as_dead() {
+        let answered = HolderResponse::Responded { has_source: false, source_idle_ms: 0, epoch: 0 };
+        let no_response = |asked_ms| HolderResponse::NoResponse { waited_ms: asked_ms };
         for (age, answer, gone) in [
             (None, answered, false),
             (Some(60_000), answered, false),
-            (Some(100), HolderAnswer::Ended, true),
-            (None, silent(500), false),
-            (None, silent(1_000), true),
-            (Some(2_000), silent(1_000), false),
-            (Some(3_000), silent(1_700), true),
+            (Some(100), HolderResponse::Exited, true),
+            (None, no_response(500), false),
+            (None, no_response(1_000), true),
+            (Some(2_000), no_response(1_000), false),
+            (Some(3_000), no_response(1_700), true),
         ] {
             assert_eq!(is_gone(age, answer), gone, "{age:?} {answer:?}");
         }
     }
 
     #[test]
-    fn nothing_is_made_of_itself() {
+    fn transcoding_cycles_are_rejected() {
         let mut it = example();
         let check = |it: &Example, path: &str, source: &str| {
-            let mount = Mount { transcode: Some(made_of(source, Codec::Mp3)), ..Mount::default() };
+            let mount = Mount { transcode: Some(transcoded_from(source, Codec::Mp3)), ..Mount::default() };
             check(&it.view.catalog, &name(path), &mount)
         };
         assert_eq!((check(&it, "/new", "/live"), check(&it, "/new", "/a")), (Ok(()), Ok(())));
         assert!(check(&it, "/live", "/a").unwrap_err().contains("from itself"));
         assert!(check(&it, "/new", "/gone").unwrap_err().contains("create it first"));
-        (0..10)
-            .for_each(|n| it.mount(&format!("/m{n}")).transcode = Some(made_of(&format!("/m{}", n + 1), Codec::Mp3)));
+        (0..10).for_each(|n| {
+            it.mount(&format!("/m{n}")).transcode = Some(transcoded_from(&format!("/m{}", n + 1), Codec::Mp3))
+        });
         assert!(check(&it, "/new", "/m0").is_err());
     }
 }
-
-//~ ALIKE_PERCENT>IDLE_STEP_PERCENT APART>STAGGER GATHER>BATCH_WINDOW gather>batch_window LEFT_TO_MAKERS>HEAD_START makers>transcoding_nodes made>transcode can_make>can_encode can>is_capable is_made_of_it>has_same_source is_there>has_input heard_age_ms>report_age_ms heard#0>report heard#2>report heard#4>report heard#6>report wait>claim_delay made_of>transcoded_from silent>no_response mounts_of_one_source_are_one_job_until_somebody_has_them>unleased_mounts_of_one_source_form_one_job each_node_that_can_has_a_turn_of_its_own_and_who_has_time_the_first>capable_nodes_take_turns_and_the_idlest_goes_first who_makes_others_of_the_source_comes_first_and_gathers_what_is_new>node_with_the_same_source_goes_first_and_batches_new_mounts who_is_not_heard_is_asked_before_it_is_taken_for_dead>node_without_reports_is_queried_before_it_counts_as_dead nothing_is_made_of_itself>transcoding_cycles_are_rejected

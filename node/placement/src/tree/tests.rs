@@ -2,7 +2,7 @@ use super::*;
 use crate::{
     example::{Example, name},
     link::Link,
-    reach::Unreached,
+    reach::ConnectFailure,
 };
 
 /// A cluster in which every node holds `/live`, whose origin is node 1.
@@ -26,7 +26,7 @@ fn fifty_nodes_get_a_flat_tree_with_few_children_each() {
     assert_eq!(tree.nodes().count(), 50);
     assert!((1..=50).all(|node| tree.children(node).len() <= CHILDREN_MAX));
     assert!((2..=50).all(|node| (1..=3).contains(&tree.depth(node))));
-    let followers = Spread::of(&it.view).followers(&name("/live"), 1);
+    let followers = FollowerPool::of(&it.view).followers(&name("/live"), 1);
     assert!(followers.iter().all(|node| tree.parent(*node) == Some(1)));
 }
 
@@ -47,10 +47,10 @@ fn stream_crosses_to_each_region_about_once() {
 fn dead_leftover_empty_and_unreachable_nodes_feed_nobody() {
     let inner = |it: &Example| (2..=25).find(|node| tree(it).depth(*node) == 1 && !tree(it).children(*node).is_empty());
     let faults: [fn(&mut Example, NodeId); 4] = [
-        |it, node| it.heard(node).age_ms = 60_000,
+        |it, node| it.report(node).age_ms = 60_000,
         |it, node| it.log("/live", node, 7, 9).is_leftover = true,
         |it, node| it.log("/live", node, 0, 0).live = false,
-        |it, node| (1..=25).for_each(|other| drop(it.load(other).unreached.insert(node, Unreached::default()))),
+        |it, node| (1..=25).for_each(|other| drop(it.load(other).unreached.insert(node, ConnectFailure::default()))),
     ];
     for fault in faults {
         let mut it = cluster(25, |_, _| 1);
@@ -81,6 +81,6 @@ fn nodes_that_disagree_form_no_cycle() {
 #[test]
 fn mount_without_a_living_origin_has_no_tree() {
     let mut it = cluster(5, |_, _| 1);
-    it.heard(1).age_ms = 60_000;
+    it.report(1).age_ms = 60_000;
     assert_eq!(tree(&it), Tree::default());
 }

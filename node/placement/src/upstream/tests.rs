@@ -26,7 +26,7 @@ fn silence_is_a_stall_only_if_another_node_has_more() {
     assert_eq!(stall_ms(&it), None);
     it.log("/live", 2, 7, 150);
     assert_eq!(stall_ms(&it), Some(3_000), "the parent is alive and lacks the frames too");
-    it.heard(3).age_ms = 2_500;
+    it.report(3).age_ms = 2_500;
     assert_eq!(stall_ms(&it), Some(1_500));
     it.load(1).links.insert(3, link::Link { rtt_ms: 250, ..link::Link::default() });
     assert_eq!(stall_ms(&it), Some(2_500));
@@ -63,7 +63,7 @@ fn failing_nodes_are_retried_less_and_less_often() {
 #[test]
 fn without_a_tree_the_longest_log_is_copied() {
     let mut it = cluster();
-    it.heard(2).age_ms = 60_000;
+    it.report(2).age_ms = 60_000;
     it.log("/live", 5, 7, 120);
     assert_eq!(at(&it, 0, |copy| UpstreamChoice::default().choose(copy, &[])), Some(5));
 }

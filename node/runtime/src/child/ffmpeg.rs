@@ -11,21 +11,21 @@ use tokio::{
     time::timeout,
 };
 
-use super::{LastLine, command, describe, find, follow, spawn_kept, user};
+use super::{LastLine, command, describe_exit, find, log_output, spawn_with_parent_thread, user};
 use crate::child::ProgramMode;
 
 const NAME: &str = "ffmpeg";
-const ALWAYS: &str = "-v error -nostats -threads 1 -filter_threads 1 -protocol_whitelist pipe,cache \
+const BASE_OPTIONS: &str = "-v error -nostats -threads 1 -filter_threads 1 -protocol_whitelist pipe,cache \
                       -format_whitelist mp3,aac,ogg,flac,matroska,mov,wav,aiff";
 /// How long ffmpeg may take to exit after its output has ended.
-const END_LIMIT: Duration = Duration::from_secs(10);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running ffmpeg process. Dropping it kills the process.
 pub struct Ffmpeg {
     child: Child,
-    last: LastLine,
+    last_line: LastLine,
     reader: JoinSet<()>,
-    _keeper: std::sync::mpsc::Sender<()>,
+    _parent_guard: std::sync::mpsc::Sender<()>,
 }
 
 impl Ffmpeg {
@@ -34,23 +34,23 @@ impl Ffmpeg {
     /// # Errors
     /// A message if ffmpeg is not installed or cannot be started.
     pub async fn start(options: &str) -> Result<(Self, ChildStdin, ChildStdout), String> {
-        let options = format!("{ALWAYS} {options}");
+        let options = format!("{BASE_OPTIONS} {options}");
         let found = spawn_blocking(move || {
             let options: Vec<_> = options.split_whitespace().collect();
             Some(command(&find(&ProgramMode::Auto, &[NAME])?, &options, Path::new("/"), user(&["nobody"]).as_ref()))
         });
         let mut command = found.await.ok().flatten().ok_or("ffmpeg is not installed (apt install ffmpeg)")?;
         command.stdin(Stdio::piped());
-        let (mut child, keeper) =
-            spawn_kept(command).await.map_err(|error| format!("ffmpeg cannot be started: {error}"))?;
-        let (last, mut reader) = (LastLine::default(), JoinSet::new());
-        child.stderr.take().map(|pipe| reader.spawn(follow(NAME, pipe, last.clone())));
+        let (mut child, parent_guard) =
+            spawn_with_parent_thread(command).await.map_err(|error| format!("ffmpeg cannot be started: {error}"))?;
+        let (last_line, mut reader) = (LastLine::default(), JoinSet::new());
+        child.stderr.take().map(|pipe| reader.spawn(log_output(NAME, pipe, last_line.clone())));
         let (input, output) = child.stdin.take().zip(child.stdout.take()).ok_or("ffmpeg has no pipes")?;
-        Ok((Self { child, last, reader, _keeper: keeper }, input, output))
+        Ok((Self { child, last_line, reader, _parent_guard: parent_guard }, input, output))
     }
 
     /// Lowers ffmpeg's scheduling priority. It would otherwise inherit the node's priority.
-    pub fn in_the_background(&self) {
+    pub fn lower_priority(&self) {
         let pid = self.child.id().and_then(|id| rustix::process::Pid::from_raw(id.try_into().ok()?));
         if let Some(Err(error)) = pid.map(|pid| rustix::process::setpriority_process(Some(pid), 5)) {
             tracing::debug!(%error, "failed to lower ffmpeg's priority");
@@ -61,13 +61,11 @@ impl Ffmpeg {
     ///
     /// # Errors
     /// A message with the exit status and the last line that ffmpeg logged, or a timeout.
-    pub async fn ended(mut self) -> Result<(), String> {
-        let ended = timeout(END_LIMIT, async { tokio::join!(self.child.wait(), self.reader.join_next()).0 }).await;
+    pub async fn wait_for_exit(mut self) -> Result<(), String> {
+        let ended = timeout(EXIT_TIMEOUT, async { tokio::join!(self.child.wait(), self.reader.join_next()).0 }).await;
         match ended.map_err(|_| "ffmpeg did not exit after its output ended")? {
             Ok(status) if status.success() => Ok(()),
-            ended => Err(format!("ffmpeg {} ({})", describe(ended), self.last.get())),
+            ended => Err(format!("ffmpeg {} ({})", describe_exit(ended), self.last_line.get())),
         }
     }
 }
-
-//~ ALWAYS>BASE_OPTIONS END_LIMIT>EXIT_TIMEOUT in_the_background>lower_priority ended#0>wait_for_exit last>last_line keeper>parent_guard _keeper>_parent_guard

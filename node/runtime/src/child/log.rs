@@ -24,23 +24,23 @@ impl LastLine {
 }
 
 /// Logs each line at debug level and stores the last one, until the pipe closes.
-pub async fn follow(program: &'static str, mut pipe: impl AsyncRead + Unpin, last: LastLine) {
+pub async fn log_output(program: &'static str, mut pipe: impl AsyncRead + Unpin, last: LastLine) {
     let mut chunk = [0; 4_096];
     let mut line = Vec::new();
     while let Ok(length @ 1..) = pipe.read(&mut chunk).await {
         for &byte in chunk.get(..length).unwrap_or_default() {
             if byte == b'\n' {
-                say(program, &line, &last);
+                log_line(program, &line, &last);
                 line.clear();
             } else if line.len() < MAX_LINE {
                 line.push(byte);
             }
         }
     }
-    say(program, &line, &last);
+    log_line(program, &line, &last);
 }
 
-fn say(program: &str, line: &[u8], last: &LastLine) {
+fn log_line(program: &str, line: &[u8], last: &LastLine) {
     let text: String = String::from_utf8_lossy(line).chars().filter(|c| !sanitize::is_unsafe(*c)).collect();
     let text = text.trim();
     if !text.is_empty() {
@@ -56,12 +56,10 @@ mod tests {
     #[tokio::test]
     async fn the_last_line_is_kept_short_and_clean() {
         let last = LastLine::default();
-        follow("it", &b"one\n\x1b[31mtwo\r\n\n"[..], last.clone()).await;
+        log_output("it", &b"one\n\x1b[31mtwo\r\n\n"[..], last.clone()).await;
         assert_eq!(last.get(), "[31mtwo");
         let long = vec![b'x'; 100_000];
-        follow("it", &long[..], last.clone()).await;
+        log_output("it", &long[..], last.clone()).await;
         assert_eq!(last.get().len(), MAX_LINE);
     }
 }
-
-//~ say>log_line follow>log_output

@@ -7,8 +7,8 @@ mod process;
 mod program;
 
 pub use ffmpeg::Ffmpeg;
-pub use log::{LastLine, follow};
+pub use log::{LastLine, log_output};
 pub use password::Password;
-pub use process::TERM_LIMIT;
-pub use process::{describe, end, signal, spawn_kept};
-pub use program::{ProgramMode, User, command, find, folder, user};
+pub use process::TERM_TIMEOUT;
+pub use process::{describe_exit, signal, spawn_with_parent_thread, terminate};
+pub use program::{ProgramMode, User, command, create_private_dir, find, user};

@@ -25,8 +25,8 @@ impl Password {
     }
 
     /// Whether `candidate` is this password. The comparison takes constant time for candidates of the same length.
-    pub fn is(&self, said: &str) -> bool {
-        self.0.as_bytes().ct_eq(said.as_bytes()).into()
+    pub fn matches(&self, candidate: &str) -> bool {
+        self.0.as_bytes().ct_eq(candidate.as_bytes()).into()
     }
 }
 
@@ -35,5 +35,3 @@ impl fmt::Debug for Password {
         f.write_str("Password(…)")
     }
 }
-
-//~ is>matches said>candidate

@@ -10,29 +10,29 @@ use tokio::{
 };
 
 /// How long a child may take to exit after SIGTERM. Icecast takes 0.75 s.
-pub const TERM_LIMIT: Duration = Duration::from_secs(3);
+pub const TERM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Spawns the child from a thread that lives until the returned sender is dropped. The kernel sends the parent-death
 /// signal when the *thread* that forked exits, and tokio's threads can exit at any time.
-pub async fn spawn_kept(mut command: Command) -> io::Result<(Child, std::sync::mpsc::Sender<()>)> {
-    let (keeper, kept) = std::sync::mpsc::channel::<()>();
-    let (answer, answered) = oneshot::channel();
+pub async fn spawn_with_parent_thread(mut command: Command) -> io::Result<(Child, std::sync::mpsc::Sender<()>)> {
+    let (parent_guard, released) = std::sync::mpsc::channel::<()>();
+    let (result_sender, result_receiver) = oneshot::channel();
     let runtime = tokio::runtime::Handle::current();
     std::thread::Builder::new().name("child-parent".into()).spawn(move || {
         let guard = runtime.enter();
         let spawned = command.spawn();
         drop(guard);
-        if answer.send(spawned).is_ok() {
+        if result_sender.send(spawned).is_ok() {
             // Nothing is ever sent, so this returns when the sender is dropped.
-            let _ = kept.recv();
+            let _ = released.recv();
         }
     })?;
-    let child = answered.await.map_err(io::Error::other)??;
-    Ok((child, keeper))
+    let child = result_receiver.await.map_err(io::Error::other)??;
+    Ok((child, parent_guard))
 }
 
 /// Describes how a child exited.
-pub fn describe(ended: io::Result<ExitStatus>) -> String {
+pub fn describe_exit(ended: io::Result<ExitStatus>) -> String {
     use std::os::unix::process::ExitStatusExt;
     match ended {
         Ok(status) => match (status.code(), status.signal()) {
@@ -54,14 +54,12 @@ pub fn signal(program: &str, child: &Child, signal: Signal) {
 }
 
 /// Sends SIGTERM, and SIGKILL if the child has not exited after [`TERM_TIMEOUT`].
-pub async fn end(program: &str, child: &mut Child) {
+pub async fn terminate(program: &str, child: &mut Child) {
     signal(program, child, Signal::TERM);
-    if timeout(TERM_LIMIT, child.wait()).await.is_err() {
-        tracing::warn!("{program} did not exit within {TERM_LIMIT:?}; killing it");
+    if timeout(TERM_TIMEOUT, child.wait()).await.is_err() {
+        tracing::warn!("{program} did not exit within {TERM_TIMEOUT:?}; killing it");
         if let Err(error) = child.kill().await {
             tracing::warn!(%error, "{program} could not be killed");
         }
     }
 }
-
-//~ TERM_LIMIT>TERM_TIMEOUT spawn_kept>spawn_with_parent_thread keeper>parent_guard kept>released answer>result_sender answered>result_receiver describe>describe_exit end>terminate

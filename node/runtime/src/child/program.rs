@@ -43,7 +43,7 @@ fn is_program(path: &Path) -> bool {
 ///
 /// # Errors
 /// The directory cannot be created, or its owner cannot be changed.
-pub fn folder(dir: &Path, user: Option<&User>) -> io::Result<()> {
+pub fn create_private_dir(dir: &Path, user: Option<&User>) -> io::Result<()> {
     match fs::DirBuilder::new().mode(0o700).create(dir) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
         other => other?,
@@ -54,21 +54,21 @@ pub fn folder(dir: &Path, user: Option<&User>) -> io::Result<()> {
 /// Builds the command that runs a program. `dir` is its working directory, because its user may have no access to the
 /// parent directories.
 pub fn command(path: &Path, arguments: &[&str], dir: &Path, user: Option<&User>) -> Command {
-    let mut words: Vec<OsString> = Vec::new();
+    let mut argv: Vec<OsString> = Vec::new();
     if let Some(setpriv) = ["/usr/bin/setpriv", "/bin/setpriv"].map(Path::new).into_iter().find(|p| is_program(p)) {
         // Kill the child when the daemon dies. It would otherwise keep running as an orphan.
-        words.extend([setpriv.into(), "--pdeathsig".into(), "KILL".into()]);
+        argv.extend([setpriv.into(), "--pdeathsig".into(), "KILL".into()]);
         if let Some(user) = user {
-            words.extend(["--reuid".into(), user.name.clone().into()]);
-            words.extend(["--regid".into(), user.gid.to_string().into(), "--init-groups".into()]);
+            argv.extend(["--reuid".into(), user.name.clone().into()]);
+            argv.extend(["--regid".into(), user.gid.to_string().into(), "--init-groups".into()]);
         }
-        words.push("--".into());
+        argv.push("--".into());
     }
-    words.push(path.into());
-    words.extend(arguments.iter().map(OsString::from));
-    let mut words = words.into_iter();
-    let mut command = Command::new(words.next().unwrap_or_default());
-    command.args(words).current_dir(dir).kill_on_drop(true);
+    argv.push(path.into());
+    argv.extend(arguments.iter().map(OsString::from));
+    let mut argv = argv.into_iter();
+    let mut command = Command::new(argv.next().unwrap_or_default());
+    command.args(argv).current_dir(dir).kill_on_drop(true);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
@@ -120,11 +120,9 @@ mod tests {
     }
 
     #[test]
-    fn off_is_off_and_a_path_is_taken_as_it_is() {
+    fn find_follows_the_program_mode() {
         assert_eq!(find(&ProgramMode::Off, &["sh"]), None);
         assert_eq!(find(&ProgramMode::Path("/opt/icecast".into()), &[]), Some("/opt/icecast".into()));
         assert!(find(&ProgramMode::Auto, &["no-such-program", "sh"]).is_some_and(|path| path.ends_with("sh")));
     }
 }
-
-//~ folder>create_private_dir words>argv off_is_off_and_a_path_is_taken_as_it_is>find_follows_the_program_mode

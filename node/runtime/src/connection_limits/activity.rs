@@ -8,120 +8,120 @@ use std::sync::atomic::{
 
 use tokio::sync::Notify;
 
-use super::network_prefix::Block;
+use super::network_prefix::NetworkPrefix;
 
 /// State of a connection that was evicted or has closed.
-const GONE: usize = usize::MAX;
+const CLOSED: usize = usize::MAX;
 /// Flag: an eviction scan found the connection busy and removed it from the idle list.
-const PASSED: usize = 1;
+const UNLISTED: usize = 1;
 /// Flag: a request has completed since the last eviction scan.
-const STIRRED: usize = 2;
+const RECENTLY_ACTIVE: usize = 2;
 /// Flag: the connection is exempt from eviction.
-const STAYS: usize = 4;
+const PINNED: usize = 4;
 /// Added for each request in flight. The count occupies the bits above [`PINNED`].
-const ONE: usize = 8;
+const ONE_REQUEST: usize = 8;
 
 /// The activity state of one admitted connection.
 #[derive(Debug)]
-pub(super) struct Seat {
+pub(super) struct Slot {
     state: AtomicUsize,
     /// Total number of requests started.
-    begun: AtomicUsize,
+    requests_started: AtomicUsize,
     /// The client's network, or `None` if the connection has no IP address.
-    pub(super) block: Option<Block>,
+    pub(super) prefix: Option<NetworkPrefix>,
     /// Position in the idle list, or 0 if unlisted. Changed only while the table is locked.
     pub(super) order: AtomicU64,
-    told: Notify,
+    eviction: Notify,
 }
 
 /// The result of trying to evict a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum EvictOutcome {
     /// The connection was idle and has been notified to close.
-    Goes,
+    Evicted,
     /// The connection has a request in flight or is pinned.
-    Works,
+    Busy,
     /// The connection was active recently. The next attempt evicts it if it stays idle.
-    Stirred,
+    RecentlyActive,
 }
 
-impl Seat {
-    pub(super) fn new(block: Option<Block>) -> Self {
+impl Slot {
+    pub(super) fn new(prefix: Option<NetworkPrefix>) -> Self {
         Self {
             state: AtomicUsize::new(0),
-            begun: AtomicUsize::new(0),
-            block,
+            requests_started: AtomicUsize::new(0),
+            prefix,
             order: AtomicU64::new(0),
-            told: Notify::new(),
+            eviction: Notify::new(),
         }
     }
 
     fn change(&self, change: impl FnMut(usize) -> Option<usize>) -> Option<usize> {
         let mut change = change;
-        self.state.fetch_update(SeqCst, SeqCst, |state| if state == GONE { None } else { change(state) }).ok()
+        self.state.fetch_update(SeqCst, SeqCst, |state| if state == CLOSED { None } else { change(state) }).ok()
     }
 
     /// Starts a request. Returns the number of requests now in flight, or `None` if the connection was evicted.
     pub(super) fn begin(&self) -> Option<usize> {
-        let before = self.change(|state| Some(state + ONE))?;
-        self.begun.fetch_add(1, Relaxed);
-        Some(before / ONE + 1)
+        let before = self.change(|state| Some(state + ONE_REQUEST))?;
+        self.requests_started.fetch_add(1, Relaxed);
+        Some(before / ONE_REQUEST + 1)
     }
 
     /// Ends a request. Returns whether the connection must go back on the idle list.
     pub(super) fn end(&self) -> bool {
-        let before = self.change(|state| Some((state - ONE) | STIRRED));
-        before.is_some_and(|before| before - ONE < STAYS && before & PASSED != 0)
+        let before = self.change(|state| Some((state - ONE_REQUEST) | RECENTLY_ACTIVE));
+        before.is_some_and(|before| before - ONE_REQUEST < PINNED && before & UNLISTED != 0)
     }
 
     /// Exempts the connection from eviction. Returns false if it was already evicted.
-    pub(super) fn stay(&self) -> bool {
-        self.change(|state| Some(state | STAYS)).is_some()
+    pub(super) fn pin(&self) -> bool {
+        self.change(|state| Some(state | PINNED)).is_some()
     }
 
-    pub(super) fn stays(&self) -> bool {
+    pub(super) fn is_pinned(&self) -> bool {
         let state = self.state.load(Relaxed);
-        state != GONE && state & STAYS != 0
+        state != CLOSED && state & PINNED != 0
     }
 
     /// Clears [`UNLISTED`] if the connection is idle. Returns whether the caller must put it back on the idle list.
-    pub(super) fn is_back(&self) -> bool {
-        self.change(|state| (state < STAYS && state & PASSED != 0).then_some(state & !PASSED)).is_some()
+    pub(super) fn try_relist(&self) -> bool {
+        self.change(|state| (state < PINNED && state & UNLISTED != 0).then_some(state & !UNLISTED)).is_some()
     }
 
     /// Evicts the connection unless it is busy, pinned or recently active.
-    pub(super) fn ask(&self) -> Answer {
+    pub(super) fn try_evict(&self) -> EvictOutcome {
         let before = self.change(|state| {
             Some(match state {
-                STAYS.. => state | PASSED,
-                _ if state & STIRRED != 0 => state & !STIRRED,
-                _ => GONE,
+                PINNED.. => state | UNLISTED,
+                _ if state & RECENTLY_ACTIVE != 0 => state & !RECENTLY_ACTIVE,
+                _ => CLOSED,
             })
         });
         match before {
-            Some(STAYS..) | None => Answer::Works,
-            Some(before) if before & STIRRED != 0 => Answer::Stirred,
+            Some(PINNED..) | None => EvictOutcome::Busy,
+            Some(before) if before & RECENTLY_ACTIVE != 0 => EvictOutcome::RecentlyActive,
             Some(_) => {
-                self.told.notify_one();
-                Answer::Goes
+                self.eviction.notify_one();
+                EvictOutcome::Evicted
             }
         }
     }
 
     /// Marks the connection as closed. Returns whether it had been evicted.
-    pub(super) fn leave(&self) -> bool {
-        self.state.swap(GONE, SeqCst) == GONE
+    pub(super) fn close(&self) -> bool {
+        self.state.swap(CLOSED, SeqCst) == CLOSED
     }
 
     /// Waits until the connection is evicted.
-    pub(super) async fn told(&self) {
-        self.told.notified().await;
+    pub(super) async fn evicted(&self) {
+        self.eviction.notified().await;
     }
 
     /// Returns the number of requests in flight and the total number started.
-    pub(super) fn work(&self) -> (usize, usize) {
+    pub(super) fn request_counts(&self) -> (usize, usize) {
         let state = self.state.load(Relaxed);
-        (if state == GONE { 0 } else { state / ONE }, self.begun.load(Relaxed))
+        (if state == CLOSED { 0 } else { state / ONE_REQUEST }, self.requests_started.load(Relaxed))
     }
 }
 
@@ -130,26 +130,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_that_does_nothing_goes_and_one_at_work_stays() {
-        let seat = Seat::new(None);
-        assert_eq!((seat.begin(), seat.begin()), (Some(1), Some(2)));
-        assert_eq!(seat.ask(), Answer::Works);
-        assert!(!seat.end(), "one request is still in flight");
-        assert!(seat.end() && seat.is_back() && !seat.is_back(), "the slot is relisted only once");
-        assert_eq!((seat.ask(), seat.ask()), (Answer::Stirred, Answer::Goes));
-        assert_eq!((seat.begin(), seat.stay(), seat.end()), (None, false, false), "the slot is already evicted");
-        assert!(seat.leave());
+    fn idle_slot_is_evicted_and_busy_slot_is_not() {
+        let slot = Slot::new(None);
+        assert_eq!((slot.begin(), slot.begin()), (Some(1), Some(2)));
+        assert_eq!(slot.try_evict(), EvictOutcome::Busy);
+        assert!(!slot.end(), "one request is still in flight");
+        assert!(slot.end() && slot.try_relist() && !slot.try_relist(), "the slot is relisted only once");
+        assert_eq!((slot.try_evict(), slot.try_evict()), (EvictOutcome::RecentlyActive, EvictOutcome::Evicted));
+        assert_eq!((slot.begin(), slot.pin(), slot.end()), (None, false, false), "the slot is already evicted");
+        assert!(slot.close());
     }
 
     #[test]
-    fn one_that_may_stay_is_never_told_to_go() {
-        let seat = Seat::new(None);
-        assert!(seat.stay() && seat.stays());
-        assert_eq!(seat.ask(), Answer::Works);
-        assert_eq!(seat.begin(), Some(1));
-        assert!(!seat.end() && !seat.is_back(), "a pinned slot does not return to the idle list");
-        assert!(!seat.leave() && !seat.stays());
+    fn pinned_slot_is_never_evicted() {
+        let slot = Slot::new(None);
+        assert!(slot.pin() && slot.is_pinned());
+        assert_eq!(slot.try_evict(), EvictOutcome::Busy);
+        assert_eq!(slot.begin(), Some(1));
+        assert!(!slot.end() && !slot.try_relist(), "a pinned slot does not return to the idle list");
+        assert!(!slot.close() && !slot.is_pinned());
     }
 }
-
-//~ GONE>CLOSED PASSED>UNLISTED STIRRED>RECENTLY_ACTIVE STAYS>PINNED ONE>ONE_REQUEST Seat>Slot seat>slot begun>requests_started block>prefix told#0>eviction told#3>evicted Answer>EvictOutcome Goes>Evicted Works>Busy Stirred>RecentlyActive stay>pin stays>is_pinned is_back>try_relist ask>try_evict leave>close work>request_counts one_that_does_nothing_goes_and_one_at_work_stays>idle_slot_is_evicted_and_busy_slot_is_not one_that_may_stay_is_never_told_to_go>pinned_slot_is_never_evicted

@@ -7,9 +7,9 @@ use std::{
 };
 
 use super::{
-    Full,
-    activity::{Answer, Seat},
-    network_prefix::Block,
+    LimitReached,
+    activity::{EvictOutcome, Slot},
+    network_prefix::NetworkPrefix,
 };
 
 /// The connections of one network.
@@ -17,9 +17,9 @@ use super::{
 struct Network {
     /// Counted only if there is a per-network limit. Otherwise the table would hold an entry for every listener's
     /// network.
-    all: usize,
+    connections: usize,
     /// Connections that were idle when last checked, oldest first.
-    silent: BTreeMap<u64, Arc<Seat>>,
+    idle: BTreeMap<u64, Arc<Slot>>,
 }
 
 /// A network's eviction priority: most idle connections first, then the oldest idle connection.
@@ -27,163 +27,166 @@ type Rank = (usize, Reverse<u64>);
 
 impl Network {
     fn rank(&self) -> Option<Rank> {
-        self.silent.first_key_value().map(|(oldest, _)| (self.silent.len(), Reverse(*oldest)))
+        self.idle.first_key_value().map(|(oldest, _)| (self.idle.len(), Reverse(*oldest)))
     }
 }
 
 /// The result of requesting a slot.
 #[derive(Debug)]
-pub(super) enum Entry {
+pub(super) enum Admission {
     /// The connection got a slot.
-    Seated(Arc<Seat>),
+    Admitted(Arc<Slot>),
     /// The caller must wait until an evicted connection has closed.
-    Soon,
+    Wait,
     /// A limit is reached and no connection can be evicted.
-    Full(Full),
+    Full(LimitReached),
 }
 
 /// The connection slots of one port.
 #[derive(Debug)]
-pub(super) struct Table {
-    most: usize,
-    most_of_network: usize,
-    all: usize,
+pub(super) struct SlotTable {
+    max_connections: usize,
+    max_per_network: usize,
+    connections: usize,
     /// Evicted connections that still hold their descriptors.
-    leaving: usize,
-    networks: BTreeMap<Option<Block>, Network>,
-    ranks: BTreeSet<(Rank, Option<Block>)>,
-    orders: u64,
+    closing: usize,
+    networks: BTreeMap<Option<NetworkPrefix>, Network>,
+    ranks: BTreeSet<(Rank, Option<NetworkPrefix>)>,
+    last_order: u64,
 }
 
 /// Maximum number of evicted connections that have not closed yet. They do not count against the port's limit.
-const LEAVING_MAX: usize = 64;
+const CLOSING_MAX: usize = 64;
 
-impl Table {
-    pub(super) fn new(most: usize, most_of_network: usize) -> Self {
+impl SlotTable {
+    pub(super) fn new(max_connections: usize, max_per_network: usize) -> Self {
         let (networks, ranks) = (BTreeMap::new(), BTreeSet::new());
-        Self { most, most_of_network, all: 0, leaving: 0, networks, ranks, orders: 0 }
+        Self { max_connections, max_per_network, connections: 0, closing: 0, networks, ranks, last_order: 0 }
     }
 
     /// Allocates a slot for a connection from this network. At a limit, evicts an idle connection first.
-    pub(super) fn enter(&mut self, block: Option<Block>) -> Entry {
-        let has = self.networks.get(&block).map_or(0, |network| network.all);
-        let (is_full, has_many) = (self.all >= self.most, block.is_some() && has >= self.most_of_network);
-        if is_full || has_many {
-            if self.leaving >= LEAVING_MAX {
-                return Entry::Soon;
+    pub(super) fn admit(&mut self, prefix: Option<NetworkPrefix>) -> Admission {
+        let network_connections = self.networks.get(&prefix).map_or(0, |network| network.connections);
+        let (is_full, is_network_full) =
+            (self.connections >= self.max_connections, prefix.is_some() && network_connections >= self.max_per_network);
+        if is_full || is_network_full {
+            if self.closing >= CLOSING_MAX {
+                return Admission::Wait;
             }
             // A network at its own limit may evict only its own connections.
-            if !self.make_room(has_many.then_some(block)) {
-                let full = if has_many { Full::Network(self.most_of_network) } else { Full::All(self.most) };
-                return Entry::Full(full);
+            if !self.evict_one(is_network_full.then_some(prefix)) {
+                let full = if is_network_full {
+                    LimitReached::Network(self.max_per_network)
+                } else {
+                    LimitReached::All(self.max_connections)
+                };
+                return Admission::Full(full);
             }
         }
-        let seat = Arc::new(Seat::new(block));
-        self.all += 1;
-        if self.most_of_network < usize::MAX {
-            self.change(block, |network| network.all += 1);
+        let slot = Arc::new(Slot::new(prefix));
+        self.connections += 1;
+        if self.max_per_network < usize::MAX {
+            self.change(prefix, |network| network.connections += 1);
         }
-        self.list(&seat);
-        Entry::Seated(seat)
+        self.list(&slot);
+        Admission::Admitted(slot)
     }
 
     /// Evicts one idle connection from the given network, or else from the network with the most idle connections.
-    fn make_room(&mut self, of: Option<Option<Block>>) -> bool {
+    fn evict_one(&mut self, only_network: Option<Option<NetworkPrefix>>) -> bool {
         // A recently active connection gets a second chance, so each connection may be visited twice.
-        for _ in 0..=2 * self.all {
-            let block = match of {
-                Some(block) => block,
+        for _ in 0..=2 * self.connections {
+            let prefix = match only_network {
+                Some(prefix) => prefix,
                 None => match self.ranks.last() {
-                    Some((_, block)) => *block,
+                    Some((_, prefix)) => *prefix,
                     None => return false,
                 },
             };
-            let silent = self.networks.get(&block).and_then(|network| network.silent.first_key_value());
-            let Some(seat) = silent.map(|(_, seat)| seat.clone()) else { return false };
-            self.unlist(&seat);
-            match seat.ask() {
-                Answer::Goes => {
-                    self.leaving += 1;
-                    self.give_back(block);
+            let idle = self.networks.get(&prefix).and_then(|network| network.idle.first_key_value());
+            let Some(slot) = idle.map(|(_, slot)| slot.clone()) else { return false };
+            self.unlist(&slot);
+            match slot.try_evict() {
+                EvictOutcome::Evicted => {
+                    self.closing += 1;
+                    self.release(prefix);
                     return true;
                 }
-                Answer::Stirred => self.list(&seat),
-                Answer::Works => {}
+                EvictOutcome::RecentlyActive => self.list(&slot),
+                EvictOutcome::Busy => {}
             }
         }
         false
     }
 
     /// Puts a connection back on the idle list after its last request has ended.
-    pub(super) fn rests(&mut self, seat: &Arc<Seat>) {
-        if seat.is_back() {
-            self.list(seat);
+    pub(super) fn mark_idle(&mut self, slot: &Arc<Slot>) {
+        if slot.try_relist() {
+            self.list(slot);
         }
     }
 
     /// Removes a pinned connection from the idle list.
-    pub(super) fn stays(&mut self, seat: &Arc<Seat>) {
-        self.unlist(seat);
+    pub(super) fn mark_pinned(&mut self, slot: &Arc<Slot>) {
+        self.unlist(slot);
     }
 
     /// Removes a closed connection. Returns whether it had been evicted, in which case new connections may be waiting.
-    pub(super) fn leave(&mut self, seat: &Arc<Seat>) -> bool {
-        self.unlist(seat);
-        let was_told = seat.leave();
-        if was_told {
-            self.leaving -= 1;
+    pub(super) fn remove(&mut self, slot: &Arc<Slot>) -> bool {
+        self.unlist(slot);
+        let was_evicted = slot.close();
+        if was_evicted {
+            self.closing -= 1;
         } else {
-            self.give_back(seat.block);
+            self.release(slot.prefix);
         }
-        was_told
+        was_evicted
     }
 
-    fn give_back(&mut self, block: Option<Block>) {
-        self.all -= 1;
-        if self.most_of_network < usize::MAX {
-            self.change(block, |network| network.all -= 1);
+    fn release(&mut self, prefix: Option<NetworkPrefix>) {
+        self.connections -= 1;
+        if self.max_per_network < usize::MAX {
+            self.change(prefix, |network| network.connections -= 1);
         }
     }
 
     /// Appends the connection to its network's idle list.
-    fn list(&mut self, seat: &Arc<Seat>) {
-        self.orders += 1;
-        let order = self.orders;
-        seat.order.store(order, Relaxed);
-        self.change(seat.block, |network| drop(network.silent.insert(order, seat.clone())));
+    fn list(&mut self, slot: &Arc<Slot>) {
+        self.last_order += 1;
+        let order = self.last_order;
+        slot.order.store(order, Relaxed);
+        self.change(slot.prefix, |network| drop(network.idle.insert(order, slot.clone())));
     }
 
-    fn unlist(&mut self, seat: &Arc<Seat>) {
-        let order = seat.order.swap(0, Relaxed);
+    fn unlist(&mut self, slot: &Arc<Slot>) {
+        let order = slot.order.swap(0, Relaxed);
         if order != 0 {
-            self.change(seat.block, |network| drop(network.silent.remove(&order)));
+            self.change(slot.prefix, |network| drop(network.idle.remove(&order)));
         }
     }
 
     /// Modifies a network and updates its eviction rank.
-    fn change(&mut self, block: Option<Block>, change: impl FnOnce(&mut Network)) {
-        let network = self.networks.entry(block).or_default();
+    fn change(&mut self, prefix: Option<NetworkPrefix>, change: impl FnOnce(&mut Network)) {
+        let network = self.networks.entry(prefix).or_default();
         let before = network.rank();
         change(network);
-        let (after, is_gone) = (network.rank(), network.all == 0 && network.silent.is_empty());
-        if is_gone {
-            self.networks.remove(&block);
+        let (after, is_unused) = (network.rank(), network.connections == 0 && network.idle.is_empty());
+        if is_unused {
+            self.networks.remove(&prefix);
         }
         if before == after {
             return;
         }
         if let Some(rank) = before {
-            self.ranks.remove(&(rank, block));
+            self.ranks.remove(&(rank, prefix));
         }
         if let Some(rank) = after {
-            self.ranks.insert((rank, block));
+            self.ranks.insert((rank, prefix));
         }
     }
 
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
-        self.all == 0 && self.leaving == 0 && self.networks.is_empty() && self.ranks.is_empty()
+        self.connections == 0 && self.closing == 0 && self.networks.is_empty() && self.ranks.is_empty()
     }
 }
-
-//~ all>connections silent>idle Entry>Admission Seated>Admitted Soon>Wait Table>SlotTable most>max_connections most_of_network>max_per_network leaving>closing orders>last_order LEAVING_MAX>CLOSING_MAX enter>admit has>network_connections has_many>is_network_full seat>slot block>prefix make_room>evict_one of>only_network rests>mark_idle stays>mark_pinned leave>remove was_told>was_evicted give_back>release is_gone>is_unused

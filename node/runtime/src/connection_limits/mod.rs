@@ -22,24 +22,24 @@ use tokio::{
 };
 
 use self::{
-    activity::Seat,
-    eviction::{Entry, Table},
+    activity::Slot,
+    eviction::{Admission, SlotTable},
 };
 pub use self::{
-    fair_share::{Fair, NoPlace, Share},
-    log_throttle::Seldom,
-    network_prefix::Block,
+    fair_share::{FairLimiter, FairPermit, SlotError},
+    log_throttle::LogThrottle,
+    network_prefix::NetworkPrefix,
 };
 
 /// How long a new connection waits for evicted connections to close. Closing should be almost immediate.
-const LEAVING_LIMIT: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Number of activity checks within one idle timeout.
-const LOOKS: u32 = 8;
+const IDLE_CHECKS: u32 = 8;
 
 /// The limit that caused a connection to be refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Full {
+pub enum LimitReached {
     /// The port is at its limit and no connection is idle.
     #[error("all {0} connections that this node allows on this port are in use")]
     All(usize),
@@ -50,132 +50,130 @@ pub enum Full {
 
 /// Limits the concurrent connections of one port. Clones are cheap and share the same state.
 #[derive(Clone, Debug)]
-pub struct ConnectionLimits {
+pub struct ConnectionLimiter {
     inner: Arc<Inner>,
 }
 
 #[derive(Debug)]
 struct Inner {
-    most: usize,
-    table: Mutex<Table>,
+    max_connections: usize,
+    table: Mutex<SlotTable>,
     /// Notified when an evicted connection has closed.
-    gone: Notify,
+    closed: Notify,
 }
 
-impl ConnectionLimits {
+impl ConnectionLimiter {
     /// Creates a limiter with a total limit and no per-network limit.
-    pub fn new(most: usize) -> Self {
-        Self::with_networks(most, usize::MAX)
+    pub fn new(max_connections: usize) -> Self {
+        Self::with_network_limit(max_connections, usize::MAX)
     }
 
     /// Creates a limiter with a total limit and a per-network limit.
-    pub fn with_networks(most: usize, most_of_network: usize) -> Self {
-        let table = Mutex::new(Table::new(most, most_of_network));
-        Self { inner: Arc::new(Inner { most, table, gone: Notify::new() }) }
+    pub fn with_network_limit(max_connections: usize, max_per_network: usize) -> Self {
+        let table = Mutex::new(SlotTable::new(max_connections, max_per_network));
+        Self { inner: Arc::new(Inner { max_connections, table, closed: Notify::new() }) }
     }
 
     /// Admits a connection from this address. Pass `None` for a Unix socket.
     ///
     /// # Errors
     /// [`LimitReached`] if a limit is reached and no connection can be evicted.
-    pub async fn enter(&self, from: Option<IpAddr>) -> Result<Guest, Full> {
-        let block = from.map(Block::site);
+    pub async fn admit(&self, from: Option<IpAddr>) -> Result<ConnectionPermit, LimitReached> {
+        let prefix = from.map(NetworkPrefix::site);
         let wait = async {
             loop {
                 // Register before checking the table, so that a close in between is not missed.
-                let gone = self.inner.gone.notified();
-                match self.table().enter(block) {
-                    Entry::Seated(seat) => return Ok(Guest { door: self.clone(), seat }),
-                    Entry::Full(full) => return Err(full),
-                    Entry::Soon => {}
+                let closed = self.inner.closed.notified();
+                match self.table().admit(prefix) {
+                    Admission::Admitted(slot) => return Ok(ConnectionPermit { limiter: self.clone(), slot }),
+                    Admission::Full(full) => return Err(full),
+                    Admission::Wait => {}
                 }
-                gone.await;
+                closed.await;
             }
         };
-        timeout(LEAVING_LIMIT, wait).await.unwrap_or(Err(Full::All(self.inner.most)))
+        timeout(CLOSE_TIMEOUT, wait).await.unwrap_or(Err(LimitReached::All(self.inner.max_connections)))
     }
 
-    fn table(&self) -> MutexGuard<'_, Table> {
+    fn table(&self) -> MutexGuard<'_, SlotTable> {
         self.inner.table.lock().expect("the slot table's lock is not poisoned")
     }
 }
 
 /// A connection's slot, released on drop. The connection may be evicted while it is idle.
 #[derive(Debug)]
-pub struct Guest {
-    door: ConnectionLimits,
-    seat: Arc<Seat>,
+pub struct ConnectionPermit {
+    limiter: ConnectionLimiter,
+    slot: Arc<Slot>,
 }
 
-impl Guest {
+impl ConnectionPermit {
     /// Protects the connection from eviction until the guard is dropped. Returns `None` if it was already evicted.
-    pub fn work(&self) -> Option<Work> {
-        let under_way = self.seat.begin()?;
-        Some(Work { door: self.door.clone(), seat: self.seat.clone(), under_way })
+    pub fn begin_request(&self) -> Option<RequestGuard> {
+        let in_flight = self.slot.begin()?;
+        Some(RequestGuard { limiter: self.limiter.clone(), slot: self.slot.clone(), in_flight })
     }
 
     /// Exempts the connection from eviction permanently. Returns false if it was already evicted.
-    pub fn stay(&self) -> bool {
-        let stays = self.seat.stay();
-        self.door.table().stays(&self.seat);
-        stays
+    pub fn pin(&self) -> bool {
+        let is_pinned = self.slot.pin();
+        self.limiter.table().mark_pinned(&self.slot);
+        is_pinned
     }
 
     /// Whether the connection is exempt from eviction.
-    pub fn stays(&self) -> bool {
-        self.seat.stays()
+    pub fn is_pinned(&self) -> bool {
+        self.slot.is_pinned()
     }
 
     /// Waits until the connection is evicted. The caller must then close it.
-    pub async fn must_go(&self) {
-        self.seat.told().await;
+    pub async fn evicted(&self) {
+        self.slot.evicted().await;
     }
 
     /// Waits until no request has been in flight for `limit`, give or take an eighth. Polling keeps the cost per
     /// request down to two counter updates.
     pub async fn idle(&self, limit: Duration) {
-        let (mut seen, mut quiet) = (self.seat.work().1, 0);
-        while quiet < LOOKS {
-            sleep(limit / LOOKS).await;
-            let (open, begun) = self.seat.work();
-            quiet = if open > 0 || begun != seen { 0 } else { quiet + 1 };
-            seen = begun;
+        let (mut seen, mut idle_checks) = (self.slot.request_counts().1, 0);
+        while idle_checks < IDLE_CHECKS {
+            sleep(limit / IDLE_CHECKS).await;
+            let (open, started) = self.slot.request_counts();
+            idle_checks = if open > 0 || started != seen { 0 } else { idle_checks + 1 };
+            seen = started;
         }
     }
 }
 
-impl Drop for Guest {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        if self.door.table().leave(&self.seat) {
-            self.door.inner.gone.notify_waiters();
+        if self.limiter.table().remove(&self.slot) {
+            self.limiter.inner.closed.notify_waiters();
         }
     }
 }
 
 /// Marks a request as in flight until the guard is dropped.
 #[derive(Debug)]
-pub struct Work {
-    door: ConnectionLimits,
-    seat: Arc<Seat>,
-    under_way: usize,
+pub struct RequestGuard {
+    limiter: ConnectionLimiter,
+    slot: Arc<Slot>,
+    in_flight: usize,
 }
 
-impl Work {
+impl RequestGuard {
     /// The number of requests in flight on the connection when this one started, including this one.
-    pub fn under_way(&self) -> usize {
-        self.under_way
+    pub fn in_flight(&self) -> usize {
+        self.in_flight
     }
 }
 
-impl Drop for Work {
+impl Drop for RequestGuard {
     fn drop(&mut self) {
-        if self.seat.end() {
-            self.door.table().rests(&self.seat);
+        if self.slot.end() {
+            self.limiter.table().mark_idle(&self.slot);
         }
     }
 }
 
 #[cfg(test)]
 mod tests;
-
-//~ LEAVING_LIMIT>CLOSE_TIMEOUT LOOKS>IDLE_CHECKS Full#0>LimitReached ConnectionLimits>ConnectionLimiter most>max_connections most_of_network>max_per_network gone>closed with_networks>with_network_limit enter>admit block>prefix Guest>ConnectionPermit door>limiter seat>slot work>begin_request Work>RequestGuard under_way>in_flight stay>pin stays>is_pinned must_go>evicted quiet>idle_checks begun>started

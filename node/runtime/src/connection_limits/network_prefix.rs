@@ -12,12 +12,12 @@ const SITE_BITS: u8 = 48;
 
 /// A part of the address space that is probably one customer's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Block {
+pub struct NetworkPrefix {
     first: IpAddr,
     bits: u8,
 }
 
-impl Block {
+impl NetworkPrefix {
     /// Returns the IPv4 address itself, or the /64 of an IPv6 address.
     pub fn home(address: IpAddr) -> Self {
         Self::of(address, HOME_BITS)
@@ -31,16 +31,16 @@ impl Block {
 
     fn of(address: IpAddr, bits: u8) -> Self {
         match address.to_canonical() {
-            IpAddr::V4(four) => Self { first: four.into(), bits: 32 },
-            IpAddr::V6(six) => {
-                let first = Ipv6Addr::from_bits(six.to_bits() & !(u128::MAX >> bits));
+            IpAddr::V4(v4) => Self { first: v4.into(), bits: 32 },
+            IpAddr::V6(v6) => {
+                let first = Ipv6Addr::from_bits(v6.to_bits() & !(u128::MAX >> bits));
                 Self { first: first.into(), bits }
             }
         }
     }
 }
 
-impl fmt::Display for Block {
+impl fmt::Display for NetworkPrefix {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.first, self.bits)
     }
@@ -50,8 +50,8 @@ impl fmt::Display for Block {
 /// local proxy, a container gateway or a router.
 pub(super) fn is_private(address: IpAddr) -> bool {
     match address.to_canonical() {
-        IpAddr::V4(four) => four.is_loopback() || four.is_private() || four.is_link_local(),
-        IpAddr::V6(six) => six.is_loopback() || six.is_unique_local() || six.is_unicast_link_local(),
+        IpAddr::V4(v4) => v4.is_loopback() || v4.is_private() || v4.is_link_local(),
+        IpAddr::V6(v6) => v6.is_loopback() || v6.is_unique_local() || v6.is_unicast_link_local(),
     }
 }
 
@@ -64,17 +64,17 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_in_a_prefix_are_one_and_ipv4_is_the_same_by_either_protocol() {
-        assert_eq!(Block::home(ip("192.0.2.1")), Block::home(ip("::ffff:192.0.2.1")));
-        assert_ne!(Block::site(ip("192.0.2.1")), Block::site(ip("192.0.2.2")));
-        assert_eq!(Block::home(ip("2001:db8:1:2::1")), Block::home(ip("2001:db8:1:2:ffff::9")));
-        assert_ne!(Block::home(ip("2001:db8:1:2::1")), Block::home(ip("2001:db8:1:3::1")));
-        assert_eq!(Block::site(ip("2001:db8:1:2::1")), Block::site(ip("2001:db8:1:3::1")));
-        assert_ne!(Block::site(ip("2001:db8:1:2::1")), Block::site(ip("2001:db8:2:2::1")));
+    fn addresses_are_grouped_by_prefix_and_mapped_ipv4_is_canonical() {
+        assert_eq!(NetworkPrefix::home(ip("192.0.2.1")), NetworkPrefix::home(ip("::ffff:192.0.2.1")));
+        assert_ne!(NetworkPrefix::site(ip("192.0.2.1")), NetworkPrefix::site(ip("192.0.2.2")));
+        assert_eq!(NetworkPrefix::home(ip("2001:db8:1:2::1")), NetworkPrefix::home(ip("2001:db8:1:2:ffff::9")));
+        assert_ne!(NetworkPrefix::home(ip("2001:db8:1:2::1")), NetworkPrefix::home(ip("2001:db8:1:3::1")));
+        assert_eq!(NetworkPrefix::site(ip("2001:db8:1:2::1")), NetworkPrefix::site(ip("2001:db8:1:3::1")));
+        assert_ne!(NetworkPrefix::site(ip("2001:db8:1:2::1")), NetworkPrefix::site(ip("2001:db8:2:2::1")));
     }
 
     #[test]
-    fn addresses_that_are_not_the_internets_are_known() {
+    fn private_addresses_are_recognized() {
         for private in ["127.0.0.1", "::1", "10.1.2.3", "172.17.0.1", "::ffff:192.168.1.1", "fd00::1", "fe80::1"] {
             assert!(is_private(ip(private)), "{private}");
         }
@@ -83,5 +83,3 @@ mod tests {
         }
     }
 }
-
-//~ Block>NetworkPrefix four>v4 six>v6 neighbours_in_a_prefix_are_one_and_ipv4_is_the_same_by_either_protocol>addresses_are_grouped_by_prefix_and_mapped_ipv4_is_canonical addresses_that_are_not_the_internets_are_known>private_addresses_are_recognized

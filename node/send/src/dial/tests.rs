@@ -52,7 +52,7 @@ impl Server {
 
 /// Dials servers whose host names are their indexes. Returns the host that accepted the stream, and the number of
 /// requests.
-async fn dial(servers: &[Server], round_trip_ms: u64, is_link_silent: bool) -> (Result<String, Failure>, u64) {
+async fn dial(servers: &[Server], round_trip_ms: u64, is_link_silent: bool) -> (Result<String, DialError>, u64) {
     let (began, mut nodes, mut serving) = (Instant::now(), Vec::new(), FuturesUnordered::new());
     for (index, server) in servers.iter().enumerate() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -62,7 +62,7 @@ async fn dial(servers: &[Server], round_trip_ms: u64, is_link_silent: bool) -> (
     let options = Options::new("/live", "a", ("source".into(), "secret".into()), Vec::new()).unwrap();
     let dialer = Dialer { round_trip: RoundTrip(Duration::from_millis(round_trip_ms)), ..Dialer::new(options.into()) };
     tokio::select! {
-        dialed = dialer.clone().dial(nodes, Station::default(), is_link_silent) => {
+        dialed = dialer.clone().dial(nodes, StreamInfo::default(), is_link_silent) => {
             (dialed.map(|(link, _)| link.address.host), dialer.requests())
         }
         _ = serving.next() => unreachable!("servers do not end"),
@@ -72,7 +72,7 @@ async fn dial(servers: &[Server], round_trip_ms: u64, is_link_silent: bool) -> (
 #[tokio::test]
 async fn frozen_node_is_not_asked_and_a_foreign_server_is_not_fatal() {
     let (result, requests) = dial(&[Server::Frozen, Server::Router], 0, false).await;
-    assert!(matches!(result, Err(Failure::Nobody(_))), "{result:?}");
+    assert!(matches!(result, Err(DialError::Unreachable(_))), "{result:?}");
     assert_eq!(requests, 1);
 }
 

@@ -8,7 +8,7 @@ use autoradio_media::{
     playout::{TOLERANCE_US, duration},
 };
 use autoradio_placement::fallback::has_audio_for;
-use autoradio_stream::{logs::LiveMount, origin::Count};
+use autoradio_stream::{logs::LiveMount, origin::SenderProgress};
 use tokio::time::{sleep, timeout};
 
 use super::{mount_reader::MountReader, playlist::Playlist};
@@ -20,19 +20,19 @@ const STEP: Duration = Duration::from_millis(250);
 const STEP_MIN: Duration = Duration::from_millis(10);
 
 /// An item read from a fallback.
-pub(super) enum Piece {
+pub(super) enum FeedItem {
     Cut(Cut),
     Title(String),
     /// The position of the next cut within the fallback, so that another node can resume there.
-    Place(Count),
+    Progress(SenderProgress),
 }
 
-impl Piece {
+impl FeedItem {
     /// The item's playing time.
     pub(super) fn length(&self) -> Duration {
         match self {
             Self::Cut(cut) => Duration::from_micros(cut.duration_us.into()),
-            Self::Title(_) | Self::Place(_) => Duration::ZERO,
+            Self::Title(_) | Self::Progress(_) => Duration::ZERO,
         }
     }
 }
@@ -58,13 +58,13 @@ impl Choice {
     /// Chooses the best fallback that has audio. A compatible programme is preferred to one that some players cannot
     /// decode, and any programme to silence. `copy_timeout` limits the wait for another mount's log to be replicated to
     /// this node.
-    pub(super) async fn best(ctx: &Context, live: &LiveMount, mount: &Mount, patience: Duration) -> Option<Self> {
+    pub(super) async fn best(ctx: &Context, live: &LiveMount, mount: &Mount, copy_timeout: Duration) -> Option<Self> {
         let mut incompatible = None;
         for fallback in &mount.fallback {
             if *fallback == Fallback::Silence && incompatible.is_some() {
                 break;
             }
-            match Self::open(ctx, live, (mount, fallback), patience).await {
+            match Self::open(ctx, live, (mount, fallback), copy_timeout).await {
                 Some(choice) if choice.is_compatible => return Some(choice),
                 choice => incompatible = incompatible.or(choice),
             }
@@ -76,11 +76,11 @@ impl Choice {
         ctx: &Context,
         live: &LiveMount,
         (mount, fallback): (&Mount, &Fallback),
-        patience: Duration,
+        copy_timeout: Duration,
     ) -> Option<Self> {
         let (content_type, format, feed) = match fallback {
             Fallback::Mount(other) if has_audio_for(&ctx.view.now(), &ctx.raft.catalog(), other, live.name()) => {
-                let (reader, format) = timeout(patience, MountReader::open(ctx, other)).await.ok()??;
+                let (reader, format) = timeout(copy_timeout, MountReader::open(ctx, other)).await.ok()??;
                 (reader.content_type().to_owned(), format, Feed::Mount(reader))
             }
             Fallback::Mount(_) => return None,
@@ -94,7 +94,7 @@ impl Choice {
                 Some((content_type, Format::of(log)?, Feed::Silence(Silence::after(log)?)))
             })?,
         };
-        let is_compatible = live.with_log(Format::of).is_none_or(|playing| playing.can_go_on_with(&format));
+        let is_compatible = live.with_log(Format::of).is_none_or(|playing| playing.is_compatible_with(&format));
         Some(Self { fallback: fallback.clone(), content_type, format, is_compatible, feed })
     }
 }
@@ -103,10 +103,10 @@ impl Feed {
     /// If the log's last frame came from this fallback, resumes after that frame. Otherwise a fallback mount is read
     /// from `deficit` before its end. Returns the part of the deficit for which the feed has no audio.
     pub(super) async fn seek(&mut self, live: &LiveMount, deficit: Duration) -> Duration {
-        let place = live.with_log(|log| log.newest_progress());
+        let progress = live.with_log(|log| log.newest_progress());
         match self {
-            Self::Mount(reader) => return reader.seek(place, deficit),
-            Self::Files(files) => files.seek(place).await,
+            Self::Mount(reader) => return reader.seek(progress, deficit),
+            Self::Files(files) => files.seek(progress).await,
             Self::Silence(_) => {}
         }
         Duration::ZERO
@@ -114,16 +114,16 @@ impl Feed {
 
     /// Takes about `wanted` of audio. The result is empty if a fallback mount has no new frame, and `None` if the
     /// fallback has ended.
-    pub(super) fn take(&mut self, wanted: Duration) -> Option<Vec<Piece>> {
+    pub(super) fn take(&mut self, wanted: Duration) -> Option<Vec<FeedItem>> {
         match self {
             Self::Mount(reader) => reader.take(wanted),
             Self::Files(files) => files.next(wanted),
-            Self::Silence(silence) => Some(silence.next(wanted).into_iter().map(Piece::Cut).collect()),
+            Self::Silence(silence) => Some(silence.next(wanted).into_iter().map(FeedItem::Cut).collect()),
         }
     }
 
     /// Waits until the mount's playout clock has room, and takes enough audio to fill it. Cancel safe.
-    pub(super) async fn next(&mut self, live: &LiveMount) -> Option<Vec<Piece>> {
+    pub(super) async fn next(&mut self, live: &LiveMount) -> Option<Vec<FeedItem>> {
         let lead_us = || live.lead_us().unwrap_or(0);
         let Self::Mount(reader) = self else {
             sleep(duration(lead_us()).max(STEP_MIN)).await;
@@ -136,5 +136,3 @@ impl Feed {
         self.take(duration(TOLERANCE_US - lead_us()))
     }
 }
-
-//~ Piece>FeedItem Place>Progress place>progress patience>copy_timeout

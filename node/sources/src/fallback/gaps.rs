@@ -9,7 +9,7 @@ use autoradio_media::{
 use autoradio_placement::fallback::has_waiting_source;
 use autoradio_stream::{logs::LiveMount, origin::GapFiller};
 
-use super::feed::{Choice, Piece};
+use super::feed::{Choice, FeedItem};
 use crate::Context;
 
 /// A shorter gap is filled with silence, which is less noticeable than a fragment of another programme.
@@ -39,11 +39,11 @@ impl GapFiller for FallbackFiller {
         feed.seek(live, gap).await;
         let (mut cuts, mut left) = (Vec::new(), gap);
         while left >= duration(TOLERANCE_US / 2)
-            && let Some(pieces) = feed.take(left).filter(|pieces| pieces.iter().any(|piece| !piece.length().is_zero()))
+            && let Some(items) = feed.take(left).filter(|items| items.iter().any(|item| !item.length().is_zero()))
         {
-            left = left.saturating_sub(pieces.iter().map(Piece::length).sum());
+            left = left.saturating_sub(items.iter().map(FeedItem::length).sum());
             cuts.extend(
-                pieces.into_iter().filter_map(|piece| if let Piece::Cut(cut) = piece { Some(cut) } else { None }),
+                items.into_iter().filter_map(|item| if let FeedItem::Cut(cut) = item { Some(cut) } else { None }),
             );
         }
         // If the fallback had too little audio, the remainder shows as a steady deficit and is filled later.
@@ -55,5 +55,3 @@ impl GapFiller for FallbackFiller {
 pub(super) fn silence(live: &LiveMount, length: Duration) -> Vec<Cut> {
     live.with_log(Silence::after).map(|mut silence| silence.next(length)).unwrap_or_default()
 }
-
-//~ pieces>items piece>item

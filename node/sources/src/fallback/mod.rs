@@ -25,15 +25,15 @@ use crate::Context;
 
 /// Starts the fallback tasks. They run until the node stops.
 pub(crate) fn start(ctx: &Context, claims: &Claims) {
-    ctx.lasting.keep("fallback file transcoder", ctx.clone(), |ctx, stop| {
+    ctx.lasting.supervise("fallback file transcoder", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(async {
-                tokio::join!(renditions::keep(ctx), renditions::sweep(ctx), silence_check::watch(ctx))
+                tokio::join!(renditions::reconcile(ctx), renditions::sweep(ctx), silence_check::watch(ctx))
             })
             .await;
         })
     });
-    ctx.lasting.keep("fallback reconciler", (ctx.clone(), claims.clone()), |(ctx, claims), stop| {
+    ctx.lasting.supervise("fallback reconciler", (ctx.clone(), claims.clone()), |(ctx, claims), stop| {
         Box::pin(reconciler::reconcile(ctx, claims, stop))
     });
 }

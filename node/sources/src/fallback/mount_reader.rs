@@ -9,12 +9,12 @@ use autoradio_media::{
 };
 use autoradio_placement::seeded_hash::mix;
 use autoradio_stream::{
-    logs::{Listening, LiveMount},
-    origin::Count,
+    logs::{ListenerHandle, LiveMount},
+    origin::SenderProgress,
 };
 use tokio::{sync::watch, time::timeout};
 
-use super::feed::Piece;
+use super::feed::FeedItem;
 use crate::Context;
 
 /// A fallback mount counts as stalled when its next frame is this much overdue.
@@ -26,7 +26,7 @@ const READ_BYTES: usize = 256 * 1024;
 pub(super) struct MountReader {
     live: Arc<LiveMount>,
     /// Keeps the log replicated to this node.
-    _listening: Listening,
+    _listening: ListenerHandle,
     appends: watch::Receiver<u64>,
     /// The last frame that was read.
     after: Option<Position>,
@@ -65,18 +65,19 @@ impl MountReader {
     }
 
     /// The id under which progress through one epoch of this mount is recorded.
-    fn place_id(&self, epoch: u64) -> u64 {
+    fn progress_id(&self, epoch: u64) -> u64 {
         mix(mix(self.live.created()) ^ epoch)
     }
 
     /// See [`super::feed::Feed::seek`].
-    pub(super) fn seek(&mut self, place: Option<Progress>, deficit: Duration) -> Duration {
+    pub(super) fn seek(&mut self, progress: Option<Progress>, deficit: Duration) -> Duration {
         // Both logs then have the same lead, and the other mount's jitter becomes this one's.
         let wanted_us = (micros(deficit) + self.live.lead_us().unwrap_or(0)).max(0);
         let found = self.live.with_log(|log| {
-            let is_place =
-                |at: Position| place.is_some_and(|it| it.next == at.seq + 1 && it.sender == self.place_id(at.epoch));
-            let mut later = log.frames().skip_while(|frame| !is_place(frame.position)).skip(1);
+            let is_resume_point = |at: Position| {
+                progress.is_some_and(|it| it.next == at.seq + 1 && it.sender == self.progress_id(at.epoch))
+            };
+            let mut later = log.frames().skip_while(|frame| !is_resume_point(frame.position)).skip(1);
             let next = later.find(|frame| frame.kind == FrameKind::Join).map(|frame| frame.position);
             let first = next.or_else(|| Some(log.join_point(wanted_us.unsigned_abs())?.first))?;
             Some((first.before(), log.header_for(first), log.audio_us_after(first.before())))
@@ -93,35 +94,38 @@ impl MountReader {
             if self.live.newest() > self.after {
                 return Some(());
             }
-            let left = (IDLE_MAX + self.live.player_buffer(None).frame).checked_sub(self.live.silent_for()?)?;
+            let left = (IDLE_MAX + self.live.player_buffer(None).frame).checked_sub(self.live.idle_for()?)?;
             timeout(left, self.appends.changed()).await.ok()?.ok()?;
         }
     }
 
     /// See [`super::feed::Feed::take`]. The fallback ends where the other mount changes its container.
-    pub(super) fn take(&mut self, wanted: Duration) -> Option<Vec<Piece>> {
+    pub(super) fn take(&mut self, wanted: Duration) -> Option<Vec<FeedItem>> {
         let frames = self.live.with_log(|log| {
             let frames = log.after(self.after, READ_BYTES).ok()?;
             let start = frames.last().and_then(|last| log.epoch_start(last.position.epoch));
             start.is_none_or(|start| Container::same_stream(&start.content_type, &self.content_type)).then_some(frames)
         })?;
-        let cut = |frame: Frame| Piece::Cut(Cut { kind: frame.kind, duration_us: frame.duration_us, data: frame.data });
-        let (mut pieces, mut length) = (Vec::from_iter(self.header.take().map(cut)), Duration::ZERO);
+        let cut =
+            |frame: Frame| FeedItem::Cut(Cut { kind: frame.kind, duration_us: frame.duration_us, data: frame.data });
+        let (mut items, mut length) = (Vec::from_iter(self.header.take().map(cut)), Duration::ZERO);
         for frame in frames {
             let Position { epoch, seq } = frame.position;
             self.after = Some(frame.position);
             length += Duration::from_micros(frame.duration_us.into());
-            pieces.push(Piece::Place(Count { sender: self.place_id(epoch), before: seq, after: seq + 1 }));
-            pieces.push(match frame.kind {
-                FrameKind::Title => Piece::Title(String::from_utf8_lossy(&frame.data).into_owned()),
+            items.push(FeedItem::Progress(SenderProgress {
+                sender: self.progress_id(epoch),
+                before: seq,
+                after: seq + 1,
+            }));
+            items.push(match frame.kind {
+                FrameKind::Title => FeedItem::Title(String::from_utf8_lossy(&frame.data).into_owned()),
                 _ => cut(frame),
             });
             if length >= wanted {
                 break;
             }
         }
-        Some(pieces)
+        Some(items)
     }
 }
-
-//~ place_id>progress_id place>progress is_place>is_resume_point pieces>items

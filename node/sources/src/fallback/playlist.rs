@@ -4,11 +4,11 @@ use std::{collections::VecDeque, io, time::Duration};
 
 use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
 use autoradio_media::{Cut, Format, FrameKind, Parser, Progress};
-use autoradio_stream::origin::Count;
+use autoradio_stream::origin::SenderProgress;
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
-use super::{feed::Piece, renditions::ready};
+use super::{feed::FeedItem, renditions::ready};
 use crate::Context;
 
 /// The bytes parsed per step: a quarter of a second at 128 kbit/s.
@@ -17,31 +17,31 @@ const STEP_BYTES: usize = 4_096;
 const READ_BYTES: usize = 32 << 10;
 
 /// The part of a file that has not been played yet.
-struct Unplayed {
+struct FileReader {
     buffer: Bytes,
-    pieces: VecDeque<Value>,
+    chunks: VecDeque<Value>,
     /// The bytes already read from the first chunk.
     offset: usize,
 }
 
-impl Unplayed {
-    fn new(pieces: Vec<Value>) -> Self {
-        Self { buffer: Bytes::new(), pieces: pieces.into(), offset: 0 }
+impl FileReader {
+    fn new(chunks: Vec<Value>) -> Self {
+        Self { buffer: Bytes::new(), chunks: chunks.into(), offset: 0 }
     }
 
     fn is_empty(&self) -> bool {
-        self.buffer.is_empty() && self.pieces.is_empty()
+        self.buffer.is_empty() && self.chunks.is_empty()
     }
 
     /// Returns up to [`STEP_BYTES`] more bytes.
     fn step(&mut self) -> io::Result<Bytes> {
         if self.buffer.is_empty()
-            && let Some(piece) = self.pieces.front()
+            && let Some(chunk) = self.chunks.front()
         {
-            self.buffer = piece.read(self.offset..self.offset + READ_BYTES)?;
+            self.buffer = chunk.read(self.offset..self.offset + READ_BYTES)?;
             self.offset += self.buffer.len();
-            if self.offset == piece.len() {
-                self.pieces.pop_front();
+            if self.offset == chunk.len() {
+                self.chunks.pop_front();
                 self.offset = 0;
             }
         }
@@ -53,7 +53,7 @@ impl Unplayed {
 struct Track {
     content: ContentId,
     parser: Parser,
-    left: Unplayed,
+    left: FileReader,
     /// Frames that are parsed, but not played yet.
     parsed: VecDeque<Cut>,
     /// How many frames have been played or skipped.
@@ -63,9 +63,9 @@ struct Track {
 }
 
 impl Track {
-    fn new((made, pieces): (Rendition, Vec<Value>)) -> Self {
-        let (parser, left) = (Parser::new(&made.content_type), Unplayed::new(pieces));
-        Self { content: made.file.content, parser, left, parsed: VecDeque::new(), count: 0, header: None }
+    fn new((rendition, pieces): (Rendition, Vec<Value>)) -> Self {
+        let (parser, left) = (Parser::new(&rendition.content_type), FileReader::new(pieces));
+        Self { content: rendition.file.content, parser, left, parsed: VecDeque::new(), count: 0, header: None }
     }
 
     /// The next frame, without taking it; `None` at the end.
@@ -110,9 +110,9 @@ pub(super) struct Playlist {
 impl Playlist {
     /// Starts with the file at index `at`, if it has been transcoded. Also returns its MIME type.
     pub(super) fn open(ctx: &Context, mount: &MountName, at: usize, name: &FileName) -> Option<(String, Self)> {
-        let (made, pieces) = ready(ctx, mount, name, None)?;
-        let (format, content_type) = (ctx.rendition_formats.of(&made, &pieces)?, made.content_type.clone());
-        let (track, title) = (Track::new((made, pieces)), Some(name.title().to_owned()));
+        let (rendition, pieces) = ready(ctx, mount, name, None)?;
+        let (format, content_type) = (ctx.rendition_formats.of(&rendition, &pieces)?, rendition.content_type.clone());
+        let (track, title) = (Track::new((rendition, pieces)), Some(name.title().to_owned()));
         Some((content_type, Self { ctx: ctx.clone(), mount: mount.clone(), format, at, track, title }))
     }
 
@@ -121,10 +121,12 @@ impl Playlist {
     }
 
     /// Resumes at `progress`, if it refers to one of this mount's files.
-    pub(super) async fn seek(&mut self, place: Option<Progress>) {
-        let Some(place) = place else { return };
-        let Some((at, title, track)) = self.in_turn().find(|(.., track)| track.content == place.sender) else { return };
-        match spawn_blocking(move || track.skip(place.next)).await.unwrap_or_else(|error| Err(error.into())) {
+    pub(super) async fn seek(&mut self, progress: Option<Progress>) {
+        let Some(progress) = progress else { return };
+        let Some((at, title, track)) = self.upcoming().find(|(.., track)| track.content == progress.sender) else {
+            return;
+        };
+        match spawn_blocking(move || track.skip(progress.next)).await.unwrap_or_else(|error| Err(error.into())) {
             Ok(track) => (self.at, self.title, self.track) = (at, Some(title), track),
             Err(error) => {
                 tracing::warn!(mount = %self.mount, %error, "cannot resume the fallback's file; starting it again")
@@ -134,26 +136,30 @@ impl Playlist {
 
     /// Reads at least `least` of audio, or up to the end of the file. `None` if no file is left or the file cannot be
     /// read.
-    pub(super) fn next(&mut self, least: Duration) -> Option<Vec<Piece>> {
+    pub(super) fn next(&mut self, least: Duration) -> Option<Vec<FeedItem>> {
         // The store logs a failed read, and stops the node.
         if self.track.peek().ok()?.is_none() {
-            let (at, title, track) = self.in_turn().next()?;
+            let (at, title, track) = self.upcoming().next()?;
             (self.at, self.title, self.track) = (at, Some(title), track);
         }
-        let first = self.title.take().map(Piece::Title).into_iter().chain(self.track.header.take().map(Piece::Cut));
-        let (mut pieces, mut length) = (Vec::from_iter(first), Duration::ZERO);
+        let first =
+            self.title.take().map(FeedItem::Title).into_iter().chain(self.track.header.take().map(FeedItem::Cut));
+        let (mut items, mut length) = (Vec::from_iter(first), Duration::ZERO);
         while length < least
             && let Some(cut) = self.track.next().ok()?
         {
             length += Duration::from_micros(cut.duration_us.into());
             let Track { content: sender, count, .. } = self.track;
-            pieces.extend([Piece::Place(Count { sender, before: count - 1, after: count }), Piece::Cut(cut)]);
+            items.extend([
+                FeedItem::Progress(SenderProgress { sender, before: count - 1, after: count }),
+                FeedItem::Cut(cut),
+            ]);
         }
-        Some(pieces)
+        Some(items)
     }
 
     /// The files that are transcoded to this format, starting after the current one, each with its index and title.
-    fn in_turn(&self) -> impl Iterator<Item = (usize, String, Track)> + use<> {
+    fn upcoming(&self) -> impl Iterator<Item = (usize, String, Track)> + use<> {
         let settings = self.ctx.raft.catalog().mounts.get(&self.mount).cloned();
         let files: Vec<_> = settings.iter().flat_map(|mount| mount.files().cloned().enumerate()).collect();
         let (ctx, mount, format, count) = (self.ctx.clone(), self.mount.clone(), self.format.clone(), files.len());
@@ -172,23 +178,21 @@ mod tests {
     fn skipped_track_continues_with_the_next_frame() {
         let frame = |number: u8| [&[0xff, 0xfb, 0x90, 0x44][..], &[number; 413]].concat();
         let file = autoradio_machine::StoredFile { content: 1, bytes: 0 };
-        let made = Rendition { of: file, file, content_type: "audio/mpeg".into() };
-        let track = Track::new((made, vec![Value::Resident((1..=100).flat_map(frame).collect())]));
+        let rendition = Rendition { of: file, file, content_type: "audio/mpeg".into() };
+        let track = Track::new((rendition, vec![Value::Resident((1..=100).flat_map(frame).collect())]));
         let mut track = track.skip(60).unwrap();
         let rest: Vec<u8> = std::iter::from_fn(|| track.next().unwrap()).map(|cut| cut.data[4]).collect();
         assert_eq!(rest, Vec::from_iter(61..=100));
     }
 
     #[test]
-    fn pieces_of_any_length_are_played_whole_and_in_order() {
+    fn chunks_of_any_length_are_played_whole_and_in_order() {
         let lengths = [READ_BYTES * 2, 0, 1, READ_BYTES + STEP_BYTES + 1];
         let pieces = lengths.map(|length| Bytes::from_iter((0..=250).cycle().take(length)));
-        let (mut left, mut played) = (Unplayed::new(pieces.clone().map(Value::Resident).into()), Vec::new());
+        let (mut left, mut played) = (FileReader::new(pieces.clone().map(Value::Resident).into()), Vec::new());
         while !left.is_empty() {
             played.extend_from_slice(&left.step().unwrap());
         }
         assert_eq!(played, pieces.concat());
     }
 }
-
-//~ Unplayed>FileReader pieces#0>chunks pieces#1>chunks piece>chunk pieces#12>items place>progress made>rendition in_turn>upcoming pieces_of_any_length_are_played_whole_and_in_order>chunks_of_any_length_are_played_whole_and_in_order

@@ -11,20 +11,20 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{
     candidates::Candidates,
-    stand_in::{Outage, stand_in},
+    stand_in::{Outage, play_fallbacks},
     vacancy::{Vacancy, VacancyClock},
 };
 use crate::Context;
 use crate::relay::rules as relay;
 
 /// How often the mounts that are in use are checked.
-const EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The poll interval while no mount has a fallback. Polls then only detect pauses, so this must be well below `PAUSE_MIN`.
 const IDLE_EVERY: Duration = Duration::from_millis(250);
 /// The shortest time between two searches for transcoded files: a search visits every mount that has a file.
-const RENDITIONS_EVERY: Duration = Duration::from_secs(1);
+const RENDITION_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Each node waits this much longer than the one ranked before it, so that usually only one node claims the mount.
-const APART: Duration = Duration::from_millis(400);
+const TURN_DELAY: Duration = Duration::from_millis(400);
 
 /// A longer gap between two polls means that this process was paused. Sources and peers then get the same time to
 /// deliver their backlog.
@@ -34,7 +34,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(300);
 
 /// The state of one mount that has a fallback.
 #[derive(Default)]
-struct Watch {
+struct MountState {
     clock: VacancyClock,
     /// Copied from the last fallback's claim, whichever node held it.
     outage: Outage,
@@ -42,7 +42,7 @@ struct Watch {
 }
 
 /// The task that plays a mount's fallback on this node.
-struct StandIn {
+struct FallbackTask {
     task: JoinHandle<()>,
     _stop: DropGuard,
 }
@@ -50,11 +50,11 @@ struct StandIn {
 #[derive(Default)]
 struct Reconciler {
     candidates: Candidates,
-    watches: BTreeMap<MountName, Watch>,
+    mounts: BTreeMap<MountName, MountState>,
     /// The time of the last poll. `woke` is when the last pause of this process ended.
     polled: Duration,
     woke: Duration,
-    running: BTreeMap<MountName, StandIn>,
+    running: BTreeMap<MountName, FallbackTask>,
 }
 
 /// Runs until `stop` is cancelled.
@@ -63,7 +63,7 @@ pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: Cancellation
     catalogs.mark_changed();
     let (mut reconciler, mut searched_revision, mut next_search) = (Reconciler::default(), 0, Instant::now());
     loop {
-        let period = if reconciler.candidates.has_fallbacks() { EVERY } else { IDLE_EVERY };
+        let period = if reconciler.candidates.has_fallbacks() { POLL_INTERVAL } else { IDLE_EVERY };
         tokio::select! {
             () = aligned::sleep(period) => {}
             changed = catalogs.changed() => if changed.is_err() { return },
@@ -76,7 +76,7 @@ pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: Cancellation
                 reconciler.candidates.find_renditions(|file, mount| machine.rendition(file, mount).is_some());
                 machine.revision().min(catalog.revision)
             });
-            next_search = Instant::now() + RENDITIONS_EVERY;
+            next_search = Instant::now() + RENDITION_SEARCH_INTERVAL;
         }
     }
 }
@@ -92,38 +92,39 @@ impl Reconciler {
             let mount = catalog.mounts.get(&name).filter(|mount| !mount.fallback.is_empty());
             ctx.on_air.get(&name).iter().for_each(|live| live.set_has_fallback(mount.is_some()));
             let Some(mount) = mount else {
-                self.watches.remove(&name);
+                self.mounts.remove(&name);
                 self.running.remove(&name);
                 continue;
             };
-            let watch = self.watches.entry(name.clone()).or_default();
+            let state = self.mounts.entry(name.clone()).or_default();
             if let Some(Claim { origin, .. }) = catalog.origins.get(&name).filter(|claim| claim.origin.is_fallback()) {
-                watch.outage = Outage { since_ms: origin.since_ms, reason: origin.reason.clone() };
+                state.outage = Outage { since_ms: origin.since_ms, reason: origin.reason.clone() };
             }
             if self.running.contains_key(&name) {
-                (watch.clock, watch.not_before) = (VacancyClock::default(), now + RETRY_AFTER);
+                (state.clock, state.not_before) = (VacancyClock::default(), now + RETRY_AFTER);
                 continue;
             }
             let vacancy = Vacancy::of(ctx, &view, catalog, (&name, mount));
-            let Some((overdue, Vacancy { cause, .. })) = watch.clock.overdue(vacancy, now).zip(vacancy) else {
+            let Some((overdue, Vacancy { cause, .. })) = state.clock.overdue(vacancy, now).zip(vacancy) else {
                 continue;
             };
-            if now < watch.not_before.max(self.woke + PAUSE_MIN)
+            if now < state.not_before.max(self.woke + PAUSE_MIN)
                 || !(self.candidates.has_rendition(&name) || has_stream_to_play(ctx, &view, catalog, &name, mount))
             {
-                watch.clock.restart_turns();
+                state.clock.restart_turns();
             } else if cause.is_local()
-                || relay::turn(&view, &name, cause.suspect()).is_some_and(|turn| overdue >= APART * turn)
+                || relay::turn(&view, &name, cause.suspect()).is_some_and(|turn| overdue >= TURN_DELAY * turn)
             {
                 let since_ms = Some(ctx.peers.keyring().time().now_ms());
                 let outage = cause
                     .reason()
-                    .map_or_else(|| watch.outage.clone(), |reason| Outage { since_ms, reason: reason.into() });
+                    .map_or_else(|| state.outage.clone(), |reason| Outage { since_ms, reason: reason.into() });
                 let (owned, claims, stop) = (ctx.clone(), claims.clone(), stop.child_token());
                 let own = (name.clone(), stop.clone());
-                let task =
-                    ctx.tasks.spawn(async move { stand_in(&owned, &claims, &own.0, (cause, outage), own.1).await });
-                self.running.insert(name, StandIn { task, _stop: stop.drop_guard() });
+                let task = ctx
+                    .tasks
+                    .spawn(async move { play_fallbacks(&owned, &claims, &own.0, (cause, outage), own.1).await });
+                self.running.insert(name, FallbackTask { task, _stop: stop.drop_guard() });
             }
         }
     }
@@ -137,5 +138,3 @@ fn has_stream_to_play(ctx: &Context, view: &ClusterView, catalog: &Catalog, name
         Fallback::File(_) => false,
     })
 }
-
-//~ EVERY>POLL_INTERVAL RENDITIONS_EVERY>RENDITION_SEARCH_INTERVAL APART>TURN_DELAY StandIn>FallbackTask Watch>MountState watches>mounts watch>state

@@ -3,7 +3,7 @@
 use std::{io, time::Duration};
 
 use autoradio_machine::{
-    FILE_BYTES_MAX, FILE_PIECE_BYTES, FileName, MountName, Rendition, StoredFile, Value, put_file_piece,
+    FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, MountName, Rendition, StoredFile, Value, put_file_chunk,
 };
 use autoradio_media::{Encoding, Format};
 use autoradio_runtime::child::Ffmpeg;
@@ -17,13 +17,13 @@ use super::{render_slots::RenderSlots, renditions::is_stored};
 use crate::Context;
 
 /// The timeout for one ffmpeg run. An hour of audio takes a minute or two.
-const RUN_LIMIT: Duration = Duration::from_secs(900);
+const RUN_TIMEOUT: Duration = Duration::from_secs(900);
 /// `cache:` lets ffmpeg seek in its input, because an MP4 file can have its index at the end.
 const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map 0:a:0 -map_metadata -1 -map_chapters -1";
 
 /// A rendition that is missing.
 #[derive(Clone, Debug)]
-pub(super) struct Wanted {
+pub(super) struct RenditionRequest {
     pub(super) mount: MountName,
     pub(super) name: FileName,
     pub(super) file: StoredFile,
@@ -34,24 +34,25 @@ pub(super) struct Wanted {
 
 /// The format of a rendition that was stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Rendered {
+pub(super) enum RenderOutcome {
     InWantedFormat,
     /// ffmpeg cannot match the mount's format. The file still plays, but some players cannot decode the change.
     InOtherFormat,
 }
 
-impl Wanted {
+impl RenditionRequest {
     /// Whether a rendition made for this request also satisfies `newer`.
-    pub(super) fn serves(&self, newer: &Self) -> bool {
-        self.file == newer.file && (newer.format.is_none() || fits(newer.format.as_ref(), self.format.as_ref()))
+    pub(super) fn satisfies(&self, newer: &Self) -> bool {
+        self.file == newer.file
+            && (newer.format.is_none() || is_compatible(newer.format.as_ref(), self.format.as_ref()))
     }
 
     /// The problem to show in `radioctl status` after an attempt with this result.
-    pub(super) fn problem(&self, result: Result<Rendered, String>) -> Option<String> {
+    pub(super) fn problem(&self, result: Result<RenderOutcome, String>) -> Option<String> {
         let format = self.format.as_ref().map(|format| format!(" in {}", format.name())).unwrap_or_default();
         let why = match result {
-            Ok(Rendered::InWantedFormat) => return None,
-            Ok(Rendered::InOtherFormat) => format!(
+            Ok(RenderOutcome::InWantedFormat) => return None,
+            Ok(RenderOutcome::InOtherFormat) => format!(
                 "ffmpeg cannot match the source's encoding. The file plays in another format, and players that cannot follow are \
                  disconnected. Use a mount in the source's format as the fallback (radioctl edit-mount {} --fallback /OTHER)",
                 self.mount
@@ -63,29 +64,33 @@ impl Wanted {
 }
 
 /// Whether a player that decodes `format` can continue with a file, whose format is `own`.
-pub(super) fn fits(format: Option<&Format>, own: Option<&Format>) -> bool {
-    own.is_some_and(|own| format.is_none_or(|format| format.can_go_on_with(own)))
+pub(super) fn is_compatible(format: Option<&Format>, own: Option<&Format>) -> bool {
+    own.is_some_and(|own| format.is_none_or(|format| format.is_compatible_with(own)))
 }
 
 /// Transcodes and stores a rendition.
 ///
 /// # Errors
 /// Returns a message with the cause and the fix.
-pub(super) async fn render(ctx: &Context, wanted: &Wanted, slots: &RenderSlots) -> Result<Rendered, String> {
+pub(super) async fn render(
+    ctx: &Context,
+    wanted: &RenditionRequest,
+    slots: &RenderSlots,
+) -> Result<RenderOutcome, String> {
     let _permit = slots.acquire(wanted.file.bytes).await;
-    let original = ctx.raft.read(|machine| machine.file_pieces(wanted.file));
+    let original = ctx.raft.read(|machine| machine.file_chunks(wanted.file));
     let original = original.ok_or("parts of it were deleted from the store; upload it again with radioctl put-file")?;
     let (encoding, format) = choose(wanted, &original).await?;
-    let is_match = fits(wanted.format.as_ref(), Some(&format));
-    if !is_stored(ctx, &Wanted { format: Some(format), ..wanted.clone() }) {
+    let is_match = is_compatible(wanted.format.as_ref(), Some(&format));
+    if !is_stored(ctx, &RenditionRequest { format: Some(format), ..wanted.clone() }) {
         encode_and_store(ctx, wanted, &original, &encoding, slots).await?;
     }
-    Ok(if is_match { Rendered::InWantedFormat } else { Rendered::InOtherFormat })
+    Ok(if is_match { RenderOutcome::InWantedFormat } else { RenderOutcome::InOtherFormat })
 }
 
 async fn encode_and_store(
     ctx: &Context,
-    wanted: &Wanted,
+    wanted: &RenditionRequest,
     original: &[Value],
     encoding: &Encoding,
     slots: &RenderSlots,
@@ -102,11 +107,11 @@ async fn encode_and_store(
         ctx.raft.propose(command).await.map_err(|error| format!("cannot store the transcoded file: {error}"))
     };
     spool.rewind().await.map_err(spool_failed)?;
-    for offset in (0..bytes).step_by(FILE_PIECE_BYTES) {
-        let mut piece = vec![0; FILE_PIECE_BYTES.min(bytes - offset)];
-        spool.read_exact(&mut piece).await.map_err(spool_failed)?;
-        store(put_file_piece(content, offset, piece.into())).await?;
-        reservation.shrink(FILE_PIECE_BYTES);
+    for offset in (0..bytes).step_by(FILE_CHUNK_BYTES) {
+        let mut chunk = vec![0; FILE_CHUNK_BYTES.min(bytes - offset)];
+        spool.read_exact(&mut chunk).await.map_err(spool_failed)?;
+        store(put_file_chunk(content, offset, chunk.into())).await?;
+        reservation.shrink(FILE_CHUNK_BYTES);
     }
     let file = StoredFile { content, bytes };
     let rendition = Rendition { of: wanted.file, file, content_type: encoding.content_type.into() };
@@ -117,15 +122,17 @@ async fn encode_and_store(
 
 /// Returns the first encoding that is compatible with the mount's stream, and its format. If none is, returns the first
 /// that works.
-async fn choose(wanted: &Wanted, original: &[Value]) -> Result<(Encoding, Format), String> {
+async fn choose(wanted: &RenditionRequest, original: &[Value]) -> Result<(Encoding, Format), String> {
     let own = wanted.format.as_ref().map(|format| Encoding::candidates(format, wanted.bitrate_bits_per_s));
     let mut nearest = Err("the file has no audio; upload another with radioctl put-file".to_owned());
-    for candidates in [own.unwrap_or_default(), Encoding::usual(wanted.mount.as_str())] {
+    for candidates in [own.unwrap_or_default(), Encoding::default_for(wanted.mount.as_str())] {
         for encoding in candidates {
             let mut sample = Vec::new();
             let encoded = encode(original, &format!("-t 2 {}", encoding.options), &mut sample).await;
             match encoded.map(|_| Format::of_file(encoding.content_type, &sample.into())) {
-                Ok(Some(format)) if fits(wanted.format.as_ref(), Some(&format)) => return Ok((encoding, format)),
+                Ok(Some(format)) if is_compatible(wanted.format.as_ref(), Some(&format)) => {
+                    return Ok((encoding, format));
+                }
                 Ok(Some(format)) => nearest = nearest.or(Ok((encoding, format))),
                 Ok(None) => {}
                 Err(why) => nearest = nearest.or(Err(why)),
@@ -145,12 +152,12 @@ fn spool_failed(error: io::Error) -> String {
 /// Runs ffmpeg on a file, writes the output to `result`, and returns the output's length.
 async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
     let (ffmpeg, mut input, output) = Ffmpeg::start(&format!("{INPUT} {options} pipe:1")).await?;
-    ffmpeg.in_the_background();
+    ffmpeg.lower_priority();
     let write = async move {
-        for piece in original {
-            let piece = piece.load().map_err(|error| format!("cannot read the file: {error}"))?;
+        for chunk in original {
+            let chunk = chunk.load().map_err(|error| format!("cannot read the file: {error}"))?;
             // ffmpeg has read enough or has failed. Its exit status shows which.
-            if input.write_all(&piece).await.is_err() {
+            if input.write_all(&chunk).await.is_err() {
                 break;
             }
         }
@@ -164,9 +171,7 @@ async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite
             format!("the transcoded file is larger than {} MiB; upload a shorter one", FILE_BYTES_MAX >> 20)
         })
     };
-    let done = timeout(RUN_LIMIT, async { tokio::try_join!(write, read) }).await;
-    let ((), bytes) = done.map_err(|_| format!("ffmpeg took more than {RUN_LIMIT:?}"))??;
-    ffmpeg.ended().await.map(|()| bytes)
+    let done = timeout(RUN_TIMEOUT, async { tokio::try_join!(write, read) }).await;
+    let ((), bytes) = done.map_err(|_| format!("ffmpeg took more than {RUN_TIMEOUT:?}"))??;
+    ffmpeg.wait_for_exit().await.map(|()| bytes)
 }
-
-//~ RUN_LIMIT>RUN_TIMEOUT Wanted>RenditionRequest Rendered>RenderOutcome serves>satisfies fits>is_compatible piece>chunk

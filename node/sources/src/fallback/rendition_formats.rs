@@ -21,21 +21,19 @@ impl RenditionFormats {
     }
 
     /// The format of a rendition with these chunks. `None` if it has no audio or cannot be read.
-    pub(super) fn of(&self, rendition: &Rendition, pieces: &[Value]) -> Option<Format> {
+    pub(super) fn of(&self, rendition: &Rendition, chunks: &[Value]) -> Option<Format> {
         let cached = self.lock().get(&rendition.file.content).cloned();
         if let Some((_, format)) = cached {
             return format;
         }
         // The store logs a failed read, and stops the node.
-        let format = Format::of_file(&rendition.content_type, &pieces.first()?.load().ok()?);
+        let format = Format::of_file(&rendition.content_type, &chunks.first()?.load().ok()?);
         self.lock().insert(rendition.file.content, (rendition.file, format.clone()));
         format
     }
 
     /// Drops the formats of renditions that were deleted.
     pub(super) fn prune(&self, machine: &Machine) {
-        self.lock().retain(|_, (file, _)| machine.file_pieces(*file).is_some());
+        self.lock().retain(|_, (file, _)| machine.file_chunks(*file).is_some());
     }
 }
-
-//~ pieces>chunks

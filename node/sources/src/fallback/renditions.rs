@@ -16,50 +16,50 @@ use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    render::{Rendered, Wanted, fits, render},
+    render::{RenderOutcome, RenditionRequest, is_compatible, render},
     render_slots::RenderSlots,
 };
 use crate::Context;
 
 /// How often to check for missing renditions.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Each node waits this long for the node ranked before it, which may lack ffmpeg. If two nodes transcode at once, they
 /// only waste CPU.
-const APART: Duration = Duration::from_secs(30);
+const TURN_DELAY: Duration = Duration::from_secs(30);
 /// Caps the wait. In a large cluster few nodes have the mount's log, and they may be ranked last.
 const TURNS_MAX: u32 = 6;
 /// The first and the longest wait between two attempts.
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
 /// Content that belongs to no file and has not grown for this long is not an upload in flight.
-const SWEEP_EVERY: Duration = Duration::from_secs(60);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
 /// This node's attempts at one rendition. Dropping it stops ffmpeg and clears the problem.
 struct Attempts {
-    wanted: Wanted,
+    wanted: RenditionRequest,
     due: Instant,
     backoff: Backoff,
-    task: Option<AbortOnDropHandle<Result<Rendered, String>>>,
+    task: Option<AbortOnDropHandle<Result<RenderOutcome, String>>>,
     problem: Option<(String, Problem)>,
 }
 
 /// Makes the missing renditions. Never returns.
-pub(super) async fn keep(ctx: &Context) {
-    let (mut open, slots) = (BTreeMap::<(MountName, FileName), Attempts>::new(), RenderSlots::default());
+pub(super) async fn reconcile(ctx: &Context) {
+    let (mut pending, slots) = (BTreeMap::<(MountName, FileName), Attempts>::new(), RenderSlots::default());
     loop {
-        aligned::sleep(CHECK_EVERY).await;
-        let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut open));
+        aligned::sleep(POLL_INTERVAL).await;
+        let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut pending));
         for key in fallback_files(&catalog) {
             let (mount, name) = &key;
             let mut attempts = match (before.remove(&key), wanted(ctx, mount, name)) {
                 (_, Some(wanted)) if is_stored(ctx, &wanted) => continue,
-                (Some(attempts), Some(wanted)) if attempts.wanted.serves(&wanted) => attempts,
+                (Some(attempts), Some(wanted)) if attempts.wanted.satisfies(&wanted) => attempts,
                 (_, Some(wanted)) => Attempts::new(ctx, wanted),
                 // The source may only have stalled, or moved to another node.
                 (Some(attempts), None) if attempts.task.is_some() && !is_stored(ctx, &attempts.wanted) => attempts,
                 (_, None) => continue,
             };
             attempts.poll(ctx, &slots).await;
-            open.insert(key, attempts);
+            pending.insert(key, attempts);
         }
     }
 }
@@ -70,8 +70,8 @@ fn fallback_files(catalog: &Catalog) -> BTreeSet<(MountName, FileName)> {
 }
 
 impl Attempts {
-    fn new(ctx: &Context, wanted: Wanted) -> Self {
-        let due = Instant::now() + APART * turn(ctx, &wanted.mount);
+    fn new(ctx: &Context, wanted: RenditionRequest) -> Self {
+        let due = Instant::now() + TURN_DELAY * turn(ctx, &wanted.mount);
         Self { wanted, due, backoff: Backoff::new(BACK_OFF.0, BACK_OFF.1), task: None, problem: None }
     }
 
@@ -79,7 +79,7 @@ impl Attempts {
     async fn poll(&mut self, ctx: &Context, slots: &RenderSlots) {
         if let Some(task) = self.task.take_if(|task| task.is_finished()) {
             let result = task.await.unwrap_or_else(|error| Err(error.to_string()));
-            let wait = if result == Ok(Rendered::InOtherFormat) { BACK_OFF.1 } else { self.backoff.step() };
+            let wait = if result == Ok(RenderOutcome::InOtherFormat) { BACK_OFF.1 } else { self.backoff.next_delay() };
             self.due = Instant::now() + wait;
             self.show(ctx, self.wanted.problem(result));
         } else if self.task.is_none() && self.due <= Instant::now() {
@@ -92,9 +92,9 @@ impl Attempts {
         }
     }
 
-    fn show(&mut self, ctx: &Context, sentence: Option<String>) {
-        if self.problem.as_ref().map(|(shown, _)| shown) != sentence.as_ref() {
-            self.problem = sentence.map(|sentence| (sentence.clone(), ctx.problems.raise(&sentence)));
+    fn show(&mut self, ctx: &Context, message: Option<String>) {
+        if self.problem.as_ref().map(|(shown, _)| shown) != message.as_ref() {
+            self.problem = message.map(|message| (message.clone(), ctx.problems.raise(&message)));
         }
     }
 }
@@ -110,21 +110,22 @@ fn turn(ctx: &Context, mount: &MountName) -> u32 {
 }
 
 /// The rendition that the mount needs now. `None` if this node cannot tell.
-fn wanted(ctx: &Context, mount: &MountName, name: &FileName) -> Option<Wanted> {
+fn wanted(ctx: &Context, mount: &MountName, name: &FileName) -> Option<RenditionRequest> {
     let live = ctx.on_air.get(mount);
     if ctx.raft.catalog().origins.contains_key(mount) && !live.as_ref().is_some_and(|live| live.live()) {
         // The mount is live but not replicated to this node, so only other nodes know its format.
         return None;
     }
-    let heard = live.map(|live| live.with_log(|log| (Format::of(log), log.bitrate_bits_per_s())));
-    let (format, bitrate_bits_per_s) = heard.unwrap_or_default();
+    let stream = live.map(|live| live.with_log(|log| (Format::of(log), log.bitrate_bits_per_s())));
+    let (format, bitrate_bits_per_s) = stream.unwrap_or_default();
     let file = ctx.raft.read(|machine| machine.file(name))?;
-    Some(Wanted { mount: mount.clone(), name: name.clone(), file, format, bitrate_bits_per_s })
+    Some(RenditionRequest { mount: mount.clone(), name: name.clone(), file, format, bitrate_bits_per_s })
 }
 
 /// Whether the store has a rendition of this version of the file, in this format.
-pub(super) fn is_stored(ctx: &Context, wanted: &Wanted) -> bool {
-    ready(ctx, &wanted.mount, &wanted.name, wanted.format.as_ref()).is_some_and(|(made, _)| made.of == wanted.file)
+pub(super) fn is_stored(ctx: &Context, wanted: &RenditionRequest) -> bool {
+    ready(ctx, &wanted.mount, &wanted.name, wanted.format.as_ref())
+        .is_some_and(|(rendition, _)| rendition.of == wanted.file)
 }
 
 /// A file's rendition and its chunks, if a player that decodes `format` can play it.
@@ -134,18 +135,18 @@ pub(super) fn ready(
     name: &FileName,
     format: Option<&Format>,
 ) -> Option<(Rendition, Vec<Value>)> {
-    let made = ctx.raft.read(|machine| machine.rendition(name, mount))?;
-    let pieces = ctx.raft.read(|machine| machine.file_pieces(made.file))?;
-    fits(format, ctx.rendition_formats.of(&made, &pieces).as_ref()).then_some((made, pieces))
+    let rendition = ctx.raft.read(|machine| machine.rendition(name, mount))?;
+    let chunks = ctx.raft.read(|machine| machine.file_chunks(rendition.file))?;
+    is_compatible(format, ctx.rendition_formats.of(&rendition, &chunks).as_ref()).then_some((rendition, chunks))
 }
 
 /// On the leader, deletes content that was unused in two consecutive sweeps. Never returns.
 pub(super) async fn sweep(ctx: &Context) {
     let mut before = Vec::new();
     loop {
-        sleep(SWEEP_EVERY).await;
+        sleep(SWEEP_INTERVAL).await;
         ctx.raft.read(|machine| ctx.rendition_formats.prune(machine));
-        let unused = if ctx.raft.leads() { ctx.raft.read(Machine::unused_files) } else { Vec::new() };
+        let unused = if ctx.raft.is_leader() { ctx.raft.read(Machine::unused_files) } else { Vec::new() };
         for (delete, _) in unused.iter().filter(|unused| before.contains(*unused)) {
             if let Err(error) = ctx.raft.propose(Command::Delete(delete.clone())).await {
                 tracing::info!(%error, "cannot delete unused files; retrying at the next sweep");
@@ -155,5 +156,3 @@ pub(super) async fn sweep(ctx: &Context) {
         before = unused;
     }
 }
-
-//~ CHECK_EVERY>POLL_INTERVAL APART>TURN_DELAY SWEEP_EVERY>SWEEP_INTERVAL keep>reconcile sentence>message heard>stream made>rendition pieces>chunks open>pending

@@ -10,13 +10,13 @@ use autoradio_runtime::aligned;
 use autoradio_stream::problems::Problem;
 
 /// How often the logs of this node are checked. A mount without a log costs nothing.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Never returns. Only a mount's origin reports, and it goes on reporting after its source has left.
 pub(super) async fn watch(ctx: &Context) {
     let mut problems: BTreeMap<MountName, (String, Problem)> = BTreeMap::new();
     loop {
-        aligned::sleep(CHECK_EVERY).await;
+        aligned::sleep(POLL_INTERVAL).await;
         let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut problems));
         for live in ctx.on_air.all() {
             let name = live.name();
@@ -25,10 +25,10 @@ pub(super) async fn watch(ctx: &Context) {
             let wants_silence = catalog.mounts.get(name).is_some_and(|it| it.fallback.contains(&Fallback::Silence));
             if is_reporter
                 && wants_silence
-                && let Some(sentence) = live.with_log(|log| problem(name, log))
+                && let Some(message) = live.with_log(|log| problem(name, log))
             {
-                let shown = before.remove(name).filter(|(shown, _)| *shown == sentence);
-                let raise = || (sentence.clone(), ctx.problems.raise(&sentence));
+                let shown = before.remove(name).filter(|(shown, _)| *shown == message);
+                let raise = || (message.clone(), ctx.problems.raise(&message));
                 problems.insert(name.clone(), shown.unwrap_or_else(raise));
             }
         }
@@ -65,13 +65,11 @@ mod tests {
 
     #[test]
     fn problem_names_the_mount_the_fallback_the_format_and_the_fix() {
-        let sentence = problem_with("audio/ac3", vec![1; 100]).unwrap();
+        let message = problem_with("audio/ac3", vec![1; 100]).unwrap();
         for part in ["silence cannot play on /live", "in audio/ac3", "radioctl edit-mount /live --fallback"] {
-            assert!(sentence.contains(part), "{sentence}");
+            assert!(message.contains(part), "{message}");
         }
         let mp3 = [&[0xff, 0xfb, 0x90, 0x44][..], &[0x55; 413]].concat().repeat(4);
         assert_eq!((problem_with("audio/mpeg", mp3), problem_with("audio/ac3", Vec::new())), (None, None));
     }
 }
-
-//~ CHECK_EVERY>POLL_INTERVAL sentence>message

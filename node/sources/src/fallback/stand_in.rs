@@ -7,11 +7,11 @@ use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, is_timed, micr
 use autoradio_placement::fallback::{DEAD_AIR, has_audio_for};
 use autoradio_runtime::backoff::jittered;
 use autoradio_stream::{
-    logs::{LiveMount, Seat, SourceHandle},
-    origin::{ClaimError, Claims, Standing, Urgency, Writer, claim, release, take_slot},
+    logs::{LiveMount, SourceControl, SourceHandle},
+    origin::{ClaimError, ClaimStatus, Claims, Urgency, Writer, claim, release, take_slot},
 };
 use autoradio_text::Title;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use tokio::{
     sync::mpsc,
     time::{Instant, interval, sleep},
@@ -19,7 +19,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    feed::{Choice, Feed, Piece},
+    feed::{Choice, Feed, FeedItem},
     gaps::silence,
     renditions::ready,
     vacancy::Cause,
@@ -27,14 +27,14 @@ use super::{
 use crate::Context;
 
 /// How often to check for a better fallback.
-const POLL_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout for replicating another mount's log to this node.
 const COPY_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// A fallback that was skipped is retried after this time.
-const PASSED_MAX: Duration = Duration::from_secs(60);
+const SKIPPED_RETRY_AFTER: Duration = Duration::from_secs(60);
 
 /// Why one fallback ended.
-enum Over {
+enum EndReason {
     /// A source has connected, or the mount is gone.
     Source,
     /// The fallback ran out of audio, or a better one is available. The mount is still claimed, with this epoch.
@@ -49,15 +49,15 @@ pub(super) struct Outage {
 }
 
 /// The fallback that is playing.
-struct Playing {
+struct CurrentFallback {
     fallback: Fallback,
     /// The fallbacks that are listed before this one and were skipped.
-    passed: Vec<Fallback>,
+    skipped: Vec<Fallback>,
     since: Instant,
 }
 
 /// Plays the best of the mount's fallbacks until a source connects.
-pub(super) async fn stand_in(
+pub(super) async fn play_fallbacks(
     ctx: &Context,
     claims: &Claims,
     name: &MountName,
@@ -73,18 +73,22 @@ pub(super) async fn stand_in(
             if let Some(epoch) = held {
                 release(claims.context(), name.clone(), epoch);
             }
-            sleep(jittered(POLL_EVERY)).await;
+            sleep(jittered(POLL_INTERVAL)).await;
             return;
         };
         // A stalled source keeps its slot if the fallback cannot claim the mount, or if the source has recovered.
         let has_recovered =
             cause == Cause::Stalled && held.is_none() && live.deficit().is_some_and(|it| micros(it) < TOLERANCE_US);
-        if !claims.are_possible() || has_recovered {
+        if !claims.can_claim() || has_recovered {
             return;
         }
         let (titles, _) = mpsc::channel(1);
-        let seat =
-            Seat { priority: FALLBACK_PRIORITY, titles, stop: stop.child_token(), aside: CancellationToken::new() };
+        let seat = SourceControl {
+            priority: FALLBACK_PRIORITY,
+            titles,
+            stop: stop.child_token(),
+            displace: CancellationToken::new(),
+        };
         let Some(handle) = take_slot(&live, &seat, || live.displace(|source| Some(source.epoch) == displaced)).await
         else {
             return;
@@ -99,10 +103,10 @@ pub(super) async fn stand_in(
             reason: outage.reason.clone(),
             ..Origin::default()
         };
-        let passed = available.into_iter().take_while(|other| *other != choice.fallback).collect();
-        let playing = Playing { fallback: choice.fallback.clone(), passed, since: Instant::now() };
+        let skipped = available.into_iter().take_while(|other| *other != choice.fallback).collect();
+        let playing = CurrentFallback { fallback: choice.fallback.clone(), skipped, since: Instant::now() };
         match play(ctx, claims, &live, (handle, seat), (origin, playing), choice).await {
-            Over::Fallback(epoch) if !stop.is_cancelled() => held = Some(epoch),
+            EndReason::Fallback(epoch) if !stop.is_cancelled() => held = Some(epoch),
             _ => return,
         }
     }
@@ -113,10 +117,10 @@ async fn play(
     ctx: &Context,
     claims: &Claims,
     live: &Arc<LiveMount>,
-    (handle, seat): (SourceHandle, Seat),
-    (origin, playing): (Origin, Playing),
+    (handle, seat): (SourceHandle, SourceControl),
+    (origin, playing): (Origin, CurrentFallback),
     mut choice: Choice,
-) -> Over {
+) -> EndReason {
     let begun = async {
         let held = claim(claims, live, &origin, Urgency::BuffersLow).await?;
         tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "no source: the fallback {} is heard", playing.fallback);
@@ -127,33 +131,33 @@ async fn play(
     let begun = tokio::select! {
         begun = begun => begun,
         // If the claim was made, the source takes it over.
-        () = seat.aside.cancelled() => return Over::Source,
-        () = seat.stop.cancelled() => return Over::Source,
+        () = seat.displace.cancelled() => return EndReason::Source,
+        () = seat.stop.cancelled() => return EndReason::Source,
     };
     let mut writer = match begun {
         Ok(writer) => writer,
         Err(error) => {
             tracing::debug!(mount = %live.name(), "cannot claim the mount for its fallback: {error}");
-            return Over::Source;
+            return EndReason::Source;
         }
     };
     let (mut catalogs, mut leases) = (ctx.raft.watch_catalog(), ctx.raft.watch_node_lease());
     let (mut polls, mut trend, is_timed) =
-        (interval(POLL_EVERY), LeadTrend::default(), is_timed(&choice.format.describe()));
+        (interval(POLL_INTERVAL), LeadTrend::default(), is_timed(&choice.format.describe()));
     let over = loop {
         tokio::select! {
             biased;
-            () = seat.aside.cancelled() => return Over::Source,
-            () = seat.stop.cancelled() => break Over::Source,
-            _ = polls.tick() => if playing.is_over(ctx, live) { break Over::Fallback(writer.epoch()) },
-            pieces = choice.feed.next(live) => {
-                let Some(pieces) = pieces else { break Over::Fallback(writer.epoch()) };
-                write(&mut writer, pieces);
+            () = seat.displace.cancelled() => return EndReason::Source,
+            () = seat.stop.cancelled() => break EndReason::Source,
+            _ = polls.tick() => if playing.is_over(ctx, live) { break EndReason::Fallback(writer.epoch()) },
+            items = choice.feed.next(live) => {
+                let Some(items) = items else { break EndReason::Fallback(writer.epoch()) };
+                write(&mut writer, items);
                 if !is_timed {
                     live.set_lead_us(0);
                 } else if trend.record(live.playout_time(), live.lead_us().unwrap_or(0)).is_some() {
                     // The other mount has gaps of its own. Starting again fills them.
-                    break Over::Fallback(writer.epoch());
+                    break EndReason::Fallback(writer.epoch());
                 }
             }
             Ok(()) = catalogs.changed() => {}
@@ -161,14 +165,14 @@ async fn play(
         }
         // After a pause of this process, the players' buffers are empty.
         live.limit_deficit(ctx.raft.catalog().mounts.get(live.name()).map(Arc::as_ref));
-        match writer.standing(&catalogs.latest(), leases.latest()) {
-            Standing::Held => {}
-            Standing::Lost if writer.claim_again().await.is_ok() => {}
-            Standing::Deleted | Standing::Overtaken(_) | Standing::Lost => return Over::Source,
+        match writer.claim_status(&catalogs.latest(), leases.latest()) {
+            ClaimStatus::Held => {}
+            ClaimStatus::Lost if writer.claim_again().await.is_ok() => {}
+            ClaimStatus::Deleted | ClaimStatus::Overtaken(_) | ClaimStatus::Lost => return EndReason::Source,
         }
     };
     // When another fallback follows, it replaces the claim, so the claim is not released.
-    if matches!(over, Over::Source) {
+    if matches!(over, EndReason::Source) {
         release(claims.context(), live.name().clone(), writer.epoch());
     }
     over
@@ -179,7 +183,7 @@ async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mu
     let settings = ctx.raft.catalog().mounts.get(live.name()).cloned();
     if live.lead_us().is_none() {
         // The first listeners need a burst.
-        live.set_lead_us(-micros(live.player_buffer(settings.as_deref()).least));
+        live.set_lead_us(-micros(live.player_buffer(settings.as_deref()).min));
     }
     live.limit_deficit(settings.as_deref());
     if !choice.is_compatible {
@@ -199,13 +203,13 @@ async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mu
     }
 }
 
-fn write(writer: &mut Writer, pieces: Vec<Piece>) {
+fn write(writer: &mut Writer, items: Vec<FeedItem>) {
     writer.handle().received();
-    for piece in pieces {
-        match piece {
-            Piece::Cut(cut) => writer.push([cut]),
-            Piece::Title(title) => writer.title(&Title::decode(title.as_bytes())),
-            Piece::Place(count) => writer.count(count),
+    for item in items {
+        match item {
+            FeedItem::Cut(cut) => writer.push([cut]),
+            FeedItem::Title(title) => writer.title(&Title::decode(title.as_bytes())),
+            FeedItem::Progress(count) => writer.set_progress(count),
         }
     }
 }
@@ -221,16 +225,14 @@ fn available(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
     mount.fallback.iter().filter(has_audio).cloned().collect()
 }
 
-impl Playing {
+impl CurrentFallback {
     /// Whether a better fallback has audio now, or this one has none.
     fn is_over(&self, ctx: &Context, live: &LiveMount) -> bool {
         let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return false };
-        let is_passed = |other: &Fallback| self.since.elapsed() < PASSED_MAX && self.passed.contains(other);
+        let is_skipped = |other: &Fallback| self.since.elapsed() < SKIPPED_RETRY_AFTER && self.skipped.contains(other);
         available(ctx, live, &mount)
             .into_iter()
-            .find(|other| !is_passed(other))
+            .find(|other| !is_skipped(other))
             .is_none_or(|best| best != self.fallback)
     }
 }
-
-//~ POLL_EVERY>POLL_INTERVAL PASSED_MAX>SKIPPED_RETRY_AFTER Over>EndReason Playing>CurrentFallback passed>skipped is_passed>is_skipped stand_in>play_fallbacks pieces>items piece>item

@@ -10,7 +10,7 @@ use autoradio_stream::logs::LiveMount;
 
 /// Probing an unreachable origin and waiting for its last frames takes about this long, so the takeover starts that
 /// much earlier.
-const ASK_TIME: Duration = Duration::from_millis(700);
+const PROBE_TIME: Duration = Duration::from_millis(700);
 /// A source that has just gone on air is given this long for its first frames.
 const NEW_SOURCE_TIME: Duration = Duration::from_millis(500);
 /// The time for the first frames of `radioctl send`, which resends what listeners missed. From another continent that
@@ -64,9 +64,9 @@ impl Cause {
     fn limit(self, after: Option<Duration>, buffer: PlayerBuffer) -> Duration {
         let stall_limit = buffer.stall_limit().max(after.unwrap_or_default());
         match self {
-            Self::NeverConnected | Self::Disconnected => after.unwrap_or(fallback::AFTER.min(stall_limit)),
+            Self::NeverConnected | Self::Disconnected => after.unwrap_or(fallback::DEFAULT_DELAY.min(stall_limit)),
             Self::Stalled | Self::Interrupted => stall_limit,
-            Self::Unreachable(_) => stall_limit.saturating_sub(ASK_TIME),
+            Self::Unreachable(_) => stall_limit.saturating_sub(PROBE_TIME),
             Self::FallbackEnded(Some(_)) => HANDOFF_DEFICIT + buffer.frame,
             Self::FallbackEnded(None) | Self::DeadAir => Duration::ZERO,
         }
@@ -115,7 +115,7 @@ impl Vacancy {
                 let node = claim.origin.node;
                 let is_gone = match deficit {
                     Some(_) => fallback::is_holder_suspect(view, name, claim),
-                    None => !is_alive(view, node) && !fallback::is_heard(view, name, claim.epoch),
+                    None => !is_alive(view, node) && !fallback::is_received(view, name, claim.epoch),
                 };
                 is_gone.then_some(if claim.origin.is_fallback() {
                     Cause::FallbackEnded(Some(node))
@@ -125,7 +125,7 @@ impl Vacancy {
             }
         };
         let after = mount.fallback_after_ms.map(|ms| Duration::from_millis(ms.into()));
-        let buffer = live.map_or_else(|| LiveMount::usual_buffer(mount), |live| live.player_buffer(Some(mount)));
+        let buffer = live.map_or_else(|| LiveMount::default_buffer(mount), |live| live.player_buffer(Some(mount)));
         Some(Self { cause, deficit: deficit.or(source.map(|source| source.idle)), limit: cause.limit(after, buffer) })
     }
 }
@@ -162,7 +162,7 @@ mod tests {
     }
 
     fn limits_ms(after_ms: Option<u64>, burst_ms: u64) -> [u128; 5] {
-        let buffer = PlayerBuffer { least: ms(burst_ms), most: ms(burst_ms), frame: Duration::ZERO };
+        let buffer = PlayerBuffer { min: ms(burst_ms), max: ms(burst_ms), frame: Duration::ZERO };
         let causes = [
             Cause::Disconnected,
             Cause::Stalled,
@@ -200,5 +200,3 @@ mod tests {
         );
     }
 }
-
-//~ ASK_TIME>PROBE_TIME

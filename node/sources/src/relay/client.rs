@@ -8,7 +8,7 @@ use std::{
 };
 
 use autoradio_cluster::tls::provider;
-use autoradio_icy::response::{AnswerHead, ForeignAnswer, parse_answer, request};
+use autoradio_icy::response::{ResponseHead, ResponseHeadResult, parse_response, request};
 use autoradio_stream::origin::Body;
 use bytes::{Bytes, BytesMut};
 use rustls::{ClientConfig, RootCertStore};
@@ -22,13 +22,13 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use url::{Host, Url};
 
-use super::{error::FetchError, stalled_playlists::StillLists};
-use crate::relay::rules::{Listed, read_playlist};
+use super::{error::FetchError, stalled_playlists::StalledPlaylists};
+use crate::relay::rules::{PlaylistContents, read_playlist};
 
 /// Long enough for a response over TLS from another continent.
-const ANSWER_LIMIT: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The connect timeout for each address.
-const CONNECT_LIMIT: Duration = Duration::from_millis(1_500);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The maximum number of addresses that are tried per host name.
 const ADDRESSES_MAX: usize = 4;
 /// Stations usually redirect two or three times, for example to a specific server and from HTTP to HTTPS.
@@ -42,8 +42,8 @@ pub(super) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 /// A response whose body can be streamed.
-pub(super) struct Answer {
-    pub(super) head: ForeignAnswer,
+pub(super) struct UpstreamResponse {
+    pub(super) head: ResponseHead,
     /// The final URL, after redirects.
     pub(super) url: Url,
     pub(super) from: IpAddr,
@@ -51,14 +51,14 @@ pub(super) struct Answer {
     stream: Box<dyn Connection>,
 }
 
-impl Answer {
+impl UpstreamResponse {
     /// The next bytes of the body; `None` at its end.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, FetchError> {
         Ok(self.body.next(&mut self.stream).await?)
     }
 
     /// Reads the body and parses it as a playlist.
-    pub(super) async fn playlist(&mut self) -> Result<Listed, FetchError> {
+    pub(super) async fn playlist(&mut self) -> Result<PlaylistContents, FetchError> {
         let mut text = BytesMut::new();
         let read = async {
             while let Some(part) = self.next().await? {
@@ -71,65 +71,69 @@ impl Answer {
             }
             Ok(())
         };
-        timeout(ANSWER_LIMIT, read).await.map_err(|_| FetchError::Slow { what: "the playlist" })??;
+        timeout(RESPONSE_TIMEOUT, read).await.map_err(|_| FetchError::TimedOut { what: "the playlist" })??;
         read_playlist(&String::from_utf8_lossy(&text), &self.url).map_err(FetchError::Playlist)
     }
 }
 
 /// Limits concurrent DNS lookups, because they share the blocking threads with disk IO.
-static LOOK_UPS: Semaphore = Semaphore::const_new(32);
+static DNS_LOOKUPS: Semaphore = Semaphore::const_new(32);
 
 /// Checks whether a host may be connected to at an address. The error gives the reason.
-type May = dyn Fn(&str, IpAddr) -> Result<(), String> + Send + Sync;
+type AddressFilter = dyn Fn(&str, IpAddr) -> Result<(), String> + Send + Sync;
 
 /// The HTTP client of one relay. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Client {
-    may: Arc<May>,
+    address_filter: Arc<AddressFilter>,
     tls: Arc<OnceCell<Arc<ClientConfig>>>,
     /// The HLS playlists that this client has seen stall.
-    pub(super) still: StillLists,
+    pub(super) stalled_playlists: StalledPlaylists,
 }
 
 impl Client {
     /// Creates a client that calls `address_filter` before each connection.
-    pub(super) fn new(may: impl Fn(&str, IpAddr) -> Result<(), String> + Send + Sync + 'static) -> Self {
-        Self { may: Arc::new(may), tls: Arc::default(), still: StillLists::default() }
+    pub(super) fn new(address_filter: impl Fn(&str, IpAddr) -> Result<(), String> + Send + Sync + 'static) -> Self {
+        Self {
+            address_filter: Arc::new(address_filter),
+            tls: Arc::default(),
+            stalled_playlists: StalledPlaylists::default(),
+        }
     }
 
     /// Sends a GET request and follows redirects.
-    pub(super) async fn get(&self, url: &Url) -> Result<Answer, FetchError> {
+    pub(super) async fn get(&self, url: &Url) -> Result<UpstreamResponse, FetchError> {
         let mut url = url.clone();
         for _ in 0..=REDIRECTS_MAX {
-            let answer = timeout(ANSWER_LIMIT, self.ask(&url)).await;
-            let answer = answer.map_err(|_| FetchError::Slow { what: "the server's response" })??;
-            let elsewhere = answer.head.header("location").filter(|_| (300..400).contains(&answer.head.status));
-            match (answer.head.status, elsewhere) {
+            let answer = timeout(RESPONSE_TIMEOUT, self.send(&url)).await;
+            let answer = answer.map_err(|_| FetchError::TimedOut { what: "the server's response" })??;
+            let location = answer.head.header("location").filter(|_| (300..400).contains(&answer.head.status));
+            match (answer.head.status, location) {
                 (200..300, _) => return Ok(answer),
                 (_, Some(to)) => url = url.join(to).map_err(|error| FetchError::Url(error.to_string()))?,
                 (status, None) => return Err(FetchError::Status(status)),
             }
         }
-        Err(FetchError::Circle)
+        Err(FetchError::RedirectLoop)
     }
 
-    async fn ask(&self, url: &Url) -> Result<Answer, FetchError> {
+    async fn send(&self, url: &Url) -> Result<UpstreamResponse, FetchError> {
         let (mut stream, from) = self.connect(url).await?;
         stream.write_all(request(url).as_bytes()).await?;
         stream.flush().await?;
         let mut read = BytesMut::with_capacity(1024);
         let (head, body_offset) = loop {
             if stream.read_buf(&mut read).await? == 0 {
-                return Err(FetchError::NoHttp);
+                return Err(FetchError::InvalidResponse);
             }
-            match parse_answer(&read) {
-                AnswerHead::Incomplete => {}
-                AnswerHead::Whole { answer, body_offset } => break (answer, body_offset),
-                AnswerHead::Bad => return Err(FetchError::NoHttp),
+            match parse_response(&read) {
+                ResponseHeadResult::Incomplete => {}
+                ResponseHeadResult::Complete { response: answer, body_offset } => break (answer, body_offset),
+                ResponseHeadResult::Bad => return Err(FetchError::InvalidResponse),
             }
         };
         let body = Body::framed(head.is_chunked(), head.content_length(), read.split_off(body_offset));
-        Ok(Answer { head, url: url.clone(), from, body, stream })
+        Ok(UpstreamResponse { head, url: url.clone(), from, body, stream })
     }
 
     async fn connect(&self, url: &Url) -> Result<(Box<dyn Connection>, IpAddr), FetchError> {
@@ -139,9 +143,9 @@ impl Client {
         let (host, addresses) = self.addresses(url).await?;
         let mut why = "the connection timed out".to_owned();
         for address in addresses {
-            match timeout(CONNECT_LIMIT, TcpStream::connect(address)).await {
+            match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
                 Ok(Ok(stream)) if url.scheme() == "http" => return Ok((Box::new(stream), address.ip())),
-                Ok(Ok(stream)) => return Ok((self.secure(stream, host).await?, address.ip())),
+                Ok(Ok(stream)) => return Ok((self.start_tls(stream, host).await?, address.ip())),
                 Ok(Err(error)) => why = error.to_string(),
                 Err(_) => {}
             }
@@ -157,14 +161,14 @@ impl Client {
             Some(Host::Ipv6(ip)) => (ip.to_string(), vec![(ip, port).into()]),
             Some(Host::Domain(name)) => {
                 let host = name.trim_end_matches('.').to_owned();
-                let found = look_up(host.clone(), port).await;
-                (host.clone(), found.map_err(|why| FetchError::Address { host, why })?)
+                let found = resolve(host.clone(), port).await;
+                (host.clone(), found.map_err(|why| FetchError::Resolve { host, why })?)
             }
             None => return Err(FetchError::Url("no host".into())),
         };
         let (mut allowed, mut forbidden) = (Vec::new(), None);
         for address in found {
-            match (self.may)(&host, address.ip()) {
+            match (self.address_filter)(&host, address.ip()) {
                 Ok(()) => allowed.push(address),
                 Err(why) => forbidden = Some(why),
             }
@@ -175,9 +179,9 @@ impl Client {
         }
     }
 
-    async fn secure(&self, stream: TcpStream, host: String) -> Result<Box<dyn Connection>, FetchError> {
+    async fn start_tls(&self, stream: TcpStream, host: String) -> Result<Box<dyn Connection>, FetchError> {
         let failed = |why: String| FetchError::Tls { host: host.clone(), why };
-        let config = self.tls.get_or_try_init(trusting_the_system).await.map_err(failed)?;
+        let config = self.tls.get_or_try_init(system_tls_config).await.map_err(failed)?;
         let name = ServerName::try_from(host.clone()).map_err(|error| failed(error.to_string()))?;
         let connected = TlsConnector::from(config.clone()).connect(name, stream).await;
         Ok(Box::new(connected.map_err(|error| failed(error.to_string()))?))
@@ -185,13 +189,13 @@ impl Client {
 }
 
 /// Resolves a name. IPv6 and IPv4 addresses alternate, so that a broken family does not use up all attempts.
-async fn look_up(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
-    let place = LOOK_UPS.acquire().await.map_err(|error| error.to_string())?;
+async fn resolve(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
+    let permit = DNS_LOOKUPS.acquire().await.map_err(|error| error.to_string())?;
     // An unresponsive name server blocks the thread for 30 s even if the caller gives up, so the thread holds the
     // permit.
     let found = tokio::task::spawn_blocking(move || {
         let found = (host.as_str(), port).to_socket_addrs().map(Iterator::collect::<Vec<_>>);
-        drop(place);
+        drop(permit);
         found
     });
     let found = found.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
@@ -202,7 +206,7 @@ async fn look_up(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
 }
 
 /// A TLS configuration that trusts the system's CA certificates.
-async fn trusting_the_system() -> Result<Arc<ClientConfig>, String> {
+async fn system_tls_config() -> Result<Arc<ClientConfig>, String> {
     let loaded = tokio::task::spawn_blocking(rustls_native_certs::load_native_certs);
     let loaded = loaded.await.map_err(|error| error.to_string())?;
     let mut roots = RootCertStore::empty();
@@ -214,5 +218,3 @@ async fn trusting_the_system() -> Result<Arc<ClientConfig>, String> {
     let config = config.map_err(|error| error.to_string())?;
     Ok(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
 }
-
-//~ ANSWER_LIMIT>RESPONSE_TIMEOUT CONNECT_LIMIT>CONNECT_TIMEOUT Answer>UpstreamResponse LOOK_UPS>DNS_LOOKUPS May>AddressFilter may>address_filter still>stalled_playlists ask>send elsewhere>location secure>start_tls look_up>resolve place>permit trusting_the_system>system_tls_config

@@ -17,7 +17,7 @@ use super::{choice::first_of, client::Client, error::FetchError, fetch::Fetch};
 
 /// Starts a server that sends the listed response for each path and closes the connection. `HERE` is replaced by the
 /// server's address. If a path is listed twice, the second response is used from the second request on.
-async fn server(answers: &'static [(&'static str, &'static [u8])]) -> SocketAddr {
+async fn server(responses: &'static [(&'static str, &'static [u8])]) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let here = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -29,28 +29,28 @@ async fn server(answers: &'static [(&'static str, &'static [u8])]) -> SocketAddr
             let path = head.split(' ').nth(1).unwrap_or_default().to_owned();
             let times = asked.entry(path.clone()).or_default();
             *times += 1;
-            let found = answers.iter().filter(|(known, _)| *known == path).take(*times).last();
-            let answer = found.map_or(&b"HTTP/1.0 404 Not Found\r\n\r\n"[..], |(_, answer)| answer);
-            let text = String::from_utf8_lossy(answer).replace("HERE", &here.to_string());
-            let bytes = if text.contains(&here.to_string()) { text.into_bytes() } else { answer.to_vec() };
+            let found = responses.iter().filter(|(known, _)| *known == path).take(*times).last();
+            let response = found.map_or(&b"HTTP/1.0 404 Not Found\r\n\r\n"[..], |(_, response)| response);
+            let text = String::from_utf8_lossy(response).replace("HERE", &here.to_string());
+            let bytes = if text.contains(&here.to_string()) { text.into_bytes() } else { response.to_vec() };
             stream.write_all(&bytes).await.unwrap();
         }
     });
     here
 }
 
-async fn heard(fetch: &mut Fetch) -> Vec<u8> {
-    let mut heard = Vec::new();
-    fetch.bytes.read_to_end(&mut heard).await.unwrap();
-    heard
+async fn read_all(fetch: &mut Fetch) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    fetch.bytes.read_to_end(&mut bytes).await.unwrap();
+    bytes
 }
 
-fn anywhere() -> Client {
+fn unrestricted_client() -> Client {
     Client::new(|_, _| Ok(()))
 }
 
 #[tokio::test]
-async fn a_stream_is_found_behind_playlists_and_redirects_and_its_titles_are_taken_out() {
+async fn follows_playlists_and_redirects_and_extracts_titles() {
     let here = server(&[
         ("/list.m3u", b"HTTP/1.1 200 OK\r\nContent-Type: audio/x-mpegurl\r\n\r\nhttp://HERE/gone\nhttp://HERE/moved\n"),
         ("/moved", b"HTTP/1.1 302 Found\r\nLocation: /live\r\n\r\n"),
@@ -62,15 +62,17 @@ async fn a_stream_is_found_behind_playlists_and_redirects_and_its_titles_are_tak
     .await;
     let tasks = TaskTracker::new();
     let mut fetch =
-        Fetch::open(&anywhere(), &tasks, &format!("http://u:secret@{here}/list.m3u"), StartAt::Usual).await.unwrap();
+        Fetch::open(&unrestricted_client(), &tasks, &format!("http://u:secret@{here}/list.m3u"), StartAt::Usual)
+            .await
+            .unwrap();
     assert_eq!((fetch.station.content_type.as_str(), fetch.station.ice["name"].as_str()), ("audio/mpeg", "X"));
     assert_eq!(fetch.station.url, format!("http://{here}/live"));
-    assert_eq!(heard(&mut fetch).await, b"abcdef");
+    assert_eq!(read_all(&mut fetch).await, b"abcdef");
     assert_eq!(fetch.titles.recv().await, Some("a".into()));
 }
 
 #[tokio::test]
-async fn chunks_are_undone_and_pieces_follow_each_other() {
+async fn decodes_chunks_and_concatenates_segments() {
     let here = server(&[
         ("/live", b"HTTP/1.1 200 OK\r\nContent-Type: audio/aac\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n"),
         ("/hls", b"HTTP/1.1 200 OK\r\nContent-Type: application/vnd.apple.mpegurl\r\n\r\n#EXTM3U\n#EXT-X-TARGETDURATION:1\n\
@@ -81,10 +83,14 @@ async fn chunks_are_undone_and_pieces_follow_each_other() {
         ("/two", b"HTTP/1.1 200 OK\r\n\r\ntwo"),
     ])
     .await;
-    let (client, tasks) = (anywhere(), TaskTracker::new());
-    for (path, expected, in_pieces) in [("live", &b"abc"[..], false), ("hls", b"onelatetwo", true)] {
+    let (client, tasks) = (unrestricted_client(), TaskTracker::new());
+    for (path, expected, is_segmented) in [("live", &b"abc"[..], false), ("hls", b"onelatetwo", true)] {
         let mut fetch = Fetch::open(&client, &tasks, &format!("http://{here}/{path}"), StartAt::Usual).await.unwrap();
-        assert_eq!((heard(&mut fetch).await.as_slice(), fetch.station.in_pieces), (expected, in_pieces), "{path}");
+        assert_eq!(
+            (read_all(&mut fetch).await.as_slice(), fetch.station.is_segmented),
+            (expected, is_segmented),
+            "{path}"
+        );
     }
     let again = Fetch::open(&client, &tasks, &format!("http://{here}/hls"), StartAt::Usual).await;
     assert!(
@@ -95,15 +101,15 @@ async fn chunks_are_undone_and_pieces_follow_each_other() {
 
 /// An upstream server may change hands, and must not be able to redirect a relay into the cluster's network.
 #[tokio::test]
-async fn each_step_is_checked_before_it_is_connected_to() {
+async fn redirect_target_is_checked_before_connecting() {
     let inner = server(&[("/secret", b"HTTP/1.0 200 OK\r\nContent-Type: audio/mpeg\r\n\r\nx")]).await;
     let outer = TcpListener::bind("127.0.0.2:0").await.unwrap();
     let at = outer.local_addr().unwrap();
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = outer.accept().await {
             let _read = stream.read(&mut [0; 4096]).await;
-            let answer = format!("HTTP/1.0 302 Found\r\nLocation: http://{inner}/secret\r\n\r\n");
-            stream.write_all(answer.as_bytes()).await.unwrap();
+            let response = format!("HTTP/1.0 302 Found\r\nLocation: http://{inner}/secret\r\n\r\n");
+            stream.write_all(response.as_bytes()).await.unwrap();
         }
     });
     let asked = Arc::new(Mutex::new(Vec::new()));
@@ -118,14 +124,14 @@ async fn each_step_is_checked_before_it_is_connected_to() {
 }
 
 #[tokio::test]
-async fn the_first_url_that_brings_sound_is_taken() {
+async fn first_url_with_audio_is_chosen() {
     let here = server(&[
         ("/page", b"HTTP/1.0 200 OK\r\nContent-Type: text/html\r\n\r\n<html>"),
         ("/circle", b"HTTP/1.0 301 Moved\r\nLocation: /circle\r\n\r\n"),
         ("/live", b"HTTP/1.0 200 OK\r\nContent-Type: audio/mpeg\r\n\r\nx"),
     ])
     .await;
-    let (client, tasks) = (anywhere(), TaskTracker::new());
+    let (client, tasks) = (unrestricted_client(), TaskTracker::new());
     let urls =
         |paths: &[&str]| -> Vec<_> { paths.iter().map(|path| format!("http://{here}{path}")).enumerate().collect() };
     let found = first_of(&client, &tasks, urls(&["/gone", "/page", "/live", "/live"]), StartAt::Usual).await;
@@ -138,5 +144,3 @@ async fn the_first_url_that_brings_sound_is_taken() {
         assert!(why.contains(part), "{why}");
     }
 }
-
-//~ answers>responses answer>response heard#0>read_all heard#1>bytes anywhere>unrestricted_client in_pieces#0>is_segmented a_stream_is_found_behind_playlists_and_redirects_and_its_titles_are_taken_out>follows_playlists_and_redirects_and_extracts_titles chunks_are_undone_and_pieces_follow_each_other>decodes_chunks_and_concatenates_segments each_step_is_checked_before_it_is_connected_to>redirect_target_is_checked_before_connecting the_first_url_that_brings_sound_is_taken>first_url_with_audio_is_chosen

@@ -13,7 +13,7 @@ pub(super) enum FetchError {
     Url(String),
     /// The DNS lookup failed.
     #[error("cannot resolve {host}: {why}")]
-    Address { host: String, why: String },
+    Resolve { host: String, why: String },
     /// No address accepted the connection.
     #[error("cannot connect to {host}: {why}")]
     Connection { host: String, why: String },
@@ -22,19 +22,19 @@ pub(super) enum FetchError {
     Tls { host: String, why: String },
     /// A step timed out.
     #[error("timed out waiting for {what}")]
-    Slow { what: &'static str },
+    TimedOut { what: &'static str },
     /// The response could not be parsed.
     #[error("the server sent no valid HTTP or SHOUTcast response")]
-    NoHttp,
+    InvalidResponse,
     /// The server returned an error status.
     #[error("the server returned HTTP {0}")]
     Status(u16),
     /// The limit on redirects or nested playlists was reached.
     #[error("too many redirects or nested playlists")]
-    Circle,
+    RedirectLoop,
     /// The response is not audio, but for example a web page.
     #[error("expected audio but got {0}")]
-    NoSound(String),
+    NotAudio(String),
     /// The playlist has nothing playable.
     #[error("{0}")]
     Playlist(String),
@@ -48,5 +48,3 @@ impl From<std::io::Error> for FetchError {
         Self::Body(error.into())
     }
 }
-
-//~ Slow>TimedOut Circle>RedirectLoop NoHttp>InvalidResponse NoSound>NotAudio Address>Resolve

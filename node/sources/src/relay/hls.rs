@@ -8,15 +8,15 @@ use tokio::time::{Instant, sleep, sleep_until};
 use url::Url;
 
 use super::{
-    client::{Answer, Client},
+    client::{Client, UpstreamResponse},
     error::FetchError,
-    fetch::Outlet,
+    fetch::FetchSink,
 };
-use crate::relay::rules::{Listed, MediaPlaylist};
+use crate::relay::rules::{MediaPlaylist, PlaylistContents};
 
 /// The stream counts as ended after this many polls that fail or bring no new segment. Polls are half a target duration
 /// apart.
-const LISTS_MAX: usize = 6;
+const EMPTY_POLLS_MAX: usize = 6;
 
 /// The segment at which a stream is joined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub(super) struct Hls {
     /// The sequence number of the last requested segment.
     at: u64,
     /// The response for that segment.
-    piece: Answer,
+    segment: UpstreamResponse,
 }
 
 impl Hls {
@@ -56,36 +56,36 @@ impl Hls {
                 "the playlist has ended: it is a recording, or the station is off the air".into(),
             ));
         }
-        if client.still.has(&url, &list) {
+        if client.stalled_playlists.is_stalled(&url, &list) {
             return Err(FetchError::Playlist("the playlist has stopped updating: the station is off the air".into()));
         }
         let usual = list
             .first(start == StartAt::Overlap)
             .ok_or_else(|| FetchError::Playlist("the playlist has no segments yet".into()))?;
         let first = match start {
-            StartAt::NewSegment => client.still.first_new(&url, &list, usual).ok_or_else(|| {
-                client.still.note(&url, &list);
+            StartAt::NewSegment => client.stalled_playlists.first_new(&url, &list, usual).ok_or_else(|| {
+                client.stalled_playlists.record(&url, &list);
                 FetchError::Playlist("waiting for a new segment in the playlist".into())
             })?,
             StartAt::Usual | StartAt::Overlap => usual,
         };
-        let (at, piece) = (first.sequence, client.get(&first.url).await?);
-        Ok(Self { client, url, list, read, at, piece })
+        let (at, segment) = (first.sequence, client.get(&first.url).await?);
+        Ok(Self { client, url, list, read, at, segment })
     }
 
     /// Writes the audio of each segment to `sink` until the stream ends.
-    pub(super) async fn run(mut self, mut outlet: Outlet) {
+    pub(super) async fn run(mut self, mut sink: FetchSink) {
         let mut reader = SegmentReader::default();
         loop {
             reader.begin();
             // A truncated segment is used as it is, because there is no time to fetch it again.
-            while let Ok(Some(bytes)) = self.piece.next().await {
-                if !outlet.sound(&reader.push(&bytes)).await {
+            while let Ok(Some(bytes)) = self.segment.next().await {
+                if !sink.write_audio(&reader.push(&bytes)).await {
                     return;
                 }
             }
             match self.next().await {
-                Some(piece) => self.piece = piece,
+                Some(segment) => self.segment = segment,
                 None => {
                     return tracing::debug!(
                         url = redact::bare_url(self.url.as_str()),
@@ -97,28 +97,28 @@ impl Hls {
     }
 
     /// Fetches the next available segment. `None` if the stream has ended.
-    async fn next(&mut self) -> Option<Answer> {
-        let mut lists = 0;
+    async fn next(&mut self) -> Option<UpstreamResponse> {
+        let mut polls = 0;
         loop {
-            while let Some(piece) = self.list.after(self.at).cloned() {
-                self.at = piece.sequence;
-                match fetch(&self.client, &piece.url, Duration::from_secs(self.list.target_s)).await {
+            while let Some(segment) = self.list.after(self.at).cloned() {
+                self.at = segment.sequence;
+                match fetch(&self.client, &segment.url, Duration::from_secs(self.list.target_s)).await {
                     Ok(answer) => return Some(answer),
                     Err(error) => {
-                        tracing::debug!(url = redact::bare_url(piece.url.as_str()), %error, "skipping an HLS segment")
+                        tracing::debug!(url = redact::bare_url(segment.url.as_str()), %error, "skipping an HLS segment")
                     }
                 }
             }
-            if lists > 0 {
+            if polls > 0 {
                 // Record the stall, so that a new connection does not replay these segments.
-                self.client.still.note(&self.url, &self.list);
+                self.client.stalled_playlists.record(&self.url, &self.list);
             }
-            if self.list.is_ended || lists == LISTS_MAX {
+            if self.list.is_ended || polls == EMPTY_POLLS_MAX {
                 return None;
             }
             sleep_until(self.read + Duration::from_secs(self.list.target_s) / 2).await;
-            (self.read, lists) = (Instant::now(), lists + 1);
-            match look(&self.client, &self.url).await {
+            (self.read, polls) = (Instant::now(), polls + 1);
+            match reload_playlist(&self.client, &self.url).await {
                 Ok(list) => self.list = list,
                 Err(error) => {
                     tracing::debug!(url = redact::bare_url(self.url.as_str()), %error, "cannot reload the HLS playlist")
@@ -129,21 +129,19 @@ impl Hls {
 }
 
 /// Requests a segment, and retries once after an error status. Many servers list a segment before they can serve it.
-async fn fetch(client: &Client, url: &Url, target: Duration) -> Result<Answer, FetchError> {
+async fn fetch(client: &Client, url: &Url, target: Duration) -> Result<UpstreamResponse, FetchError> {
     match client.get(url).await {
         Err(FetchError::Status(_)) => {
             sleep(target / 4).await;
             client.get(url).await
         }
-        asked => asked,
+        result => result,
     }
 }
 
-async fn look(client: &Client, url: &Url) -> Result<MediaPlaylist, FetchError> {
+async fn reload_playlist(client: &Client, url: &Url) -> Result<MediaPlaylist, FetchError> {
     match client.get(url).await?.playlist().await? {
-        Listed::Media(list) => Ok(list),
-        Listed::Urls(_) => Err(FetchError::Playlist("the playlist no longer lists segments".into())),
+        PlaylistContents::Media(list) => Ok(list),
+        PlaylistContents::Urls(_) => Err(FetchError::Playlist("the playlist no longer lists segments".into())),
     }
 }
-
-//~ LISTS_MAX>EMPTY_POLLS_MAX lists>polls piece>segment look>reload_playlist asked>result outlet>sink

@@ -36,13 +36,15 @@ impl Relays {
         &self,
         view: &ClusterView,
         catalog: &Catalog,
-        heard_here: &BTreeSet<MountName>,
+        local_listeners: &BTreeSet<MountName>,
     ) -> BTreeSet<MountName> {
         let mut due = self.permanent.clone();
         if !self.on_demand.is_empty() {
-            let logs = view.loads.values().flat_map(|heard| &heard.load.mounts);
-            let heard = logs.filter(|(_, log)| log.listeners > 0).map(|(name, _)| name).chain(heard_here);
-            due.extend(heard.chain(catalog.origins.keys()).filter(|name| self.on_demand.contains(*name)).cloned());
+            let logs = view.loads.values().flat_map(|report| &report.load.mounts);
+            let with_listeners = logs.filter(|(_, log)| log.listeners > 0).map(|(name, _)| name).chain(local_listeners);
+            due.extend(
+                with_listeners.chain(catalog.origins.keys()).filter(|name| self.on_demand.contains(*name)).cloned(),
+            );
         }
         due
     }
@@ -53,7 +55,7 @@ mod tests {
     use std::sync::Arc;
 
     use autoradio_machine::{Claim, Mount, Relay};
-    use autoradio_placement::{Heard, Load, MountLoad};
+    use autoradio_placement::{Load, LoadReport, MountLoad};
 
     use super::*;
 
@@ -75,7 +77,7 @@ mod tests {
         view.catalog.mounts.insert(name(1), relay(false));
         view.catalog.origins.insert(name(2), Claim { epoch: 1, origin: Arc::default() });
         let mounts = [(name(3), MountLoad { listeners: 1, ..MountLoad::default() })].into();
-        view.loads.insert(2, Heard { age_ms: 0, load: Arc::new(Load { mounts, ..Load::default() }) });
+        view.loads.insert(2, LoadReport { age_ms: 0, load: Arc::new(Load { mounts, ..Load::default() }) });
         relays.update(&view.catalog.mounts);
         assert_eq!(relays.due(&view, &view.catalog, &[name(4)].into()), [1, 2, 3, 4].map(name).into());
 
@@ -83,5 +85,3 @@ mod tests {
         assert!(relays.is_empty());
     }
 }
-
-//~ heard_here>local_listeners heard#0>report heard#2>with_listeners

@@ -26,6 +26,6 @@ use autoradio_stream::origin::Claims;
 
 /// Starts the relay reconciler. It runs until the node stops.
 pub(crate) fn start(claims: Claims) {
-    let lasting = claims.context().lasting.clone();
-    lasting.keep("relay reconciler", claims, |claims, stop| Box::pin(reconciler::reconcile(claims, stop)));
+    let lasting = claims.context().supervisor.clone();
+    lasting.supervise("relay reconciler", claims, |claims, stop| Box::pin(reconciler::reconcile(claims, stop)));
 }

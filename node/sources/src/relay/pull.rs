@@ -13,34 +13,34 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::{choice::first_of, client::Client, fetch::Fetch, hls::StartAt};
-use crate::relay::rules::{check_place, is_heard_elsewhere};
+use crate::relay::rules::{check_destination, has_remote_listeners};
 
 /// The first and the longest delay before the URLs are retried.
-const AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
+const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
 /// A connection that lasted this long was healthy, and is retried immediately when it ends.
-pub(super) const WELL: Duration = Duration::from_secs(20);
+pub(super) const HEALTHY_AFTER: Duration = Duration::from_secs(20);
 /// The first and the longest delay before trying to fail back to a URL that is listed earlier.
-const RETURN: (Duration, Duration) = (Duration::from_secs(20), Duration::from_secs(300));
+const FAILBACK_BACKOFF: (Duration, Duration) = (Duration::from_secs(20), Duration::from_secs(300));
 /// The first and the longest idle time after which a second connection is tried in parallel. The time doubles whenever
 /// the new connection stalls too.
-const STALLED: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
+const STALL_TIMEOUT: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
 /// If the mount had audio this recently, the upstream playlist may still list it, so the relay can resume without a
 /// gap.
 const RECENT: Duration = Duration::from_secs(30);
 /// A relay that ends within this time waits about as long before it can start again.
-const REFUSED: Duration = Duration::from_secs(1);
+const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// The index of a URL, and its open stream.
-pub(super) type Found = (usize, Fetch);
+pub(super) type OpenStream = (usize, Fetch);
 
 /// What to do after a connection ends.
-pub(super) enum After {
+pub(super) enum NextStep {
     /// Try the URLs again.
-    Again,
+    Retry,
     /// Switch to this stream, which is already open.
-    Next(Found),
+    Switch(OpenStream),
     /// Stop: another source has the mount, no listener is left, or the mount was changed.
-    Over,
+    Stop,
 }
 
 /// The state of a relay that runs on this node.
@@ -54,9 +54,9 @@ pub(super) struct Puller<'a> {
     /// The epoch of this node's claim, if it holds one.
     pub(super) claimed: Option<u64>,
     /// The index of a URL that failed soon after connecting. It is tried last.
-    pub(super) shunned: Option<usize>,
-    pub(super) stalled: Duration,
-    pub(super) back: Backoff,
+    pub(super) failed_url: Option<usize>,
+    pub(super) stall_timeout: Duration,
+    pub(super) failback: Backoff,
 }
 
 /// Relays the mount until another source takes over or the relay is no longer needed.
@@ -65,18 +65,19 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationTo
     let catalog = ctx.raft.catalog();
     let Some(relay) = relay_of(&catalog, name) else { return };
     let (raft, allow_private) = (ctx.raft.clone(), relay.allow_private);
-    let may = move |host: &str, ip| if allow_private { Ok(()) } else { check_place(&raft.catalog(), host, ip) };
+    let address_filter =
+        move |host: &str, ip| if allow_private { Ok(()) } else { check_destination(&raft.catalog(), host, ip) };
     let mut puller = Puller {
         claims,
         name,
-        live: ctx.on_air.open(name, &catalog),
-        client: Client::new(may),
+        live: ctx.logs.open(name, &catalog),
+        client: Client::new(address_filter),
         relay,
         stop: stop.clone(),
         claimed: None,
-        shunned: None,
-        stalled: STALLED.0,
-        back: Backoff::new(RETURN.0, RETURN.1),
+        failed_url: None,
+        stall_timeout: STALL_TIMEOUT.0,
+        failback: Backoff::new(FAILBACK_BACKOFF.0, FAILBACK_BACKOFF.1),
     };
     let began = Instant::now();
     // `run` is not cancelled from here. It watches `stop` itself, and releases its source slot.
@@ -88,8 +89,8 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationTo
         release(ctx, name.clone(), epoch);
     }
     // An immediate restart would probably fail in the same way.
-    if began.elapsed() < REFUSED {
-        let _stopped = stop.run_until_cancelled(sleep(jittered(REFUSED))).await;
+    if began.elapsed() < RESTART_DELAY {
+        let _stopped = stop.run_until_cancelled(sleep(jittered(RESTART_DELAY))).await;
     }
 }
 
@@ -102,55 +103,58 @@ impl Puller<'_> {
         self.claims.context()
     }
 
-    async fn run(&mut self, first: Result<Found, String>) {
-        let (mut again, mut told) = (Backoff::new(AGAIN.0, AGAIN.1), String::new());
+    async fn run(&mut self, first: Result<OpenStream, String>) {
+        let (mut retry, mut last_logged) = (Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1), String::new());
         let mut next = Some(first);
         loop {
             let found = match next.take() {
                 Some(found) => found,
-                None => match self.stop.clone().run_until_cancelled(self.find(self.in_order())).await {
+                None => match self.stop.clone().run_until_cancelled(self.find(self.url_order())).await {
                     Some(found) => found,
                     None => return,
                 },
             };
             let began = Instant::now();
             let failure = found.as_ref().err().map(String::as_str);
-            self.ctx().on_air.shows().set_relay_failure(self.name, &self.relay, failure);
+            self.ctx().logs.shows().set_relay_failure(self.name, &self.relay, failure);
             let after = match found {
                 Ok(found) => {
-                    told.clear();
-                    self.carry(found).await
+                    last_logged.clear();
+                    self.copy_stream(found).await
                 }
                 Err(why) => {
-                    if why != told {
+                    if why != last_logged {
                         tracing::warn!(mount = %self.name, "all relay URLs failed; retrying: {why}");
-                        told = why;
+                        last_logged = why;
                     }
                     // Release the mount, so that its fallback can play meanwhile.
                     if let Some(epoch) = self.claimed.take() {
                         release(self.ctx(), self.name.clone(), epoch);
                     }
-                    After::Again
+                    NextStep::Retry
                 }
             };
-            if began.elapsed() >= RETURN.1 {
-                self.back.reset();
+            if began.elapsed() >= FAILBACK_BACKOFF.1 {
+                self.failback.reset();
             }
             match after {
-                After::Next(found) => {
+                NextStep::Switch(found) => {
                     // Back off further each time a connection stalls or fails early.
-                    let was_well = began.elapsed() >= WELL;
-                    self.stalled = if was_well { STALLED.0 } else { (self.stalled * 2).min(STALLED.1) };
-                    self.back.step();
+                    let was_healthy = began.elapsed() >= HEALTHY_AFTER;
+                    self.stall_timeout =
+                        if was_healthy { STALL_TIMEOUT.0 } else { (self.stall_timeout * 2).min(STALL_TIMEOUT.1) };
+                    self.failback.next_delay();
                     next = Some(Ok(found));
                 }
-                After::Again if began.elapsed() >= WELL => {
-                    again.reset();
-                    (self.shunned, self.stalled) = (None, STALLED.0);
+                NextStep::Retry if began.elapsed() >= HEALTHY_AFTER => {
+                    retry.reset();
+                    (self.failed_url, self.stall_timeout) = (None, STALL_TIMEOUT.0);
                 }
-                After::Again if self.stop.clone().run_until_cancelled(sleep(again.step())).await.is_none() => return,
-                After::Again => {}
-                After::Over => return,
+                NextStep::Retry if self.stop.clone().run_until_cancelled(sleep(retry.next_delay())).await.is_none() => {
+                    return;
+                }
+                NextStep::Retry => {}
+                NextStep::Stop => return,
             }
             if next.is_none() && !self.is_wanted() {
                 return;
@@ -165,35 +169,33 @@ impl Puller<'_> {
         let is_own = |origin: &Origin| origin.is_relay() && origin.node == ctx.raft.node_id();
         let is_free = claim.is_none_or(|claim| claim.origin.is_fallback() || is_own(&claim.origin));
         let is_same = relay_of(&catalog, self.name).as_ref() == Some(&self.relay) && self.live.is_in(&catalog);
-        is_free && is_same && (!self.relay.on_demand || self.is_heard())
+        is_free && is_same && (!self.relay.on_demand || self.has_listeners())
     }
 
     /// Whether the mount's fallback is playing.
-    pub(super) fn is_covered(&self) -> bool {
+    pub(super) fn is_fallback_playing(&self) -> bool {
         self.ctx().raft.catalog().origins.get(self.name).is_some_and(|claim| claim.origin.is_fallback())
     }
 
     /// Whether the mount has a listener on any node, including one that is waiting for audio.
-    pub(super) fn is_heard(&self) -> bool {
-        self.ctx().on_air.is_heard(self.name) || is_heard_elsewhere(&self.ctx().view.now(), self.name)
+    pub(super) fn has_listeners(&self) -> bool {
+        self.ctx().logs.has_listeners(self.name) || has_remote_listeners(&self.ctx().view.now(), self.name)
     }
 
     /// The indexes of the URLs, in the order in which to try them.
-    pub(super) fn in_order(&self) -> Vec<usize> {
+    pub(super) fn url_order(&self) -> Vec<usize> {
         let mut order: Vec<usize> = (0..self.relay.urls.len()).collect();
-        order.sort_by_key(|at| Some(*at) == self.shunned);
+        order.sort_by_key(|at| Some(*at) == self.failed_url);
         order
     }
 
-    pub(super) async fn find(&self, order: Vec<usize>) -> Result<Found, String> {
+    pub(super) async fn find(&self, order: Vec<usize>) -> Result<OpenStream, String> {
         let urls = order.into_iter().filter_map(|at| Some((at, self.relay.urls.get(at)?.clone())));
-        let start = match self.live.silent_for() {
-            _ if self.is_covered() => StartAt::NewSegment,
+        let start = match self.live.idle_for() {
+            _ if self.is_fallback_playing() => StartAt::NewSegment,
             Some(silent) if silent < RECENT => StartAt::Overlap,
             _ => StartAt::Usual,
         };
         first_of(&self.client, &self.ctx().tasks, urls.collect::<Vec<_>>(), start).await
     }
 }
-
-//~ AGAIN>RETRY_BACKOFF WELL>HEALTHY_AFTER RETURN>FAILBACK_BACKOFF STALLED>STALL_TIMEOUT REFUSED>RESTART_DELAY Found>OpenStream After>NextStep Again>Retry Next>Switch Over>Stop shunned>failed_url stalled>stall_timeout back>failback may>address_filter again>retry told>last_logged was_well>was_healthy is_heard#1>has_listeners is_covered>is_fallback_playing in_order>url_order

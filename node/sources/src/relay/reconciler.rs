@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use autoradio_machine::{Catalog, MountName, NodeId, Origin, Relay};
 use autoradio_placement::{
     ClusterView,
-    fallback::{DEAD_AIR, is_heard},
+    fallback::{DEAD_AIR, is_received},
     fitness::is_alive,
 };
 use autoradio_stream::{Context, logs::LiveMount, origin::Claims};
@@ -16,18 +16,18 @@ use tokio::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{index::Relays, pull::pull};
-use crate::relay::rules::{APART, is_heard_elsewhere, turn};
+use crate::relay::rules::{TURN_DELAY, has_remote_listeners, turn};
 
 /// How often the relays are checked.
-const EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Listeners on other nodes are checked once in this many ticks. Nodes report them only once a second.
-const ELSEWHERE_TICKS: u32 = 5;
+const REMOTE_LISTENER_TICKS: u32 = 5;
 /// The relaying node is probed when no frame has arrived for this long plus half the last frame's duration. Frames
 /// normally arrive several times a second, but Ogg pages can be longer.
-const SILENT: Duration = Duration::from_millis(750);
+const IDLE_TIMEOUT: Duration = Duration::from_millis(750);
 
 /// A relay that runs on this node.
-struct Pulled {
+struct RelayTask {
     relay: Relay,
     task: JoinHandle<()>,
     _stop: DropGuard,
@@ -35,20 +35,20 @@ struct Pulled {
 
 /// The state of the node that relays a mount or receives its source.
 enum Holder {
-    Nobody,
+    Vacant,
     /// The node holds the claim but may be dead.
-    Silent(NodeId),
-    Living,
+    Suspect(NodeId),
+    Alive,
 }
 
 /// Runs until `stop` is cancelled.
 pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     let ctx = claims.context();
     let mut catalogs = ctx.raft.watch_catalog();
-    let mut tick = interval(EVERY);
+    let mut tick = interval(POLL_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut relays = Relays::default();
-    let (mut vacant_since, mut pulled) = (BTreeMap::new(), BTreeMap::new());
+    let (mut vacant_since, mut running) = (BTreeMap::new(), BTreeMap::new());
     let mut ticks = 0_u32;
     loop {
         tokio::select! {
@@ -59,68 +59,68 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
         let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
         relays.update(&catalog.mounts);
         let relay_of = |name: &MountName| catalog.mounts.get(name)?.relay.as_ref();
-        pulled.retain(|name, pulled: &mut Pulled| !pulled.task.is_finished() && relay_of(name) == Some(&pulled.relay));
-        let look_elsewhere = ticks.is_multiple_of(ELSEWHERE_TICKS);
-        let due = relays.due(&view, &catalog, &ctx.on_air.with_listeners());
+        running.retain(|name, running: &mut RelayTask| {
+            !running.task.is_finished() && relay_of(name) == Some(&running.relay)
+        });
+        let check_remote = ticks.is_multiple_of(REMOTE_LISTENER_TICKS);
+        let due = relays.due(&view, &catalog, &ctx.logs.with_listeners());
         vacant_since.retain(|name, _| due.contains(name));
         for name in &due {
-            let Some(relay) = relay_of(name).filter(|_| !pulled.contains_key(name)) else { continue };
+            let Some(relay) = relay_of(name).filter(|_| !running.contains_key(name)) else { continue };
             let gone = match holder(ctx, &view, &catalog, name) {
-                Holder::Living => {
+                Holder::Alive => {
                     vacant_since.remove(name);
                     continue;
                 }
-                Holder::Silent(node) => Some(node),
-                Holder::Nobody => None,
+                Holder::Suspect(node) => Some(node),
+                Holder::Vacant => None,
             };
-            let now = ctx.on_air.clock().now();
+            let now = ctx.logs.clock().now();
             let vacant = now.saturating_sub(*vacant_since.entry(name.clone()).or_insert(now));
             let turn = match relay.on_demand {
                 false => turn(&view, name, gone),
                 // A node with a waiting listener starts at once, before the other nodes learn of that listener.
-                true if ctx.on_air.is_heard(name) => Some(0),
-                true if look_elsewhere && is_heard_elsewhere(&view, name) => turn(&view, name, gone),
+                true if ctx.logs.has_listeners(name) => Some(0),
+                true if check_remote && has_remote_listeners(&view, name) => turn(&view, name, gone),
                 true => None,
             };
-            if turn.is_some_and(|turn| vacant >= APART * turn) {
-                pulled.insert(name.clone(), begin(claims, name, relay, stop.child_token()));
+            if turn.is_some_and(|turn| vacant >= TURN_DELAY * turn) {
+                running.insert(name.clone(), begin(claims, name, relay, stop.child_token()));
             }
         }
     }
 }
 
-fn begin(claims: &Claims, name: &MountName, relay: &Relay, stop: CancellationToken) -> Pulled {
+fn begin(claims: &Claims, name: &MountName, relay: &Relay, stop: CancellationToken) -> RelayTask {
     let own = (claims.clone(), name.clone(), stop.clone());
     let task = claims.context().tasks.spawn(async move { pull(&own.0, &own.1, own.2).await });
-    Pulled { relay: relay.clone(), task, _stop: stop.drop_guard() }
+    RelayTask { relay: relay.clone(), task, _stop: stop.drop_guard() }
 }
 
 fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName) -> Holder {
     // A node that plays a fallback for dead air keeps fetching the station, to detect when the audio returns.
     let fetches = |origin: &Origin| !origin.is_fallback() || (origin.source == DEAD_AIR && origin.node != view.me);
     let Some(claim) = catalog.origins.get(name).filter(|claim| fetches(&claim.origin)) else {
-        return Holder::Nobody;
+        return Holder::Vacant;
     };
-    let (node, live) = (claim.origin.node, ctx.on_air.get(name));
+    let (node, live) = (claim.origin.node, ctx.logs.get(name));
     if node == view.me {
         // A claim without a source is stale, for example from before this node restarted.
         let has_source = live.is_some_and(|live| live.source().is_some());
-        return if has_source { Holder::Living } else { Holder::Nobody };
+        return if has_source { Holder::Alive } else { Holder::Vacant };
     }
     // An encoder's node gets more time, because the encoder will reconnect to another node.
-    let is_silent = || live.is_some_and(|live| is_silent(&live));
+    let is_idle = || live.is_some_and(|live| is_idle(&live));
     // A node that is unreachable from here may still reach the others, which forward its frames.
     let may_be_dead = match is_alive(view, node) {
-        true => claim.origin.is_relay() && is_silent(),
-        false => !is_heard(view, name, claim.epoch),
+        true => claim.origin.is_relay() && is_idle(),
+        false => !is_received(view, name, claim.epoch),
     };
-    if may_be_dead { Holder::Silent(node) } else { Holder::Living }
+    if may_be_dead { Holder::Suspect(node) } else { Holder::Alive }
 }
 
-fn is_silent(live: &LiveMount) -> bool {
-    let Some(beyond) = live.silent_for().and_then(|silent| silent.checked_sub(SILENT)) else { return false };
+fn is_idle(live: &LiveMount) -> bool {
+    let Some(beyond) = live.idle_for().and_then(|silent| silent.checked_sub(IDLE_TIMEOUT)) else { return false };
     let last_us = live.with_log(|log| log.frames().next_back().map_or(0, |frame| frame.duration_us));
     beyond >= Duration::from_micros(last_us.into()) / 2
 }
-
-//~ EVERY>POLL_INTERVAL ELSEWHERE_TICKS>REMOTE_LISTENER_TICKS SILENT>IDLE_TIMEOUT Pulled>RelayTask pulled>running Nobody>Vacant Silent>Suspect Living>Alive look_elsewhere>check_remote is_silent>is_idle

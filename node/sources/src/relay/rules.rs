@@ -9,17 +9,17 @@ use std::{cmp::Reverse, time::Duration};
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
-    fitness::{fitness, is_alive},
+    fitness::{eligibility, is_alive},
     seeded_hash::{hash, mix},
     task_assignment,
 };
 
-pub use address::{check_place, check_relay};
+pub use address::{check_destination, check_relay};
 pub use hls::{MediaPlaylist, Segment};
-pub use playlist::{Listed, is_playlist, read_playlist};
+pub use playlist::{PlaylistContents, is_playlist, read_playlist};
 
 /// Each node waits this much longer than the one ranked before it. An upstream server may take that long to respond.
-pub const APART: Duration = Duration::from_millis(1_500);
+pub const TURN_DELAY: Duration = Duration::from_millis(1_500);
 
 /// This node's rank for relaying a mount, starting at 0 and ignoring the node `gone`. `None` if this node is not a
 /// member.
@@ -29,16 +29,16 @@ pub const APART: Duration = Duration::from_millis(1_500);
 #[must_use]
 pub fn turn(view: &ClusterView, mount: &MountName, gone: Option<NodeId>) -> Option<u32> {
     let seed = hash(mount.as_str());
-    let has_log = |node: NodeId| view.loads.get(&node).is_some_and(|heard| heard.load.mounts.contains_key(mount));
-    let rank = |node: NodeId| (fitness(view, node).is_err(), !has_log(node), Reverse(mix(seed ^ mix(node))), node);
+    let has_log = |node: NodeId| view.loads.get(&node).is_some_and(|report| report.load.mounts.contains_key(mount));
+    let rank = |node: NodeId| (eligibility(view, node).is_err(), !has_log(node), Reverse(mix(seed ^ mix(node))), node);
     task_assignment::turn(view, |node| Some(node) != gone && is_alive(view, node), rank)
 }
 
 /// Whether the mount has a listener on another live node.
 #[must_use]
-pub fn is_heard_elsewhere(view: &ClusterView, mount: &MountName) -> bool {
+pub fn has_remote_listeners(view: &ClusterView, mount: &MountName) -> bool {
     let elsewhere = view.loads.iter().filter(|(node, _)| **node != view.me && is_alive(view, **node));
-    elsewhere.filter_map(|(_, heard)| heard.load.mounts.get(mount)).any(|log| log.listeners > 0)
+    elsewhere.filter_map(|(_, report)| report.load.mounts.get(mount)).any(|log| log.listeners > 0)
 }
 
 #[cfg(test)]
@@ -47,7 +47,7 @@ mod tests {
     use autoradio_placement::example::{Example, name};
 
     #[test]
-    fn who_has_the_log_is_first_and_who_is_gone_does_not_count() {
+    fn node_with_the_log_ranks_first_and_gone_node_is_ignored() {
         let mut it = Example::nodes(5);
         it.on_air("/a", 2, 7, 10, &[2, 4]);
         let turn = |it: &Example, me, gone| turn(&ClusterView { me, ..it.view.clone() }, &name("/a"), gone);
@@ -64,14 +64,12 @@ mod tests {
     fn listeners_of_living_nodes_count() {
         let mut it = Example::nodes(3);
         it.on_air("/a", 2, 7, 10, &[1, 2]);
-        assert!(!is_heard_elsewhere(&it.view(), &name("/a")));
+        assert!(!has_remote_listeners(&it.view(), &name("/a")));
         it.log("/a", 1, 7, 10).listeners = 1;
-        assert!(!is_heard_elsewhere(&it.view(), &name("/a")), "this node's own listeners do not count");
+        assert!(!has_remote_listeners(&it.view(), &name("/a")), "this node's own listeners do not count");
         it.log("/a", 2, 7, 10).listeners = 1;
-        assert!(is_heard_elsewhere(&it.view(), &name("/a")));
-        it.heard(2).age_ms = 60_000;
-        assert!(!is_heard_elsewhere(&it.view(), &name("/a")));
+        assert!(has_remote_listeners(&it.view(), &name("/a")));
+        it.report(2).age_ms = 60_000;
+        assert!(!has_remote_listeners(&it.view(), &name("/a")));
     }
 }
-
-//~ APART>TURN_DELAY is_heard_elsewhere>has_remote_listeners heard>report who_has_the_log_is_first_and_who_is_gone_does_not_count>node_with_the_log_ranks_first_and_gone_node_is_ignored

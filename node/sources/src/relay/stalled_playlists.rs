@@ -16,23 +16,23 @@ const UNPOISONED: &str = "the playlist lock is never poisoned";
 
 /// A playlist's URL without its query, and its last segment's number and URL. The URL is needed because some servers
 /// number every playlist from zero.
-type Still = (String, (u64, String));
+type PlaylistEnd = (String, (u64, String));
 
 /// The playlists that got no new segment after their last one was played. Clones share the state.
 #[derive(Clone, Debug, Default)]
-pub(super) struct StillLists(Arc<Mutex<VecDeque<Still>>>);
+pub(super) struct StalledPlaylists(Arc<Mutex<VecDeque<PlaylistEnd>>>);
 
-impl StillLists {
+impl StalledPlaylists {
     /// Records that no segment followed this version of the playlist.
-    pub(super) fn note(&self, url: &Url, list: &MediaPlaylist) {
-        if let Some(end) = still(url, list) {
+    pub(super) fn record(&self, url: &Url, list: &MediaPlaylist) {
+        if let Some(end) = playlist_end(url, list) {
             add(&mut self.0.lock().expect(UNPOISONED), end);
         }
     }
 
     /// Whether the playlist is unchanged since it was recorded. Opening it again would replay its last segments.
-    pub(super) fn has(&self, url: &Url, list: &MediaPlaylist) -> bool {
-        still(url, list).is_some_and(|end| self.0.lock().expect(UNPOISONED).contains(&end))
+    pub(super) fn is_stalled(&self, url: &Url, list: &MediaPlaylist) -> bool {
+        playlist_end(url, list).is_some_and(|end| self.0.lock().expect(UNPOISONED).contains(&end))
     }
 
     /// The first segment from `earliest` on that has appeared since the playlist was recorded. `None` if it was never
@@ -51,14 +51,14 @@ impl StillLists {
     }
 }
 
-fn add(all: &mut VecDeque<Still>, end: Still) {
+fn add(all: &mut VecDeque<PlaylistEnd>, end: PlaylistEnd) {
     all.retain(|(of, _)| *of != end.0);
     all.push_back(end);
     let excess = all.len().saturating_sub(LISTS_MAX);
     all.drain(..excess);
 }
 
-fn still(url: &Url, list: &MediaPlaylist) -> Option<Still> {
+fn playlist_end(url: &Url, list: &MediaPlaylist) -> Option<PlaylistEnd> {
     let last = list.segments.last()?;
     Some((redact::bare_url(url.as_str()), (last.sequence, redact::bare_url(last.url.as_str()))))
 }
@@ -75,33 +75,31 @@ mod tests {
             MediaPlaylist::parse(&format!("#EXTM3U\n#EXT-X-MEDIA-SEQUENCE:{}\n{segments}", numbers.start), &url)
                 .unwrap()
         };
-        let lists = StillLists::default();
+        let lists = StalledPlaylists::default();
         let first_new = |list: MediaPlaylist| lists.first_new(&url, &list, &list.segments[1]).map(|it| it.sequence);
         assert_eq!(first_new(list(0..5)), None);
-        lists.note(&url, &list(0..5));
+        lists.record(&url, &list(0..5));
         assert_eq!([list(0..5), list(2..7), list(20..25)].map(first_new), [None, Some(5), Some(21)]);
     }
 
     #[test]
-    fn a_list_is_still_until_it_has_another_end() {
+    fn playlist_is_stalled_until_its_last_segment_changes() {
         let url = |text: &str| Url::parse(text).unwrap();
         let list = |first: u64| {
             let text = format!("#EXTM3U\n#EXT-X-MEDIA-SEQUENCE:{}\n#EXTINF:6,\n{first}.ts\n", first.min(8));
             MediaPlaylist::parse(&text, &url("http://a.example/")).unwrap()
         };
-        let lists = StillLists::default();
-        lists.note(&url("http://a.example/x.m3u8?token=1"), &list(7));
-        let has = |text: &str, first| lists.has(&url(text), &list(first));
+        let lists = StalledPlaylists::default();
+        lists.record(&url("http://a.example/x.m3u8?token=1"), &list(7));
+        let has = |text: &str, first| lists.is_stalled(&url(text), &list(first));
         assert!(has("http://a.example/x.m3u8?token=2", 7));
         assert!(!has("http://a.example/x.m3u8?token=2", 8) && !has("http://a.example/y.m3u8", 7));
-        lists.note(&url("http://a.example/x.m3u8"), &list(8));
+        lists.record(&url("http://a.example/x.m3u8"), &list(8));
         assert!(
             has("http://a.example/x.m3u8", 8) && !has("http://a.example/x.m3u8", 9),
             "a different segment with the same number"
         );
-        (0..100).for_each(|at| lists.note(&url(&format!("http://a.example/{at}")), &list(7)));
+        (0..100).for_each(|at| lists.record(&url(&format!("http://a.example/{at}")), &list(7)));
         assert_eq!(lists.0.lock().unwrap().len(), LISTS_MAX);
     }
 }
-
-//~ Still>PlaylistEnd StillLists>StalledPlaylists still>playlist_end note>record has#0>is_stalled a_list_is_still_until_it_has_another_end>playlist_is_stalled_until_its_last_segment_changes

@@ -13,21 +13,21 @@ use autoradio_placement::transcode::TranscoderLoad;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{liquidsoap::Liquidsoap, processors::Ticks};
+use super::{liquidsoap::Liquidsoap, processors::CpuTicks};
 use crate::Context;
 use crate::transcode::script::probe_script;
 
 /// How often CPU usage is sampled and the executable is checked for changes.
-const EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How often to repeat a probe that found no codec. The machine may have been busy.
-const AGAIN: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// The timeout for encoding half a second of audio on a busy machine.
-const PROBE_LIMIT: Duration = Duration::from_secs(15);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often the probe's output files are checked.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const OUTPUT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Caches the probe's result in the data directory, so that a restarted node can transcode immediately.
-const FILE: &str = "liquidsoap.json";
+const CACHE_FILE: &str = "liquidsoap.json";
 
 /// The executable's path, modification time and size. A change triggers a new probe.
 type Stamp = String;
@@ -35,37 +35,37 @@ type Stamp = String;
 /// Keeps the codecs and idle CPU in this node's load report current, until `stop` is cancelled.
 pub(super) async fn watch(ctx: &Context, stop: CancellationToken) {
     let (mut known, mut tried) = (None::<Stamp>, None::<Instant>);
-    let mut ticks = Ticks::now();
+    let mut ticks = CpuTicks::now();
     loop {
         let found = Liquidsoap::find(&ctx.config);
         let stamp = found.as_ref().and_then(|it| stamp(&it.path));
-        let could_nothing = found.is_some() && ctx.transcoders.load().codecs.is_empty();
-        if stamp != known || (could_nothing && tried.is_none_or(|tried| tried.elapsed() >= AGAIN)) {
-            let file = ctx.config.data_dir.join(FILE);
-            let remembered = stamp.as_ref().filter(|_| known.is_none()).and_then(|stamp| recall(&file, stamp));
-            let looked = async {
-                match remembered {
+        let has_no_codecs = found.is_some() && ctx.transcoders.load().codecs.is_empty();
+        if stamp != known || (has_no_codecs && tried.is_none_or(|tried| tried.elapsed() >= RETRY_INTERVAL)) {
+            let file = ctx.config.data_dir.join(CACHE_FILE);
+            let cached = stamp.as_ref().filter(|_| known.is_none()).and_then(|stamp| read_cache(&file, stamp));
+            let detection = async {
+                match cached {
                     Some(load) => load,
-                    None => look(found).await,
+                    None => detect(found).await,
                 }
             };
-            let Some(load) = stop.run_until_cancelled(looked).await else { return };
+            let Some(load) = stop.run_until_cancelled(detection).await else { return };
             if let Some(stamp) = stamp.as_ref().filter(|_| !load.codecs.is_empty()) {
-                remember(&file, stamp, &load);
+                write_cache(&file, stamp, &load);
             }
             let TranscoderLoad { program, codecs, .. } = load;
             if !program.is_empty() {
                 tracing::info!(%program, ?codecs, "liquidsoap is available for transcoding");
             }
-            ctx.transcoders.tell(|told| (told.program, told.codecs) = (program, codecs));
+            ctx.transcoders.update_load(|report| (report.program, report.codecs) = (program, codecs));
             (known, tried) = (stamp, Some(Instant::now()));
         }
-        if stop.run_until_cancelled(sleep(EVERY)).await.is_none() {
+        if stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.is_none() {
             return;
         }
-        let now = Ticks::now();
+        let now = CpuTicks::now();
         if let Some((before, now)) = ticks.zip(now) {
-            ctx.transcoders.tell(|told| told.idle_percent = now.idle_percent_since(before));
+            ctx.transcoders.update_load(|report| report.idle_percent = now.idle_percent_since(before));
         }
         ticks = now;
     }
@@ -77,12 +77,12 @@ fn stamp(path: &Path) -> Option<Stamp> {
     Some(format!("{} {} {}", path.display(), modified.as_millis(), file.len()))
 }
 
-fn recall(file: &Path, stamp: &Stamp) -> Option<TranscoderLoad> {
+fn read_cache(file: &Path, stamp: &Stamp) -> Option<TranscoderLoad> {
     let (of, load): (Stamp, TranscoderLoad) = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
     (of == *stamp && !load.codecs.is_empty()).then_some(load)
 }
 
-fn remember(file: &Path, stamp: &Stamp, load: &TranscoderLoad) {
+fn write_cache(file: &Path, stamp: &Stamp, load: &TranscoderLoad) {
     let text = serde_json::to_vec(&(stamp, load)).unwrap_or_default();
     if let Err(error) = fs::write(file, text) {
         tracing::debug!(%error, "cannot cache liquidsoap's codecs; they will be probed again at the next start");
@@ -90,7 +90,7 @@ fn remember(file: &Path, stamp: &Stamp, load: &TranscoderLoad) {
 }
 
 /// Runs liquidsoap to detect its version and codecs.
-async fn look(found: Option<Liquidsoap>) -> TranscoderLoad {
+async fn detect(found: Option<Liquidsoap>) -> TranscoderLoad {
     let Some(liquidsoap) = found else { return TranscoderLoad::default() };
     let program = match liquidsoap.version().await {
         Ok(version) => version,
@@ -118,19 +118,19 @@ async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
         let mut running = liquidsoap.start(&probe_script(codecs)).await?;
         let all = async {
             while encoded(&files).len() < files.len() {
-                sleep(LOOK_EVERY).await;
+                sleep(OUTPUT_POLL_INTERVAL).await;
             }
         };
-        let ended = timeout(PROBE_LIMIT, async {
+        let ended = timeout(PROBE_TIMEOUT, async {
             tokio::select! {
                 () = all => None,
-                why = running.ended() => Some(why),
+                why = running.wait() => Some(why),
             }
         });
         if let Ok(Some(why)) = ended.await {
             tracing::debug!(?codecs, %why, "liquidsoap cannot encode all of these codecs");
         }
-        running.end().await;
+        running.kill().await;
         let found = encoded(&files);
         remove(&files)?;
         Ok::<_, io::Error>(found)
@@ -142,8 +142,8 @@ async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
 }
 
 fn encoded(files: &[(String, PathBuf)]) -> BTreeSet<String> {
-    let has_sound = |path: &PathBuf| fs::metadata(path).is_ok_and(|file| file.len() > 0);
-    files.iter().filter(|(_, path)| has_sound(path)).map(|(codec, _)| codec.clone()).collect()
+    let has_output = |path: &PathBuf| fs::metadata(path).is_ok_and(|file| file.len() > 0);
+    files.iter().filter(|(_, path)| has_output(path)).map(|(codec, _)| codec.clone()).collect()
 }
 
 fn remove(files: &[(String, PathBuf)]) -> io::Result<()> {
@@ -158,18 +158,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_remembered_is_of_the_same_program() {
+    fn cache_is_ignored_after_the_executable_changes() {
         let dir = tempfile::tempdir().unwrap();
-        let (file, program) = (dir.path().join(FILE), dir.path().join("program"));
+        let (file, program) = (dir.path().join(CACHE_FILE), dir.path().join("program"));
         fs::write(&program, "one").unwrap();
         let first = stamp(&program).unwrap();
         let load = TranscoderLoad { codecs: ["mp3".to_owned()].into(), ..TranscoderLoad::default() };
-        assert_eq!(recall(&file, &first), None);
-        remember(&file, &first, &load);
-        assert_eq!(recall(&file, &first), Some(load));
+        assert_eq!(read_cache(&file, &first), None);
+        write_cache(&file, &first, &load);
+        assert_eq!(read_cache(&file, &first), Some(load));
         fs::write(&program, "another").unwrap();
-        assert_eq!(recall(&file, &stamp(&program).unwrap()), None);
+        assert_eq!(read_cache(&file, &stamp(&program).unwrap()), None);
     }
 }
-
-//~ EVERY>POLL_INTERVAL AGAIN>RETRY_INTERVAL PROBE_LIMIT>PROBE_TIMEOUT LOOK_EVERY>OUTPUT_POLL_INTERVAL FILE>CACHE_FILE could_nothing>has_no_codecs remembered>cached looked>detection look>detect recall>read_cache remember>write_cache told>report has_sound>has_output what_is_remembered_is_of_the_same_program>cache_is_ignored_after_the_executable_changes

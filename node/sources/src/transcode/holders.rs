@@ -7,20 +7,20 @@ use std::{
 };
 
 use autoradio_machine::{MountName, NodeId};
-use autoradio_placement::{ClusterView, takeover::HolderAnswer, transcode::is_gone};
+use autoradio_placement::{ClusterView, takeover::HolderResponse, transcode::is_gone};
 use autoradio_stream::origin::Claims;
 use tokio::task::JoinSet;
 
 /// A node whose load report is this old is probed. Reports come once a second.
 const LATE_MS: u64 = 1_300;
 /// The shortest time between two probes of one node.
-const PROBE_EVERY: Duration = Duration::from_millis(200);
+const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The holders whose reports are late.
 #[derive(Default)]
 pub(super) struct Holders {
     late: BTreeMap<NodeId, LateHolder>,
-    probes: JoinSet<(NodeId, HolderAnswer)>,
+    probes: JoinSet<(NodeId, HolderResponse)>,
 }
 
 #[derive(Default)]
@@ -29,7 +29,7 @@ struct LateHolder {
     unanswered_since: Option<Duration>,
     probed: Option<Instant>,
     is_in_flight: bool,
-    answer: Option<HolderAnswer>,
+    answer: Option<HolderResponse>,
 }
 
 impl Holders {
@@ -37,22 +37,22 @@ impl Holders {
     pub(super) fn poll(&mut self, claims: &Claims, view: &ClusterView) {
         let ctx = claims.context();
         let is_late =
-            |node| node != view.me && view.loads.get(&node).is_none_or(|heard| !heard.is_within(LATE_MS, view.me));
+            |node| node != view.me && view.loads.get(&node).is_none_or(|report| !report.is_within(LATE_MS, view.me));
         let leases = view.catalog.transcoders.iter().filter(|(_, lease)| is_late(lease.node));
         let late: BTreeMap<NodeId, &MountName> = leases.map(|(name, lease)| (lease.node, name)).collect();
         self.late.retain(|node, _| late.contains_key(node));
         for (node, name) in late {
             let holder = self.late.entry(node).or_default();
-            if holder.is_in_flight || holder.probed.is_some_and(|probed| probed.elapsed() < PROBE_EVERY) {
+            if holder.is_in_flight || holder.probed.is_some_and(|probed| probed.elapsed() < PROBE_INTERVAL) {
                 continue;
             }
             (holder.is_in_flight, holder.probed) = (true, Some(Instant::now()));
-            let since = *holder.unanswered_since.get_or_insert_with(|| ctx.on_air.clock().now());
-            let (claims, live) = (claims.clone(), ctx.on_air.open(name, &view.catalog));
+            let since = *holder.unanswered_since.get_or_insert_with(|| ctx.logs.clock().now());
+            let (claims, live) = (claims.clone(), ctx.logs.open(name, &view.catalog));
             self.probes.spawn(async move {
-                let mut answer = claims.elsewhere().ask_holder(node, &live).await;
-                if let HolderAnswer::NoAnswer { asked_ms } = &mut answer {
-                    let asked = claims.context().on_air.clock().now().saturating_sub(since);
+                let mut answer = claims.elsewhere().query_holder(node, &live).await;
+                if let HolderResponse::NoResponse { waited_ms: asked_ms } = &mut answer {
+                    let asked = claims.context().logs.clock().now().saturating_sub(since);
                     *asked_ms = u64::try_from(asked.as_millis()).unwrap_or(u64::MAX);
                 }
                 (node, answer.net_of(claims.context().peers.round_trip(node)))
@@ -67,7 +67,7 @@ impl Holders {
             Some(Ok((node, answer))) => {
                 let Some(holder) = self.late.get_mut(&node) else { return };
                 (holder.is_in_flight, holder.answer) = (false, Some(answer));
-                if !matches!(answer, HolderAnswer::NoAnswer { .. }) {
+                if !matches!(answer, HolderResponse::NoResponse { .. }) {
                     holder.unanswered_since = None;
                 }
             }
@@ -80,8 +80,6 @@ impl Holders {
 
     pub(super) fn is_gone(&self, view: &ClusterView, node: NodeId) -> bool {
         let answer = self.late.get(&node).and_then(|holder| holder.answer);
-        answer.is_some_and(|answer| is_gone(view.loads.get(&node).map(|heard| heard.net_age_ms(view.me)), answer))
+        answer.is_some_and(|answer| is_gone(view.loads.get(&node).map(|report| report.net_age_ms(view.me)), answer))
     }
 }
-
-//~ PROBE_EVERY>PROBE_INTERVAL heard>report

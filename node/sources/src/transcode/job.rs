@@ -18,7 +18,7 @@ use super::{leases, run::run};
 use crate::Context;
 
 /// How often a job checks its source and retries storing its leases.
-const POLL_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A job ends when its source has been gone this long. An idle liquidsoap uses memory, and restarts within a second.
 const SOURCE_GONE_MAX: Duration = Duration::from_secs(60);
 
@@ -114,7 +114,7 @@ pub(super) async fn work(ctx: &Context, vacancy: &Vacancy, stored: &Catalog, out
         ended
     };
     let (ended, _, ()) =
-        tokio::join!(transcode, outputs.stop.run_until_cancelled(watch(ctx, outputs)), keep_leases(ctx, outputs));
+        tokio::join!(transcode, outputs.stop.run_until_cancelled(watch(ctx, outputs)), maintain_leases(ctx, outputs));
     // After liquidsoap has exited, so that two never run at once.
     outputs.release_retired(ctx).await;
     tracing::info!(source = %outputs.source, outputs = names, "transcoding has ended on this node");
@@ -124,7 +124,7 @@ pub(super) async fn work(ctx: &Context, vacancy: &Vacancy, stored: &Catalog, out
 /// Retires outputs as the catalog changes, and ends the job when it has no output or no source.
 async fn watch(ctx: &Context, outputs: &Outputs) {
     let (mut catalogs, mut source_seen) = (ctx.raft.watch_catalog(), Instant::now());
-    while !matches!(timeout(POLL_EVERY, catalogs.changed()).await, Ok(Err(_))) {
+    while !matches!(timeout(POLL_INTERVAL, catalogs.changed()).await, Ok(Err(_))) {
         if ctx.raft.catalog().origins.contains_key(&outputs.source) {
             source_seen = Instant::now();
         }
@@ -159,12 +159,10 @@ fn retire_outdated(ctx: &Context, outputs: &Outputs) {
 
 /// Stores provisional leases and releases those of retired outputs, until the job stops. A write is never abandoned halfway, so
 /// that the final release sees its result.
-async fn keep_leases(ctx: &Context, outputs: &Outputs) {
-    while outputs.stop.run_until_cancelled(sleep(POLL_EVERY)).await.is_some() && !outputs.stop.is_cancelled() {
+async fn maintain_leases(ctx: &Context, outputs: &Outputs) {
+    while outputs.stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.is_some() && !outputs.stop.is_cancelled() {
         outputs.release_retired(ctx).await;
         let active = outputs.active().map(|(name, _)| name).collect();
         leases::store_provisional(ctx, active).await;
     }
 }
-
-//~ POLL_EVERY>POLL_INTERVAL keep_leases>maintain_leases

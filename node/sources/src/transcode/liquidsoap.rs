@@ -4,7 +4,9 @@
 use std::{io, path::PathBuf, process::Stdio, time::Duration};
 
 use crate::Config;
-use autoradio_runtime::child::{LastLine, User, command, describe, find, folder, follow, spawn_kept, user};
+use autoradio_runtime::child::{
+    LastLine, User, command, create_private_dir, describe_exit, find, log_output, spawn_with_parent_thread, user,
+};
 use tokio::{io::AsyncWriteExt, process::Child, task::JoinSet, time::timeout};
 
 /// The name of the program, in log lines too, and of its user on Debian. liquidsoap refuses to run as root.
@@ -12,9 +14,9 @@ pub(super) const NAME: &str = "liquidsoap";
 /// The user that a root daemon runs liquidsoap as if the `liquidsoap` user does not exist.
 const OTHER_USER: &str = "nobody";
 /// The timeout for liquidsoap to read its script or print its version.
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for the remaining output after liquidsoap exits.
-const LAST_WORDS_LIMIT: Duration = Duration::from_millis(200);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 /// The version string is truncated to this many characters.
 const VERSION_MAX: usize = 40;
 
@@ -28,7 +30,7 @@ pub(super) struct Liquidsoap {
 }
 
 /// A running liquidsoap. Dropping it kills the process.
-pub(super) struct Running {
+pub(super) struct LiquidsoapProcess {
     child: Child,
     last: LastLine,
     readers: JoinSet<()>,
@@ -43,59 +45,59 @@ impl Liquidsoap {
     }
 
     /// Starts liquidsoap with a script.
-    pub(super) async fn start(&self, script: &str) -> io::Result<Running> {
+    pub(super) async fn start(&self, script: &str) -> io::Result<LiquidsoapProcess> {
         let (dir, owner) = (self.dir.clone(), self.user.clone());
-        tokio::task::spawn_blocking(move || folder(&dir, owner.as_ref())).await.map_err(io::Error::other)??;
+        tokio::task::spawn_blocking(move || create_private_dir(&dir, owner.as_ref()))
+            .await
+            .map_err(io::Error::other)??;
         let mut command = command(&self.path, &["--no-stdlib", "-"], &self.dir, self.user.as_ref());
         // Otherwise liquidsoap would cache the script in its home directory.
         command.stdin(Stdio::piped()).env("HOME", "/nonexistent");
         // Some builds include GStreamer, which rescans all its plugins at each start unless it has a registry file.
         command.env("GST_REGISTRY", "gstreamer-registry");
-        let (mut child, keeper) = spawn_kept(command).await?;
+        let (mut child, keeper) = spawn_with_parent_thread(command).await?;
         let last = LastLine::default();
         // Both tasks end when the child's pipes close.
         let mut readers = JoinSet::new();
-        child.stdout.take().map(|pipe| readers.spawn(follow(NAME, pipe, last.clone())));
-        child.stderr.take().map(|pipe| readers.spawn(follow(NAME, pipe, last.clone())));
+        child.stdout.take().map(|pipe| readers.spawn(log_output(NAME, pipe, last.clone())));
+        child.stderr.take().map(|pipe| readers.spawn(log_output(NAME, pipe, last.clone())));
         let mut input = child.stdin.take().ok_or_else(|| io::Error::other("liquidsoap has no standard input"))?;
         // If liquidsoap exits immediately, its last output line explains why better than the pipe error does.
-        if let Ok(Err(error)) = timeout(ANSWER_LIMIT, input.write_all(script.as_bytes())).await {
+        if let Ok(Err(error)) = timeout(IO_TIMEOUT, input.write_all(script.as_bytes())).await {
             tracing::debug!(%error, "liquidsoap did not read its script");
         }
-        Ok(Running { child, last, readers, _keeper: keeper })
+        Ok(LiquidsoapProcess { child, last, readers, _keeper: keeper })
     }
 
     /// The first line of `liquidsoap --version`.
     pub(super) async fn version(&self) -> io::Result<String> {
         let mut command = command(&self.path, &["--version"], &PathBuf::from("/"), self.user.as_ref());
-        let output = timeout(ANSWER_LIMIT, command.env("HOME", "/nonexistent").output()).await;
-        let output = output
-            .map_err(|_| io::Error::other(format!("liquidsoap --version timed out after {ANSWER_LIMIT:?}")))??;
+        let output = timeout(IO_TIMEOUT, command.env("HOME", "/nonexistent").output()).await;
+        let output =
+            output.map_err(|_| io::Error::other(format!("liquidsoap --version timed out after {IO_TIMEOUT:?}")))??;
         let first = String::from_utf8_lossy(&output.stdout);
         let first: String = first.lines().next().unwrap_or_default().chars().take(VERSION_MAX).collect();
         if first.is_empty() { Err(io::Error::other("liquidsoap --version printed nothing")) } else { Ok(first) }
     }
 }
 
-impl Running {
+impl LiquidsoapProcess {
     /// Waits for the process to exit. Returns its exit status and last output line.
-    pub(super) async fn ended(&mut self) -> String {
-        let ended = describe(self.child.wait().await);
+    pub(super) async fn wait(&mut self) -> String {
+        let status = describe_exit(self.child.wait().await);
         // A grandchild might hold a pipe open.
-        let _all_read = timeout(LAST_WORDS_LIMIT, async { while self.readers.join_next().await.is_some() {} }).await;
+        let _all_read = timeout(DRAIN_TIMEOUT, async { while self.readers.join_next().await.is_some() {} }).await;
         match self.last.get() {
-            line if line.is_empty() => ended,
-            line => format!("{ended} ({line})"),
+            line if line.is_empty() => status,
+            line => format!("{status} ({line})"),
         }
     }
 
     /// Kills the process. liquidsoap has nothing to save, and a graceful exit takes half a second, during which another
     /// node may start the job.
-    pub(super) async fn end(&mut self) {
+    pub(super) async fn kill(&mut self) {
         if let Err(error) = self.child.kill().await {
             tracing::warn!(%error, "cannot kill liquidsoap");
         }
     }
 }
-
-//~ ANSWER_LIMIT>IO_TIMEOUT LAST_WORDS_LIMIT>DRAIN_TIMEOUT Running>LiquidsoapProcess ended#0>wait ended#1>status end>kill

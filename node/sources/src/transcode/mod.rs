@@ -22,8 +22,8 @@ use crate::Context;
 /// Starts the transcoding tasks. They run until the node stops.
 pub(crate) fn start(ctx: &Context, claims: &Claims) {
     ctx.lasting
-        .keep("liquidsoap encoder probe", ctx.clone(), |ctx, stop| Box::pin(available_encoders::watch(ctx, stop)));
-    ctx.lasting.keep("transcode reconciler", (ctx.clone(), claims.clone()), |(ctx, claims), stop| {
+        .supervise("liquidsoap encoder probe", ctx.clone(), |ctx, stop| Box::pin(available_encoders::watch(ctx, stop)));
+    ctx.lasting.supervise("transcode reconciler", (ctx.clone(), claims.clone()), |(ctx, claims), stop| {
         Box::pin(reconciler::reconcile(ctx, claims, stop))
     });
 }

@@ -10,7 +10,7 @@ use std::{
 use autoradio_machine::{Catalog, MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
-    transcode::{Vacancy, vacancies, wait},
+    transcode::{Vacancy, claim_delay, vacancies},
 };
 use autoradio_stream::{
     mount_index::{Dependents, Mounts, changes},
@@ -31,7 +31,7 @@ use super::{
 use crate::Context;
 
 /// How often vacancies are checked.
-const EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A mount whose liquidsoap keeps exiting is left to other nodes for this long.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
@@ -61,7 +61,7 @@ struct Reconciler {
 /// Runs until `stop` is cancelled.
 pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: CancellationToken) {
     let mut catalogs = ctx.raft.watch_catalog();
-    let mut tick = interval(EVERY);
+    let mut tick = interval(POLL_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut reconciler = Reconciler::default();
     loop {
@@ -85,7 +85,7 @@ pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: Cancellation
 impl Reconciler {
     fn index(&mut self, catalog: &Catalog) {
         for change in changes(&self.mounts, &catalog.mounts) {
-            self.outputs.update(&change, |mount| mount.transcode.as_ref().map(|made| &made.source));
+            self.outputs.update(&change, |mount| mount.transcode.as_ref().map(|transcode| &transcode.source));
             if change.old.map(|mount| &mount.transcode) != change.new.map(|mount| &mount.transcode) {
                 self.isolated.remove(change.name);
                 self.failed.remove(change.name);
@@ -101,7 +101,7 @@ impl Reconciler {
 
     /// Whether the source of any transcoding mount has a claim or a log. If not, the mounts need not be searched for vacancies.
     fn has_input(&self, view: &ClusterView) -> bool {
-        let logs = view.loads.values().flat_map(|heard| heard.load.mounts.keys());
+        let logs = view.loads.values().flat_map(|report| report.load.mounts.keys());
         view.catalog.origins.keys().chain(logs).any(|name| self.outputs.of(name).next().is_some())
     }
 
@@ -146,7 +146,7 @@ impl Reconciler {
         let before = std::mem::take(&mut self.vacant_since);
         for vacancy in vacant {
             let names = || vacancy.job.outputs.keys();
-            let wait = wait(&view, &vacancy).filter(|_| !names().any(|name| self.failed.contains_key(name)));
+            let wait = claim_delay(&view, &vacancy).filter(|_| !names().any(|name| self.failed.contains_key(name)));
             let since = names().filter_map(|name| before.get(name)).min().copied().unwrap_or_else(Instant::now);
             let is_own = |name| view.catalog.transcoders.get(name).is_some_and(|lease| lease.node == view.me);
             match wait {
@@ -173,5 +173,3 @@ impl Reconciler {
         self.tasks.push(Task { outputs, handle, _stop: stop.drop_guard() });
     }
 }
-
-//~ EVERY>POLL_INTERVAL made>transcode heard>report

@@ -8,21 +8,21 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use super::{job::Outputs, liquidsoap::Liquidsoap, titles};
 use crate::Context;
 use crate::transcode::{
-    script::{Front, script},
+    script::{Endpoint, script},
     transcoders::USER,
 };
 
 /// The first and the longest delay before a restart.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
 /// The failure count and the backoff are reset after liquidsoap has run this long.
-const STEADY: Duration = Duration::from_secs(60);
+const STABLE_AFTER: Duration = Duration::from_secs(60);
 /// After this many consecutive failures, the job is left to another node.
 const FAILURES_MAX: u32 = 3;
 /// How often titles are copied and liquidsoap's output is checked.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// liquidsoap is restarted if it sends nothing for this long while its source is live. It normally reconnects by itself
 /// after three seconds.
-const MUTE_MAX: Duration = Duration::from_secs(20);
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs until the job is stopped.
 ///
@@ -34,7 +34,7 @@ pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> 
         let began = Instant::now();
         let Some(why) = run_once(ctx, outputs).await else { return Ok(()) };
         ctx.metrics.transcoder_failures_total.inc();
-        if began.elapsed() >= STEADY {
+        if began.elapsed() >= STABLE_AFTER {
             backoff.reset();
             failures = 0;
         }
@@ -42,7 +42,7 @@ pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> 
         if failures >= FAILURES_MAX {
             return Err(why);
         }
-        let wait = backoff.step();
+        let wait = backoff.next_delay();
         tracing::warn!(source = %outputs.source(), %why, wait_ms = wait.as_millis(), "the transcoder exited; restarting it");
         if outputs.stop().run_until_cancelled(sleep(wait)).await.is_none() {
             return Ok(());
@@ -57,42 +57,40 @@ async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
         return None;
     }
     let Some(liquidsoap) = Liquidsoap::find(&ctx.config) else { return Some("is no longer installed".into()) };
-    let Some(front) = ctx.config.http_listen.first() else {
+    let Some(endpoint) = ctx.config.http_listen.first() else {
         return Some("needs this node's HTTP server, which is disabled".into());
     };
     let password = match Password::random() {
         Ok(password) => password,
         Err(error) => return Some(format!("needs a password, which could not be generated: {error}")),
     };
-    let admitted = ctx.transcoders.admit(password, job.source.clone(), outputs.tokens());
-    let front = Front { address: reachable(*front), user: USER, password: admitted.password().reveal() };
-    let mut running = match liquidsoap.start(&script(&front, &job)).await {
+    let registration = ctx.transcoders.register(password, job.source.clone(), outputs.tokens());
+    let endpoint = Endpoint { address: reachable(*endpoint), user: USER, password: registration.password().reveal() };
+    let mut running = match liquidsoap.start(&script(&endpoint, &job)).await {
         Ok(running) => running,
         Err(error) => return Some(format!("failed to start: {error}")),
     };
     ctx.metrics.transcoder_starts_total.inc();
-    let mut looks = interval(LOOK_EVERY);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut polls = interval(POLL_INTERVAL);
+    polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let clock = ctx.on_air.clock();
     let mut sent = clock.now();
     loop {
         tokio::select! {
-            why = running.ended() => return Some(why),
+            why = running.wait() => return Some(why),
             () = stop.cancelled() => {
-                running.end().await;
+                running.kill().await;
                 return None;
             }
-            _ = looks.tick() => {}
+            _ = polls.tick() => {}
         }
-        titles::carry(ctx, &outputs.job());
+        titles::copy_titles(ctx, &outputs.job());
         let source_sends = ctx.on_air.get(&job.source).is_some_and(|live| live.live());
-        if admitted.sending() > 0 || !source_sends {
+        if registration.sending() > 0 || !source_sends {
             sent = clock.now();
-        } else if clock.now().saturating_sub(sent) >= MUTE_MAX {
-            running.end().await;
-            return Some(format!("sent nothing for {MUTE_MAX:?} although its source was live"));
+        } else if clock.now().saturating_sub(sent) >= OUTPUT_TIMEOUT {
+            running.kill().await;
+            return Some(format!("sent nothing for {OUTPUT_TIMEOUT:?} although its source was live"));
         }
     }
 }
-
-//~ STEADY>STABLE_AFTER LOOK_EVERY>POLL_INTERVAL MUTE_MAX>OUTPUT_TIMEOUT looks>polls front>endpoint admitted>registration

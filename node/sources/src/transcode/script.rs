@@ -19,11 +19,11 @@ const MP3_KBIT_PER_S: [&[u32]; 2] = [
 /// The lowest sample rate that uses the first list of bit rates.
 const MP3_HIGH_HZ: u32 = 32_000;
 /// liquidsoap's input timeout, in seconds. It is long because the node itself stops a job that has no source.
-const PATIENCE_S: u32 = 86_400;
+const INPUT_TIMEOUT_S: u32 = 86_400;
 
 /// The address and credentials with which a transcoder connects to this node's HTTP server.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Front<'a> {
+pub(super) struct Endpoint<'a> {
     /// The HTTP server's address.
     pub address: SocketAddr,
     /// The user that the transcoder logs in as.
@@ -35,39 +35,39 @@ pub(super) struct Front<'a> {
 
 /// The script that transcodes a job's source to its outputs.
 #[must_use]
-pub(super) fn script(front: &Front<'_>, job: &Job) -> String {
-    let is_mono = |made: &Transcode| made.channels == Some(1);
+pub(super) fn script(endpoint: &Endpoint<'_>, job: &Job) -> String {
+    let is_mono = |transcode: &Transcode| transcode.channels == Some(1);
     let mut text = String::new();
     // liquidsoap decodes an input to the channel count of its outputs, so mono and stereo need separate inputs.
     for (name, mono) in [("in_stereo", false), ("in_mono", true)] {
-        if job.outputs.values().any(|made| is_mono(made) == mono) {
-            let url = format!("http://{}/_stream{}", front.address, encoded(job.source.as_str()));
+        if job.outputs.values().any(|transcode| is_mono(transcode) == mono) {
+            let url = format!("http://{}/_stream{}", endpoint.address, encoded(job.source.as_str()));
             // `self_sync` follows the source's pace. With its own clock, liquidsoap would underrun or overrun after
             // some hours.
             let _ = writeln!(
                 text,
-                "{name} = input.http(self_sync=true, timeout={PATIENCE_S}., poll_delay=0.5, user_agent={}, {})",
-                literal(front.password),
+                "{name} = input.http(self_sync=true, timeout={INPUT_TIMEOUT_S}., poll_delay=0.5, user_agent={}, {})",
+                literal(endpoint.password),
                 literal(&url)
             );
         }
     }
-    let host = match front.address.ip() {
+    let host = match endpoint.address.ip() {
         IpAddr::V4(ip) => ip.to_string(),
         IpAddr::V6(ip) => ip.to_string(),
     };
-    for (mount, made) in &job.outputs {
+    for (mount, transcode) in &job.outputs {
         let _ = writeln!(
             text,
             "output.icecast({}, fallible=true, host={}, port={}, user={}, password={}, mount={}, format={}, {})",
-            encoder(made),
+            encoder(transcode),
             literal(&host),
-            front.address.port(),
-            literal(front.user),
-            literal(front.password),
+            endpoint.address.port(),
+            literal(endpoint.user),
+            literal(endpoint.password),
             literal(&encoded(mount.as_str())),
-            literal(content_type(made.codec)),
-            if is_mono(made) { "in_mono" } else { "in_stereo" },
+            literal(content_type(transcode.codec)),
+            if is_mono(transcode) { "in_mono" } else { "in_stereo" },
         );
     }
     text
@@ -79,8 +79,8 @@ pub(super) fn script(front: &Front<'_>, job: &Job) -> String {
 pub(super) fn probe_script(codecs: &[Codec]) -> String {
     let mut text = "s = sine(duration=0.5)\n".to_owned();
     for codec in codecs {
-        let made = Transcode::new(probe_source(), *codec);
-        let _ = writeln!(text, "output.file(fallible=true, {}, {}, s)", encoder(&made), literal(codec.name()));
+        let transcode = Transcode::new(probe_source(), *codec);
+        let _ = writeln!(text, "output.file(fallible=true, {}, {}, s)", encoder(&transcode), literal(codec.name()));
     }
     text
 }
@@ -90,13 +90,13 @@ fn probe_source() -> MountName {
 }
 
 /// The encoder expression. It contains no user text, only numbers.
-fn encoder(made: &Transcode) -> String {
-    let rate = made.samplerate_hz.unwrap_or(if made.codec == Codec::Opus { 48_000 } else { 44_100 });
-    let (channels, bitrate) = (made.channels.unwrap_or(2), made.bitrate_kbit_per_s);
+fn encoder(transcode: &Transcode) -> String {
+    let rate = transcode.samplerate_hz.unwrap_or(if transcode.codec == Codec::Opus { 48_000 } else { 44_100 });
+    let (channels, bitrate) = (transcode.channels.unwrap_or(2), transcode.bitrate_kbit_per_s);
     let format = format!("samplerate={rate}, channels={channels}");
-    match (made.codec, bitrate, made.quality) {
+    match (transcode.codec, bitrate, transcode.quality) {
         (Codec::Mp3, bitrate, quality) => {
-            let channels = match (channels, made.stereo_mode) {
+            let channels = match (channels, transcode.stereo_mode) {
                 (1, _) => "mono".to_owned(),
                 (_, None) => "stereo".to_owned(),
                 (_, Some(StereoMode::Stereo)) => r#"stereo, stereo_mode="stereo""#.to_owned(),
@@ -128,8 +128,8 @@ fn encoder(made: &Transcode) -> String {
 
 /// The valid MP3 bit rate that is nearest to `wanted`.
 fn mp3_bitrate(wanted: u32, samplerate_hz: u32) -> u32 {
-    let there = MP3_KBIT_PER_S[usize::from(samplerate_hz < MP3_HIGH_HZ)];
-    there.iter().copied().min_by_key(|rate| rate.abs_diff(wanted)).unwrap_or(wanted)
+    let valid = MP3_KBIT_PER_S[usize::from(samplerate_hz < MP3_HIGH_HZ)];
+    valid.iter().copied().min_by_key(|rate| rate.abs_diff(wanted)).unwrap_or(wanted)
 }
 
 fn content_type(codec: Codec) -> &'static str {
@@ -155,5 +155,3 @@ fn literal(text: &str) -> String {
 #[cfg(test)]
 #[path = "script_tests.rs"]
 mod tests;
-
-//~ PATIENCE_S>INPUT_TIMEOUT_S Front>Endpoint front>endpoint made>transcode there>valid

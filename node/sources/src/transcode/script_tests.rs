@@ -15,8 +15,8 @@ fn made(codec: Codec) -> Transcode {
 }
 
 fn script_of(source: &str, outputs: impl IntoIterator<Item = (MountName, Transcode)>) -> String {
-    let front = Front { address: ([127, 0, 0, 1], 80).into(), user: "autoradio", password: "5ec2e7" };
-    script(&front, &Job { source: MountName::parse(source).unwrap(), outputs: outputs.into_iter().collect() })
+    let endpoint = Endpoint { address: ([127, 0, 0, 1], 80).into(), user: "autoradio", password: "5ec2e7" };
+    script(&endpoint, &Job { source: MountName::parse(source).unwrap(), outputs: outputs.into_iter().collect() })
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn names() -> impl Strategy<Value = MountName> {
 }
 
 /// Splits a script into its string literals and the remaining code.
-fn pieces(script: &str) -> (Vec<&str>, String) {
+fn split_literals(script: &str) -> (Vec<&str>, String) {
     let all: Vec<&str> = script.split('"').collect();
     (all.iter().skip(1).step_by(2).copied().collect(), all.iter().step_by(2).copied().collect())
 }
@@ -62,28 +62,28 @@ proptest! {
     #[test]
     fn no_name_becomes_code(source in names(), output in names()) {
         let script = script_of(source.as_str(), [(output, made(Codec::Mp3))]);
-        let (literals, code) = pieces(&script);
+        let (literals, code) = split_literals(&script);
         prop_assert!(literals.iter().all(|literal| literal.chars().all(|c| c.is_ascii_alphanumeric() || "/-._~%:".contains(c))));
-        let (_, plain) = pieces(&script_of("/a", [(MountName::parse("/b").unwrap(), made(Codec::Mp3))])).clone();
+        let (_, plain) = split_literals(&script_of("/a", [(MountName::parse("/b").unwrap(), made(Codec::Mp3))])).clone();
         prop_assert_eq!(code, plain);
     }
 }
 
 /// Checks scripts with hostile names against the real liquidsoap, if it is installed.
 #[test]
-fn liquidsoap_takes_the_scripts() {
+fn liquidsoap_accepts_the_scripts() {
     let names = ["/a;shutdown()", "/${HOME}", "/(*", "/ü{1+1}", "/'|`id`", "/a&b=c,d"];
     let outputs = |codec| names.map(|name| (MountName::parse(name).unwrap(), made(codec)));
     if !autoradio_skip::require_program("liquidsoap") {
         return;
     }
     for codec in Codec::ALL {
-        assert_eq!(checked(&script_of("/a'+b@c", BTreeMap::from(outputs(codec)))), Ok(()), "{codec:?}");
+        assert_eq!(check_script(&script_of("/a'+b@c", BTreeMap::from(outputs(codec)))), Ok(()), "{codec:?}");
     }
 }
 
 /// Runs `liquidsoap --check` on a script. liquidsoap refuses to run as root, so root switches user first.
-fn checked(script: &str) -> Result<(), String> {
+fn check_script(script: &str) -> Result<(), String> {
     let is_root = std::fs::metadata("/proc/self").is_ok_and(|me| std::os::unix::fs::MetadataExt::uid(&me) == 0);
     let mut command = Command::new(if is_root { "setpriv" } else { "liquidsoap" });
     if is_root {
@@ -93,8 +93,6 @@ fn checked(script: &str) -> Result<(), String> {
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("liquidsoap starts");
     child.stdin.take().expect("stdin is piped").write_all(script.as_bytes()).expect("liquidsoap reads the script");
     let ended = child.wait_with_output().expect("liquidsoap ends");
-    let said = [ended.stdout, ended.stderr].concat();
-    if ended.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&said).into_owned()) }
+    let output = [ended.stdout, ended.stderr].concat();
+    if ended.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&output).into_owned()) }
 }
-
-//~ front>endpoint pieces#2>split_literals said>output checked>check_script liquidsoap_takes_the_scripts>liquidsoap_accepts_the_scripts

@@ -8,7 +8,7 @@ use autoradio_placement::transcode::Job;
 use autoradio_stream::logs::LiveMount;
 
 /// Sets the source's title on each output whose title differs.
-pub(super) fn carry(ctx: &Context, job: &Job) {
+pub(super) fn copy_titles(ctx: &Context, job: &Job) {
     let title_of = |live: &LiveMount| live.with_log(MountLog::title);
     let Some(title) = ctx.on_air.get(&job.source).and_then(|source| title_of(&source)) else { return };
     for live in job.outputs.keys().filter_map(|output| ctx.on_air.get(output)) {
@@ -16,9 +16,7 @@ pub(super) fn carry(ctx: &Context, job: &Job) {
         let is_ours = live.source().is_some_and(|source| source.priority == TRANSCODER_PRIORITY);
         if is_ours && title_of(&live).as_ref() != Some(&title) {
             // If the title is not accepted now, the next poll retries.
-            let _taken = live.set_title(title.clone());
+            let _accepted = live.set_title(title.clone());
         }
     }
 }
-
-//~ carry>copy_titles _taken>_accepted

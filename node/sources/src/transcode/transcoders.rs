@@ -25,7 +25,7 @@ const UNPOISONED: &str = "the transcoder locks are never poisoned";
 #[derive(Clone, Debug, Default)]
 pub struct Transcoders {
     running: Arc<Mutex<Vec<Arc<Transcoder>>>>,
-    told: Arc<Mutex<TranscoderLoad>>,
+    load: Arc<Mutex<TranscoderLoad>>,
 }
 
 /// The credentials and permissions of one liquidsoap process. They are valid only on this node's HTTP server.
@@ -40,14 +40,14 @@ pub(crate) struct Transcoder {
 
 /// Guard for a registered transcoder. Dropping it revokes the transcoder's password.
 #[derive(Debug)]
-pub struct Admitted {
+pub struct Registration {
     all: Transcoders,
     transcoder: Arc<Transcoder>,
 }
 
 /// Guard for a transcoder's source connection to one output mount.
 #[derive(Debug)]
-pub struct Sending {
+pub struct TranscoderOutput {
     transcoder: Arc<Transcoder>,
     retired: CancellationToken,
 }
@@ -56,28 +56,28 @@ impl Transcoders {
     /// The transcoding part of this node's load report.
     #[must_use]
     pub fn load(&self) -> TranscoderLoad {
-        self.told.lock().expect(UNPOISONED).clone()
+        self.load.lock().expect(UNPOISONED).clone()
     }
 
     /// Edits the transcoding part of the load report.
-    pub fn tell(&self, change: impl FnOnce(&mut TranscoderLoad)) {
-        change(&mut self.told.lock().expect(UNPOISONED));
+    pub fn update_load(&self, change: impl FnOnce(&mut TranscoderLoad)) {
+        change(&mut self.load.lock().expect(UNPOISONED));
     }
 
     /// Registers a transcoder. With this password it may listen to `source` and send to `outputs`.
-    pub fn admit(
+    pub fn register(
         &self,
         password: Password,
         source: MountName,
         outputs: BTreeMap<MountName, CancellationToken>,
-    ) -> Admitted {
+    ) -> Registration {
         let transcoder = Arc::new(Transcoder { password, source, outputs, sending: AtomicU32::new(0) });
         self.running.lock().expect(UNPOISONED).push(transcoder.clone());
-        Admitted { all: self.clone(), transcoder }
+        Registration { all: self.clone(), transcoder }
     }
 
-    fn find(&self, said: &str) -> Option<Arc<Transcoder>> {
-        self.running.lock().expect(UNPOISONED).iter().find(|one| one.password.is(said)).cloned()
+    fn find(&self, password: &str) -> Option<Arc<Transcoder>> {
+        self.running.lock().expect(UNPOISONED).iter().find(|one| one.password.matches(password)).cloned()
     }
 
     /// Authenticates a source request as a local transcoder that may send to `mount`.
@@ -87,28 +87,28 @@ impl Transcoders {
         mount: &MountName,
         head: &RequestHead,
         from: IpAddr,
-    ) -> Option<Sending> {
-        let (user, password) = head.basic_auth().filter(|(user, _)| user == USER && is_here(http_listen, from))?;
+    ) -> Option<TranscoderOutput> {
+        let (user, password) = head.basic_auth().filter(|(user, _)| user == USER && is_local(http_listen, from))?;
         drop(user);
         let transcoder = self.find(&password)?;
         let retired = transcoder.outputs.get(mount)?.clone();
         transcoder.sending.fetch_add(1, Ordering::Relaxed);
-        Some(Sending { transcoder, retired })
+        Some(TranscoderOutput { transcoder, retired })
     }
 
     /// Whether a listener request comes from a local transcoder whose source is `mount`.
     pub fn is_reader(&self, http_listen: &[SocketAddr], mount: &MountName, head: &RequestHead, from: IpAddr) -> bool {
-        is_here(http_listen, from) && self.find(head.user_agent()).is_some_and(|found| found.source == *mount)
+        is_local(http_listen, from) && self.find(head.user_agent()).is_some_and(|found| found.source == *mount)
     }
 }
 
 /// Whether a connection comes from this machine.
-fn is_here(http_listen: &[SocketAddr], from: IpAddr) -> bool {
+fn is_local(http_listen: &[SocketAddr], from: IpAddr) -> bool {
     let from = from.to_canonical();
     from.is_loopback() || http_listen.iter().any(|listen| listen.ip().to_canonical() == from)
 }
 
-impl Sending {
+impl TranscoderOutput {
     /// The mount that the output is transcoded from.
     pub fn source(&self) -> &MountName {
         &self.transcoder.source
@@ -125,13 +125,13 @@ impl Sending {
     }
 }
 
-impl Drop for Sending {
+impl Drop for TranscoderOutput {
     fn drop(&mut self) {
         self.transcoder.sending.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-impl Admitted {
+impl Registration {
     /// The number of outputs that are connected, whether on air or waiting.
     pub fn sending(&self) -> u32 {
         self.transcoder.sending.load(Ordering::Relaxed)
@@ -143,7 +143,7 @@ impl Admitted {
     }
 }
 
-impl Drop for Admitted {
+impl Drop for Registration {
     fn drop(&mut self) {
         self.all.running.lock().expect(UNPOISONED).retain(|one| !Arc::ptr_eq(one, &self.transcoder));
     }
@@ -163,12 +163,12 @@ mod tests {
     }
 
     #[test]
-    fn a_transcoder_may_do_what_it_was_started_for_and_from_here_only() {
+    fn transcoder_is_limited_to_its_mounts_and_this_machine() {
         let listen = [([192, 0, 2, 1], 80).into()];
         let name = |path: &str| MountName::parse(path).unwrap();
         let (all, password) = (Transcoders::default(), Password::random().unwrap());
         let outputs = BTreeMap::from(["/a", "/b"].map(|path| (name(path), CancellationToken::new())));
-        let admitted = all.admit(password.clone(), name("/live"), outputs.clone());
+        let registration = all.register(password.clone(), name("/live"), outputs.clone());
         let right = head(USER, password.reveal());
         let here: IpAddr = [127, 0, 0, 1].into();
         let may = |mount: &str, head: &RequestHead, from| all.sender(&listen, &name(mount), head, from).is_some();
@@ -179,16 +179,14 @@ mod tests {
         assert!(
             all.is_reader(&listen, &name("/live"), &right, here) && !all.is_reader(&listen, &name("/a"), &right, here)
         );
-        assert_eq!(admitted.sending(), 0);
+        assert_eq!(registration.sending(), 0);
         let sending = all.sender(&listen, &name("/a"), &right, here);
-        assert_eq!(admitted.sending(), 1);
+        assert_eq!(registration.sending(), 1);
         let sibling = all.sender(&listen, &name("/b"), &right, here).unwrap();
         let stop = sibling.stop_token();
         outputs[&name("/b")].cancel();
         assert!(stop.is_cancelled() && sibling.is_retired() && !sending.unwrap().is_retired());
-        drop(admitted);
+        drop(registration);
         assert!(!may("/a", &right, here), "the registration was dropped");
     }
 }
-
-//~ Admitted>Registration admitted>registration Sending>TranscoderOutput told>load tell>update_load admit>register said>password is_here>is_local a_transcoder_may_do_what_it_was_started_for_and_from_here_only>transcoder_is_limited_to_its_mounts_and_this_machine

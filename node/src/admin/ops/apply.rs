@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use autoradio_cluster::{caller::Asker, password};
+use autoradio_cluster::{caller::Requester, password};
 use autoradio_http::hls::rules as hls;
 use autoradio_icy::alias;
 use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, TxnRequest};
@@ -22,9 +22,9 @@ use crate::{
 };
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
-const TOGETHER_MAX: usize = 64;
+const BATCH_CHANGES_MAX: usize = 64;
 /// The total size of the values in one transaction, unless a single mount is larger: half the limit for a command.
-const TOGETHER_BYTES_MAX: usize = 1 << 20;
+const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// The planned change to one mount.
 struct Step {
@@ -38,13 +38,13 @@ struct Step {
 
 pub(super) async fn run(
     context: &Context,
-    asker: &Asker,
+    caller: &Requester,
     request: ApplyMountsRequest,
 ) -> Result<ApplyMountsReply, Status> {
     let (wanted, dry_run) = (request.mounts.len(), request.dry_run);
     if wanted > APPLY_MOUNTS_MAX {
-        let why = format!("{wanted} mounts exceed the limit of {APPLY_MOUNTS_MAX} per request; split the file");
-        return Err(Status::invalid_argument(why));
+        let reason = format!("{wanted} mounts exceed the limit of {APPLY_MOUNTS_MAX} per request; split the file");
+        return Err(Status::invalid_argument(reason));
     }
     let view = ClusterView { catalog: mounts::current(&context.raft).await?, ..(*context.view.now()).clone() };
     let catalog = view.catalog.clone();
@@ -52,17 +52,20 @@ pub(super) async fn run(
     let planned = spawn_blocking(move || plan(&view, &request)).await;
     let mut steps = planned.map_err(|error| Status::internal(error.to_string()))??;
     for Step { name, mount, .. } in &steps {
-        mount.iter().try_for_each(|mount| files::check(&context.raft, mount)).map_err(|why| unfit(name, &why))?;
+        mount
+            .iter()
+            .try_for_each(|mount| files::check(&context.raft, mount))
+            .map_err(|reason| invalid_mount(name, &reason))?;
     }
     let unchanged = wanted - steps.iter().filter(|step| step.mount.is_some()).count();
     let mut reply = ApplyMountsReply { unchanged: u32::try_from(unchanged).unwrap_or(u32::MAX), ..Default::default() };
     if !dry_run {
-        give_passwords(&mut steps).await?;
+        assign_passwords(&mut steps).await?;
     }
-    for together in transactions(&steps) {
-        let written = if dry_run { Ok(()) } else { write(context, asker, &catalog, together).await };
+    for batch in transactions(&steps) {
+        let written = if dry_run { Ok(()) } else { write(context, caller, &catalog, batch).await };
         match written {
-            Ok(()) => reply.changes.extend(together.iter().map(|step| step.change.clone())),
+            Ok(()) => reply.changes.extend(batch.iter().map(|step| step.change.clone())),
             Err(status) if reply.changes.is_empty() => return Err(status),
             // The caller still needs the passwords of the mounts that were created.
             Err(status) => return Ok(ApplyMountsReply { failure: status.message().into(), ..reply }),
@@ -77,15 +80,15 @@ fn transactions(mut steps: &[Step]) -> impl Iterator<Item = &[Step]> {
         let mut bytes = 0;
         let fits = |step: &&Step| {
             bytes += step.mount.as_ref().map_or(0, |mount| mount.to_json().len());
-            bytes <= TOGETHER_BYTES_MAX
+            bytes <= BATCH_BYTES_MAX
         };
-        let count = steps.iter().take(TOGETHER_MAX).take_while(fits).count();
+        let count = steps.iter().take(BATCH_CHANGES_MAX).take_while(fits).count();
         steps.split_off(..count.max(1))
     })
 }
 
-fn unfit(name: &MountName, why: &str) -> Status {
-    Status::invalid_argument(format!("{name}: {why}; nothing was changed"))
+fn invalid_mount(name: &MountName, reason: &str) -> Status {
+    Status::invalid_argument(format!("{name}: {reason}; nothing was changed"))
 }
 
 fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, Status> {
@@ -95,21 +98,22 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
         settings,
         password: String::new(),
     };
-    let (mut after, mut steps, mut named) = (view.clone(), Vec::new(), BTreeSet::new());
+    let (mut after, mut steps, mut listed) = (view.clone(), Vec::new(), BTreeSet::new());
     for wanted in &request.mounts {
         let name = parse(&wanted.name)?;
-        if !named.insert(name.clone()) {
-            return Err(unfit(&name, "the mount is listed twice"));
+        if !listed.insert(name.clone()) {
+            return Err(invalid_mount(&name, "the mount is listed twice"));
         }
         let present = view.catalog.mounts.get(&name);
         if present.is_some() && request.only_new {
             continue;
         }
         if present.is_none() {
-            name.check_not_reserved().map_err(|why| unfit(&name, &why))?;
+            name.check_not_reserved().map_err(|reason| invalid_mount(&name, &reason))?;
         }
         let old = present.map(|mount| Mount::clone(mount)).unwrap_or_default();
-        let new = as_wanted(old.clone(), wanted, &request.known_settings).map_err(|why| unfit(&name, &why))?;
+        let new = with_wanted_settings(old.clone(), wanted, &request.known_settings)
+            .map_err(|reason| invalid_mount(&name, &reason))?;
         if new != old {
             let change = change(&name, if present.is_some() { "change" } else { "create" }, difference(&old, &new));
             after.catalog.mounts.insert(name.clone(), Arc::new(new.clone()));
@@ -123,32 +127,32 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
     }
     // AAC siblings are never listed in a file. The cluster deletes one when its mount turns `hls-aac` off.
     for (name, _) in
-        view.catalog.mounts.iter().filter(|(name, it)| request.prune && !named.contains(name) && !hls::is_sibling(it))
+        view.catalog.mounts.iter().filter(|(name, it)| request.prune && !listed.contains(name) && !hls::is_sibling(it))
     {
         after.catalog.mounts.remove(name);
         steps.push(Step { name: name.clone(), mount: None, password: None, change: change(name, "delete", vec![]) });
     }
     let (sids_before, sids_after) = (shared_sids(&view.catalog), shared_sids(&after.catalog));
     for (name, mount) in after.catalog.mounts.iter().filter(|(_, mount)| !hls::is_sibling(mount)) {
-        let Err(why) = check(&after, &sids_after, name, mount) else { continue };
+        let Err(reason) = check(&after, &sids_after, name, mount) else { continue };
         // An existing problem in an unchanged mount does not block the request.
         if view.catalog.mounts.get(name) != Some(mount) || check(view, &sids_before, name, mount).is_ok() {
-            return Err(unfit(name, &why));
+            return Err(invalid_mount(name, &reason));
         }
     }
     Ok(steps)
 }
 
 /// Resets the `known` settings and applies the wanted ones. Passwords and DJs are kept.
-fn as_wanted(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result<Mount, String> {
+fn with_wanted_settings(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result<Mount, String> {
     let mut wanted_settings = wanted.settings.clone().unwrap_or_default();
     relay_urls::restore(&mount, &mut wanted_settings)?;
     known.iter().try_for_each(|setting| settings::clear(&mut mount, setting))?;
     mount.transcode = None;
-    mount.username = if wanted.username.is_empty() { settings::USERNAME } else { &wanted.username }.into();
+    mount.username = if wanted.username.is_empty() { settings::DEFAULT_USERNAME } else { &wanted.username }.into();
     settings::check_username(&mount.username)?;
     settings::apply(&mut mount, wanted_settings)?;
-    mount.check_programme()?;
+    mount.check_settings()?;
     Ok(mount)
 }
 
@@ -168,13 +172,13 @@ fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, moun
     transcode::check(&view.catalog, name, mount)
 }
 
-async fn give_passwords(steps: &mut [Step]) -> Result<(), Status> {
+async fn assign_passwords(steps: &mut [Step]) -> Result<(), Status> {
     // Hashing is slow, and most mounts imported from Icecast share one password.
     let mut hashes: BTreeMap<&str, String> = BTreeMap::new();
     for step in steps {
         let (Some(mount), Some(given)) = (&mut step.mount, step.password.as_deref()) else { continue };
         if given.is_empty() {
-            (step.change.password, mount.password_hash) = password::make()?;
+            (step.change.password, mount.password_hash) = password::generate()?;
         } else if let Some(hash) = hashes.get(given) {
             mount.password_hash.clone_from(hash);
         } else {
@@ -186,7 +190,7 @@ async fn give_passwords(steps: &mut [Step]) -> Result<(), Status> {
 }
 
 /// Writes the steps atomically, provided that their mounts have not changed since `catalog` was read.
-async fn write(context: &Context, asker: &Asker, catalog: &Catalog, steps: &[Step]) -> Result<(), Status> {
+async fn write(context: &Context, caller: &Requester, catalog: &Catalog, steps: &[Step]) -> Result<(), Status> {
     let mut txn = TxnRequest::default();
     for Step { name, mount, .. } in steps {
         let created = CompareTarget::Create(catalog.created(name).cast_signed());
@@ -197,7 +201,7 @@ async fn write(context: &Context, asker: &Asker, catalog: &Catalog, steps: &[Ste
             None => Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() }),
         });
     }
-    let is_written = mounts::transact(&context.raft, asker, txn).await?;
+    let is_written = mounts::transact(&context.raft, caller, txn).await?;
     is_written.then_some(()).ok_or_else(|| Status::aborted("mounts were changed concurrently; try again"))
 }
 
@@ -216,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_id_that_two_mounts_share_is_refused() {
+    fn duplicate_stream_id_is_rejected() {
         let refused = plan(&ClusterView::default(), &request([1, 2, 1].into_iter())).err().unwrap();
         assert!(refused.message().contains("has sid 1 already"), "{refused}");
     }
@@ -231,5 +235,3 @@ mod tests {
         assert_eq!(transactions(&steps).map(<[Step]>::len).collect::<Vec<_>>(), [2, 64, 3, 1]);
     }
 }
-
-//~ TOGETHER_MAX>BATCH_CHANGES_MAX TOGETHER_BYTES_MAX>BATCH_BYTES_MAX together>batch unfit>invalid_mount why>reason as_wanted>with_wanted_settings give_passwords>assign_passwords asker>caller named>listed a_stream_id_that_two_mounts_share_is_refused>duplicate_stream_id_is_rejected

@@ -40,15 +40,17 @@ fn flatten(name: &str, value: Value, into: &mut BTreeMap<String, Value>) {
 
 fn redacted(name: &str, mut value: Value) -> String {
     redact::json(name, &mut value);
-    shown(name, &value)
+    format_value(name, &value)
 }
 
-fn shown(name: &str, value: &Value) -> String {
+fn format_value(name: &str, value: &Value) -> String {
     match (value, value.as_u64().filter(|_| name.ends_with("_ms"))) {
         (_, Some(ms)) if ms % 1_000 == 0 => format!("{}s", ms / 1_000),
         (_, Some(ms)) => format!("{ms}ms"),
         (Value::String(text), _) => text.clone(),
-        (Value::Array(values), _) => values.iter().map(|value| shown(name, value)).collect::<Vec<_>>().join(", "),
+        (Value::Array(values), _) => {
+            values.iter().map(|value| format_value(name, value)).collect::<Vec<_>>().join(", ")
+        }
         (other, _) => other.to_string(),
     }
 }
@@ -60,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_password_in_a_url_is_a_difference_and_is_not_shown() {
+    fn changed_url_password_is_reported_but_redacted() {
         let mount = |password: &str, burst_ms| {
             let urls = vec![format!("http://a:{password}@b.test/c?token={password}")];
             Mount { relay: Some(Relay { urls, on_demand: false, allow_private: false }), burst_ms, ..Mount::default() }
@@ -70,5 +72,3 @@ mod tests {
         assert_eq!(found, ["burst 2s>", "relay.urls http://…@b.test/c?…>http://…@b.test/c?…"]);
     }
 }
-
-//~ shown>format_value another_password_in_a_url_is_a_difference_and_is_not_shown>changed_url_password_is_reported_but_redacted

@@ -7,7 +7,7 @@ use autoradio_dns::lookup;
 use autoradio_machine::NodeId;
 use autoradio_placement::{
     ClusterView,
-    doctor::{Delegation, Examination, Examined, Finding, diagnose},
+    doctor::{Delegation, Diagnostics, DiagnosticsResult, Finding, diagnose},
     fitness::is_alive,
     label::node_label,
 };
@@ -23,9 +23,9 @@ use tonic::{Code, Status};
 use crate::{admin::settings::word, context::Context};
 
 /// Timeout for one node's report. The node's own probes take at most five seconds.
-const EXAMINE_LIMIT: Duration = Duration::from_secs(8);
+const EXAMINE_TIMEOUT: Duration = Duration::from_secs(8);
 /// Timeout for the delegation lookup. It allows for unresponsive name servers.
-const LOOKUP_LIMIT: Duration = Duration::from_secs(20);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(20);
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 
 /// Runs all checks. `resolver` is an IP address, or empty to use the system's resolvers.
@@ -34,14 +34,14 @@ pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply
     let resolver =
         resolver.map_err(|_| Status::invalid_argument("the resolver must be an IP address, such as 192.0.2.53"))?;
     let view = context.view.now();
-    let nodes = join_all(view.catalog.members.keys().map(|node| examined(context, *node)));
+    let nodes = join_all(view.catalog.members.keys().map(|node| examine_node(context, *node)));
     let outside = async {
-        let found = timeout(LOOKUP_LIMIT, delegation(resolver, view.settings.domain()?)).await;
+        let found = timeout(LOOKUP_TIMEOUT, delegation(resolver, view.settings.domain()?)).await;
         Some(found.unwrap_or_else(|_| Err("timed out".into())))
     };
     let (nodes, outside) = tokio::join!(nodes, outside);
     let findings = diagnose(&view, &nodes.into_iter().collect(), outside.as_ref());
-    let info = |Finding { topic, severity, text, cure }| FindingInfo {
+    let info = |Finding { topic, severity, text, fix: cure }| FindingInfo {
         topic: topic.into(),
         severity: word(&severity),
         text,
@@ -53,9 +53,9 @@ pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply
 /// Every measured link between reachable nodes.
 fn links(view: &ClusterView) -> Vec<LinkInfo> {
     let mut links = Vec::new();
-    for (&from, heard) in view.loads.iter().filter(|(from, _)| is_alive(view, **from)) {
-        for (&to, link) in heard.load.links.iter().filter(|(to, _)| is_alive(view, **to)) {
-            let lag_ms = view.loads.get(&to).and_then(|heard| heard.load.replication_lag_ms.get(&from));
+    for (&from, report) in view.loads.iter().filter(|(from, _)| is_alive(view, **from)) {
+        for (&to, link) in report.load.links.iter().filter(|(to, _)| is_alive(view, **to)) {
+            let lag_ms = view.loads.get(&to).and_then(|report| report.load.replication_lag_ms.get(&from));
             links.push(LinkInfo {
                 from: node_label(view, from),
                 to: node_label(view, to),
@@ -69,13 +69,14 @@ fn links(view: &ClusterView) -> Vec<LinkInfo> {
     links
 }
 
-async fn examined(context: &Context, node: NodeId) -> (NodeId, Examined) {
+async fn examine_node(context: &Context, node: NodeId) -> (NodeId, DiagnosticsResult) {
     let asked_ms = now_ms();
-    let answer = timeout(EXAMINE_LIMIT, ask(context, node)).await.unwrap_or_else(|_| Err("timed out".into()));
-    (node, Examined { asked_ms: (asked_ms, now_ms()), answer })
+    let answer =
+        timeout(EXAMINE_TIMEOUT, request_examination(context, node)).await.unwrap_or_else(|_| Err("timed out".into()));
+    (node, DiagnosticsResult { request_times_ms: (asked_ms, now_ms()), response: answer })
 }
 
-async fn ask(context: &Context, node: NodeId) -> Result<Examination, String> {
+async fn request_examination(context: &Context, node: NodeId) -> Result<Diagnostics, String> {
     let reply = if node == context.raft.node_id() {
         context.examine().await
     } else {
@@ -109,5 +110,3 @@ async fn delegation(resolver: Option<IpAddr>, domain: &str) -> Result<Delegation
     }
     Err(why)
 }
-
-//~ EXAMINE_LIMIT>EXAMINE_TIMEOUT LOOKUP_LIMIT>LOOKUP_TIMEOUT examined>examine_node ask>request_examination heard>report

@@ -1,6 +1,6 @@
 //! Authorizes `ApplyMounts` before its body is read. The request may be large and takes many times its size once it is decoded.
 
-use autoradio_cluster::caller::Asker;
+use autoradio_cluster::caller::Requester;
 use axum::{
     body::Body,
     extract::{Request, State},
@@ -9,18 +9,18 @@ use axum::{
 };
 use tokio::sync::watch;
 
-use crate::admin::{Presence, service::AdminService};
+use crate::admin::{NodeState, service::AdminService};
 
 const APPLY_PATH: &str = "/autoradio.admin.v1.Ops/ApplyMounts";
 
 /// Middleware for the client port.
 pub(crate) async fn authorize_apply(
-    State(node): State<watch::Receiver<Presence>>,
+    State(node): State<watch::Receiver<NodeState>>,
     request: Request,
     next: Next,
 ) -> Response {
     if request.uri().path() == APPLY_PATH {
-        let asker = Asker::from_parts(request.extensions(), request.headers());
+        let asker = Requester::from_parts(request.extensions(), request.headers());
         if let Err(status) = AdminService::new(node).for_owner(&asker).await {
             return status.into_http::<Body>();
         }

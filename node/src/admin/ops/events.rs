@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_cluster::{
-    caller::Asker,
+    caller::Requester,
     server::{Announcements, Inspector},
 };
 use autoradio_machine::NodeId;
@@ -28,36 +28,36 @@ use crate::{
 };
 
 /// Limits concurrent subscribers. Each one holds a stream from every node.
-static FOLLOWERS: Semaphore = Semaphore::const_new(16);
+static SUBSCRIBERS: Semaphore = Semaphore::const_new(16);
 /// Events queued for one subscriber. Further events are dropped and counted in a notice. Backpressure would fill the
 /// flow-control window of a connection that also carries audio.
-const WAITING_MAX: usize = 4_096;
+const QUEUED_EVENTS_MAX: usize = 4_096;
 /// How often the member list and the subscriber's permission are checked.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-const CALL_LIMIT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
 
-pub(super) type Merged = ReceiverStream<Result<EventInfo, Status>>;
+pub(super) type EventStream = ReceiverStream<Result<EventInfo, Status>>;
 type Sink = mpsc::Sender<Result<EventInfo, Status>>;
 
 /// Streams new events until the stream is dropped, the node stops, or the caller loses permission.
-pub(super) fn follow(context: Context, asker: Asker) -> Result<Merged, Status> {
-    let place = FOLLOWERS.try_acquire();
-    let place =
-        place.map_err(|_| Status::resource_exhausted("too many event subscribers on this node; use another node"))?;
-    let (sink, merged) = mpsc::channel(WAITING_MAX);
+pub(super) fn follow(context: Context, asker: Requester) -> Result<EventStream, Status> {
+    let permit = SUBSCRIBERS.try_acquire();
+    let permit =
+        permit.map_err(|_| Status::resource_exhausted("too many event subscribers on this node; use another node"))?;
+    let (sink, merged) = mpsc::channel(QUEUED_EVENTS_MAX);
     context.tasks.clone().spawn(async move {
         tokio::select! {
             refused = follow_members(&context, &asker, &sink) => drop(sink.try_send(Err(refused))),
             () = sink.closed() => {}
             () = context.stop.cancelled() => {}
         }
-        drop(place);
+        drop(permit);
     });
     Ok(ReceiverStream::new(merged))
 }
 
-async fn follow_members(context: &Context, asker: &Asker, sink: &Sink) -> Status {
+async fn follow_members(context: &Context, asker: &Requester, sink: &Sink) -> Status {
     let mut nodes = BTreeMap::new();
     loop {
         if let Err(refusal) = context.raft.read_as(asker, roles::permit_view).await {
@@ -69,7 +69,7 @@ async fn follow_members(context: &Context, asker: &Asker, sink: &Sink) -> Status
             let follow = || context.tasks.spawn(follow_node(context.clone(), node, sink.clone()));
             nodes.entry(node).or_insert_with(|| AbortOnDropHandle::new(follow()));
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -78,11 +78,11 @@ async fn follow_node(context: Context, node: NodeId, sink: Sink) {
         let notice = format!("{}: {text}", node_label(&context.view.now(), node));
         sink.try_send(Ok(EventInfo { json: String::new(), notice })).is_ok()
     };
-    let (mut backoff, mut is_missed) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), false);
+    let (mut backoff, mut outage_reported) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), false);
     loop {
         if let Some(mut events) = call(&context, node).await {
             notice("following its events");
-            is_missed = false;
+            outage_reported = false;
             let mut dropped = 0;
             while let Some(Ok(AnnouncedEvent { json, missed })) = events.next().await {
                 backoff.reset();
@@ -95,8 +95,8 @@ async fn follow_node(context: Context, node: NodeId, sink: Sink) {
                 }
             }
         }
-        is_missed = is_missed || notice("cannot receive its events; retrying");
-        sleep(backoff.step()).await;
+        outage_reported = outage_reported || notice("cannot receive its events; retrying");
+        sleep(backoff.next_delay()).await;
     }
 }
 
@@ -105,7 +105,5 @@ async fn call(context: &Context, node: NodeId) -> Option<Announcements> {
         return Some(context.events());
     }
     let mut client = context.peers.client(node).ok()?;
-    Some(timeout(CALL_LIMIT, client.announcements(AnnouncementsRequest {})).await.ok()?.ok()?.into_inner().boxed())
+    Some(timeout(CALL_TIMEOUT, client.announcements(AnnouncementsRequest {})).await.ok()?.ok()?.into_inner().boxed())
 }
-
-//~ FOLLOWERS>SUBSCRIBERS WAITING_MAX>QUEUED_EVENTS_MAX LOOK_EVERY>POLL_INTERVAL CALL_LIMIT>CALL_TIMEOUT Merged>EventStream place>permit is_missed>outage_reported

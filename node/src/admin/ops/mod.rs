@@ -7,7 +7,7 @@ mod early_check;
 mod events;
 mod hooks;
 
-use autoradio_cluster::caller::Asker;
+use autoradio_cluster::caller::Requester;
 use autoradio_proto::admin::{
     ApplyMountsReply, ApplyMountsRequest, DeleteHookRequest, DoctorReply, DoctorRequest, EventsRequest, HookInfo,
     ListHooksReply, ListHooksRequest, ops_server::Ops,
@@ -19,35 +19,35 @@ use super::service::AdminService;
 
 #[tonic::async_trait]
 impl Ops for AdminService {
-    type EventsStream = events::Merged;
+    type EventsStream = events::EventStream;
 
     async fn doctor(&self, request: Request<DoctorRequest>) -> Result<Response<DoctorReply>, Status> {
-        let context = self.for_owner(&Asker::of(&request)).await?;
+        let context = self.for_owner(&Requester::of(&request)).await?;
         doctor::run(&context, &request.get_ref().resolver).await.map(Response::new)
     }
 
-    async fn events(&self, request: Request<EventsRequest>) -> Result<Response<events::Merged>, Status> {
-        let asker = Asker::of(&request);
+    async fn events(&self, request: Request<EventsRequest>) -> Result<Response<events::EventStream>, Status> {
+        let asker = Requester::of(&request);
         events::follow(self.for_viewer(&asker).await?, asker).map(Response::new)
     }
 
     async fn add_hook(&self, request: Request<HookInfo>) -> Result<Response<HookInfo>, Status> {
-        let asker = Asker::of(&request);
+        let asker = Requester::of(&request);
         hooks::add(&self.for_owner(&asker).await?.raft, &asker, request.get_ref()).await.map(Response::new)
     }
 
     async fn list_hooks(&self, request: Request<ListHooksRequest>) -> Result<Response<ListHooksReply>, Status> {
-        let catalog = self.for_owner(&Asker::of(&request)).await?.raft.catalog();
+        let catalog = self.for_owner(&Requester::of(&request)).await?.raft.catalog();
         Ok(Response::new(ListHooksReply { hooks: catalog.hooks.iter().map(hooks::info).collect() }))
     }
 
     async fn delete_hook(&self, request: Request<DeleteHookRequest>) -> Result<Response<HookInfo>, Status> {
-        let asker = Asker::of(&request);
+        let asker = Requester::of(&request);
         hooks::delete(&self.for_owner(&asker).await?.raft, &asker, request.get_ref().id).await.map(Response::new)
     }
 
     async fn apply_mounts(&self, request: Request<ApplyMountsRequest>) -> Result<Response<ApplyMountsReply>, Status> {
-        let asker = Asker::of(&request);
+        let asker = Requester::of(&request);
         apply::run(&self.for_owner(&asker).await?, &asker, request.into_inner()).await.map(Response::new)
     }
 }

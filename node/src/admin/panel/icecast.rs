@@ -1,6 +1,6 @@
 //! Icecast's commands below `/admin`.
 
-use autoradio_cluster::caller::Asker;
+use autoradio_cluster::caller::Requester;
 use autoradio_http::panel::rules::icecast::{self, Server};
 use autoradio_icy::xml::{XML, response};
 use autoradio_machine::{MountName, Right};
@@ -9,17 +9,17 @@ use autoradio_proto::peer::listeners_request::Action;
 use jiff::Timestamp;
 use tonic::Status;
 
-use super::{Call, Page, listeners, login::login, no_source};
+use super::{Page, PanelRequest, listeners, login::login, no_source};
 use crate::admin::{djs, error::from_refusal, mounts};
 
-const READING: [&str; 3] = ["stats", "listmounts", "listclients"];
-const CHANGING: [&str; 4] = ["killsource", "killclient", "moveclients", "fallbacks"];
+const READ_COMMANDS: [&str; 3] = ["stats", "listmounts", "listclients"];
+const WRITE_COMMANDS: [&str; 4] = ["killsource", "killclient", "moveclients", "fallbacks"];
 
-pub(super) async fn serve(call: &Call, command: &str) -> Page {
-    if CHANGING.contains(&command) {
+pub(super) async fn serve(call: &PanelRequest, command: &str) -> Page {
+    if WRITE_COMMANDS.contains(&command) {
         call.may_change()?;
-    } else if !READING.contains(&command) {
-        let known = [&READING[..], &CHANGING].concat().join(", ");
+    } else if !READ_COMMANDS.contains(&command) {
+        let known = [&READ_COMMANDS[..], &WRITE_COMMANDS].concat().join(", ");
         return Err(Status::invalid_argument(format!(
             "Unrecognised command; supported commands (all XML): metadata, {known}"
         )));
@@ -43,7 +43,7 @@ fn missing(parameter: &str) -> Status {
     Status::invalid_argument(format!("Missing parameter: {parameter}="))
 }
 
-fn stats(call: &Call, mounts: &[MountName]) -> String {
+fn stats(call: &PanelRequest, mounts: &[MountName]) -> String {
     let server = Server {
         scheme: call.client.scheme(),
         host: call.client.host.as_deref().or(call.view.settings.domain()).unwrap_or("localhost"),
@@ -56,19 +56,19 @@ fn stats(call: &Call, mounts: &[MountName]) -> String {
     icecast::stats(&server, &call.stations(mounts))
 }
 
-pub(super) async fn kill_source(call: &Call, asker: &Asker, mount: &MountName) -> Result<String, Status> {
+pub(super) async fn kill_source(call: &PanelRequest, asker: &Requester, mount: &MountName) -> Result<String, Status> {
     djs::kick(&call.context.raft, asker, mount).await?;
     Ok(response("Source Removed", true))
 }
 
 /// Disconnects the listener whose id is in this parameter.
-pub(super) async fn kill_client(call: &Call, mount: &MountName, parameter: &str) -> Result<String, Status> {
+pub(super) async fn kill_client(call: &PanelRequest, mount: &MountName, parameter: &str) -> Result<String, Status> {
     let id = call.head.parameter(parameter).and_then(|id| id.parse().ok()).ok_or_else(|| missing(parameter))?;
-    let is_done = listeners::order(call, mount, Action::Kill(id)).await? > 0;
+    let is_done = listeners::apply_action(call, mount, Action::Kill(id)).await? > 0;
     Ok(response(&format!("Client {id} {}", if is_done { "removed" } else { "not found" }), is_done))
 }
 
-async fn move_clients(call: &Call, asker: &Asker, mount: &MountName) -> Result<String, Status> {
+async fn move_clients(call: &PanelRequest, asker: &Requester, mount: &MountName) -> Result<String, Status> {
     let other = call.head.parameter("destination").ok_or_else(|| missing("destination"))?;
     let other = MountName::parse(other).map_err(Status::invalid_argument)?;
     let destination = call.station(&other).map_err(|_| Status::invalid_argument("No such destination"))?;
@@ -77,12 +77,12 @@ async fn move_clients(call: &Call, asker: &Asker, mount: &MountName) -> Result<S
     if let Some(why) = call.station(mount)?.cannot_move_to(&destination) {
         return Err(Status::failed_precondition(why));
     }
-    listeners::order(call, mount, Action::MoveTo(other.to_string())).await?;
+    listeners::apply_action(call, mount, Action::MoveTo(other.to_string())).await?;
     Ok(response(&format!("Clients moved from {mount} to {other}"), true))
 }
 
 /// Works like `radioctl edit-mount --fallback`. An empty value clears the fallback.
-async fn set_fallback(call: &Call, asker: &Asker, name: &MountName) -> Result<String, Status> {
+async fn set_fallback(call: &PanelRequest, asker: &Requester, name: &MountName) -> Result<String, Status> {
     let asked = call.head.parameter("fallback").ok_or_else(|| missing("fallback"))?;
     let changed = mounts::change(&call.context.raft, asker, name, |mount| {
         mount.fallback = asked.split_terminator(',').map(str::parse).collect::<Result<_, _>>()?;
@@ -92,5 +92,3 @@ async fn set_fallback(call: &Call, asker: &Asker, name: &MountName) -> Result<St
     changed.await?;
     Ok(response("Fallback configured", true))
 }
-
-//~ READING>READ_COMMANDS CHANGING>WRITE_COMMANDS

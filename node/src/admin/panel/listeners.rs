@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::{peer::Lane, server::FabricService};
+use autoradio_cluster::{peer::Lane, server::ReplicationService};
 use autoradio_http::panel::rules::Listener;
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{fitness::is_alive, label::node_label};
@@ -11,15 +11,15 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 use tonic::Status;
 
-use super::Call;
+use super::PanelRequest;
 
 /// Timeout for one node to return all its pages.
-const NODE_LIMIT: Duration = Duration::from_secs(5);
+const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Lists the listeners, longest connected first. A node that does not respond is skipped: it has probably died, and its
 /// listeners with it.
-pub(super) async fn list(call: &Call, mount: &MountName) -> Vec<Listener> {
-    let (replies, _silent) = ask_all(call, mount, &Action::ListAfter(0)).await;
+pub(super) async fn list(call: &PanelRequest, mount: &MountName) -> Vec<Listener> {
+    let (replies, _unreachable) = request_all(call, mount, &Action::ListAfter(0)).await;
     let listener = |ListenerInfo { id, ip, user_agent, connected_s }| Listener { id, ip, user_agent, connected_s };
     let mut all: Vec<_> = replies.into_iter().flat_map(|reply| reply.listeners).map(listener).collect();
     all.sort_by_key(|listener| std::cmp::Reverse(listener.connected_s));
@@ -27,40 +27,47 @@ pub(super) async fn list(call: &Call, mount: &MountName) -> Vec<Listener> {
 }
 
 /// Disconnects or moves listeners. Returns how many were affected.
-pub(super) async fn order(call: &Call, mount: &MountName, action: Action) -> Result<u32, Status> {
-    let (replies, silent) = ask_all(call, mount, &action).await;
+pub(super) async fn apply_action(call: &PanelRequest, mount: &MountName, action: Action) -> Result<u32, Status> {
+    let (replies, unreachable) = request_all(call, mount, &action).await;
     let affected = replies.iter().map(|reply| reply.affected).sum();
     tracing::info!(%mount, from = %call.client.address, ?action, affected, "applied a panel command to listeners");
-    if silent.is_empty() || (matches!(action, Action::Kill(_)) && affected > 0) {
+    if unreachable.is_empty() || (matches!(action, Action::Kill(_)) && affected > 0) {
         return Ok(affected);
     }
     Err(Status::unavailable(format!(
         "applied to {affected} listeners, but {} did not respond; try again",
-        silent.join(", ")
+        unreachable.join(", ")
     )))
 }
 
 /// Returns the responses, and the names of the nodes that did not respond.
-async fn ask_all(call: &Call, mount: &MountName, action: &Action) -> (Vec<ListenersReply>, Vec<String>) {
+async fn request_all(call: &PanelRequest, mount: &MountName, action: &Action) -> (Vec<ListenersReply>, Vec<String>) {
     let view = &call.view;
     let nodes: Vec<NodeId> =
         view.catalog.members.keys().copied().filter(|id| *id == view.me || is_alive(view, *id)).collect();
-    let answers = join_all(nodes.iter().map(|node| timeout(NODE_LIMIT, ask(call, *node, mount, action.clone())))).await;
-    let (mut replies, mut silent) = (Vec::new(), Vec::new());
+    let answers =
+        join_all(nodes.iter().map(|node| timeout(NODE_TIMEOUT, request_pages(call, *node, mount, action.clone()))))
+            .await;
+    let (mut replies, mut unreachable) = (Vec::new(), Vec::new());
     for (node, answer) in nodes.into_iter().zip(answers) {
         match answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("timed out"))) {
             Ok(pages) => replies.extend(pages),
             Err(status) => {
                 let node = node_label(view, node);
                 tracing::info!(%mount, node, "panel request for the node's listeners failed: {}", status.message());
-                silent.push(node);
+                unreachable.push(node);
             }
         }
     }
-    (replies, silent)
+    (replies, unreachable)
 }
 
-async fn ask(call: &Call, node: NodeId, mount: &MountName, action: Action) -> Result<Vec<ListenersReply>, Status> {
+async fn request_pages(
+    call: &PanelRequest,
+    node: NodeId,
+    mount: &MountName,
+    action: Action,
+) -> Result<Vec<ListenersReply>, Status> {
     let (mut pages, mut action) = (Vec::new(), Some(action));
     while action.is_some() {
         let request = ListenersRequest { mount: mount.to_string(), action };
@@ -79,5 +86,3 @@ async fn ask(call: &Call, node: NodeId, mount: &MountName, action: Action) -> Re
     }
     Ok(pages)
 }
-
-//~ NODE_LIMIT>NODE_TIMEOUT order>apply_action ask_all>request_all ask>request_pages silent>unreachable _silent>_unreachable

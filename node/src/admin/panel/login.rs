@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use autoradio_cluster::{caller::Asker, password};
+use autoradio_cluster::{caller::Requester, password};
 use autoradio_http::panel::rules::ADMIN;
 use autoradio_machine::{Access, Catalog, Mount, MountName};
 use tonic::Status;
 
-use super::{Call, no_source};
+use super::{PanelRequest, no_source};
 use crate::admin::error::{from_raft, from_refusal};
 
 /// Slow password hashes tried when a request names no mount. Without a limit, one request could trigger a thousand
@@ -16,11 +16,11 @@ const SLOW_HASHES_MAX: usize = 2;
 
 /// The authenticated caller and the mounts that they may manage.
 pub(super) struct Login {
-    pub(super) asker: Asker,
+    pub(super) asker: Requester,
     pub(super) mounts: Vec<MountName>,
 }
 
-fn unknown() -> Status {
+fn unauthenticated() -> Status {
     Status::unauthenticated(
         "You need to authenticate with the mount's password (add mount= for an imported one), or as an operator (radioctl user add, auth enable)",
     )
@@ -37,19 +37,19 @@ fn scope_of(catalog: &Catalog, name: &MountName, mount: &Mount) -> Vec<MountName
 }
 
 /// Checks the request's password against the mount `only`, or against all mounts if that is `None`.
-pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login, Status> {
+pub(super) async fn login(call: &PanelRequest, only: Option<&MountName>) -> Result<Login, Status> {
     let by_query = || call.head.parameter("pass").map(|password| (ADMIN.to_owned(), password.to_owned()));
-    let (user, password) = call.head.basic_auth().or_else(by_query).ok_or_else(unknown)?;
+    let (user, password) = call.head.basic_auth().or_else(by_query).ok_or_else(unauthenticated)?;
     let all = call.view.catalog.mounts.iter().map(|(name, mount)| (name, &**mount));
-    let asked: Vec<(&MountName, &Mount)> = all.filter(|(name, _)| only.is_none_or(|only| only == *name)).collect();
-    if only.is_some() && asked.is_empty() {
+    let candidates: Vec<(&MountName, &Mount)> = all.filter(|(name, _)| only.is_none_or(|only| only == *name)).collect();
+    if only.is_some() && candidates.is_empty() {
         return Err(no_source());
     }
     let (from, raft, mut slow) = (call.client.address, &call.context.raft, 0..SLOW_HASHES_MAX);
-    let his = || asked.iter().filter(|(_, mount)| user == mount.username || user == ADMIN);
+    let user_mounts = || candidates.iter().filter(|(_, mount)| user == mount.username || user == ADMIN);
     // Mounts imported with the same password share one hash.
     let mut tried = BTreeSet::new();
-    for (name, mount) in his() {
+    for (name, mount) in user_mounts() {
         if !tried.insert(&mount.password_hash) || !(password::is_quick(&mount.password_hash) || slow.next().is_some()) {
             continue;
         }
@@ -57,8 +57,8 @@ pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login
         if right.map_err(|busy| Status::unavailable(busy.to_string()))? {
             let scope = scope_of(&call.view.catalog, name, mount);
             return Ok(Login {
-                asker: Asker::trusted(format!("panel of {name}"), from.to_string()).limited_to(scope),
-                mounts: his()
+                asker: Requester::trusted(format!("panel of {name}"), from.to_string()).limited_to(scope),
+                mounts: user_mounts()
                     .filter(|(_, other)| other.password_hash == mount.password_hash)
                     .map(|(name, _)| (*name).clone())
                     .collect(),
@@ -67,16 +67,16 @@ pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login
         tokio::task::coop::consume_budget().await;
     }
     if !raft.read(|machine| machine.auth_enabled()) {
-        return Err(unknown());
+        return Err(unauthenticated());
     }
     let checked = raft.check_password(&user, &password, Some(from.ip())).await;
-    checked.map_err(|error| if error.refusal().is_some() { unknown() } else { from_raft(&error) })?;
-    let asker = Asker::at(from.to_string()).as_user(&user);
-    let his = raft.read_as(&asker, |machine, who| {
+    checked.map_err(|error| if error.refusal().is_some() { unauthenticated() } else { from_raft(&error) })?;
+    let asker = Requester::at(from.to_string()).as_user(&user);
+    let permitted = raft.read_as(&asker, |machine, who| {
         let may = |name: &&MountName| machine.permit(who, Access::Write(&name.key(), b"")).is_ok();
-        Ok(asked.iter().map(|(name, _)| *name).filter(may).cloned().collect::<Vec<_>>())
+        Ok(candidates.iter().map(|(name, _)| *name).filter(may).cloned().collect::<Vec<_>>())
     });
-    let mounts = his.await.map_err(|refusal| from_refusal(&refusal))?;
+    let mounts = permitted.await.map_err(|refusal| from_refusal(&refusal))?;
     match only {
         Some(name) if mounts.is_empty() => {
             Err(Status::permission_denied(format!("{user} is not an operator of {name}")))
@@ -84,5 +84,3 @@ pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login
         _ => Ok(Login { asker, mounts }),
     }
 }
-
-//~ unknown>unauthenticated his#0>user_mounts his#3>permitted asked>candidates

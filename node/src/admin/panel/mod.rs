@@ -14,7 +14,7 @@ use autoradio_icy::{
     xml::{XML, response},
 };
 use autoradio_machine::MountName;
-use autoradio_placement::{ClusterView, log_holders::Logs};
+use autoradio_placement::{ClusterView, log_holders::LogHolders};
 use axum::{
     Extension, Router,
     extract::State,
@@ -31,18 +31,18 @@ use crate::context::Context;
 type Page = Result<(&'static str, String), Status>;
 
 /// A panel's request.
-struct Call {
+struct PanelRequest {
     context: Context,
     view: ClusterView,
     client: Client,
     head: RequestHead,
 }
 
-impl Call {
+impl PanelRequest {
     /// Returns the stations for these mounts. Unknown mounts are skipped.
     fn stations<'a>(&'a self, names: &'a [MountName]) -> Vec<Station<'a>> {
-        let logs = Logs::of_these(&self.view, names);
-        let (shows, now_ms) = (self.context.http.on_air.shows(), self.context.peers.keyring().time().now_ms());
+        let logs = LogHolders::of_mounts(&self.view, names);
+        let (shows, now_ms) = (self.context.http.logs.shows(), self.context.peers.keyring().time().now_ms());
         names
             .iter()
             .filter_map(|name| Station::of(&self.view, &logs, name, shows.listener_peak(name), now_ms))
@@ -90,7 +90,7 @@ async fn serve(
     Extension(client): Extension<Client>,
     Extension(head): Extension<RequestHead>,
 ) -> Response {
-    let call = Call { view: view_now(&context), context, client, head };
+    let call = PanelRequest { view: view_now(&context), context, client, head };
     let page = match call.head.path.strip_prefix("/admin/") {
         Some(command) => icecast::serve(&call, command.trim_end_matches(".xml")).await,
         None => shoutcast::serve(&call).await,
@@ -123,5 +123,3 @@ fn http_status(code: Code) -> StatusCode {
         _ => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
-
-//~ Call>PanelRequest

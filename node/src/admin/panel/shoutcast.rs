@@ -5,21 +5,21 @@ use autoradio_icy::{alias, xml::XML};
 use autoradio_machine::MountName;
 use tonic::Status;
 
-use super::{Call, Page, icecast, listeners, login::login};
+use super::{Page, PanelRequest, icecast, listeners, login::login};
 
 const JSON: &str = "application/json";
 /// The `viewjson` page that contains only the listeners.
 const LISTENERS_PAGE: &str = "3";
 
-pub(super) async fn serve(call: &Call) -> Page {
-    let mount = alias::meant(&call.view.catalog, &call.head).ok_or_else(|| {
+pub(super) async fn serve(call: &PanelRequest) -> Page {
+    let mount = alias::selected_mount(&call.view.catalog, &call.head).ok_or_else(|| {
         Status::not_found(
             "select a mount with mount=/PATH, or assign this stream id to one: radioctl edit-mount /PATH --sid 1",
         )
     })?;
     let station = call.station(&mount)?;
     Ok(match call.head.path.as_str() {
-        "/7.html" => ("text/html; charset=utf-8", shoutcast::seven(&station)),
+        "/7.html" => ("text/html; charset=utf-8", shoutcast::seven_html(&station)),
         "/currentsong" => ("text/plain; charset=utf-8", station.title().to_owned()),
         "/stats" if call.head.parameter("json") == Some("1") => (JSON, shoutcast::json(&station, None).to_string()),
         "/stats" => (XML, shoutcast::xml(&station, None)),
@@ -27,7 +27,7 @@ pub(super) async fn serve(call: &Call) -> Page {
     })
 }
 
-async fn admin(call: &Call, mount: &MountName) -> Page {
+async fn admin(call: &PanelRequest, mount: &MountName) -> Page {
     let login = login(call, Some(mount)).await?;
     Ok(match call.head.parameter("mode") {
         Some("viewxml") => (XML, shoutcast::xml(&call.station(mount)?, Some(&listeners::list(call, mount).await))),

@@ -14,17 +14,17 @@ pub(in crate::daemon) struct Limits {
     /// Requests in flight, over all connections.
     pub(in crate::daemon) requests: usize,
     /// Total body bytes of the requests in flight. Client-streaming requests are not counted.
-    pub(in crate::daemon) sent: usize,
+    pub(in crate::daemon) request_bytes: usize,
     /// Timeout for a connection's first byte and its TLS handshake.
-    pub(in crate::daemon) first_word: Duration,
+    pub(in crate::daemon) handshake_timeout: Duration,
     /// Timeout for receiving a complete request. It does not apply to client-streaming requests.
-    pub(in crate::daemon) arrival: Duration,
+    pub(in crate::daemon) request_timeout: Duration,
     /// How long a response chunk may stay unread.
-    pub(in crate::daemon) untaken: Duration,
+    pub(in crate::daemon) unread_timeout: Duration,
     /// A connection without a request is closed after this time.
     pub(in crate::daemon) idle: Duration,
     /// Lifetime of an overflow connection, which is accepted when all regular slots are taken.
-    pub(in crate::daemon) brief: Duration,
+    pub(in crate::daemon) overflow_lifetime: Duration,
 }
 
 impl Limits {
@@ -38,22 +38,22 @@ impl Limits {
     /// - 60 s per unread chunk: the 400 kB that may be in transit, at 50 kbit/s.
     /// - 10 min idle: twice the usual proxy timeout. Client libraries reconnect transparently.
     /// - 10 s per overflow connection: a write without a majority fails after five.
-    pub(in crate::daemon) const USUAL: Self = Self {
+    pub(in crate::daemon) const DEFAULT: Self = Self {
         connections: 2_048,
         connections_per_address: 1_024,
         streams: 1_024,
         requests: 16_384,
-        sent: 256 << 20,
-        first_word: Duration::from_secs(10),
-        arrival: Duration::from_secs(30),
-        untaken: Duration::from_secs(60),
+        request_bytes: 256 << 20,
+        handshake_timeout: Duration::from_secs(10),
+        request_timeout: Duration::from_secs(30),
+        unread_timeout: Duration::from_secs(60),
         idle: Duration::from_secs(600),
-        brief: Duration::from_secs(10),
+        overflow_lifetime: Duration::from_secs(10),
     };
 
     /// The default limits with a different number of connections.
-    pub(in crate::daemon) fn with_places(connections: usize) -> Self {
-        Self { connections, connections_per_address: connections.div_ceil(2), ..Self::USUAL }
+    pub(in crate::daemon) fn with_connections(connections: usize) -> Self {
+        Self { connections, connections_per_address: connections.div_ceil(2), ..Self::DEFAULT }
     }
 }
 
@@ -61,7 +61,7 @@ impl Limits {
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
 /// TCP user timeout: the connection is closed if the client accepts no data for this long.
-pub(super) const UNTAKEN_MAX: Duration = Duration::from_secs(30);
+pub(super) const TCP_USER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Timeout for receiving a request's headers.
 pub(super) const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
@@ -70,13 +70,11 @@ pub(super) const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const DRAIN: Duration = Duration::from_secs(2);
 
 /// Grace period for an evicted connection. It is short, because another client is waiting for the slot.
-pub(super) const FAREWELL: Duration = Duration::from_millis(20);
+pub(super) const EVICTION_GRACE: Duration = Duration::from_millis(20);
 
 /// Overflow connections allowed beyond the regular limit, so that `/health`, radioctl and etcdctl still work.
-pub(super) const BRIEF_MAX: usize = 64;
+pub(super) const OVERFLOW_MAX: usize = 64;
 
 /// Requests in flight reserved for every connection: a watch, a keep-alive and two short requests. A connection gets
 /// more only while the reserve of all connections stays free, so greedy clients cannot starve a new one.
-pub(super) const FEW: usize = 4;
-
-//~ sent>request_bytes first_word>handshake_timeout arrival>request_timeout untaken>unread_timeout brief>overflow_lifetime USUAL>DEFAULT with_places>with_connections UNTAKEN_MAX>TCP_USER_TIMEOUT FAREWELL>EVICTION_GRACE BRIEF_MAX>OVERFLOW_MAX FEW>RESERVED_REQUESTS
+pub(super) const RESERVED_REQUESTS: usize = 4;

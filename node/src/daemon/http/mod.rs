@@ -13,10 +13,10 @@ pub(super) use transport::{Encrypted, Listener};
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
-use autoradio_cluster::gathered_writes::Gathered;
+use autoradio_cluster::gathered_writes::CoalescingStream;
 use autoradio_runtime::{
-    accept_errors::Accepting,
-    connection_limits::{ConnectionLimits, Guest, Seldom},
+    accept_errors::AcceptErrorHandler,
+    connection_limits::{ConnectionLimiter, ConnectionPermit, LogThrottle},
 };
 use axum::Router;
 use hyper_util::{
@@ -27,13 +27,13 @@ use tokio::time::{sleep, timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use self::{
-    limits::{BRIEF_MAX, DRAIN, FAREWELL, HEAD_TIMEOUT, KEEP_ALIVE},
-    request_accounting::Visit,
-    request_limits::Requests,
-    transport::{Arrived, Opened},
-    unread_answers::Untaken,
+    limits::{DRAIN, EVICTION_GRACE, HEAD_TIMEOUT, KEEP_ALIVE, OVERFLOW_MAX},
+    request_accounting::ConnectionService,
+    request_limits::RequestLimiter,
+    transport::{RawConnection, ReadyConnection},
+    unread_answers::UnreadTracker,
 };
-use super::etcdctl_authority::Mended;
+use super::etcdctl_authority::AuthorityRewriter;
 
 /// Serves `router` on one listener until `stop` is cancelled.
 pub(super) async fn serve(listener: &Listener, router: Router, limits: Limits, stop: CancellationToken) {
@@ -50,11 +50,11 @@ struct Inner {
     router: Router,
     limits: Limits,
     http: Builder<TokioExecutor>,
-    door: ConnectionLimits,
+    limiter: ConnectionLimiter,
     /// Limits the overflow connections, accepted when all regular slots are taken.
-    brief: ConnectionLimits,
-    full: Seldom,
-    requests: Arc<Requests>,
+    overflow: ConnectionLimiter,
+    full: LogThrottle,
+    requests: Arc<RequestLimiter>,
     stop: CancellationToken,
 }
 
@@ -70,10 +70,10 @@ impl Port {
         let inner = Inner {
             router,
             http,
-            door: ConnectionLimits::with_networks(limits.connections, limits.connections_per_address),
-            brief: ConnectionLimits::new(BRIEF_MAX),
-            full: Seldom::default(),
-            requests: Arc::new(Requests::new(&limits)),
+            limiter: ConnectionLimiter::with_network_limit(limits.connections, limits.connections_per_address),
+            overflow: ConnectionLimiter::new(OVERFLOW_MAX),
+            full: LogThrottle::default(),
+            requests: Arc::new(RequestLimiter::new(&limits)),
             limits,
             stop,
         };
@@ -83,16 +83,16 @@ impl Port {
     /// Accepts connections until the node stops, then gives requests in flight a short grace period.
     pub(super) async fn serve(&self, listener: &Listener) {
         let (connections, stop) = (TaskTracker::new(), self.inner.stop.clone());
-        let mut accepting = Accepting::new("etcd's clients and radioctl");
+        let mut accepting = AcceptErrorHandler::new("etcd's clients and radioctl");
         while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
             match accepted {
-                Ok(arrived) => {
-                    let admitted = self.admit(arrived.address().map(|address| address.ip())).await;
-                    if let Some((guest, life)) = admitted {
-                        connections.spawn(self.clone().attend(arrived, guest, life));
+                Ok(incoming) => {
+                    let admitted = self.admit(incoming.address().map(|address| address.ip())).await;
+                    if let Some((permit, life)) = admitted {
+                        connections.spawn(self.clone().handle(incoming, permit, life));
                     }
                 }
-                Err(error) => accepting.failed(&error).await,
+                Err(error) => accepting.on_error(&error).await,
             }
         }
         connections.close();
@@ -102,33 +102,33 @@ impl Port {
     /// Returns a permit and, for an overflow connection, its lifetime. When all slots are busy, a new connection is
     /// served for a few seconds. That is enough for `/health`, radioctl and etcdctl. Longer requests are cut off and
     /// retry on another node.
-    async fn admit(&self, from: Option<IpAddr>) -> Option<(Guest, Option<Duration>)> {
-        let full = match self.inner.door.enter(from).await {
-            Ok(guest) => return Some((guest, None)),
+    async fn admit(&self, from: Option<IpAddr>) -> Option<(ConnectionPermit, Option<Duration>)> {
+        let full = match self.inner.limiter.admit(from).await {
+            Ok(permit) => return Some((permit, None)),
             Err(full) => full,
         };
-        let life = self.inner.limits.brief;
+        let life = self.inner.limits.overflow_lifetime;
         if self.inner.full.is_due() {
             tracing::warn!(?from, "client connections: {full}; new connections are closed after {life:?}");
         }
-        self.inner.brief.enter(from).await.ok().map(|guest| (guest, Some(life)))
+        self.inner.overflow.admit(from).await.ok().map(|permit| (permit, Some(life)))
     }
 
-    async fn attend(self, arrived: Arrived, guest: Guest, life: Option<Duration>) {
+    async fn handle(self, incoming: RawConnection, permit: ConnectionPermit, life: Option<Duration>) {
         let opened = tokio::select! {
-            opened = self.open(arrived) => opened,
-            () = guest.must_go() => None,
+            opened = self.open(incoming) => opened,
+            () = permit.evicted() => None,
             () = self.inner.stop.cancelled() => None,
         };
         if let Some(opened) = opened {
-            self.talk(opened, Arc::new(guest), life).await;
+            self.serve_opened(opened, Arc::new(permit), life).await;
         }
     }
 
     /// Waits for the first byte, or for the TLS handshake to finish.
-    async fn open(&self, arrived: Arrived) -> Option<Opened> {
-        let address = arrived.address();
-        match timeout(self.inner.limits.first_word, arrived.open()).await {
+    async fn open(&self, incoming: RawConnection) -> Option<ReadyConnection> {
+        let address = incoming.address();
+        match timeout(self.inner.limits.handshake_timeout, incoming.open()).await {
             Ok(Ok(opened)) => Some(opened),
             Ok(Err(reason)) => {
                 tracing::debug!(?address, "cannot set up a client connection: {reason}");
@@ -142,12 +142,12 @@ impl Port {
     }
 
     /// Serves a connection until it closes, times out or is evicted, or the node stops.
-    async fn talk(&self, opened: Opened, guest: Arc<Guest>, life: Option<Duration>) {
-        let (untaken, limits) = (Arc::<Untaken>::default(), &self.inner.limits);
-        let bounds = (guest.clone(), self.inner.requests.clone(), untaken.clone());
-        let visit = Visit::new(self.inner.router.clone(), &opened, bounds, limits.arrival);
-        let stream = TokioIo::new(Gathered::new(Mended::new(opened.stream)));
-        let connection = self.inner.http.serve_connection(stream, visit);
+    async fn serve_opened(&self, opened: ReadyConnection, permit: Arc<ConnectionPermit>, life: Option<Duration>) {
+        let (unread, limits) = (Arc::<UnreadTracker>::default(), &self.inner.limits);
+        let bounds = (permit.clone(), self.inner.requests.clone(), unread.clone());
+        let service = ConnectionService::new(self.inner.router.clone(), &opened, bounds, limits.request_timeout);
+        let stream = TokioIo::new(CoalescingStream::new(AuthorityRewriter::new(opened.stream)));
+        let connection = self.inner.http.serve_connection(stream, service);
         tokio::pin!(connection);
         let time = async {
             match life {
@@ -157,17 +157,17 @@ impl Port {
         };
         let ended = tokio::select! {
             ended = connection.as_mut() => Err(ended),
-            () = guest.idle(limits.idle) => Ok(DRAIN),
-            () = untaken.too_long(limits.untaken) => Ok(FAREWELL),
+            () = permit.idle(limits.idle) => Ok(DRAIN),
+            () = unread.timed_out(limits.unread_timeout) => Ok(EVICTION_GRACE),
             () = time => Ok(DRAIN),
             () = self.inner.stop.cancelled() => Ok(DRAIN),
-            () = guest.must_go() => Ok(FAREWELL),
+            () = permit.evicted() => Ok(EVICTION_GRACE),
         };
         let ended = match ended {
             Err(ended) => ended,
-            Ok(farewell) => {
+            Ok(grace) => {
                 connection.as_mut().graceful_shutdown();
-                timeout(farewell, connection).await.unwrap_or(Ok(()))
+                timeout(grace, connection).await.unwrap_or(Ok(()))
             }
         };
         if let Err(error) = ended {
@@ -178,5 +178,3 @@ impl Port {
 
 #[cfg(test)]
 mod tests;
-
-//~ door>limiter brief>overflow guest>permit attend>handle talk>serve_opened arrived>incoming untaken>unread visit>service farewell>grace

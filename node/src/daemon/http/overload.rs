@@ -5,14 +5,14 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-use super::{super::request_filter::is_grpc, request_limits::TooMany};
+use super::{super::request_filter::is_grpc, request_limits::Overload};
 
 /// Returns 503, or `ResourceExhausted` for gRPC. An evicted gRPC connection gets `Unavailable`, so the client retries
 /// at once.
-pub(super) fn answer<B>(request: &Request<B>, reason: &TooMany) -> Response {
+pub(super) fn rejection<B>(request: &Request<B>, reason: &Overload) -> Response {
     if is_grpc(request.headers()) {
         let status = match reason {
-            TooMany::Ends => tonic::Status::unavailable(reason.to_string()),
+            Overload::Evicted => tonic::Status::unavailable(reason.to_string()),
             _ => tonic::Status::resource_exhausted(reason.to_string()),
         };
         return status.into_http::<axum::body::Body>();
@@ -21,5 +21,3 @@ pub(super) fn answer<B>(request: &Request<B>, reason: &TooMany) -> Response {
     response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("10"));
     response
 }
-
-//~ answer>rejection

@@ -12,56 +12,57 @@ use autoradio_cluster::{
     caller::SocketUser,
     tls::{PeerAddress, PeerCommonName},
 };
-use autoradio_runtime::{connection_limits::Guest, response_guard::UntilTaken};
+use autoradio_runtime::{connection_limits::ConnectionPermit, response_guard::ResponseGuard};
 use axum::{Router, body::Body, http::Request, response::Response};
 use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
 use tower::ServiceExt;
 
 use super::{
     overload,
-    request_deadline::{Arriving, is_answered_on},
-    request_limits::{Requests, UnderWay},
-    transport::{Encrypted, Opened},
-    unread_answers::{PIECE_BYTES, Untaken},
+    request_deadline::{DeadlineBody, has_streaming_response},
+    request_limits::{RequestLimiter, RequestPermit},
+    transport::{Encrypted, ReadyConnection},
+    unread_answers::{CHUNK_BYTES, UnreadTracker},
 };
 
 /// The hyper service of one connection.
-pub(super) struct Visit {
+pub(super) struct ConnectionService {
     router: Router,
     address: Option<PeerAddress>,
     name: Option<PeerCommonName>,
     user: Option<SocketUser>,
     encrypted: Option<Encrypted>,
-    guest: Arc<Guest>,
-    requests: Arc<Requests>,
-    untaken: Arc<Untaken>,
+    permit: Arc<ConnectionPermit>,
+    requests: Arc<RequestLimiter>,
+    unread: Arc<UnreadTracker>,
     /// Timeout for receiving a complete request.
-    arrival: Duration,
+    request_timeout: Duration,
 }
 
-impl Visit {
+impl ConnectionService {
     pub(super) fn new(
         router: Router,
-        opened: &Opened,
-        (guest, requests, untaken): (Arc<Guest>, Arc<Requests>, Arc<Untaken>),
-        arrival: Duration,
+        opened: &ReadyConnection,
+        (permit, requests, unread): (Arc<ConnectionPermit>, Arc<RequestLimiter>, Arc<UnreadTracker>),
+        request_timeout: Duration,
     ) -> Self {
         let (address, name, user) = (opened.address.map(PeerAddress), opened.name.clone(), opened.user.clone());
-        Self { router, address, name, user, encrypted: opened.encrypted, guest, requests, untaken, arrival }
+        Self { router, address, name, user, encrypted: opened.encrypted, permit, requests, unread, request_timeout }
     }
 }
 
-impl hyper::service::Service<Request<Incoming>> for Visit {
-    type Response = Response<Counted>;
+impl hyper::service::Service<Request<Incoming>> for ConnectionService {
+    type Response = Response<TrackedBody>;
     type Error = Infallible;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Infallible>> + Send>>;
 
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
-        let under_way = match self.requests.begin(&self.guest) {
-            Ok(under_way) => Arc::new(under_way),
+        let in_flight = match self.requests.begin(&self.permit) {
+            Ok(in_flight) => Arc::new(in_flight),
             Err(reason) => {
-                let answer = overload::answer(&request, &reason).map(|body| Counted::new(body, None, None, None));
-                return Box::pin(std::future::ready(Ok(answer)));
+                let response =
+                    overload::rejection(&request, &reason).map(|body| TrackedBody::new(body, None, None, None));
+                return Box::pin(std::future::ready(Ok(response)));
             }
         };
         if let Some(address) = self.address {
@@ -77,48 +78,48 @@ impl hyper::service::Service<Request<Incoming>> for Visit {
             request.extensions_mut().insert(encrypted);
         }
         let (head, body) = request.into_parts();
-        let untaken = (!is_answered_on(head.uri.path())).then(|| self.untaken.clone());
-        let body = Body::new(Arriving::new(body, head.uri.path(), self.arrival, under_way.clone()));
+        let unread = (!has_streaming_response(head.uri.path())).then(|| self.unread.clone());
+        let body = Body::new(DeadlineBody::new(body, head.uri.path(), self.request_timeout, in_flight.clone()));
         let answering = self.router.clone().oneshot(Request::from_parts(head, body));
         Box::pin(async move {
-            let mut answer = answering.await?;
-            let held = answer.extensions_mut().remove::<UntilTaken>();
-            Ok(answer.map(|body| Counted::new(body, Some(under_way), untaken, held)))
+            let mut response = answering.await?;
+            let held = response.extensions_mut().remove::<ResponseGuard>();
+            Ok(response.map(|body| TrackedBody::new(body, Some(in_flight), unread, held)))
         })
     }
 }
 
 /// A response body sent in chunks. The request stays in flight until all chunks are sent.
-pub(super) struct Counted {
+pub(super) struct TrackedBody {
     body: Body,
     /// `None` for streaming responses such as watches. Their clients may read at any pace, and their queues are
     /// bounded.
-    watched: Option<(Arc<Untaken>, Arc<UnderWay>)>,
+    watched: Option<(Arc<UnreadTracker>, Arc<RequestPermit>)>,
     rest: Bytes,
-    _held: (Option<Arc<UnderWay>>, Option<UntilTaken>),
+    _held: (Option<Arc<RequestPermit>>, Option<ResponseGuard>),
 }
 
-impl Counted {
+impl TrackedBody {
     fn new(
         body: Body,
-        under_way: Option<Arc<UnderWay>>,
-        untaken: Option<Arc<Untaken>>,
-        held: Option<UntilTaken>,
+        in_flight: Option<Arc<RequestPermit>>,
+        unread: Option<Arc<UnreadTracker>>,
+        held: Option<ResponseGuard>,
     ) -> Self {
-        let watched = untaken.zip(under_way.clone());
-        Self { body, watched, rest: Bytes::new(), _held: (under_way, held) }
+        let watched = unread.zip(in_flight.clone());
+        Self { body, watched, rest: Bytes::new(), _held: (in_flight, held) }
     }
 
-    fn piece(&mut self) -> Bytes {
-        let piece = self.rest.split_to(self.rest.len().min(PIECE_BYTES));
+    fn chunk(&mut self) -> Bytes {
+        let chunk = self.rest.split_to(self.rest.len().min(CHUNK_BYTES));
         match &self.watched {
-            Some((untaken, under_way)) => untaken.watch(piece, under_way),
-            None => piece,
+            Some((unread, in_flight)) => unread.watch(chunk, in_flight),
+            None => chunk,
         }
     }
 }
 
-impl HttpBody for Counted {
+impl HttpBody for TrackedBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -135,7 +136,7 @@ impl HttpBody for Counted {
                 end => return Poll::Ready(end),
             }
         }
-        Poll::Ready(Some(Ok(Frame::data(self.piece()))))
+        Poll::Ready(Some(Ok(Frame::data(self.chunk()))))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -151,5 +152,3 @@ impl HttpBody for Counted {
         hint
     }
 }
-
-//~ Visit>ConnectionService Counted>TrackedBody guest>permit under_way>in_flight untaken>unread arrival>request_timeout piece>chunk answer>response

@@ -11,7 +11,7 @@ use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
 use tokio::time::{Sleep, sleep};
 use tower::BoxError;
 
-use super::request_limits::UnderWay;
+use super::request_limits::RequestPermit;
 
 /// Path suffixes of client-streaming requests: watches, keep-alives and reflection (gRPC and JSON), and a restore on
 /// the admin socket.
@@ -19,21 +19,21 @@ const OPEN_ENDED: [&str; 6] =
     ["/Watch", "/LeaseKeepAlive", "/ServerReflectionInfo", "/watch", "/keepalive", "/Restore"];
 
 /// Path suffixes of the other requests with unbounded responses: election observers and event subscribers.
-const ANSWERED_ON: [&str; 3] = ["/Observe", "/observe", "/Events"];
+const STREAMING_RESPONSES: [&str; 3] = ["/Observe", "/observe", "/Events"];
 
 /// A request body that must arrive before a deadline. Its bytes count against the limit until the response is sent.
-pub(super) struct Arriving {
+pub(super) struct DeadlineBody {
     body: Incoming,
-    under_way: Arc<UnderWay>,
+    in_flight: Arc<RequestPermit>,
     limit: Option<Duration>,
     /// Started when the body is first pending.
     time: Option<Pin<Box<Sleep>>>,
 }
 
-impl Arriving {
+impl DeadlineBody {
     /// The body of a request for this path.
-    pub(super) fn new(body: Incoming, path: &str, limit: Duration, under_way: Arc<UnderWay>) -> Self {
-        Self { body, under_way, limit: (!is_open_ended(path)).then_some(limit), time: None }
+    pub(super) fn new(body: Incoming, path: &str, limit: Duration, in_flight: Arc<RequestPermit>) -> Self {
+        Self { body, in_flight, limit: (!is_open_ended(path)).then_some(limit), time: None }
     }
 }
 
@@ -42,11 +42,11 @@ fn is_open_ended(path: &str) -> bool {
 }
 
 /// Whether the response is a stream that the client may read at any pace.
-pub(super) fn is_answered_on(path: &str) -> bool {
-    is_open_ended(path) || ANSWERED_ON.iter().any(|end| path.ends_with(end))
+pub(super) fn has_streaming_response(path: &str) -> bool {
+    is_open_ended(path) || STREAMING_RESPONSES.iter().any(|end| path.ends_with(end))
 }
 
-impl Body for Arriving {
+impl Body for DeadlineBody {
     type Data = Bytes;
     type Error = BoxError;
 
@@ -55,7 +55,7 @@ impl Body for Arriving {
             if self.limit.is_some()
                 && let Some(Ok(frame)) = &frame
                 && let Some(data) = frame.data_ref()
-                && let Err(reason) = self.under_way.sent(data.len())
+                && let Err(reason) = self.in_flight.sent(data.len())
             {
                 // tonic extracts this status from the error.
                 return Poll::Ready(Some(Err(tonic::Status::resource_exhausted(reason.to_string()).into())));
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn those_who_go_on_sending_are_known() {
+    fn all_client_streaming_methods_are_listed() {
         let pool = DescriptorPool::decode(autoradio_proto::DESCRIPTORS).expect("the build made the descriptors");
         for method in pool.services().flat_map(|service| service.methods().collect::<Vec<_>>()) {
             let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
@@ -94,5 +94,3 @@ mod tests {
         assert!(!is_open_ended("/v3/kv/put") && !is_open_ended("/etcdserverpb.KV/Put"));
     }
 }
-
-//~ ANSWERED_ON>STREAMING_RESPONSES Arriving>DeadlineBody is_answered_on>has_streaming_response under_way>in_flight those_who_go_on_sending_are_known>all_client_streaming_methods_are_listed

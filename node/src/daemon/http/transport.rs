@@ -4,7 +4,7 @@ use std::{io, net::SocketAddr, sync::Arc};
 
 use autoradio_cluster::{
     caller::SocketUser,
-    tls::{self, LiveServer, PeerCommonName},
+    tls::{self, PeerCommonName, ReloadableTls},
 };
 use socket2::SockRef;
 use tokio::{
@@ -12,14 +12,14 @@ use tokio::{
     net::{TcpListener, TcpStream, UnixListener, UnixStream},
 };
 
-use super::limits::UNTAKEN_MAX;
+use super::limits::TCP_USER_TIMEOUT;
 
 /// A listening socket.
 pub(in crate::daemon) enum Listener {
     /// Plain TCP.
     Tcp(TcpListener),
     /// TLS over TCP.
-    Tls(TcpListener, Arc<LiveServer>),
+    Tls(TcpListener, Arc<ReloadableTls>),
     /// A Unix socket.
     Unix(UnixListener),
 }
@@ -29,9 +29,9 @@ pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 /// A connection that was accepted.
-pub(super) enum Arrived {
+pub(super) enum RawConnection {
     Tcp(TcpStream, SocketAddr),
-    Tls(TcpStream, SocketAddr, Arc<LiveServer>),
+    Tls(TcpStream, SocketAddr, Arc<ReloadableTls>),
     Unix(UnixStream),
 }
 
@@ -40,7 +40,7 @@ pub(super) enum Arrived {
 pub(in crate::daemon) struct Encrypted;
 
 /// A connection that is ready for HTTP, with the caller's identity.
-pub(super) struct Opened {
+pub(super) struct ReadyConnection {
     pub(super) stream: Box<dyn Stream>,
     pub(super) address: Option<SocketAddr>,
     pub(super) name: Option<PeerCommonName>,
@@ -49,27 +49,27 @@ pub(super) struct Opened {
 }
 
 impl Listener {
-    pub(super) async fn accept(&self) -> io::Result<Arrived> {
+    pub(super) async fn accept(&self) -> io::Result<RawConnection> {
         match self {
             Self::Tcp(listener) => {
                 let (stream, address) = listener.accept().await?;
-                Ok(Arrived::Tcp(stream, address))
+                Ok(RawConnection::Tcp(stream, address))
             }
             Self::Tls(listener, live) => {
                 let (stream, address) = listener.accept().await?;
-                Ok(Arrived::Tls(stream, address, live.clone()))
+                Ok(RawConnection::Tls(stream, address, live.clone()))
             }
-            Self::Unix(listener) => Ok(Arrived::Unix(listener.accept().await?.0)),
+            Self::Unix(listener) => Ok(RawConnection::Unix(listener.accept().await?.0)),
         }
     }
 }
 
 fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    SockRef::from(stream).set_tcp_user_timeout(Some(UNTAKEN_MAX))
+    SockRef::from(stream).set_tcp_user_timeout(Some(TCP_USER_TIMEOUT))
 }
 
-impl Arrived {
+impl RawConnection {
     pub(super) fn address(&self) -> Option<SocketAddr> {
         match self {
             Self::Tcp(_, address) | Self::Tls(_, address, _) => Some(*address),
@@ -78,26 +78,24 @@ impl Arrived {
     }
 
     /// Prepares the connection for HTTP. A TCP client must send first. Until then, it costs only a slot.
-    pub(super) async fn open(self) -> Result<Opened, tls::Refused> {
+    pub(super) async fn open(self) -> Result<ReadyConnection, tls::HandshakeError> {
         let address = self.address();
         match self {
             Self::Tcp(stream, _) => {
                 prepare(&stream)?;
                 stream.peek(&mut [0]).await?;
-                Ok(Opened { stream: Box::new(stream), address, name: None, user: None, encrypted: None })
+                Ok(ReadyConnection { stream: Box::new(stream), address, name: None, user: None, encrypted: None })
             }
             Self::Tls(stream, _, live) => {
                 prepare(&stream)?;
-                let (stream, name) = tls::accept(stream, live.now()).await?;
-                Ok(Opened { stream: Box::new(stream), address, name, user: None, encrypted: Some(Encrypted) })
+                let (stream, name) = tls::accept(stream, live.current()).await?;
+                Ok(ReadyConnection { stream: Box::new(stream), address, name, user: None, encrypted: Some(Encrypted) })
             }
             Self::Unix(stream) => {
                 let uid = stream.peer_cred()?.uid();
                 let user = tokio::task::spawn_blocking(move || SocketUser::of(uid)).await.map_err(io::Error::other)?;
-                Ok(Opened { stream: Box::new(stream), address, name: None, user: Some(user), encrypted: None })
+                Ok(ReadyConnection { stream: Box::new(stream), address, name: None, user: Some(user), encrypted: None })
             }
         }
     }
 }
-
-//~ Arrived>RawConnection Opened>ReadyConnection

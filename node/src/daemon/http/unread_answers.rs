@@ -13,74 +13,72 @@ use std::{
 use hyper::body::Bytes;
 use tokio::time::{Instant, sleep};
 
-use super::request_limits::UnderWay;
+use super::request_limits::RequestPermit;
 
 /// Responses are sent in chunks of this size, to track progress. A client must read about 10 kbit/s to keep up.
-pub(super) const PIECE_BYTES: usize = 64 << 10;
+pub(super) const CHUNK_BYTES: usize = 64 << 10;
 
 /// Checks per timeout period.
-const LOOKS: u32 = 8;
+const CHECKS: u32 = 8;
 
 /// The response chunks that a connection has not sent yet.
 #[derive(Debug, Default)]
-pub(super) struct Untaken {
-    pieces: Mutex<Pieces>,
+pub(super) struct UnreadTracker {
+    chunks: Mutex<PendingChunks>,
 }
 
 #[derive(Debug, Default)]
-struct Pieces {
+struct PendingChunks {
     next: u64,
     /// When each chunk was queued, by sequence number. The first is the oldest.
     since: BTreeMap<u64, Instant>,
 }
 
 /// A tracked chunk. It is dropped once it is copied to the socket or the connection closes.
-struct Piece {
+struct TrackedChunk {
     data: Bytes,
     number: u64,
-    untaken: Arc<Untaken>,
-    _under_way: Arc<UnderWay>,
+    tracker: Arc<UnreadTracker>,
+    _in_flight: Arc<RequestPermit>,
 }
 
-impl AsRef<[u8]> for Piece {
+impl AsRef<[u8]> for TrackedChunk {
     fn as_ref(&self) -> &[u8] {
         &self.data
     }
 }
 
-impl Drop for Piece {
+impl Drop for TrackedChunk {
     fn drop(&mut self) {
-        self.untaken.pieces().since.remove(&self.number);
+        self.tracker.chunks().since.remove(&self.number);
     }
 }
 
-impl Untaken {
-    fn pieces(&self) -> MutexGuard<'_, Pieces> {
-        self.pieces.lock().expect("the lock is not poisoned")
+impl UnreadTracker {
+    fn chunks(&self) -> MutexGuard<'_, PendingChunks> {
+        self.chunks.lock().expect("the lock is not poisoned")
     }
 
     /// Wraps `data` so that it is tracked until it is sent.
-    pub(super) fn watch(self: &Arc<Self>, data: Bytes, under_way: &Arc<UnderWay>) -> Bytes {
+    pub(super) fn watch(self: &Arc<Self>, data: Bytes, in_flight: &Arc<RequestPermit>) -> Bytes {
         if data.is_empty() {
             return data;
         }
-        let mut pieces = self.pieces();
-        let number = pieces.next;
-        pieces.next += 1;
-        pieces.since.insert(number, Instant::now());
-        drop(pieces);
-        Bytes::from_owner(Piece { data, number, untaken: self.clone(), _under_way: under_way.clone() })
+        let mut chunks = self.chunks();
+        let number = chunks.next;
+        chunks.next += 1;
+        chunks.since.insert(number, Instant::now());
+        drop(chunks);
+        Bytes::from_owner(TrackedChunk { data, number, tracker: self.clone(), _in_flight: in_flight.clone() })
     }
 
     /// Returns when a chunk has been unread for `limit`, up to an eighth of `limit` late.
-    pub(super) async fn too_long(&self, limit: Duration) {
+    pub(super) async fn timed_out(&self, limit: Duration) {
         loop {
-            sleep(limit / LOOKS).await;
-            if self.pieces().since.first_key_value().is_some_and(|(_, since)| since.elapsed() >= limit) {
+            sleep(limit / CHECKS).await;
+            if self.chunks().since.first_key_value().is_some_and(|(_, since)| since.elapsed() >= limit) {
                 return;
             }
         }
     }
 }
-
-//~ PIECE_BYTES>CHUNK_BYTES LOOKS>CHECKS Untaken>UnreadTracker untaken>tracker Pieces>PendingChunks pieces>chunks Piece>TrackedChunk under_way>in_flight _under_way>_in_flight too_long>timed_out

@@ -5,10 +5,10 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use autoradio_icy::sender_messages::SenderOptions;
 use autoradio_machine::{MountName, Origin};
 use autoradio_placement::{
-    fitness::fitness,
-    takeover::{HolderAnswer, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
+    fitness::eligibility,
+    takeover::{HolderResponse, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
 };
-use autoradio_runtime::connection_limits::Guest;
+use autoradio_runtime::connection_limits::ConnectionPermit;
 use autoradio_text::sanitize;
 use tokio::time::timeout;
 
@@ -18,7 +18,7 @@ use super::{
     rules,
 };
 use crate::{
-    logs::{LiveMount, Seat},
+    logs::{LiveMount, SourceControl},
     origin::{Login, Urgency, seize},
 };
 
@@ -37,7 +37,7 @@ impl Ingest {
     ///
     /// # Errors
     /// The reason to report to the client. Nothing needs to be released.
-    pub async fn publish(&self, request: PublishRequest, permit: &Guest) -> Result<Publisher, IngestError> {
+    pub async fn publish(&self, request: PublishRequest, permit: &ConnectionPermit) -> Result<Publisher, IngestError> {
         let ctx = self.context();
         let is_transcoder = request.credentials.is_transcoder();
         if !is_transcoder {
@@ -48,7 +48,7 @@ impl Ingest {
         if !is_transcoder && self.is_drained() {
             return Err(IngestError::Drained);
         }
-        let live = ctx.on_air.open(&request.mount, &ctx.raft.catalog());
+        let live = ctx.logs.open(&request.mount, &ctx.raft.catalog());
         let origin = self.origin(&request, identity);
         let (mut seat, titles) = new_seat(ctx, origin.priority);
         if let Credentials::Transcoder { stop, .. } = request.credentials {
@@ -72,13 +72,13 @@ impl Ingest {
     ) -> Result<(), IngestError> {
         let ctx = self.context();
         let catalog = ctx.raft.catalog();
-        let live = ctx.on_air.open(mount, &catalog);
+        let live = ctx.logs.open(mount, &catalog);
         // A holder with the same address may be this encoder, reconnecting after a broken connection.
         let holder = catalog.origins.get(mount).map(|claim| &claim.origin);
         if let Some(rival) = holder.filter(|it| it.priority == identity.priority && it.source != from.to_string())
             && rival.node != ctx.raft.node_id()
-            && let HolderAnswer::Answered { has_source: true, source_idle_ms: ..SOURCE_STALLED_MS, .. } =
-                self.claims().elsewhere().ask_holder(rival.node, &live).await
+            && let HolderResponse::Responded { has_source: true, source_idle_ms: ..SOURCE_STALLED_MS, .. } =
+                self.claims().elsewhere().query_holder(rival.node, &live).await
         {
             return Err(IngestError::MountInUse);
         }
@@ -102,19 +102,23 @@ impl Ingest {
     }
 
     /// Authenticates the source. Its connection cannot be evicted while the password check is queued, or after it succeeds.
-    async fn log_in(&self, request: &PublishRequest, permit: &Guest) -> Result<(Identity, Login), IngestError> {
+    async fn log_in(
+        &self,
+        request: &PublishRequest,
+        permit: &ConnectionPermit,
+    ) -> Result<(Identity, Login), IngestError> {
         let ctx = self.context();
         let mount = ctx.find_mount(&request.mount).await.ok_or(IngestError::UnknownMount)?;
-        let _in_flight = permit.work().ok_or(IngestError::Evicted)?;
+        let _in_flight = permit.begin_request().ok_or(IngestError::Evicted)?;
         let revision = u64::try_from(ctx.raft.catalog().revision).unwrap_or_default();
         let identity = self.identify(&request.mount, &mount, &request.credentials, request.from.ip()).await?;
         let login = if request.credentials.is_transcoder() {
-            Login::own()
+            Login::internal()
         } else {
             let dj = mount.djs.get(identity.dj.as_deref().unwrap_or_default());
             Login { revision, dj_hash: dj.map(|dj| dj.password_hash.clone()).unwrap_or_default() }
         };
-        if !permit.stay() {
+        if !permit.pin() {
             return Err(IngestError::Evicted);
         }
         Ok((identity, login))
@@ -125,7 +129,7 @@ impl Ingest {
         let ctx = self.context();
         let view = ctx.view.now();
         let drained = ctx.raft.catalog().members.get(&view.me).is_some_and(|me| me.drained);
-        drained && view.catalog.members.keys().any(|id| *id != view.me && fitness(&view, *id).is_ok())
+        drained && view.catalog.members.keys().any(|id| *id != view.me && eligibility(&view, *id).is_ok())
     }
 
     /// Describes the source for its claim.
@@ -159,7 +163,7 @@ impl Ingest {
     async fn claim_or_defer(
         &self,
         live: &Arc<LiveMount>,
-        (origin, seat): (&Origin, &Seat),
+        (origin, seat): (&Origin, &SourceControl),
         options: SenderOptions,
     ) -> Result<Start, IngestError> {
         let ctx = self.context();
@@ -178,7 +182,7 @@ impl Ingest {
                 return Err(IngestError::AlreadyOnAir);
             }
         }
-        let (handle, held) = seize(self.claims(), live, (origin, seat), Urgency::Usual).await?;
+        let (handle, held) = seize(self.claims(), live, (origin, seat), Urgency::Normal).await?;
         Ok(Start::OnAir(handle, held))
     }
 }

@@ -75,7 +75,7 @@ impl Ingest {
         from: IpAddr,
     ) -> Result<bool, password::Busy> {
         let is_correct = password::check(&mount.password_hash, password, Some(from)).await?;
-        if is_correct && let Some(new_hash) = password::renewed(&mount.password_hash, password) {
+        if is_correct && let Some(new_hash) = password::rehash_if_generated(&mount.password_hash, password) {
             let rehash = Rehash { mount: name.clone(), old_hash: mount.password_hash.clone(), new_hash };
             // If the queue is full, the next login tries again.
             let _queued = self.inner.rehashes.try_send(rehash);

@@ -31,7 +31,9 @@ pub(super) struct Rehash {
 /// Starts the task that stores new hashes, and returns its queue.
 pub(super) fn start(ctx: &Context) -> mpsc::Sender<Rehash> {
     let (sender, queue) = mpsc::channel(QUEUE_MAX);
-    ctx.lasting.finish("password rehashing", (ctx.clone(), queue), |(ctx, queue), _| Box::pin(run(ctx, queue)));
+    ctx.supervisor.supervise_to_completion("password rehashing", (ctx.clone(), queue), |(ctx, queue), _| {
+        Box::pin(run(ctx, queue))
+    });
     sender
 }
 

@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 use super::{Ingest, rules::Deferral};
 use crate::{
     Context,
-    logs::{LiveMount, Seat, SourceHandle},
-    origin::{Body, Claims, Ended, Held, Login, Pump, SavedPump, release},
+    logs::{LiveMount, SourceControl, SourceHandle},
+    origin::{Body, Claims, EndReason, HeldClaim, Login, Pump, SavedPump, release},
 };
 
 /// The length of the queue of titles for the pump. Encoders send at most one title every few seconds.
@@ -20,14 +20,14 @@ const TITLES_MAX: usize = 16;
 
 /// How an accepted source begins.
 pub(super) enum Start {
-    OnAir(SourceHandle, Held),
+    OnAir(SourceHandle, HeldClaim),
     Deferred(Deferral),
 }
 
 /// Creates a source's seat, and the queue through which its pump receives titles.
-pub(super) fn new_seat(ctx: &Context, priority: i32) -> (Seat, mpsc::Receiver<Title>) {
+pub(super) fn new_seat(ctx: &Context, priority: i32) -> (SourceControl, mpsc::Receiver<Title>) {
     let (titles, receiver) = mpsc::channel(TITLES_MAX);
-    (Seat { priority, titles, stop: ctx.stop.child_token(), aside: CancellationToken::new() }, receiver)
+    (SourceControl { priority, titles, stop: ctx.stop.child_token(), displace: CancellationToken::new() }, receiver)
 }
 
 /// A source that was accepted, but whose client does not know that yet.
@@ -35,7 +35,7 @@ pub(super) fn new_seat(ctx: &Context, priority: i32) -> (Seat, mpsc::Receiver<Ti
 pub struct Publisher {
     pub(super) claims: Claims,
     pub(super) live: Arc<LiveMount>,
-    pub(super) seat: Seat,
+    pub(super) seat: SourceControl,
     pub(super) titles: mpsc::Receiver<Title>,
     pub(super) origin: Origin,
     pub(super) login: Login,
@@ -131,13 +131,13 @@ pub struct StoppedSource {
     from: SocketAddr,
     epoch: u64,
     is_on_air: bool,
-    reason: Option<Ended>,
+    reason: Option<EndReason>,
     saved: SavedPump,
 }
 
 impl StoppedSource {
     /// Why the source ended; `None` if a handover interrupted it.
-    pub fn reason(&self) -> Option<&Ended> {
+    pub fn reason(&self) -> Option<&EndReason> {
         self.reason.as_ref()
     }
 
@@ -154,15 +154,15 @@ impl StoppedSource {
     /// Releases the claim, and logs why the source ended.
     pub fn finish(self) {
         let Self { claims, mount, from, epoch, is_on_air, reason, .. } = self;
-        let (ctx, reason) = (claims.context(), reason.unwrap_or(Ended::Stopped));
-        if let Ended::Unplayable(why) = &reason {
+        let (ctx, reason) = (claims.context(), reason.unwrap_or(EndReason::Stopped));
+        if let EndReason::Unplayable(why) = &reason {
             tracing::warn!(%mount, %from, "source refused: {why}");
-            ctx.on_air.shows().refuse(&mount, why.to_string());
+            ctx.logs.shows().record_refusal(&mount, why.to_string());
         }
-        if is_on_air && !matches!(reason, Ended::Overtaken) {
+        if is_on_air && !matches!(reason, EndReason::Overtaken) {
             release(ctx, mount.clone(), epoch);
         }
-        if !matches!(reason, Ended::Unplayable(_)) {
+        if !matches!(reason, EndReason::Unplayable(_)) {
             tracing::info!(%mount, %from, epoch, "off air: {reason}");
         }
     }

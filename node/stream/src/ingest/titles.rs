@@ -79,9 +79,9 @@ impl Ingest {
         if is_dj_on_air != Some(false) && set_at_origin(ctx, mount, &title).await {
             return;
         }
-        if let (Some(false), Some(live), Some(dj)) = (is_dj_on_air, ctx.on_air.get(mount), &dj) {
+        if let (Some(false), Some(live), Some(dj)) = (is_dj_on_air, ctx.logs.get(mount), &dj) {
             // Another source is on air, and this DJ's source may wait for hours, far beyond the timeout below.
-            live.keep_title(dj, title.clone());
+            live.store_title(dj, title.clone());
         }
         let (ingest, mount) = (self.clone(), mount.clone());
         ctx.tasks.spawn(replaced.run_until_cancelled_owned(timeout(SOURCE_TIMEOUT, async move {
@@ -89,11 +89,11 @@ impl Ingest {
             let mut backoff = Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1);
             while is_on_air(ctx, &mount, dj.as_deref()) != Some(true) || !set_at_origin(ctx, &mount, &title).await {
                 tokio::select! {
-                    () = sleep(backoff.step()) => {}
+                    () = sleep(backoff.next_delay()) => {}
                     Ok(()) = catalogs.changed() => backoff.reset(),
                 }
             }
-            if let Some((live, dj)) = ctx.on_air.get(&mount).zip(dj) {
+            if let Some((live, dj)) = ctx.logs.get(&mount).zip(dj) {
                 live.take_title(&dj);
             }
         })));
@@ -117,7 +117,7 @@ fn cannot_carry_titles(ctx: &Context, mount: &MountName) -> bool {
 
 /// Passes a title to the mount's source, on this node or another. Returns whether a source accepted it.
 async fn set_at_origin(ctx: &Context, mount: &MountName, title: &Title) -> bool {
-    if ctx.on_air.get(mount).is_some_and(|live| live.set_title(title.clone())) {
+    if ctx.logs.get(mount).is_some_and(|live| live.set_title(title.clone())) {
         return true;
     }
     let Some(origin) = ctx.raft.catalog().origins.get(mount).map(|claim| claim.origin.node) else { return false };

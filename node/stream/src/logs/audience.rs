@@ -18,7 +18,7 @@ use tokio::sync::{oneshot, watch};
 use tracing_mutex::stdsync::Mutex;
 
 /// Listeners per response. A page stays under a megabyte, and holds the registry's lock only briefly.
-pub const PAGE: usize = 1_000;
+pub const PAGE_SIZE: usize = 1_000;
 /// A longer `User-Agent` is truncated. Browsers send about 130 characters.
 pub const AGENT_CHARS_MAX: usize = 200;
 /// Ids are random, so that nodes need not coordinate them. 52 bits fit a JavaScript number exactly.
@@ -40,9 +40,9 @@ impl Session {
     /// Starts a session now, with a random id. A `user_agent` that is passed as an `Arc` is shared rather than copied.
     pub fn new(ip: IpAddr, user_agent: impl Into<Arc<str>>) -> Self {
         let mut user_agent = user_agent.into();
-        let kept = first_chars(&user_agent, AGENT_CHARS_MAX);
-        if kept.len() < user_agent.len() {
-            user_agent = kept.into();
+        let truncated = first_chars(&user_agent, AGENT_CHARS_MAX);
+        if truncated.len() < user_agent.len() {
+            user_agent = truncated.into();
         }
         Self { id: fastrand::u64(1..1 << ID_BITS), ip: ip.to_canonical(), user_agent, since_ms: now_ms() }
     }
@@ -55,7 +55,7 @@ impl Session {
 
 /// An operator's command for a listener.
 #[derive(Clone, Debug)]
-pub enum Order {
+pub enum ListenerCommand {
     /// Close the listener's connection.
     Disconnect,
     /// Switch the listener to this mount.
@@ -68,7 +68,7 @@ type Key = (MountName, u64);
 struct Entry {
     session: Arc<Session>,
     /// `None` once a command has been sent.
-    order: Option<oneshot::Sender<Order>>,
+    command: Option<oneshot::Sender<ListenerCommand>>,
 }
 
 /// This node's listeners. Cheap to clone.
@@ -78,46 +78,46 @@ pub struct Audience(Arc<List>);
 #[derive(Debug, Default)]
 struct List {
     entries: Mutex<BTreeMap<Key, Entry>>,
-    ordered: watch::Sender<()>,
+    command_sent: watch::Sender<()>,
 }
 
 /// Guard for a listener's registry entry. Dropping it removes the entry. As a future, it resolves to the listener's
 /// first command.
 #[derive(Debug)]
-pub struct Attendance {
+pub struct ListenerRegistration {
     audience: Audience,
     key: Key,
-    order: oneshot::Receiver<Order>,
+    command: oneshot::Receiver<ListenerCommand>,
     /// A command that [`Self::clear_waker`] received and that has not been returned yet.
-    taken: Option<Order>,
+    pending: Option<ListenerCommand>,
 }
 
-impl Attendance {
+impl ListenerRegistration {
     /// Whether a command is pending.
-    pub fn has_order(&self) -> bool {
-        self.taken.is_some() || !self.order.is_empty()
+    pub fn has_command(&self) -> bool {
+        self.pending.is_some() || !self.command.is_empty()
     }
 
     /// Drops the stored waker, which would otherwise keep a finished task's memory allocated.
-    pub fn forget_task(&mut self) {
-        if let Poll::Ready(order) = Pin::new(&mut *self).poll(&mut Context::from_waker(Waker::noop())) {
-            self.taken = Some(order);
+    pub fn clear_waker(&mut self) {
+        if let Poll::Ready(command) = Pin::new(&mut *self).poll(&mut Context::from_waker(Waker::noop())) {
+            self.pending = Some(command);
         }
     }
 }
 
-impl Future for Attendance {
-    type Output = Order;
+impl Future for ListenerRegistration {
+    type Output = ListenerCommand;
 
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Order> {
-        if let Some(order) = self.taken.take() {
-            return Poll::Ready(order);
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<ListenerCommand> {
+        if let Some(command) = self.pending.take() {
+            return Poll::Ready(command);
         }
-        Pin::new(&mut self.order).poll(cx).map(|order| order.unwrap_or(Order::Disconnect))
+        Pin::new(&mut self.command).poll(cx).map(|command| command.unwrap_or(ListenerCommand::Disconnect))
     }
 }
 
-impl Drop for Attendance {
+impl Drop for ListenerRegistration {
     fn drop(&mut self) {
         let _entry = self.audience.0.entries.lock().expect(UNPOISONED).remove(&self.key);
     }
@@ -125,15 +125,15 @@ impl Drop for Attendance {
 
 impl Audience {
     /// Adds a listener to the registry until the returned guard is dropped.
-    pub fn attend(&self, mount: &MountName, session: Arc<Session>) -> Attendance {
-        let ((sender, order), key) = (oneshot::channel(), (mount.clone(), session.id));
-        self.0.entries.lock().expect(UNPOISONED).insert(key.clone(), Entry { session, order: Some(sender) });
-        Attendance { audience: self.clone(), key, order, taken: None }
+    pub fn register(&self, mount: &MountName, session: Arc<Session>) -> ListenerRegistration {
+        let ((sender, command), key) = (oneshot::channel(), (mount.clone(), session.id));
+        self.0.entries.lock().expect(UNPOISONED).insert(key.clone(), Entry { session, command: Some(sender) });
+        ListenerRegistration { audience: self.clone(), key, command, pending: None }
     }
 
     /// Notifies when commands have been sent. For tasks that serve many listeners and do not await each registration.
-    pub fn watch_orders(&self) -> watch::Receiver<()> {
-        self.0.ordered.subscribe()
+    pub fn watch_commands(&self) -> watch::Receiver<()> {
+        self.0.command_sent.subscribe()
     }
 
     /// Handles a panel's request to list, disconnect or move this node's listeners. The request may come through any
@@ -141,31 +141,29 @@ impl Audience {
     ///
     /// # Errors
     /// The name of the destination mount is invalid.
-    pub fn answer(&self, mount: &MountName, action: Action) -> Result<ListenersReply, String> {
+    pub fn handle_action(&self, mount: &MountName, action: Action) -> Result<ListenersReply, String> {
         let (key, entries) = (|id| (mount.clone(), id), &self.0.entries);
-        let (first, last, order) = match action {
+        let (first, last, command) = match action {
             Action::ListAfter(after) => {
                 let range = (Excluded(key(after)), Included(key(u64::MAX)));
                 let listeners: Vec<_> = entries
                     .lock()
                     .expect(UNPOISONED)
                     .range(range)
-                    .take(PAGE)
+                    .take(PAGE_SIZE)
                     .map(|(_, it)| it.session.info())
                     .collect();
-                return Ok(ListenersReply { more: listeners.len() == PAGE, listeners, affected: 0 });
+                return Ok(ListenersReply { more: listeners.len() == PAGE_SIZE, listeners, affected: 0 });
             }
             Action::Fetched(_) | Action::Counts(_) => return Ok(ListenersReply::default()),
-            Action::Kill(id) => (id, id, Order::Disconnect),
-            Action::MoveTo(other) => (0, u64::MAX, Order::MoveTo(MountName::parse(&other)?)),
+            Action::Kill(id) => (id, id, ListenerCommand::Disconnect),
+            Action::MoveTo(other) => (0, u64::MAX, ListenerCommand::MoveTo(MountName::parse(&other)?)),
         };
         let range = key(first)..=key(last);
         let found: Vec<_> =
-            entries.lock().expect(UNPOISONED).range_mut(range).filter_map(|(_, it)| it.order.take()).collect();
-        let affected = found.into_iter().map(|to| u32::from(to.send(order.clone()).is_ok())).sum();
-        self.0.ordered.send_replace(());
+            entries.lock().expect(UNPOISONED).range_mut(range).filter_map(|(_, it)| it.command.take()).collect();
+        let affected = found.into_iter().map(|to| u32::from(to.send(command.clone()).is_ok())).sum();
+        self.0.command_sent.send_replace(());
         Ok(ListenersReply { affected, ..ListenersReply::default() })
     }
 }
-
-//~ PAGE>PAGE_SIZE Order>ListenerCommand Attendance>ListenerRegistration order>command ordered>command_sent taken>pending has_order>has_command forget_task>clear_waker attend>register watch_orders>watch_commands answer>handle_action kept>truncated

@@ -8,30 +8,27 @@ use autoradio_media::Container;
 /// Minimum burst in microseconds and bytes. In measurements, players with less than four seconds underran between two
 /// writes.
 /// Players wait for a number of bytes before they start, so the byte count matches Icecast's.
-const USUAL: (u64, usize) = (5_000_000, 64 * 1024);
+const DEFAULT_BURST: (u64, usize) = (5_000_000, 64 * 1024);
 /// Minimum burst for Ogg and WebM. An encoder sends only complete pages or clusters, so it detects a dead node later
-/// and resumes
-/// later. With the default burst, a failover was audible in Chromium and VLC (`docs/compatibility.md`).
-const PAGED: (u64, usize) = (8_000_000, 80 * 1024);
+/// and resumes later. With the default burst, a failover was audible in Chromium and VLC (`docs/reference/compatibility.md`).
+const PAGED_BURST: (u64, usize) = (8_000_000, 80 * 1024);
 
 /// The size of a new listener's burst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Burst {
     /// The default for the stream's container.
-    Usual,
+    Default,
     /// This duration, with no minimum number of bytes.
-    Of(Duration),
+    Fixed(Duration),
 }
 
 impl Burst {
     /// The minimum burst in microseconds and bytes. The actual burst is shorter if the log holds less.
-    pub fn least(self, container: Option<Container>) -> (u64, usize) {
+    pub fn minimum(self, container: Option<Container>) -> (u64, usize) {
         match (self, container) {
-            (Self::Of(time), _) => (u64::try_from(time.as_micros()).unwrap_or(u64::MAX), 0),
-            (Self::Usual, Some(Container::Ogg | Container::WebM)) => PAGED,
-            (Self::Usual, _) => USUAL,
+            (Self::Fixed(time), _) => (u64::try_from(time.as_micros()).unwrap_or(u64::MAX), 0),
+            (Self::Default, Some(Container::Ogg | Container::WebM)) => PAGED_BURST,
+            (Self::Default, _) => DEFAULT_BURST,
         }
     }
 }
-
-//~ USUAL>DEFAULT_BURST PAGED>PAGED_BURST Usual>Default Of>Fixed least>minimum

@@ -12,10 +12,9 @@ use serde::{Deserialize, Serialize};
 /// Chunks are kept for this many seals (one per second), which limits how far a listener may fall behind.
 /// The limit counts seals because the backlog after a replication stall makes many chunks at once, through no fault of
 /// the listeners.
-const TURNS_MAX: u64 = 12;
+const SEALS_KEPT_MAX: u64 = 12;
 /// Limit on the total size of the chunks, equal to the log's own limit. The chunks of the latest seal are always kept,
-/// because
-/// no listener has been sent them yet.
+/// because no listener has been sent them yet.
 const KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Maximum chunk size, chosen so that one write fits a typical socket buffer.
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
@@ -45,7 +44,7 @@ pub struct Chunk {
 
 /// The first data for a new listener, which then continues with the chunks after `number`.
 #[derive(Clone, Debug)]
-pub struct Joined {
+pub struct ListenerStart {
     /// The stream headers followed by the burst.
     pub burst: Chunk,
     /// The chain in which the burst starts, and the length in bytes of that chain's headers.
@@ -56,7 +55,7 @@ pub struct Joined {
 
 /// The requested chunk has been dropped, because the listener was too slow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Missed {
+pub struct Lagged {
     /// How many chunks the listener is behind. A chunk is about one second.
     pub behind: u64,
 }
@@ -79,7 +78,7 @@ pub(super) struct Chunks {
     chain: Chain,
     /// Cached bursts for listeners that join before the next chunk, keyed by the requested microseconds and bytes.
     #[serde(skip)]
-    bursts: Vec<((u64, usize), Joined)>,
+    bursts: Vec<((u64, usize), ListenerStart)>,
 }
 
 impl Chunks {
@@ -89,7 +88,7 @@ impl Chunks {
         self.gather(log);
         while let Some((turn, chunk)) = self.chunks.front()
             && *turn < self.turn
-            && (*turn + TURNS_MAX <= self.turn || self.kept > KEPT_BYTES_MAX)
+            && (*turn + SEALS_KEPT_MAX <= self.turn || self.kept > KEPT_BYTES_MAX)
         {
             self.kept -= chunk.bytes.len();
             self.chunks.pop_front();
@@ -103,10 +102,10 @@ impl Chunks {
             let mut frames = match log.after(self.upto, CHUNK_BYTES_MAX) {
                 Ok(frames) => frames,
                 // The log evicted the next frame while there were no listeners. Start at its oldest frame.
-                Err(LogError::Fallen { .. }) => log.after(None, CHUNK_BYTES_MAX).unwrap_or_default(),
+                Err(LogError::Evicted { .. }) => log.after(None, CHUNK_BYTES_MAX).unwrap_or_default(),
                 Err(_) => Vec::new(),
             };
-            frames.truncate(alike(log, &frames));
+            frames.truncate(same_format_len(log, &frames));
             let change = frames.first().and_then(|first| log.change(first));
             let Some(last) = frames.last() else { return };
             self.upto = Some(last.position);
@@ -116,7 +115,7 @@ impl Chunks {
                 .or(self.content_type.take());
             self.chain = self.chain.at(log, last.position);
             frames.retain(|frame| !log.ends_foreign_chain(frame));
-            let bytes = self.join(&frames);
+            let bytes = self.concat(&frames);
             if bytes.is_empty() {
                 continue;
             }
@@ -156,7 +155,7 @@ impl Chunks {
     }
 
     /// Concatenates the frames' data. Title frames update `self.title` and add no bytes.
-    fn join(&mut self, frames: &[Frame]) -> Bytes {
+    fn concat(&mut self, frames: &[Frame]) -> Bytes {
         let mut bytes = BytesMut::with_capacity(frames.iter().map(|f| f.data.len()).sum());
         for frame in frames {
             if frame.kind == FrameKind::Title {
@@ -180,18 +179,18 @@ impl Chunks {
 
     /// Builds a new listener's burst of at least `minimum` microseconds and bytes. Returns `None` while the log has no
     /// join point.
-    pub(super) fn join_at(&mut self, log: &MountLog, least: (u64, usize)) -> Option<Joined> {
+    pub(super) fn join_at(&mut self, log: &MountLog, minimum: (u64, usize)) -> Option<ListenerStart> {
         if self.upto.is_none() {
             self.upto = log.newest();
         }
         if log.burst_us(self.upto?, 0, 0) > UNSEALED_US_MAX {
             self.gather(log);
         }
-        if let Some((_, joined)) = self.bursts.iter().find(|(asked, _)| *asked == least) {
+        if let Some((_, joined)) = self.bursts.iter().find(|(requested, _)| *requested == minimum) {
             return Some(joined.clone());
         }
-        let burst_us = log.burst_us(self.upto?, least.0, least.1);
-        let point = log.join_point(burst_us).or_else(|| headers_alone(log))?;
+        let burst_us = log.burst_us(self.upto?, minimum.0, minimum.1);
+        let point = log.join_point(burst_us).or_else(|| header_only_join_point(log))?;
         if self.upto.is_some_and(|upto| upto < point.first) {
             // The burst is shorter than the unsealed audio. Seal that audio now, so that the burst can end at a chunk
             // boundary.
@@ -211,17 +210,17 @@ impl Chunks {
         }
         self.content_type =
             log.epoch_start(upto.epoch).map(|e| e.content_type.as_str().into()).or(self.content_type.take());
-        let joined = Joined { burst: self.chunk(bytes.freeze()), start, number: self.newest };
+        let joined = ListenerStart { burst: self.chunk(bytes.freeze()), start, number: self.newest };
         self.bursts.truncate(BURSTS_MAX - 1);
-        self.bursts.push((least, joined.clone()));
+        self.bursts.push((minimum, joined.clone()));
         Some(joined)
     }
 
     /// The chunk after `number`, or `None` if it has not been sealed yet.
-    pub(super) fn after(&self, number: u64) -> Result<Option<Chunk>, Missed> {
+    pub(super) fn after(&self, number: u64) -> Result<Option<Chunk>, Lagged> {
         let behind = self.newest.saturating_sub(number);
         let Some(back) = usize::try_from(behind).ok().filter(|b| *b <= self.chunks.len()) else {
-            return Err(Missed { behind });
+            return Err(Lagged { behind });
         };
         Ok(self.chunks.get(self.chunks.len() - back).map(|(_, chunk)| chunk.clone()))
     }
@@ -229,16 +228,15 @@ impl Chunks {
 
 /// The join point of a stream that has headers but no audio yet. Losslessly encoded silence takes half a minute to fill
 /// a page.
-fn headers_alone(log: &MountLog) -> Option<JoinPoint> {
+fn header_only_join_point(log: &MountLog) -> Option<JoinPoint> {
     let newest = log.frames().rfind(|frame| frame.kind != FrameKind::Title)?;
     (newest.kind == FrameKind::Header && newest.position.epoch == log.newest()?.epoch)
         .then_some(JoinPoint { first: newest.position, header: None })
 }
 
 /// Counts the leading frames that have the same format. A chunk must end at a format change, so that listeners who are
-/// disconnected
-/// there receive all audio before it.
-fn alike(log: &MountLog, frames: &[Frame]) -> usize {
+/// disconnected there receive all audio before it.
+fn same_format_len(log: &MountLog, frames: &[Frame]) -> usize {
     let content_type = |frame: &Frame| log.epoch_start(frame.position.epoch).map(|epoch| epoch.content_type.as_str());
     let is_other = |(before, frame): (&Frame, &Frame)| {
         let types = || content_type(before).zip(content_type(frame));
@@ -250,8 +248,7 @@ fn alike(log: &MountLog, frames: &[Frame]) -> usize {
 }
 
 /// Collects all frames from a join point to `upto`, where the chunks continue. A burst that exceeds [`BURST_BYTES_MAX`]
-/// starts at a
-/// later join point if there is one.
+/// starts at a later join point if there is one.
 fn burst(log: &MountLog, mut point: JoinPoint, mut burst_us: u64, upto: Position) -> Option<(JoinPoint, Vec<Frame>)> {
     loop {
         let frames = log.frames_from(point.first).take_while(|frame| frame.position <= upto);
@@ -271,5 +268,3 @@ fn burst(log: &MountLog, mut point: JoinPoint, mut burst_us: u64, upto: Position
 #[cfg(test)]
 #[path = "chunks_tests.rs"]
 mod tests;
-
-//~ TURNS_MAX>SEALS_KEPT_MAX Joined>ListenerStart Missed>Lagged join>concat least>minimum asked>requested alike>same_format_len headers_alone>header_only_join_point

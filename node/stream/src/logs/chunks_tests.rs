@@ -21,7 +21,7 @@ fn fill(log: &mut MountLog, upto: u64, bytes: usize) {
 }
 
 /// Reads all chunks after `number`. Returns their count and total size.
-fn read_on(chunks: &Chunks, mut number: u64) -> Result<(u64, usize), Missed> {
+fn read_after(chunks: &Chunks, mut number: u64) -> Result<(u64, usize), Lagged> {
     let (before, mut bytes) = (number, 0);
     while let Some(chunk) = chunks.after(number)? {
         number += 1;
@@ -31,27 +31,27 @@ fn read_on(chunks: &Chunks, mut number: u64) -> Result<(u64, usize), Missed> {
 }
 
 #[test]
-fn what_comes_at_once_after_a_stall_makes_nobody_slow() {
+fn backlog_after_a_stall_does_not_make_listeners_lag() {
     let (mut log, mut chunks) = (log(), Chunks::default());
     fill(&mut log, 10, 40_000);
     let joined = chunks.join_at(&log, (1_000_000, 0)).unwrap();
     fill(&mut log, 60, 40_000);
     chunks.seal(&log);
-    assert_eq!(read_on(&chunks, joined.number), Ok((50, 50 * 40_000)));
-    for upto in 61..60 + TURNS_MAX {
+    assert_eq!(read_after(&chunks, joined.number), Ok((50, 50 * 40_000)));
+    for upto in 61..60 + SEALS_KEPT_MAX {
         fill(&mut log, upto, 100);
         chunks.seal(&log);
-        assert!(read_on(&chunks, joined.number).is_ok());
+        assert!(read_after(&chunks, joined.number).is_ok());
     }
     fill(&mut log, 80, 100);
     chunks.seal(&log);
-    assert!(read_on(&chunks, joined.number).is_err(), "the chunks expire after twelve seals");
+    assert!(read_after(&chunks, joined.number).is_err(), "the chunks expire after twelve seals");
     let kept: usize = chunks.chunks.iter().map(|(_, chunk)| chunk.bytes.len()).sum();
     assert_eq!(chunks.kept, kept);
 }
 
 #[test]
-fn a_burst_of_too_many_bytes_starts_later_and_ends_where_the_chunks_go_on() {
+fn oversized_burst_is_trimmed_at_its_start() {
     let (mut log, mut chunks) = (log(), Chunks::default());
     fill(&mut log, 99, 100_000);
     let joined = chunks.join_at(&log, (10_000_000, 0)).unwrap();
@@ -62,7 +62,7 @@ fn a_burst_of_too_many_bytes_starts_later_and_ends_where_the_chunks_go_on() {
 
 /// Players wait for a number of bytes. Without a byte minimum, mplayer takes 12 s to start at 32 kbit/s.
 #[test]
-fn a_burst_has_its_seconds_and_its_bytes_though_the_chunks_end_a_moment_ago() {
+fn burst_meets_both_minimums_despite_unsealed_frames() {
     for (frame_bytes, frames) in [(400, 164), (4_000, 50)] {
         let (mut log, mut chunks) = (log(), Chunks::default());
         fill(&mut log, 300, frame_bytes);
@@ -74,7 +74,7 @@ fn a_burst_has_its_seconds_and_its_bytes_though_the_chunks_end_a_moment_ago() {
 
 /// The last seal happened while the log was still being replicated.
 #[test]
-fn a_burst_ends_now_where_the_chunks_end_long_ago() {
+fn burst_ends_at_the_live_edge_when_chunks_are_stale() {
     let (mut log, mut chunks) = (log(), Chunks::default());
     fill(&mut log, 50, 1);
     chunks.seal(&log);
@@ -85,7 +85,7 @@ fn a_burst_ends_now_where_the_chunks_end_long_ago() {
 
 /// A listener that resumes after a pause must not evict the cached burst of new listeners.
 #[test]
-fn who_join_before_the_next_chunk_share_one_burst() {
+fn listeners_joining_before_the_next_chunk_share_one_burst() {
     let (mut log, mut chunks) = (log(), Chunks::default());
     fill(&mut log, 60, 1_600);
     let first = chunks.join_at(&log, (5_000_000, 0)).unwrap();
@@ -95,5 +95,3 @@ fn who_join_before_the_next_chunk_share_one_burst() {
     chunks.seal(&log);
     assert_eq!(chunks.join_at(&log, (5_000_000, 0)).unwrap().number, first.number + 1);
 }
-
-//~ read_on>read_after what_comes_at_once_after_a_stall_makes_nobody_slow>backlog_after_a_stall_does_not_make_listeners_lag a_burst_of_too_many_bytes_starts_later_and_ends_where_the_chunks_go_on>oversized_burst_is_trimmed_at_its_start a_burst_has_its_seconds_and_its_bytes_though_the_chunks_end_a_moment_ago>burst_meets_both_minimums_despite_unsealed_frames a_burst_ends_now_where_the_chunks_end_long_ago>burst_ends_at_the_live_edge_when_chunks_are_stale who_join_before_the_next_chunk_share_one_burst>listeners_joining_before_the_next_chunk_share_one_burst

@@ -17,13 +17,12 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing_mutex::stdsync::Mutex;
 
-use super::{Listening, LiveMount};
+use super::{ListenerHandle, LiveMount};
 
 /// Segments in a playlist. The log must be long enough for a node to build all of them on the first request.
 const LISTED_MAX: usize = 4;
 /// Segments cached. A segment stays for one more playlist length after it leaves the playlist (RFC 8216 §6.2.2), and
-/// the newest is
-/// not listed yet.
+/// the newest is not listed yet.
 const KEPT_MAX: usize = 2 * LISTED_MAX + 2;
 /// How long a new segment waits for other nodes to have it before it is listed anyway. Players have two more segments
 /// buffered.
@@ -32,11 +31,11 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(SEGMENT_S / 2);
 /// further behind, the playlist starts again, because players would run dry meanwhile.
 const NUMBERS_BEHIND_MAX: u64 = 2;
 /// The log is checked at most once in this interval, regardless of the request rate.
-const FRESH_FOR: Duration = Duration::from_millis(100);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The consecutive segments of the current playlist.
 #[derive(Default)]
-pub struct Listed {
+pub struct MediaPlaylist {
     /// The segments, oldest first.
     pub segments: Vec<Segment>,
     /// Whether this node's log was behind other nodes' logs when the playlist was built.
@@ -46,36 +45,36 @@ pub struct Listed {
     playlist: OnceLock<(MountName, Bytes)>,
 }
 
-impl Listed {
+impl MediaPlaylist {
     /// The media playlist of this mount.
     pub fn playlist(&self, mount: &MountName) -> Bytes {
         let write = || Bytes::from(playlist::media(&folder_uri(mount), &self.segments));
-        let (whose, text) = self.playlist.get_or_init(|| (mount.clone(), write()));
-        if whose == mount { text.clone() } else { write() }
+        let (rendered_for, text) = self.playlist.get_or_init(|| (mount.clone(), write()));
+        if rendered_for == mount { text.clone() } else { write() }
     }
 }
 
 /// A mount's most recent segments. The mount's log is replicated to this node for as long as the window exists.
 pub struct Window {
     live: Arc<LiveMount>,
-    _copied: Listening,
-    made: Mutex<Made>,
+    _listener: ListenerHandle,
+    cache: Mutex<SegmentCache>,
 }
 
 #[derive(Default)]
-struct Made {
+struct SegmentCache {
     /// Segments by number, each with its creation time.
     segments: BTreeMap<u64, (Instant, Segment)>,
     /// Segments whose numbers the log has used again. A playlist may have named them, with their checksums.
     replaced: VecDeque<Segment>,
-    listed: Arc<Listed>,
-    looked_at: Option<Instant>,
+    listed: Arc<MediaPlaylist>,
+    refreshed_at: Option<Instant>,
 }
 
 impl Window {
     /// Creates an empty window. `listening` keeps the log replicated, and is not reported as a listener.
-    pub fn new(live: Arc<LiveMount>, listening: Listening) -> Self {
-        Self { live, _copied: listening.as_probe(), made: Mutex::default() }
+    pub fn new(live: Arc<LiveMount>, listening: ListenerHandle) -> Self {
+        Self { live, _listener: listening.as_probe(), cache: Mutex::default() }
     }
 
     /// The mount that the segments are made from.
@@ -84,39 +83,39 @@ impl Window {
     }
 
     /// The current playlist.
-    pub fn listed(&self, view: &ClusterView) -> Arc<Listed> {
-        self.fresh(view, |made| made.listed.clone())
+    pub fn listed(&self, view: &ClusterView) -> Arc<MediaPlaylist> {
+        self.with_refreshed(view, |cache| cache.listed.clone())
     }
 
     /// The newest segment that matches. Unlisted segments count too, because another node may have listed them.
     pub fn find(&self, view: &ClusterView, is_wanted: impl Fn(&Segment) -> bool) -> Option<Segment> {
-        self.fresh(view, |made| made.segments.values().map(|(_, it)| it).rfind(|it| is_wanted(it)).cloned())
+        self.with_refreshed(view, |cache| cache.segments.values().map(|(_, it)| it).rfind(|it| is_wanted(it)).cloned())
     }
 
     /// The segment with this number, and with this checksum if one is given.
     pub fn segment(&self, view: &ClusterView, number: u64, checksum: Option<u32>) -> Option<Segment> {
-        self.fresh(view, |made| made.segment(number, checksum).cloned())
+        self.with_refreshed(view, |cache| cache.segment(number, checksum).cloned())
     }
 
-    fn fresh<R>(&self, view: &ClusterView, read: impl FnOnce(&Made) -> R) -> R {
-        let (mut made, now) = (self.made.lock().expect("the segment cache lock is not poisoned"), Instant::now());
-        if made.looked_at.is_none_or(|at| now >= at + FRESH_FOR) {
-            made.looked_at = Some(now);
+    fn with_refreshed<R>(&self, view: &ClusterView, read: impl FnOnce(&SegmentCache) -> R) -> R {
+        let (mut cache, now) = (self.cache.lock().expect("the segment cache lock is not poisoned"), Instant::now());
+        if cache.refreshed_at.is_none_or(|at| now >= at + REFRESH_INTERVAL) {
+            cache.refreshed_at = Some(now);
             // A playlist cannot grow backwards, so it waits for the older frames.
             let lacks_history = self.live.request_history();
             let is_behind = lacks_history || self.live.is_behind(view);
             if !lacks_history {
-                self.live.with_log(|log| made.follow(log, now));
+                self.live.with_log(|log| cache.follow(log, now));
             }
-            made.list(now, is_behind, |end, is_overdue| {
+            cache.list(now, is_behind, |end, is_overdue| {
                 is_replicated(view, self.live.name(), (end.epoch, end.seq), is_overdue)
             });
         }
-        read(&made)
+        read(&cache)
     }
 }
 
-impl Made {
+impl SegmentCache {
     fn segment(&self, number: u64, checksum: Option<u32>) -> Option<&Segment> {
         let current = self.segments.get(&number).map(|(_, segment)| segment);
         let Some(checksum) = checksum else { return current };
@@ -153,8 +152,8 @@ impl Made {
         while self.segments.len() > KEPT_MAX {
             self.segments.pop_first();
         }
-        let may_go_on = first..=open.saturating_add(NUMBERS_BEHIND_MAX);
-        if self.listed.segments.last().is_some_and(|last| !may_go_on.contains(&last.mark.number)) {
+        let continuable = first..=open.saturating_add(NUMBERS_BEHIND_MAX);
+        if self.listed.segments.last().is_some_and(|last| !continuable.contains(&last.mark.number)) {
             self.listed = Arc::default();
         }
     }
@@ -172,7 +171,7 @@ impl Made {
         };
         let mut listed: Vec<Segment> = Vec::new();
         for (_, segment) in ready.take(LISTED_MAX) {
-            if contradicts(segment) || listed.last().is_some_and(|next| !leads_to(segment, next)) {
+            if contradicts(segment) || listed.last().is_some_and(|next| !is_followed_by(segment, next)) {
                 break;
             }
             listed.push(segment.clone());
@@ -180,16 +179,16 @@ impl Made {
         listed.reverse();
         let last = |segments: &[Segment]| segments.last().map(|segment| segment.mark.number);
         if last(&listed) > last(before) {
-            self.listed = Arc::new(Listed { segments: listed, is_behind, playlist: OnceLock::new() });
+            self.listed = Arc::new(MediaPlaylist { segments: listed, is_behind, playlist: OnceLock::new() });
         } else if is_behind != self.listed.is_behind {
-            self.listed = Arc::new(Listed { segments: before.clone(), is_behind, playlist: OnceLock::new() });
+            self.listed = Arc::new(MediaPlaylist { segments: before.clone(), is_behind, playlist: OnceLock::new() });
         }
     }
 }
 
 /// Whether `next` may follow `segment` in one playlist. Players cannot switch codecs, and the discontinuity sequence
 /// can only increase.
-fn leads_to(segment: &Segment, next: &Segment) -> bool {
+fn is_followed_by(segment: &Segment, next: &Segment) -> bool {
     segment.mark.number + 1 == next.mark.number
         && segment.end == next.mark.frame
         && segment.track.codec == next.track.codec
@@ -208,5 +207,3 @@ fn fits_timeline(log: &MountLog, segment: &Segment) -> bool {
 
 #[cfg(test)]
 mod tests;
-
-//~ Listed>MediaPlaylist Made>SegmentCache made>cache FRESH_FOR>REFRESH_INTERVAL looked_at>refreshed_at fresh>with_refreshed whose>rendered_for _copied>_listener may_go_on>continuable leads_to>is_followed_by

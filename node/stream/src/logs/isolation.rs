@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use autoradio_machine::MountName;
 use autoradio_placement::isolation::REPORTED_MAX;
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 
 /// The set of starved mounts, or `None` while the node is not isolated. Clones share the state.
@@ -20,17 +20,17 @@ impl Isolation {
     /// Whether the node has had no majority for longer than an election takes.
     #[must_use]
     pub fn is_isolated(&self) -> bool {
-        self.0.look(Option::is_some)
+        self.0.with_value(Option::is_some)
     }
 
     /// Whether the node is isolated and receives no audio for this mount.
     pub fn is_starved(&self, mount: &MountName) -> bool {
-        self.0.look(|starved| starved.as_ref().is_some_and(|starved| starved.contains(mount)))
+        self.0.with_value(|starved| starved.as_ref().is_some_and(|starved| starved.contains(mount)))
     }
 
     /// The starved mounts for the load report.
     #[must_use]
     pub fn reported(&self) -> Vec<MountName> {
-        self.0.look(|starved| starved.iter().flatten().take(REPORTED_MAX).cloned().collect())
+        self.0.with_value(|starved| starved.iter().flatten().take(REPORTED_MAX).cloned().collect())
     }
 }

@@ -11,7 +11,7 @@ use std::{
 
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::{
-    EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Progress, Splicer, hls::SegmentMark,
+    EpochStart, Frame, LogError, LogLimits, MountLog, Position, Progress, Splicer, UnchainedLog, hls::SegmentMark,
 };
 use autoradio_placement::MountLoad;
 use autoradio_text::Title;
@@ -33,26 +33,26 @@ mod source_handle;
 mod tests;
 mod way;
 
-use copying::Copying;
+use copying::CopyStatus;
 pub use copying::Subscriber;
-pub use cursor::{Cursor, LineId, Next};
+pub use cursor::{ChunkFeedId, Cursor, Next};
 use lag::KnownEnd;
-pub use listening::Listening;
+pub use listening::ListenerHandle;
 use playout::Playout;
 pub use source_handle::SourceHandle;
 pub use source_handle::WaitingSource;
-use way::Line;
-pub use way::Way;
+use way::ChunkFeed;
+pub use way::Delivery;
 
 /// A mount is live if it has received a frame within this time.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);
 /// Audio that ended this long before the next source started is left out of a new listener's burst.
-const PAST_AFTER: Duration = Duration::from_secs(10);
+const STALE_AFTER: Duration = Duration::from_secs(10);
 const UNPOISONED: &str = "the mount's locks are not poisoned";
 
 /// The state that listeners watch: the number of the newest chunk, and whether the mount has ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Sealed {
+pub(super) struct SealState {
     pub(super) number: u64,
     /// The mount was deleted, so all listeners must disconnect.
     pub(super) ended: bool,
@@ -75,7 +75,7 @@ pub struct SourceState {
 
 /// The channels that control a source while it holds a mount's source slot.
 #[derive(Clone, Debug)]
-pub struct Seat {
+pub struct SourceControl {
     /// The priority in the source's claim.
     pub priority: i32,
     /// Delivers titles that are set outside the stream, such as through `/admin/metadata`.
@@ -83,7 +83,7 @@ pub struct Seat {
     /// Cancelling this token disconnects the source.
     pub stop: CancellationToken,
     /// Cancelling this token makes the source yield to another. It stays connected and may return on air.
-    pub aside: CancellationToken,
+    pub displace: CancellationToken,
 }
 
 #[derive(Debug)]
@@ -93,14 +93,14 @@ struct Source {
     last_byte: Duration,
     epoch_began: Duration,
     is_dead_air: bool,
-    seat: Seat,
+    control: SourceControl,
 }
 
 impl Source {
     fn state(&self, now: Duration) -> SourceState {
         SourceState {
             epoch: self.epoch,
-            priority: self.seat.priority,
+            priority: self.control.priority,
             idle: now.saturating_sub(self.last_byte),
             held_for: now.saturating_sub(self.epoch_began),
             is_dead_air: self.is_dead_air,
@@ -117,24 +117,24 @@ pub struct LiveMount {
     log: RwLock<MountLog>,
     /// Incremented on each append, to wake tasks that read the log directly.
     appended: watch::Sender<u64>,
-    as_sent: Line,
-    one_chain: Line,
+    as_sent: ChunkFeed,
+    one_chain: ChunkFeed,
     /// The rewritten log that feeds `one_chain`. Empty while `one_chain` has no listeners.
-    one: Mutex<OneChain>,
+    unchained: Mutex<UnchainedLog>,
     /// Number of listeners that are only probes, and are not reported.
     probes: AtomicU32,
     source: Mutex<Option<Source>>,
     codec: Mutex<String>,
     /// The latest title of each waiting source, by DJ. Bounded by the mount's number of DJs.
-    kept_titles: Mutex<BTreeMap<String, Title>>,
+    pending_titles: Mutex<BTreeMap<String, Title>>,
     /// Measures how long the source and the mount have been idle.
     clock: AwakeClock,
     last_frame: Mutex<Option<Duration>>,
     gaps: AtomicU32,
-    end_elsewhere: Mutex<Option<KnownEnd>>,
+    remote_end: Mutex<Option<KnownEnd>>,
     playout: Mutex<Playout>,
     waiting_sources: AtomicU32,
-    copying: Copying,
+    copying: CopyStatus,
     /// The highest epoch that this node has chosen, used or not.
     chosen_epoch: AtomicU64,
 }
@@ -149,20 +149,20 @@ impl LiveMount {
             created,
             log: RwLock::new(log),
             appended: watch::Sender::default(),
-            as_sent: Line::default(),
-            one_chain: Line::default(),
-            one: Mutex::default(),
+            as_sent: ChunkFeed::default(),
+            one_chain: ChunkFeed::default(),
+            unchained: Mutex::default(),
             probes: AtomicU32::new(0),
             source: Mutex::default(),
             codec: Mutex::default(),
-            kept_titles: Mutex::default(),
+            pending_titles: Mutex::default(),
             clock,
             last_frame: Mutex::default(),
             gaps: AtomicU32::new(0),
-            end_elsewhere: Mutex::default(),
+            remote_end: Mutex::default(),
             playout: Mutex::default(),
             waiting_sources: AtomicU32::new(0),
-            copying: Copying::default(),
+            copying: CopyStatus::default(),
             chosen_epoch: AtomicU64::new(0),
         }
     }
@@ -269,7 +269,7 @@ impl LiveMount {
         mut over_gaps: Option<&mut u64>,
     ) -> Result<(), LogError> {
         let (mut result, mut appended, mut audio_us) = (Ok(()), 0, 0);
-        let is_past = self.is_past();
+        let is_past = self.is_stale();
         {
             let mut log = self.log.write().expect(UNPOISONED);
             if let Some(first) = frames.first().filter(|_| is_past) {
@@ -292,7 +292,7 @@ impl LiveMount {
             self.with_playout_clock(|clock, now| clock.advance(now, audio_us));
         }
         if appended > 0 {
-            if self.silent_for() >= Some(LIVE_WITHIN) || over_gaps.is_some_and(|lost| *lost > 0) {
+            if self.idle_for() >= Some(LIVE_WITHIN) || over_gaps.is_some_and(|lost| *lost > 0) {
                 self.gaps.fetch_add(1, Ordering::Relaxed);
             }
             *self.last_frame.lock().expect(UNPOISONED) = Some(self.clock.now());
@@ -329,12 +329,12 @@ impl LiveMount {
     /// Whether a frame has arrived within the last two seconds.
     #[must_use]
     pub fn live(&self) -> bool {
-        self.silent_for().is_some_and(|silent| silent < LIVE_WITHIN)
+        self.idle_for().is_some_and(|idle| idle < LIVE_WITHIN)
     }
 
     /// Time since the last frame, excluding pauses of this process. `None` if no frame has arrived yet.
     #[must_use]
-    pub fn silent_for(&self) -> Option<Duration> {
+    pub fn idle_for(&self) -> Option<Duration> {
         let last = *self.last_frame.lock().expect(UNPOISONED);
         last.map(|at| self.clock.now().saturating_sub(at))
     }
@@ -346,19 +346,19 @@ impl LiveMount {
     }
 
     /// Stores a waiting source's title until that source goes on air.
-    pub fn keep_title(&self, dj: &str, title: Title) {
-        self.kept_titles.lock().expect(UNPOISONED).insert(dj.to_owned(), title);
+    pub fn store_title(&self, dj: &str, title: Title) {
+        self.pending_titles.lock().expect(UNPOISONED).insert(dj.to_owned(), title);
     }
 
     /// Removes and returns the title that was stored for a waiting source.
     pub fn take_title(&self, dj: &str) -> Option<Title> {
-        self.kept_titles.lock().expect(UNPOISONED).remove(dj)
+        self.pending_titles.lock().expect(UNPOISONED).remove(dj)
     }
 
     /// Counts a listener for as long as the guard lives.
     #[must_use]
-    pub fn listen(self: &Arc<Self>) -> Listening {
-        Listening::new(self.clone())
+    pub fn listen(self: &Arc<Self>) -> ListenerHandle {
+        ListenerHandle::new(self.clone())
     }
 
     /// Number of listeners on this node, including probes.
@@ -369,27 +369,28 @@ impl LiveMount {
 
     /// Number of listeners on this node, excluding probes.
     #[must_use]
-    pub fn people(&self) -> u32 {
+    pub fn reported_listeners(&self) -> u32 {
         self.listeners().saturating_sub(self.probes.load(Ordering::Relaxed))
     }
 
     /// Disconnects all listeners and the source.
     pub fn end(&self) {
-        for way in [Way::AsSent, Way::OneChain] {
-            self.line(way).sealed.send_modify(|sealed| sealed.ended = true);
+        for delivery in [Delivery::AsSent, Delivery::OneChain] {
+            self.feed(delivery).sealed.send_modify(|sealed| sealed.ended = true);
         }
         self.stop_source();
     }
 
     /// Acquires the mount's source slot on this node. Returns `None` if another source holds it.
     #[must_use]
-    pub fn take_source(self: &Arc<Self>, seat: &Seat) -> Option<SourceHandle> {
+    pub fn take_source(self: &Arc<Self>, control: &SourceControl) -> Option<SourceHandle> {
         let mut source = self.source.lock().expect(UNPOISONED);
         if source.is_some() {
             return None;
         }
         let now = self.clock.now();
-        *source = Some(Source { epoch: 0, last_byte: now, epoch_began: now, is_dead_air: false, seat: seat.clone() });
+        *source =
+            Some(Source { epoch: 0, last_byte: now, epoch_began: now, is_dead_air: false, control: control.clone() });
         Some(SourceHandle { live: self.clone() })
     }
 
@@ -402,23 +403,24 @@ impl LiveMount {
     }
 
     /// Tells the local source to yield if `may_displace` returns true for it. Returns whether the source was told.
-    pub fn displace(&self, may: impl FnOnce(SourceState) -> bool) -> bool {
+    pub fn displace(&self, may_displace: impl FnOnce(SourceState) -> bool) -> bool {
         let now = self.clock.now();
-        let aside_of = |source: &Source| may(source.state(now)).then(|| source.seat.aside.clone());
-        let aside = self.source.lock().expect(UNPOISONED).as_ref().and_then(aside_of);
-        aside.inspect(CancellationToken::cancel).is_some()
+        let displace_token_of =
+            |source: &Source| may_displace(source.state(now)).then(|| source.control.displace.clone());
+        let displace = self.source.lock().expect(UNPOISONED).as_ref().and_then(displace_token_of);
+        displace.inspect(CancellationToken::cancel).is_some()
     }
 
     /// Sends a title to the local source. Returns false if there is no local source or its title queue is full.
     #[must_use]
     pub fn set_title(&self, title: Title) -> bool {
         let source = self.source.lock().expect(UNPOISONED);
-        source.as_ref().is_some_and(|s| s.seat.titles.try_send(title).is_ok())
+        source.as_ref().is_some_and(|s| s.control.titles.try_send(title).is_ok())
     }
 
     /// Disconnects the local source, if there is one.
     pub fn stop_source(&self) {
-        let stop = self.source.lock().expect(UNPOISONED).as_ref().map(|source| source.seat.stop.clone());
+        let stop = self.source.lock().expect(UNPOISONED).as_ref().map(|source| source.control.stop.clone());
         if let Some(stop) = stop {
             stop.cancel();
         }
@@ -437,7 +439,7 @@ impl LiveMount {
             epoch: newest.epoch,
             seq: newest.seq,
             live: self.live(),
-            listeners: self.people(),
+            listeners: self.reported_listeners(),
             bitrate_bits_per_s: bitrate,
             codec: self.codec(),
             content_type,
@@ -447,5 +449,3 @@ impl LiveMount {
         }
     }
 }
-
-//~ Sealed>SealState Seat>SourceControl seat>control aside>displace aside_of>displace_token_of may>may_displace PAST_AFTER>STALE_AFTER kept_titles>pending_titles keep_title>store_title one>unchained people>reported_listeners silent_for>idle_for silent>idle way>delivery end_elsewhere>remote_end

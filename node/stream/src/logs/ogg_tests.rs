@@ -7,7 +7,7 @@ use autoradio_media::{Change, EpochStart, Frame, FrameKind, Position};
 use bytes::Bytes;
 use tokio::time::timeout;
 
-use super::{Burst, Joined, LiveMount, awake_clock::AwakeClock};
+use super::{Burst, ListenerStart, LiveMount, awake_clock::AwakeClock};
 
 /// An Ogg page with one packet. The checksum is left at zero, because nothing here verifies it.
 fn page(flags: u8, granule: u64, sequence: u32, packet: &[u8]) -> Vec<u8> {
@@ -37,53 +37,51 @@ fn append(live: &LiveMount, first: u64, song: [(FrameKind, Vec<u8>); 2]) {
     live.append((first..).zip(song).map(frame).collect(), None).unwrap();
 }
 
-fn count(bytes: &Bytes, what: &[u8]) -> usize {
-    bytes.windows(what.len()).filter(|window| *window == what).count()
+fn count(bytes: &Bytes, needle: &[u8]) -> usize {
+    bytes.windows(needle.len()).filter(|window| *window == needle).count()
 }
 
 /// Plays `songs` to a player and a browser that both joined during the first song.
 /// Returns, for each listener, the number of headers and the format change in each chunk.
-async fn heard(songs: &[(&str, u8)]) -> [Vec<(usize, Option<Change>)>; 2] {
+async fn received(songs: &[(&str, u8)]) -> [Vec<(usize, Option<Change>)>; 2] {
     let live = Arc::new(LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default()));
     live.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None }).unwrap();
     append(&live, 0, song("First", 0));
     let mut listeners = [live.listen(), live.listen().with_one_chain(true)];
-    let (mut heard, mut numbers) = ([Vec::new(), Vec::new()], [0; 2]);
-    for ((listening, heard), upto) in listeners.iter_mut().zip(&mut heard).zip(&mut numbers) {
-        let Joined { burst, number, .. } = listening.join(Burst::Of(Duration::from_secs(5))).await.unwrap();
-        heard.push((count(&burst.bytes, b"OpusHead"), burst.change));
+    let (mut received, mut numbers) = ([Vec::new(), Vec::new()], [0; 2]);
+    for ((listening, received), upto) in listeners.iter_mut().zip(&mut received).zip(&mut numbers) {
+        let ListenerStart { burst, number, .. } = listening.join(Burst::Fixed(Duration::from_secs(5))).await.unwrap();
+        received.push((count(&burst.bytes, b"OpusHead"), burst.change));
         *upto = number;
     }
     for (at, (title, gain)) in (1..).zip(songs) {
         append(&live, 2 * at, song(title, *gain));
     }
     live.seal();
-    for ((listening, heard), number) in listeners.iter_mut().zip(&mut heard).zip(&mut numbers) {
+    for ((listening, received), number) in listeners.iter_mut().zip(&mut received).zip(&mut numbers) {
         while let Ok(Ok(Some(chunk))) = timeout(Duration::ZERO, listening.chunk_after(*number)).await {
             *number += 1;
-            heard.push((count(&chunk.bytes, b"OpusHead"), chunk.change));
+            received.push((count(&chunk.bytes, b"OpusHead"), chunk.change));
         }
     }
     assert_eq!(live.listeners(), 2);
     drop(listeners);
     assert_eq!(live.listeners(), 0);
-    heard
+    received
 }
 
 /// Browsers stop playing at the second chain.
 #[tokio::test]
-async fn browsers_are_sent_one_stream_and_players_each_songs() {
-    let [player, browser] = heard(&[("Second", 0), ("Third", 0)]).await;
+async fn browsers_receive_one_chain_and_players_one_per_song() {
+    let [player, browser] = received(&[("Second", 0), ("Third", 0)]).await;
     assert_eq!(player, [(1, None), (2, None)]);
     assert_eq!(browser, [(1, None), (0, None)]);
 }
 
 #[tokio::test]
-async fn what_a_decoder_may_not_go_on_with_begins_a_chunk_and_says_so() {
-    for heard in heard(&[("Second", 0), ("Third", 9)]).await {
-        assert_eq!(heard.last(), Some(&(1, Some(Change::Setup))));
-        assert_eq!(heard.len(), 3);
+async fn decoder_setup_change_starts_a_flagged_chunk() {
+    for received in received(&[("Second", 0), ("Third", 9)]).await {
+        assert_eq!(received.last(), Some(&(1, Some(Change::Setup))));
+        assert_eq!(received.len(), 3);
     }
 }
-
-//~ heard>received what>needle browsers_are_sent_one_stream_and_players_each_songs>browsers_receive_one_chain_and_players_one_per_song what_a_decoder_may_not_go_on_with_begins_a_chunk_and_says_so>decoder_setup_change_starts_a_flagged_chunk

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use autoradio_machine::NodeId;
-use autoradio_placement::takeover::HolderAnswer;
+use autoradio_placement::takeover::HolderResponse;
 
 use super::LiveMount;
 
@@ -18,13 +18,11 @@ pub enum Tail {
 
 /// Queries to other nodes about a mount. Each call has its own timeout.
 #[async_trait::async_trait]
-pub trait Elsewhere: Send + Sync + 'static {
+pub trait PeerQueries: Send + Sync + 'static {
     /// Asks the holder of a mount's claim about its source.
-    async fn ask_holder(&self, node: NodeId, live: &LiveMount) -> HolderAnswer;
+    async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse;
     /// Fences earlier epochs for a claim (its epoch and priority), and fetches those of their frames that only other
     /// nodes have.
     /// `former` is the previous holder, which may be dead.
     async fn fetch_tail(&self, live: &Arc<LiveMount>, claim: (u64, i32), former: Option<NodeId>) -> Tail;
 }
-
-//~ Elsewhere>PeerQueries ask_holder>query_holder

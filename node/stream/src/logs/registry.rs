@@ -13,7 +13,7 @@ use tracing_mutex::stdsync::RwLock;
 use super::{
     Audience, Isolation, ReplicationState, Shows,
     awake_clock::AwakeClock,
-    live::{Listening, LiveMount},
+    live::{ListenerHandle, LiveMount},
 };
 use crate::audio_connections::AudioConnections;
 
@@ -21,11 +21,11 @@ const UNPOISONED: &str = "the mount registry lock is not poisoned";
 
 /// All mount logs of this node, by mount. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct OnAir {
+pub struct MountLogs {
     mounts: Arc<RwLock<BTreeMap<MountName, Arc<LiveMount>>>>,
     changed: watch::Sender<()>,
-    kept_up: Arc<watch::Sender<BTreeSet<MountName>>>,
-    heard_beside: Arc<RwLock<BTreeMap<MountName, u32>>>,
+    maintained: Arc<watch::Sender<BTreeSet<MountName>>>,
+    indirect_listeners: Arc<RwLock<BTreeMap<MountName, u32>>>,
     sealed: watch::Sender<()>,
     clock: AwakeClock,
     audience: Audience,
@@ -40,7 +40,7 @@ pub struct OnAir {
 #[derive(Debug, Default)]
 struct SourceCount(Arc<()>);
 
-impl OnAir {
+impl MountLogs {
     /// The clock that measures how long sources and mounts have been idle.
     #[must_use]
     pub fn clock(&self) -> &AwakeClock {
@@ -59,7 +59,7 @@ impl OnAir {
     }
 
     /// Wakes the receivers of [`Self::watch_sealed`].
-    pub(crate) fn tell_sealed(&self) {
+    pub(crate) fn notify_sealed(&self) {
         self.sealed.send_replace(());
     }
 
@@ -121,14 +121,14 @@ impl OnAir {
         drop(mounts);
         if let Some(former) = former {
             former.end();
-            self.tell_sealed();
+            self.notify_sealed();
         }
         live
     }
 
     /// Adds a listener to a mount. The first listener wakes the replication reconciler.
     #[must_use]
-    pub fn listen(&self, name: &MountName, catalog: &Catalog) -> Listening {
+    pub fn listen(&self, name: &MountName, catalog: &Catalog) -> ListenerHandle {
         let live = self.open(name, catalog);
         let listening = live.listen();
         if live.listeners() == 1 {
@@ -152,13 +152,13 @@ impl OnAir {
     /// Watches the set of mounts whose logs are kept current here, by a source or by replication. Leftover logs are
     /// excluded.
     #[must_use]
-    pub fn watch_kept_up(&self) -> watch::Receiver<BTreeSet<MountName>> {
-        self.kept_up.subscribe()
+    pub fn watch_maintained(&self) -> watch::Receiver<BTreeSet<MountName>> {
+        self.maintained.subscribe()
     }
 
     /// Sets the mounts whose logs are kept current here. Called by the replication reconciler.
-    pub fn set_kept_up(&self, mounts: BTreeSet<MountName>) {
-        self.kept_up.send_if_modified(|known| {
+    pub fn set_maintained(&self, mounts: BTreeSet<MountName>) {
+        self.maintained.send_if_modified(|known| {
             let differs = *known != mounts;
             if differs {
                 *known = mounts;
@@ -169,8 +169,8 @@ impl OnAir {
 
     /// Sets each mount's number of indirect listeners: those served by something that this node feeds, such as the
     /// local Icecast.
-    pub fn set_heard_beside(&self, mounts: BTreeMap<MountName, u32>) {
-        let known = std::mem::replace(&mut *self.heard_beside.write().expect(UNPOISONED), mounts.clone());
+    pub fn set_indirect_listeners(&self, mounts: BTreeMap<MountName, u32>) {
+        let known = std::mem::replace(&mut *self.indirect_listeners.write().expect(UNPOISONED), mounts.clone());
         if !known.keys().eq(mounts.keys()) {
             self.changed.send_replace(());
         }
@@ -178,30 +178,30 @@ impl OnAir {
 
     /// The number of a mount's indirect listeners. See [`Self::set_indirect_listeners`].
     #[must_use]
-    pub fn heard_beside(&self, name: &MountName) -> u32 {
-        self.heard_beside.read().expect(UNPOISONED).get(name).copied().unwrap_or(0)
+    pub fn indirect_listeners(&self, name: &MountName) -> u32 {
+        self.indirect_listeners.read().expect(UNPOISONED).get(name).copied().unwrap_or(0)
     }
 
     /// Whether the mount has direct or indirect listeners on this node, including those that wait for audio.
     #[must_use]
-    pub fn is_heard(&self, name: &MountName) -> bool {
+    pub fn has_listeners(&self, name: &MountName) -> bool {
         let has_listener = self.get(name).is_some_and(|live| live.listeners() > 0);
-        has_listener || self.heard_beside(name) > 0
+        has_listener || self.indirect_listeners(name) > 0
     }
 
     /// The mounts that have direct or indirect listeners on this node.
     #[must_use]
     pub fn with_listeners(&self) -> BTreeSet<MountName> {
-        let mut heard: BTreeSet<_> = self.heard_beside.read().expect(UNPOISONED).keys().cloned().collect();
-        heard.extend(self.all().iter().filter(|live| live.listeners() > 0).map(|live| live.name().clone()));
-        heard
+        let mut names: BTreeSet<_> = self.indirect_listeners.read().expect(UNPOISONED).keys().cloned().collect();
+        names.extend(self.all().iter().filter(|live| live.listeners() > 0).map(|live| live.name().clone()));
+        names
     }
 
     /// Removes a log that cannot be continued, and disconnects its listeners.
     pub fn discard(&self, live: &Arc<LiveMount>) {
         live.end();
         self.remove(live);
-        self.tell_sealed();
+        self.notify_sealed();
     }
 
     /// The mount entries of this node's load report.
@@ -209,7 +209,7 @@ impl OnAir {
     pub fn loads(&self) -> BTreeMap<MountName, MountLoad> {
         let load = |live: &Arc<LiveMount>| {
             let mut load = live.load();
-            load.listeners = load.listeners.saturating_add(self.heard_beside(live.name()));
+            load.listeners = load.listeners.saturating_add(self.indirect_listeners(live.name()));
             (live.name().clone(), load)
         };
         self.all().iter().map(load).collect()
@@ -244,41 +244,39 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_log_that_somebody_has_just_found_is_not_forgotten() {
-        let on_air = OnAir::default();
+    fn referenced_log_is_not_removed() {
+        let logs = MountLogs::default();
         let name = MountName::parse("/live").unwrap();
         let catalog = Catalog::default();
-        let (found, turned) = (on_air.open(&name, &catalog), on_air.open(&name, &catalog));
-        assert!(!on_air.remove_unused(&turned));
+        let (found, unused) = (logs.open(&name, &catalog), logs.open(&name, &catalog));
+        assert!(!logs.remove_unused(&unused));
         drop(found);
-        assert!(on_air.remove_unused(&turned) && on_air.get(&name).is_none());
+        assert!(logs.remove_unused(&unused) && logs.get(&name).is_none());
     }
 
     #[test]
-    fn a_mount_that_was_made_anew_has_a_log_of_its_own() {
-        let (on_air, name) = (OnAir::default(), MountName::parse("/live").unwrap());
+    fn recreated_mount_gets_a_new_log() {
+        let (logs, name) = (MountLogs::default(), MountName::parse("/live").unwrap());
         let catalog = |created| Catalog {
             created: autoradio_machine::SharedMap::unit(name.clone(), created),
             ..Catalog::default()
         };
-        let former = on_air.open(&name, &catalog(3));
-        let present = on_air.open(&name, &catalog(9));
+        let former = logs.open(&name, &catalog(3));
+        let present = logs.open(&name, &catalog(9));
         assert!(!Arc::ptr_eq(&former, &present));
-        assert!(Arc::ptr_eq(&present, &on_air.open(&name, &catalog(9))));
-        assert!(Arc::ptr_eq(&present, &on_air.open(&name, &catalog(3))), "a stale catalog does not replace the log");
-        on_air.remove(&former);
-        assert!(on_air.get(&name).is_some());
+        assert!(Arc::ptr_eq(&present, &logs.open(&name, &catalog(9))));
+        assert!(Arc::ptr_eq(&present, &logs.open(&name, &catalog(3))), "a stale catalog does not replace the log");
+        logs.remove(&former);
+        assert!(logs.get(&name).is_some());
     }
 
     /// All other tests rely on lock-order checking, which `scripts/test` enables with a separate flag.
     #[test]
     #[cfg_attr(not(any(debug_assertions, tokio_unstable)), ignore = "release builds do not check lock order")]
     #[should_panic(expected = "cycle")]
-    fn locks_that_are_taken_in_two_orders_are_seen() {
+    fn lock_order_inversion_is_detected() {
         let (one, other) = (RwLock::new(()), RwLock::new(()));
         drop((one.write(), other.write()));
         drop((other.write(), one.write()));
     }
 }
-
-//~ OnAir>MountLogs on_air>logs kept_up>maintained watch_kept_up>watch_maintained set_kept_up>set_maintained heard_beside>indirect_listeners set_heard_beside>set_indirect_listeners is_heard>has_listeners heard>names tell_sealed>notify_sealed turned>unused a_log_that_somebody_has_just_found_is_not_forgotten>referenced_log_is_not_removed a_mount_that_was_made_anew_has_a_log_of_its_own>recreated_mount_gets_a_new_log locks_that_are_taken_in_two_orders_are_seen>lock_order_inversion_is_detected

@@ -9,7 +9,7 @@ use autoradio_placement::{
 };
 use tracing_mutex::stdsync::Mutex;
 
-use super::OnAir;
+use super::MountLogs;
 
 #[derive(Debug, Default)]
 struct State {
@@ -46,7 +46,7 @@ impl ReplicationState {
     }
 }
 
-impl OnAir {
+impl MountLogs {
     /// Whether the node, after a start or a partition, still lacks the live edge of a mount that it follows.
     /// Call this once a second, starting when the catalog is current.
     #[must_use]
@@ -55,14 +55,14 @@ impl OnAir {
             // An isolated node reports its starved mounts instead.
             _ if self.isolation().is_isolated() => (Phase::Away, false),
             Phase::Current => return false,
-            Phase::Away => self.judge(view, catalog, Instant::now()),
-            Phase::CatchingUp(since) => self.judge(view, catalog, since),
+            Phase::Away => self.evaluate(view, catalog, Instant::now()),
+            Phase::CatchingUp(since) => self.evaluate(view, catalog, since),
         };
         self.replication().with(|state| state.phase = phase);
         is_behind
     }
 
-    fn judge(&self, view: &ClusterView, catalog: &Catalog, since: Instant) -> (Phase, bool) {
+    fn evaluate(&self, view: &ClusterView, catalog: &Catalog, since: Instant) -> (Phase, bool) {
         let for_ms = u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX);
         let is_current =
             |mount: &_| self.get(mount).is_some_and(|live| live.newest().is_some() && !live.is_behind(view));
@@ -72,5 +72,3 @@ impl OnAir {
         }
     }
 }
-
-//~ judge>evaluate

@@ -10,12 +10,12 @@ use autoradio_icy::head::first_chars;
 use autoradio_machine::{Catalog, MountName, Origin, Relay};
 use autoradio_placement::playing::ChangeTimes;
 use autoradio_text::{Title, redact, sanitize};
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 use tracing_mutex::stdsync::Mutex;
 
 /// How long the status shows why a source was refused. Long enough for an operator to check.
-const REFUSAL_SHOWN: Duration = Duration::from_secs(300);
+const REFUSAL_TTL: Duration = Duration::from_secs(300);
 /// Maximum number of refusals in a load report.
 const REFUSALS_MAX: usize = 16;
 /// How many relay failures a load report carries, and how long each may be. The report goes to every node each second.
@@ -62,7 +62,7 @@ impl Shows {
     }
 
     /// Records a source's claim. A claim by a different encoder starts a new show.
-    pub fn claimed(&self, mount: &MountName, epoch: u64, origin: &Origin) {
+    pub fn record_claim(&self, mount: &MountName, epoch: u64, origin: &Origin) {
         self.with(mount, |show| {
             if epoch <= show.epochs.1 || origin.is_fallback() {
                 return;
@@ -78,7 +78,7 @@ impl Shows {
     }
 
     /// Records a mount's listener count and, if it is live, its current epoch and title.
-    pub fn heard(&self, mount: &MountName, listeners: u64, title: Option<(u64, &Title)>) {
+    pub fn record_load(&self, mount: &MountName, listeners: u64, title: Option<(u64, &Title)>) {
         self.with(mount, |show| {
             show.listener_peak = show.listener_peak.max(listeners);
             if let Some((_, title)) = title.filter(|(epoch, _)| *epoch == show.epochs.1) {
@@ -122,7 +122,7 @@ impl Shows {
     #[must_use]
     pub fn relay_failures(&self) -> BTreeMap<MountName, String> {
         let recent = |(mount, show): (&MountName, &Show)| {
-            let failure = show.relay_failure.as_ref().filter(|failure| failure.at.elapsed() < REFUSAL_SHOWN)?;
+            let failure = show.relay_failure.as_ref().filter(|failure| failure.at.elapsed() < REFUSAL_TTL)?;
             Some((mount.clone(), failure.reason.clone()))
         };
         self.shows.lock().expect(UNPOISONED).iter().filter_map(recent).take(RELAY_FAILURES_MAX).collect()
@@ -139,18 +139,18 @@ impl Shows {
     }
 
     /// Records why a source was refused for sending an unplayable stream.
-    pub fn refuse(&self, mount: &MountName, why: String) {
-        self.with(mount, |show| show.refused = Some((why, Instant::now())));
+    pub fn record_refusal(&self, mount: &MountName, reason: String) {
+        self.with(mount, |show| show.refused = Some((reason, Instant::now())));
     }
 
     /// The reasons for recent source refusals on this node, except for mounts that have been live since.
     #[must_use]
-    pub fn refused(&self) -> BTreeMap<MountName, String> {
-        let lately = |(mount, show): (&MountName, &Show)| {
-            let (why, _) = show.refused.as_ref().filter(|(_, at)| at.elapsed() < REFUSAL_SHOWN)?;
-            Some((mount.clone(), why.clone()))
+    pub fn refusals(&self) -> BTreeMap<MountName, String> {
+        let recent = |(mount, show): (&MountName, &Show)| {
+            let (reason, _) = show.refused.as_ref().filter(|(_, at)| at.elapsed() < REFUSAL_TTL)?;
+            Some((mount.clone(), reason.clone()))
         };
-        self.shows.lock().expect(UNPOISONED).iter().filter_map(lately).take(REFUSALS_MAX).collect()
+        self.shows.lock().expect(UNPOISONED).iter().filter_map(recent).take(REFUSALS_MAX).collect()
     }
 
     /// The show's peak listener count across the cluster, as observed since this node started.
@@ -165,14 +165,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_encoder_wears_its_own_title_and_no_other() {
+    fn encoder_keeps_its_own_title_and_inherits_none() {
         let (shows, mount) = (Shows::default(), MountName::parse("/a").unwrap());
         let begins = |epoch, program: &str, logged| {
-            shows.claimed(&mount, epoch, &Origin { user_agent: program.into(), ..Origin::default() });
+            shows.record_claim(&mount, epoch, &Origin { user_agent: program.into(), ..Origin::default() });
             shows.first_title(&mount, logged)
         };
         assert_eq!(begins(2, "butt", 1), None, "a node that has just started cannot tell whose title the log has");
-        shows.heard(&mount, 1, Some((2, &"Own".into())));
+        shows.record_load(&mount, 1, Some((2, &"Own".into())));
         assert_eq!(begins(3, "butt", 2), None);
         assert_eq!(begins(5, "butt", 4), Some("Own".into()), "after a fallback");
         assert_eq!(begins(6, "Mixxx", 5), Some(Title::default()));
@@ -193,5 +193,3 @@ mod tests {
         assert!(shows.relay_failures().is_empty());
     }
 }
-
-//~ REFUSAL_SHOWN>REFUSAL_TTL claimed>record_claim heard>record_load refuse>record_refusal refused#5>refusals why>reason lately>recent an_encoder_wears_its_own_title_and_no_other>encoder_keeps_its_own_title_and_inherits_none

@@ -26,7 +26,7 @@ impl Body {
     /// A body with the given framing. `read` holds its first bytes. Without chunking or a length, it ends with the
     /// connection.
     pub fn framed(is_chunked: bool, length: Option<u64>, read: BytesMut) -> Self {
-        Self { framing: Framing::of(is_chunked, length), buffer: read }
+        Self { framing: Framing::new(is_chunked, length), buffer: read }
     }
 
     /// Returns the next bytes of the stream, or `None` at its end.
@@ -37,7 +37,7 @@ impl Body {
         loop {
             if !self.buffer.is_empty() {
                 let raw = self.buffer.split().freeze();
-                let data = self.undo(&raw)?;
+                let data = self.decode(&raw)?;
                 if !data.is_empty() {
                     return Ok(Some(data));
                 }
@@ -52,8 +52,8 @@ impl Body {
         }
     }
 
-    fn undo(&mut self, raw: &Bytes) -> Result<Bytes, BodyError> {
-        Ok(match self.framing.undo(raw)?.as_slice() {
+    fn decode(&mut self, raw: &Bytes) -> Result<Bytes, BodyError> {
+        Ok(match self.framing.decode(raw)?.as_slice() {
             [piece] => raw.slice(piece.clone()),
             pieces => pieces.iter().map(|piece| &raw[piece.clone()]).collect::<Vec<_>>().concat().into(),
         })
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn each_framing_is_undone() {
+    async fn each_framing_is_decoded() {
         for (request, expected) in [
             ("PUT /a HTTP/1.1\r\n\r\nabc", "abc"),
             ("SOURCE /a HTTP/1.0\r\nContent-Length: 0\r\n\r\nabc", "abc"),
@@ -89,5 +89,3 @@ mod tests {
         }
     }
 }
-
-//~ undo>decode each_framing_is_undone>each_framing_is_decoded

@@ -1,14 +1,14 @@
-//! Claims a mount for a source on this node, with a majority or without (`docs/continuity.md`).
+//! Claims a mount for a source on this node, with a majority or without (`docs/architecture/continuity.md`).
 
 use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_placement::{
-    fitness::is_prompt,
+    fitness::has_fresh_report,
     takeover::{
-        Decision, HolderAnswer, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_mute,
-        is_only_link_broken, may_be_back, outlives_restart, stalled_ms,
+        Decision, HolderResponse, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_idle_since,
+        is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,
     },
     transcode::by_lease,
 };
@@ -17,18 +17,18 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     ClaimError, GapFiller,
-    epochs::Epochs,
+    epochs::EpochGenerator,
     stored_claim::{StoreError, delete, store},
 };
 use crate::{
     context::Context,
-    logs::{Elsewhere, LiveMount},
+    logs::{LiveMount, PeerQueries},
 };
 
 /// The number of attempts at a claim while competing claims keep changing the mount.
-const TRIES: usize = 3;
+const CLAIM_ATTEMPTS: usize = 3;
 /// The delay before the current holder of the mount is queried again.
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const HOLDER_QUERY_INTERVAL: Duration = Duration::from_millis(100);
 /// A claim that is not stored within this time becomes provisional. Listeners have more audio than this left in their
 /// buffers.
 const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -37,41 +37,41 @@ const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
 const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long a claim without a majority waits for the other nodes' first reports. They are due after 3 s.
 const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
-const POLL_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long a claim waits for the mount's current holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
     /// The holder gets the full time to respond or to resume sending.
-    Usual,
+    Normal,
     /// Listeners are about to run dry.
     BuffersLow,
 }
 
 /// A claim that this node has acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Held {
+pub struct HeldClaim {
     /// The claim's fencing number.
     pub epoch: u64,
     /// Below feature level 4, the lease without which the claim is lost.
     pub lease: Option<LeaseId>,
     /// The node that held the replaced claim. It may be this node.
-    pub former: Option<NodeId>,
+    pub previous_holder: Option<NodeId>,
 }
 
 /// Claims mounts for this node. Cheap to clone.
 #[derive(Clone)]
 pub struct Claims {
     context: Context,
-    elsewhere: Arc<dyn Elsewhere>,
+    elsewhere: Arc<dyn PeerQueries>,
     gap_filler: Arc<dyn GapFiller>,
-    epochs: Arc<Epochs>,
+    epochs: Arc<EpochGenerator>,
 }
 
 impl Claims {
     /// Reads the epoch limit from the data directory. Create one per process and clone it.
-    pub fn new(context: Context, elsewhere: Arc<dyn Elsewhere>, gap_filler: Arc<dyn GapFiller>) -> Self {
-        Self { epochs: Arc::new(Epochs::open(&context.data_dir)), context, elsewhere, gap_filler }
+    pub fn new(context: Context, elsewhere: Arc<dyn PeerQueries>, gap_filler: Arc<dyn GapFiller>) -> Self {
+        Self { epochs: Arc::new(EpochGenerator::open(&context.data_dir)), context, elsewhere, gap_filler }
     }
 
     /// The handles of the node that makes the claims.
@@ -85,7 +85,7 @@ impl Claims {
     }
 
     /// Whether a mount can be claimed now. While a member runs an earlier version, that needs a majority.
-    pub fn are_possible(&self) -> bool {
+    pub fn can_claim(&self) -> bool {
         let raft = &self.context.raft;
         self.may_be_provisional() || (raft.node_lease().is_some() && raft.has_majority())
     }
@@ -95,7 +95,7 @@ impl Claims {
     }
 
     /// Queries other nodes about a mount.
-    pub fn elsewhere(&self) -> &dyn Elsewhere {
+    pub fn elsewhere(&self) -> &dyn PeerQueries {
         &*self.elsewhere
     }
 }
@@ -109,9 +109,9 @@ pub async fn claim(
     live: &Arc<LiveMount>,
     origin: &Origin,
     urgency: Urgency,
-) -> Result<Held, ClaimError> {
+) -> Result<HeldClaim, ClaimError> {
     let (raft, mount) = (&claims.context().raft, live.name());
-    for _ in 0..TRIES {
+    for _ in 0..CLAIM_ATTEMPTS {
         if raft.has_majority() {
             raft.claims().trust_store();
         }
@@ -123,14 +123,16 @@ pub async fn claim(
             Decision::TakeOver { why, .. } => tracing::info!(%mount, "taking the mount over: {why}"),
             Decision::Busy => return Err(ClaimError::MountInUse),
             // The claim has changed while its holder was queried.
-            Decision::AskAgain => continue,
+            Decision::Retry => continue,
         }
         let replaces = present.as_ref().map_or(0, |claim| claim.epoch).max(stored);
         let holder = present.as_ref().map(|claim| &claim.origin);
         let has_moved = holder.is_some_and(|holder| has_moved(holder, origin));
         match record(claims, live, origin, replaces, if has_moved { MOVED_STORE_TIMEOUT } else { STORE_TIMEOUT }).await
         {
-            Ok((epoch, lease)) => return Ok(Held { epoch, lease, former: holder.map(|holder| holder.node) }),
+            Ok((epoch, lease)) => {
+                return Ok(HeldClaim { epoch, lease, previous_holder: holder.map(|holder| holder.node) });
+            }
             Err(StoreError::Changed) => {}
             Err(error) => return Err(ClaimError::NotRecorded(error)),
         }
@@ -157,18 +159,18 @@ async fn record(
     // With a long election timeout, electing the successor of a dead leader takes too long to wait for.
     let is_leader_overdue = || {
         let view = ctx.view.now();
-        view.leader.is_some_and(|leader| view.loads.contains_key(&leader) && !is_prompt(&view, leader))
+        view.leader.is_some_and(|leader| view.loads.contains_key(&leader) && !has_fresh_report(&view, leader))
     };
     let stored = tokio::select! {
         biased;
-        () = until_informed(raft, || !raft.has_majority() || is_leader_overdue() || began.elapsed() >= store_timeout) => Err(StoreError::NoMajority),
+        () = wait_until_informed(raft, || !raft.has_majority() || is_leader_overdue() || began.elapsed() >= store_timeout) => Err(StoreError::NoMajority),
         stored = store(raft, mount, &origin, replaces) => stored,
     };
     match stored {
         Ok(_) => {}
         Err(StoreError::Changed) => return Err(StoreError::Changed),
         Err(error) => {
-            timeout(REPORTS_TIMEOUT, until_informed(raft, || true)).await.map_err(|_| StoreError::NoMajority)?;
+            timeout(REPORTS_TIMEOUT, wait_until_informed(raft, || true)).await.map_err(|_| StoreError::NoMajority)?;
             if raft.catalog().origins.get(mount).is_some_and(|claim| claim.epoch > replaces && claim.epoch != epoch) {
                 return Err(StoreError::Changed);
             }
@@ -189,9 +191,9 @@ async fn record(
 }
 
 /// Waits until this node knows the claims of all reachable nodes, and `condition` holds.
-async fn until_informed(raft: &RaftHandle, condition: impl Fn() -> bool) {
+async fn wait_until_informed(raft: &RaftHandle, condition: impl Fn() -> bool) {
     while !(raft.claims().is_informed() && condition()) {
-        sleep(POLL_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -214,49 +216,56 @@ async fn decision(
         return Decision::Busy;
     }
     // This clock stops while the process is suspended, so a suspension does not count as time without a response.
-    let (clock, asked_ms) = (ctx.on_air.clock(), |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+    let (clock, asked_ms) = (ctx.logs.clock(), |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
     let began = clock.now();
     loop {
         if ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.epoch) != Some(present.epoch) {
-            return Decision::AskAgain;
+            return Decision::Retry;
         }
         let waited = clock.now().saturating_sub(began);
         let heard = ctx.view.now().loads.get(&holder).map(|heard| heard.net_age_ms(me));
         let answer = if holder == me {
             // The caller has this node's source slot, so no other source is connected here.
-            HolderAnswer::Answered { has_source: false, source_idle_ms: 0, epoch: present.epoch }
+            HolderResponse::Responded { has_source: false, source_idle_ms: 0, epoch: present.epoch }
         } else {
-            match claims.elsewhere().ask_holder(holder, live).await {
-                HolderAnswer::NoAnswer { .. } => {
-                    HolderAnswer::NoAnswer { asked_ms: asked_ms(clock.now().saturating_sub(began)) }
+            match claims.elsewhere().query_holder(holder, live).await {
+                HolderResponse::NoResponse { .. } => {
+                    HolderResponse::NoResponse { waited_ms: asked_ms(clock.now().saturating_sub(began)) }
                 }
                 answer => answer,
             }
         };
-        let is_unanswered = matches!(answer, HolderAnswer::NoAnswer { .. });
-        if is_unanswered && urgency == Urgency::Usual && is_only_link_broken(&ctx.view.now(), live.name(), present) {
+        let is_unanswered = matches!(answer, HolderResponse::NoResponse { .. });
+        if is_unanswered && urgency == Urgency::Normal && is_only_link_broken(&ctx.view.now(), live.name(), present) {
             return Decision::Busy;
         }
-        if is_quiet(ctx, live.name(), &present.origin, newcomer, answer) {
+        if may_be_sending_silence(ctx, live.name(), &present.origin, newcomer, answer) {
             return Decision::Busy;
         }
         let urgent = by_urgency(present, newcomer, answer).filter(|_| urgency == Urgency::BuffersLow);
         match urgent.unwrap_or_else(|| decide(claim, me, heard, answer.net_of(ctx.peers.round_trip(holder)))) {
-            Decision::AskAgain => {}
-            Decision::Busy if may_be_back(&present.origin, newcomer) && is_mute(answer, asked_ms(waited)) => {}
+            Decision::Retry => {}
+            Decision::Busy
+                if may_be_reconnect(&present.origin, newcomer) && is_idle_since(answer, asked_ms(waited)) => {}
             decided => return decided,
         }
-        sleep(jittered(ASK_EVERY)).await;
+        sleep(jittered(HOLDER_QUERY_INTERVAL)).await;
     }
 }
 
 /// Whether the holder's source may be idle only because its audio is silent, in a codec that needs almost no bytes for
 /// silence.
-fn is_quiet(ctx: &Context, mount: &MountName, holder: &Origin, newcomer: &Origin, answer: HolderAnswer) -> bool {
-    let HolderAnswer::Answered { has_source: true, source_idle_ms, .. } = answer else { return false };
+fn may_be_sending_silence(
+    ctx: &Context,
+    mount: &MountName,
+    holder: &Origin,
+    newcomer: &Origin,
+    answer: HolderResponse,
+) -> bool {
+    let HolderResponse::Responded { has_source: true, source_idle_ms, .. } = answer else { return false };
     let view = ctx.view.now();
     let log = view.loads.get(&holder.node).and_then(|heard| heard.load.mounts.get(mount));
-    let is_rival = !may_be_back(holder, newcomer) && !newcomer.is_fallback();
+    let is_rival = !may_be_reconnect(holder, newcomer) && !newcomer.is_fallback();
     is_rival && log.is_some_and(|log| source_idle_ms < stalled_ms(&log.codec, false))
 }
 
@@ -276,5 +285,3 @@ pub fn release(ctx: &Context, mount: MountName, epoch: u64) {
     let raft = ctx.raft.clone();
     ctx.tasks.spawn(async move { delete(&raft, &mount, epoch).await });
 }
-
-//~ TRIES>CLAIM_ATTEMPTS ASK_EVERY>HOLDER_QUERY_INTERVAL POLL_EVERY>POLL_INTERVAL Held>HeldClaim Usual>Normal former>previous_holder are_possible>can_claim is_quiet>may_be_sending_silence until_informed>wait_until_informed

@@ -21,7 +21,7 @@ const RESERVE_S: u64 = 2;
 const WRITE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Generates this node's epochs.
-pub(super) struct Epochs {
+pub(super) struct EpochGenerator {
     path: PathBuf,
     /// The limit that the previous process left.
     inherited: u64,
@@ -31,7 +31,7 @@ pub(super) struct Epochs {
     writing: Mutex<()>,
 }
 
-impl Epochs {
+impl EpochGenerator {
     pub(super) fn open(data_dir: &Path) -> Self {
         let path = data_dir.join(LIMIT_FILE);
         let inherited = read_limit(&path).unwrap_or_else(|error| {
@@ -105,10 +105,10 @@ mod tests {
     #[tokio::test]
     async fn next_process_starts_above_the_recorded_limit() {
         let folder = tempfile::tempdir().unwrap();
-        let first = Epochs::open(folder.path());
+        let first = EpochGenerator::open(folder.path());
         assert_eq!(first.inherited, 0);
         first.raise_limit(1 << 50).await.unwrap();
-        assert!(Epochs::open(folder.path()).inherited >= 1 << 50);
+        assert!(EpochGenerator::open(folder.path()).inherited >= 1 << 50);
     }
 
     #[test]
@@ -121,5 +121,3 @@ mod tests {
         assert_eq!([read("65229478821888\n"), read("\0\0")], [Some(65_229_478_821_888), None]);
     }
 }
-
-//~ Epochs>EpochGenerator

@@ -1,7 +1,7 @@
 //! Errors from claiming a mount and from reading a source's body.
 
 use autoradio_icy::chunked::ChunkedError;
-use autoradio_media::NumberedError;
+use autoradio_media::SenderProtocolError;
 
 use super::StoreError;
 
@@ -27,5 +27,5 @@ pub enum BodyError {
     Chunked(#[from] ChunkedError),
     /// A numbered frame from `radioctl send` is invalid.
     #[error("the source's body is damaged: {0}")]
-    Numbered(NumberedError),
+    Numbered(SenderProtocolError),
 }

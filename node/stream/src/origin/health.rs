@@ -16,9 +16,9 @@ use crate::{Metrics, problems::Problem};
 /// The shortest idle time that counts as frozen. Some encoders leave almost this long between writes.
 const FROZEN_MIN: Duration = Duration::from_millis(3_500);
 /// The initial and the maximum delay before a failed decoder is restarted.
-const BACK_OFF: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
+const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
 /// The minimum time between decoder starts, for a source that begins many Ogg chains in a row.
-const START_EVERY: Duration = Duration::from_secs(1);
+const MIN_START_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A problem with a source's audio.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ enum Fault {
 }
 
 /// The health of one source.
-pub(super) struct Health {
+pub(super) struct SourceHealth {
     metrics: Arc<Metrics>,
     mount: MountName,
     /// The mount's `--silence-after`.
@@ -44,15 +44,15 @@ pub(super) struct Health {
     fault: Option<(Fault, Problem)>,
 }
 
-impl Health {
+impl SourceHealth {
     pub(super) fn new(metrics: Arc<Metrics>, mount: MountName) -> Self {
-        let (next_start, backoff) = (Instant::now(), Backoff::new(BACK_OFF.0, BACK_OFF.1));
+        let (next_start, backoff) = (Instant::now(), Backoff::new(RESTART_BACKOFF.0, RESTART_BACKOFF.1));
         let reading = Ok(Duration::ZERO);
         Self { metrics, mount, after: None, header: None, meter: None, reading, next_start, backoff, fault: None }
     }
 
     /// Whether the mount has silence detection enabled.
-    pub(super) fn is_watched(&self) -> bool {
+    pub(super) fn is_enabled(&self) -> bool {
         self.after.is_some()
     }
 
@@ -62,20 +62,20 @@ impl Health {
     }
 
     /// Feeds the source's frames to the silence meter, whether or not the source is on air.
-    pub(super) fn hear(&mut self, content_type: &str, cuts: &[Cut]) {
+    pub(super) fn feed(&mut self, content_type: &str, cuts: &[Cut]) {
         for cut in cuts {
             if cut.kind == FrameKind::Header {
                 // Some ffmpeg versions stop decoding at a new Ogg chain, so each chain gets a new decoder.
                 (self.header, self.meter) = (Some(cut.data.clone()), None);
             }
-            if self.is_watched()
+            if self.is_enabled()
                 && self.meter.is_none()
                 && cut.kind == FrameKind::Join
                 && self.next_start <= Instant::now()
             {
                 let meter = SilenceMeter::start(content_type, self.reading.clone().unwrap_or_default());
                 self.meter = Some(meter).filter(|meter| self.header.iter().all(|header| meter.push(header)));
-                self.next_start = Instant::now() + START_EVERY;
+                self.next_start = Instant::now() + MIN_START_INTERVAL;
             }
             if let Some(meter) = self.meter.take_if(|meter| !meter.push(&cut.data)) {
                 self.fail(meter.reading().err().unwrap_or_else(|| "ffmpeg does not keep up".into()));
@@ -84,11 +84,11 @@ impl Health {
     }
 
     fn fail(&mut self, why: String) {
-        (self.meter, self.reading, self.next_start) = (None, Err(why), Instant::now() + self.backoff.step());
+        (self.meter, self.reading, self.next_start) = (None, Err(why), Instant::now() + self.backoff.next_delay());
     }
 
     /// Updates the fault of a source that has sent nothing for `idle`.
-    pub(super) fn look(&mut self, catalog: &Catalog, idle: Duration) {
+    pub(super) fn check(&mut self, catalog: &Catalog, idle: Duration) {
         let after_ms = catalog.mounts.get(&self.mount).and_then(|mount| mount.silence_after_ms);
         self.after = after_ms.map(|ms| Duration::from_millis(ms.into()));
         let Some(after) = self.after else {
@@ -128,5 +128,3 @@ impl Health {
         })
     }
 }
-
-//~ Health>SourceHealth hear>feed look>check START_EVERY>MIN_START_INTERVAL BACK_OFF>RESTART_BACKOFF is_watched>is_enabled

@@ -19,12 +19,12 @@ mod timeline;
 mod writer;
 
 pub use body::Body;
-pub use claim::{Claims, Held, Urgency, claim, release};
+pub use claim::{Claims, HeldClaim, Urgency, claim, release};
 pub use epochs::highest_epoch;
 pub use error::{BodyError, ClaimError};
 pub use gap_filler::GapFiller;
-pub use pump::{Ended, Login, Pump, SavedPump, source_timeout};
+pub use pump::{EndReason, Login, Pump, SavedPump, source_timeout};
 pub use source_slot::{seize, take_slot};
 pub use stored_claim::StoreError;
 pub use sweep::sweep;
-pub use writer::{Count, Standing, Writer};
+pub use writer::{ClaimStatus, SenderProgress, Writer};

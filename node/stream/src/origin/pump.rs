@@ -7,13 +7,13 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
 use autoradio_media::{
-    Cut, Detected, Detector, FrameKind, Overlap, Parser, Piece, PlayTime, Unplayable,
+    Cut, Detection, Detector, FrameKind, Overlap, Parser, PlayTime, StreamItem, UnplayableError,
     icy::IcyExtractor,
     playout::{PlayerBuffer, Regulator, SourceKind, is_timed},
 };
-use autoradio_runtime::pace::Pace;
+use autoradio_runtime::pace::Pacer;
 use autoradio_text::Title;
-use autoradio_watched::News;
+use autoradio_watched::WatchReceiverExt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -22,8 +22,8 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Body, Claims, Held, Standing, Writer, health::Health};
-use crate::logs::{LiveMount, Seat, SourceHandle, WaitingSource};
+use super::{Body, ClaimStatus, Claims, HeldClaim, Writer, health::SourceHealth};
+use crate::logs::{LiveMount, SourceControl, SourceHandle, WaitingSource};
 
 mod ended;
 mod limits;
@@ -34,19 +34,19 @@ mod sender_frames;
 mod titles;
 mod waiting;
 
-pub use ended::Ended;
-use limits::Junk;
+pub use ended::EndReason;
+use limits::JunkTracker;
 pub use limits::source_timeout;
 use read_interval::read_at;
 pub use saved::SavedPump;
-use sender_frames::Numbering;
+use sender_frames::SenderState;
 
 /// The longest pause in reading a source that is ahead of real time. After each pause the source is marked as active.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The poll interval while frames are queued or held, or the source waits.
-const QUEUE_EVERY: Duration = Duration::from_millis(100);
+const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The poll interval for a DJ's time slot and a source's health.
-const TIME_EVERY: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Records how a source authenticated, so that a later password change can disconnect it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +59,7 @@ pub struct Login {
 
 impl Login {
     /// The login of a source that the node runs itself, such as a relay or a transcoder. No password change revokes it.
-    pub fn own() -> Self {
+    pub fn internal() -> Self {
         Self { revision: u64::MAX, dj_hash: String::new() }
     }
 }
@@ -70,7 +70,7 @@ pub struct Pump {
     live: Arc<LiveMount>,
     origin: Origin,
     login: Login,
-    seat: Seat,
+    seat: SourceControl,
     /// Set while the source is on air.
     writer: Option<Writer>,
     /// Set while the source is not on air.
@@ -94,20 +94,20 @@ pub struct Pump {
     /// Finds the part of the stream's beginning that the log already has. The instant is the arrival of the first
     /// frames.
     overlap: Option<(Overlap, Instant)>,
-    by_content: bool,
+    skip_overlap: bool,
     codec: String,
-    pace: Pace,
+    pace: Pacer,
     play_time: PlayTime,
-    health: Health,
+    health: SourceHealth,
     /// When reading resumes, if the source is ahead of real time.
-    resume: Instant,
-    junk: Junk,
+    resume_at: Instant,
+    junk: JunkTracker,
     /// Set if the source sends ICY titles inside its audio.
     icy: Option<IcyExtractor>,
     /// Set if the source sends numbered frames.
-    numbering: Option<Numbering>,
+    numbering: Option<SenderState>,
     /// When the source last sent data, by the same clock as `next_attempt`.
-    heard: Duration,
+    last_received: Duration,
 }
 
 impl Pump {
@@ -115,9 +115,9 @@ impl Pump {
     pub async fn start(
         claims: Claims,
         live: Arc<LiveMount>,
-        seat: Seat,
+        seat: SourceControl,
         (origin, login): (Origin, Login),
-        on_air: Option<(SourceHandle, Held)>,
+        on_air: Option<(SourceHandle, HeldClaim)>,
         kind: SourceKind,
     ) -> Self {
         let mut regulator = Regulator::new(kind);
@@ -130,11 +130,11 @@ impl Pump {
             let _stale = live.take_title(&origin.dj);
             regulator.go_on_air();
         }
-        let now = claims.context().on_air.clock().now();
+        let now = claims.context().logs.clock().now();
         Self {
             epoch: writer.as_ref().map_or(0, Writer::epoch),
             detector: Detector::new(&origin.content_type),
-            health: Health::new(claims.context().metrics.clone(), live.name().clone()),
+            health: SourceHealth::new(claims.context().metrics.clone(), live.name().clone()),
             waiting: writer.is_none().then(|| WaitingSource::new(&live)),
             last_buffer: live.player_buffer(None),
             regulator,
@@ -150,28 +150,28 @@ impl Pump {
             header: None,
             title: None,
             overlap: None,
-            by_content: false,
+            skip_overlap: false,
             codec: String::new(),
-            pace: Pace::new(Instant::now().into_std()),
+            pace: Pacer::new(Instant::now().into_std()),
             play_time: PlayTime::default(),
-            resume: Instant::now(),
-            junk: Junk::default(),
+            resume_at: Instant::now(),
+            junk: JunkTracker::default(),
             icy: None,
             numbering: None,
-            heard: now,
+            last_received: now,
         }
     }
 
     /// Skips the audio at the start of the stream that the log already has. Use it for a source that begins with a
     /// burst of past audio.
-    pub fn by_content(self) -> Self {
-        Self { by_content: true, ..self }
+    pub fn skip_overlap(self) -> Self {
+        Self { skip_overlap: true, ..self }
     }
 
     /// Reads at an even rate from a source that arrives in segments of several seconds. Reading is at most `ahead`
     /// ahead of real time.
-    pub fn evenly(self, ahead: Duration) -> Self {
-        Self { pace: Pace::even(Instant::now().into_std(), ahead), ..self }
+    pub fn with_even_pace(self, ahead: Duration) -> Self {
+        Self { pace: Pacer::even(Instant::now().into_std(), ahead), ..self }
     }
 
     /// The source's current or most recent epoch; 0 if it was never on air.
@@ -185,7 +185,7 @@ impl Pump {
     }
 
     fn now(&self) -> Duration {
-        self.claims.context().on_air.clock().now()
+        self.claims.context().logs.clock().now()
     }
 
     /// Pumps until the source ends or must be disconnected, and returns the reason.
@@ -194,37 +194,37 @@ impl Pump {
         stream: &mut (impl AsyncRead + Unpin),
         body: &mut Body,
         mut titles: mpsc::Receiver<Title>,
-    ) -> Ended {
+    ) -> EndReason {
         let raft = self.claims.context().raft.clone();
         let (mut catalogs, mut leases) = (raft.watch_catalog(), raft.watch_node_lease());
         let stop = self.seat.stop.clone();
-        let (_counted, mut read_due) = (self.claims.context().on_air.count_source(), None);
+        let (_counted, mut read_due) = (self.claims.context().logs.count_source(), None);
         self.last_buffer = self.buffer();
         loop {
             // Time during which this process was suspended does not count.
-            let left = self.silence_max().saturating_sub(self.now().saturating_sub(self.heard));
+            let left = self.idle_timeout().saturating_sub(self.now().saturating_sub(self.last_received));
             if left.is_zero() {
-                return Ended::Silent;
+                return EndReason::TimedOut;
             }
-            let (poll, pause, aside) = (self.poll_interval().min(left), self.pause(), self.seat.aside.clone());
+            let (poll, pause, aside) = (self.poll_interval().min(left), self.pause(), self.seat.displace.clone());
             tokio::select! {
-                () = sleep(pause), if !pause.is_zero() => self.received(),
-                read = read_at(read_due, body, stream), if pause.is_zero() => match self.take_arrived(read, body, stream).await {
+                () = sleep(pause), if !pause.is_zero() => self.note_received(),
+                read = read_at(read_due, body, stream), if pause.is_zero() => match self.process_reads(read, body, stream).await {
                     Ok(due) => read_due = due,
                     Err(ended) => return ended,
                 },
-                Some(title) = titles.recv() => self.title(&title),
-                () = stop.cancelled() => return Ended::Stopped,
-                () = aside.cancelled(), if self.reconnects_by_itself() => return Ended::Overtaken,
-                () = aside.cancelled() => self.give_way("another source came to this node"),
+                Some(title) = titles.recv() => self.set_title(&title),
+                () = stop.cancelled() => return EndReason::Stopped,
+                () = aside.cancelled(), if self.reconnects_by_itself() => return EndReason::Overtaken,
+                () = aside.cancelled() => self.step_aside("another source came to this node"),
                 // Frames held back as a possible overlap may turn out to be new, even if no more data arrives.
-                () = sleep(poll) => if self.overlap.is_some() { self.go_on(Vec::new()) },
+                () = sleep(poll) => if self.overlap.is_some() { self.push_cuts(Vec::new()) },
                 Ok(()) = catalogs.changed() => {}
                 Ok(()) = leases.changed() => {}
             }
             let catalog = catalogs.latest();
             match stop.run_until_cancelled(self.react(&catalog, leases.latest())).await {
-                None => return Ended::Stopped,
+                None => return EndReason::Stopped,
                 Some(Some(ended)) => return ended,
                 Some(None) => {}
             }
@@ -234,19 +234,19 @@ impl Pump {
     /// The longest time between two calls of [`Pump::react`].
     fn poll_interval(&self) -> Duration {
         if self.overlap.is_some() || self.regulator.has_queued() {
-            QUEUE_EVERY
-        } else if self.origin.dj.is_empty() && !self.health.is_watched() {
+            QUEUE_POLL_INTERVAL
+        } else if self.origin.dj.is_empty() && !self.health.is_enabled() {
             Duration::MAX
         } else {
-            TIME_EVERY
+            CHECK_INTERVAL
         }
     }
 
     /// How long to pause reading because the source is ahead of real time.
     fn pause(&mut self) -> Duration {
-        let ahead = self.resume.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
+        let ahead = self.resume_at.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
         let ahead = if self.regulator.wants_more(self.live.playout_time()) { Duration::ZERO } else { ahead };
-        let pause = if self.regulator.is_full() { ahead.max(QUEUE_EVERY / 2) } else { ahead };
+        let pause = if self.regulator.is_full() { ahead.max(QUEUE_POLL_INTERVAL / 2) } else { ahead };
         if !pause.is_zero() {
             self.regulator.note_throttled();
         }
@@ -255,18 +255,18 @@ impl Pump {
 
     /// Plays the frames that are due, and reacts to changes of the claim. Returns the end reason if the source must
     /// end.
-    async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<Ended> {
-        if let Some(ended) = self.is_over(catalog).or_else(|| self.unplayable().map(Ended::Unplayable)) {
+    async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<EndReason> {
+        if let Some(ended) = self.end_reason(catalog).or_else(|| self.unplayable().map(EndReason::Unplayable)) {
             return Some(ended);
         }
-        self.follow(catalog);
+        self.apply_settings(catalog);
         self.play().await;
-        match self.writer.as_ref().map(|writer| writer.standing(catalog, lease)) {
-            Some(Standing::Held) => None,
-            Some(Standing::Deleted) => Some(Ended::Deleted),
-            Some(Standing::Overtaken(rival)) => self.overtaken_by(&rival).await,
-            Some(Standing::Lost) => self.claim_again().await.err().map(Ended::LeaseLost),
-            None if self.is_needless_relay(catalog) => Some(Ended::Overtaken),
+        match self.writer.as_ref().map(|writer| writer.claim_status(catalog, lease)) {
+            Some(ClaimStatus::Held) => None,
+            Some(ClaimStatus::Deleted) => Some(EndReason::Deleted),
+            Some(ClaimStatus::Overtaken(rival)) => self.overtaken_by(&rival).await,
+            Some(ClaimStatus::Lost) => self.claim_again().await.err().map(EndReason::ClaimLost),
+            None if self.is_needless_relay(catalog) => Some(EndReason::Overtaken),
             None => {
                 self.try_to_return(catalog).await;
                 self.play().await;
@@ -276,13 +276,13 @@ impl Pump {
     }
 
     /// Applies the mount's current settings to this source: silence detection, and a takeover that raises its priority.
-    fn follow(&mut self, catalog: &Catalog) {
-        self.health.look(catalog, self.now().saturating_sub(self.heard));
+    fn apply_settings(&mut self, catalog: &Catalog) {
+        self.health.check(catalog, self.now().saturating_sub(self.last_received));
         if let Some(writer) = &self.writer {
             writer.handle().set_dead_air(self.health.is_dead_air());
         }
         let now_ms = self.claims.context().peers.keyring().time().now_ms();
-        let mount = catalog.mounts.get(self.live.name()).filter(|_| self.login != Login::own());
+        let mount = catalog.mounts.get(self.live.name()).filter(|_| self.login != Login::internal());
         if let Some(priority) = mount.and_then(|mount| mount.takeover_priority(&self.origin.dj, now_ms)) {
             (self.origin.priority, self.seat.priority) = (priority, priority);
             self.writer.iter_mut().for_each(|writer| writer.raise_priority(priority));
@@ -290,13 +290,13 @@ impl Pump {
     }
 
     /// Returns the end reason if the mount was deleted, or the source was kicked or is no longer authorized.
-    fn is_over(&self, catalog: &Catalog) -> Option<Ended> {
+    fn end_reason(&self, catalog: &Catalog) -> Option<EndReason> {
         let mount = match catalog.mounts.get(self.live.name()) {
             Some(mount) if self.writer.is_some() || self.live.is_in(catalog) => mount,
-            _ => return Some(Ended::Deleted),
+            _ => return Some(EndReason::Deleted),
         };
         if self.writer.as_ref().is_some_and(|writer| mount.kicked_epoch == writer.epoch()) {
-            return Some(Ended::Stopped);
+            return Some(EndReason::Stopped);
         }
         let now_ms = self.claims.context().peers.keyring().time().now_ms();
         let may_send = match mount.djs.get(&self.origin.dj) {
@@ -304,7 +304,7 @@ impl Pump {
             Some(dj) => dj.may_send(now_ms) && dj.password_hash == self.login.dj_hash,
             None => self.origin.dj.is_empty() && self.login.revision >= mount.logins_from,
         };
-        (!may_send).then_some(Ended::Revoked)
+        (!may_send).then_some(EndReason::Revoked)
     }
 
     async fn claim_again(&mut self) -> Result<(), String> {
@@ -312,19 +312,19 @@ impl Pump {
         let claimed = writer.claim_again().await;
         self.epoch = writer.epoch();
         claimed?;
-        self.heard = self.now();
+        self.last_received = self.now();
         Ok(())
     }
 
-    fn received(&mut self) {
-        self.heard = self.now();
+    fn note_received(&mut self) {
+        self.last_received = self.now();
         if let Some(writer) = &self.writer {
             writer.handle().received();
         }
     }
 
-    fn take(&mut self, data: &Bytes) {
-        self.received();
+    fn push_audio(&mut self, data: &Bytes) {
+        self.note_received();
         self.claims.context().metrics.received_bytes_total.inc_by(data.len() as u64);
         let cuts = match &mut self.parser {
             Some(parser) => parser.push(data),
@@ -334,25 +334,25 @@ impl Pump {
             },
         };
         if !cuts.is_empty() {
-            self.junk = Junk::after(self.skipped_bytes());
+            self.junk = JunkTracker::after(self.skipped_bytes());
         }
-        self.go_on(cuts);
+        self.push_cuts(cuts);
     }
 
     /// Queues these frames and any held-back ones, except those that the log already has.
-    fn go_on(&mut self, cuts: Vec<Cut>) {
+    fn push_cuts(&mut self, cuts: Vec<Cut>) {
         let now = Instant::now();
         let cuts = match &mut self.overlap {
             Some((overlap, since)) => overlap.push(cuts, now.saturating_duration_since(*since)),
             None => cuts,
         };
-        self.leave_overlap();
-        self.resume = now + self.pace.take(now.into_std(), cuts.iter().map(|cut| self.play_time.of(cut)));
+        self.finish_overlap();
+        self.resume_at = now + self.pace.record(now.into_std(), cuts.iter().map(|cut| self.play_time.of(cut)));
         self.append(cuts);
     }
 
     /// Stops looking for an overlap once the end of the log has been located in the stream.
-    fn leave_overlap(&mut self) {
+    fn finish_overlap(&mut self) {
         let Some((overlap, _)) = self.overlap.take_if(|(overlap, _)| overlap.is_over()) else { return };
         let left_out_ms = overlap.dropped_us() / 1_000;
         if left_out_ms > 0 {
@@ -362,7 +362,7 @@ impl Pump {
     }
 
     /// Plays the rest of a stream whose connection has ended. Returns the final end reason.
-    async fn finish(&mut self, ended: Ended) -> Ended {
+    async fn finish(&mut self, ended: EndReason) -> EndReason {
         // A sender resends what was not played.
         if self.numbering.is_some() {
             return ended;
@@ -386,20 +386,20 @@ impl Pump {
         }
         self.flush();
         match ended {
-            Ended::Source if was_junk && self.codec.is_empty() => Ended::Unplayable(Unplayable::NoFrames),
+            EndReason::Closed if was_junk && self.codec.is_empty() => EndReason::Unplayable(UnplayableError::NoFrames),
             ended => ended,
         }
     }
 
     /// Starts parsing in the detected format. Returns the frames read so far.
-    fn begin(&mut self, Detected { content_type, parser, cuts }: Detected) -> Vec<Cut> {
+    fn begin(&mut self, Detection { content_type, parser, cuts }: Detection) -> Vec<Cut> {
         if content_type != self.origin.content_type {
             let (mount, announced) = (self.live.name(), &self.origin.content_type);
             tracing::info!(%mount, %announced, found = %content_type, "the source declared the wrong content type");
             self.origin.content_type = content_type;
         }
         self.parser = Some(parser);
-        if self.by_content {
+        if self.skip_overlap {
             let overlap = self.live.with_log(|log| Overlap::new(&self.origin.content_type, log));
             self.overlap = Some((overlap, Instant::now()));
         }
@@ -408,7 +408,7 @@ impl Pump {
             && !cuts.is_empty()
             && let Some(title) = self.first_title()
         {
-            self.title(&title);
+            self.set_title(&title);
         }
         if let Some(writer) = &mut self.writer {
             writer.begin(&self.origin.content_type);
@@ -418,7 +418,7 @@ impl Pump {
 
     fn append(&mut self, mut cuts: Vec<Cut>) {
         let Some(parser) = &mut self.parser else { return };
-        self.health.hear(&self.origin.content_type, &cuts);
+        self.health.feed(&self.origin.content_type, &cuts);
         // A title embedded in the stream applies from its header on.
         let title = parser.take_title();
         let header = cuts.iter().rfind(|cut| cut.kind == FrameKind::Header);
@@ -432,11 +432,9 @@ impl Pump {
         self.header = header.cloned().or(self.header.take());
         if let Some(title) = title {
             let from = cuts.iter().rposition(|cut| cut.kind == FrameKind::Header).unwrap_or(0);
-            self.enqueue(cuts.drain(..from).map(Piece::Cut));
-            self.title(&title);
+            self.enqueue(cuts.drain(..from).map(StreamItem::Cut));
+            self.set_title(&title);
         }
-        self.enqueue(cuts.into_iter().map(Piece::Cut));
+        self.enqueue(cuts.into_iter().map(StreamItem::Cut));
     }
 }
-
-//~ QUEUE_EVERY>QUEUE_POLL_INTERVAL TIME_EVERY>CHECK_INTERVAL own>internal heard>last_received by_content>skip_overlap evenly>with_even_pace resume>resume_at follow>apply_settings is_over>end_reason received>note_received take>push_audio go_on>push_cuts leave_overlap>finish_overlap

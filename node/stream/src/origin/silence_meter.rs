@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use autoradio_media::{Container, DeadAir};
 use autoradio_runtime::child::Ffmpeg;
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use bytes::Bytes;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -31,7 +31,7 @@ impl SilenceMeter {
     /// Starts a decoder for this content type. `silent` is the silence measured so far.
     pub(super) fn start(content_type: &str, silent: Duration) -> Self {
         let (frames, waiting) = mpsc::channel(FRAMES_MAX);
-        let (told, reading) = watch::channel(Ok(silent));
+        let (readings, reading) = watch::channel(Ok(silent));
         // ffmpeg recognizes the other containers at once by their magic bytes.
         let format = match Container::of_mime(content_type) {
             Container::Mp3 => "-f mp3",
@@ -40,8 +40,8 @@ impl SilenceMeter {
             _ => "",
         };
         let task = tokio::spawn(async move {
-            let why = decode(format, waiting, DeadAir::after(silent), &told).await.err();
-            told.send_modify(|reading| *reading = Err(why.unwrap_or_else(|| "ffmpeg ended".into())));
+            let why = decode(format, waiting, DeadAir::after(silent), &readings).await.err();
+            readings.send_modify(|reading| *reading = Err(why.unwrap_or_else(|| "ffmpeg ended".into())));
         });
         Self { frames, reading, _task: AbortOnDropHandle::new(task) }
     }
@@ -59,8 +59,8 @@ impl SilenceMeter {
 async fn decode(
     format: &str,
     mut frames: mpsc::Receiver<Bytes>,
-    mut air: DeadAir,
-    told: &watch::Sender<Reading>,
+    mut dead_air: DeadAir,
+    readings: &watch::Sender<Reading>,
 ) -> Result<(), String> {
     let rate_hz = DeadAir::RATE_HZ;
     let options = format!(
@@ -75,15 +75,13 @@ async fn decode(
     let read = async {
         let mut pcm = vec![0; 8_192];
         while let Ok(read @ 1..) = output.read(&mut pcm).await {
-            let silent = air.push(&pcm[..read]);
-            told.send_modify(|reading| *reading = Ok(silent));
+            let silent = dead_air.push(&pcm[..read]);
+            readings.send_modify(|reading| *reading = Ok(silent));
         }
     };
     tokio::select! {
         () = write => {}
         () = read => {}
     }
-    ffmpeg.ended().await
+    ffmpeg.wait_for_exit().await
 }
-
-//~ told>readings air>dead_air

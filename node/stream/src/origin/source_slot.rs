@@ -3,18 +3,18 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::Origin;
-use autoradio_placement::takeover::{URGENT_IDLE_MS, has_moved, may_be_back, stalled_ms};
+use autoradio_placement::takeover::{URGENT_IDLE_MS, has_moved, may_be_reconnect, stalled_ms};
 use tokio::time::{sleep, timeout};
 
-use super::{ClaimError, Claims, Held, Urgency, claim, release};
+use super::{ClaimError, Claims, HeldClaim, Urgency, claim, release};
 use crate::{
     context::Context,
-    logs::{LiveMount, Seat, SourceHandle},
+    logs::{LiveMount, SourceControl, SourceHandle},
 };
 
 /// How long a displaced source may take to leave the slot.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
-const POLL_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Claims a mount for a source, and gives it this node's slot. A working source is displaced only after its successor holds the claim.
 ///
@@ -23,9 +23,9 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 pub async fn seize(
     claims: &Claims,
     live: &Arc<LiveMount>,
-    (origin, seat): (&Origin, &Seat),
+    (origin, seat): (&Origin, &SourceControl),
     urgency: Urgency,
-) -> Result<(SourceHandle, Held), ClaimError> {
+) -> Result<(SourceHandle, HeldClaim), ClaimError> {
     let ctx = claims.context();
     let present = ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.origin.clone());
     if !present.is_some_and(|present| present.priority < origin.priority || has_moved(&present, origin)) {
@@ -49,10 +49,10 @@ pub async fn seize(
 async fn free_slot(
     ctx: &Context,
     live: &Arc<LiveMount>,
-    (newcomer, seat): (&Origin, &Seat),
+    (newcomer, seat): (&Origin, &SourceControl),
     urgency: Urgency,
 ) -> Option<SourceHandle> {
-    let clock = ctx.on_air.clock();
+    let clock = ctx.logs.clock();
     let began = clock.now();
     loop {
         if let Some(handle) = live.take_source(seat) {
@@ -70,7 +70,7 @@ async fn free_slot(
         let waited = clock.now().saturating_sub(began);
         let Some(idle) = live.source().map(|source| source.idle) else { continue };
         let holder = ctx.raft.catalog().origins.get(live.name()).cloned();
-        let may_be_back = holder.is_some_and(|claim| may_be_back(&claim.origin, newcomer));
+        let may_be_back = holder.is_some_and(|claim| may_be_reconnect(&claim.origin, newcomer));
         if idle >= Duration::from_millis(stalled_ms(&live.codec(), may_be_back)) {
             live.stop_source();
             break;
@@ -79,13 +79,13 @@ async fn free_slot(
         if !may_be_back || idle < waited {
             return None;
         }
-        sleep(POLL_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
     take_slot(live, seat, || true).await
 }
 
 /// Waits for the slot. `evict` asks the current source to leave, and returns false if that source must stay.
-pub async fn take_slot(live: &Arc<LiveMount>, seat: &Seat, evict: impl Fn() -> bool) -> Option<SourceHandle> {
+pub async fn take_slot(live: &Arc<LiveMount>, seat: &SourceControl, evict: impl Fn() -> bool) -> Option<SourceHandle> {
     let taken = async {
         loop {
             if let Some(handle) = live.take_source(seat) {
@@ -94,10 +94,8 @@ pub async fn take_slot(live: &Arc<LiveMount>, seat: &Seat, evict: impl Fn() -> b
             if !evict() {
                 return live.take_source(seat);
             }
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
     timeout(LEAVE_TIMEOUT, taken).await.ok().flatten()
 }
-
-//~ POLL_EVERY>POLL_INTERVAL

@@ -7,8 +7,8 @@ use autoradio_machine::{
     Command, LeaseId, MountName, Origin, RangeRequest, Refusal, Response, Revision, claim_origin, origin_key,
     release_origin,
 };
-use autoradio_store::Proposed;
-use autoradio_watched::News;
+use autoradio_store::ProposalResult;
+use autoradio_watched::WatchReceiverExt;
 use tokio::time::timeout;
 
 /// How long to wait for a node lease after the node has started or lost its lease.
@@ -51,7 +51,7 @@ pub(super) async fn store(
         return Err(StoreError::Changed);
     }
     match propose(raft, Command::Txn(claim_origin(mount, revision, origin, lease))).await {
-        Ok(Proposed { response: Response::Txn { succeeded: true, .. }, revision, .. }) => {
+        Ok(ProposalResult { response: Response::Txn { succeeded: true, .. }, revision, .. }) => {
             Ok((revision.unsigned_abs(), lease))
         }
         // The other claim is in the catalog now, because the proposal was applied here.
@@ -71,12 +71,12 @@ pub(super) async fn store(
 
 /// Proposes a claim, and proposes it again if the leader changes meanwhile, because a leader that lost power never
 /// responds. If the first proposal was applied after all, the stored claim already belongs to this node.
-async fn propose(raft: &RaftHandle, command: Command) -> Result<Proposed, RaftError> {
+async fn propose(raft: &RaftHandle, command: Command) -> Result<ProposalResult, RaftError> {
     let mut status = raft.watch_status();
-    let asked = status.latest().leader;
+    let first_leader = status.latest().leader;
     tokio::select! {
         proposed = raft.propose(command.clone()) => return proposed,
-        Ok(_) = status.until(|now| now.leader.is_some() && now.leader != asked) => {}
+        Ok(_) = status.until(|now| now.leader.is_some() && now.leader != first_leader) => {}
     }
     raft.propose(command).await
 }
@@ -102,5 +102,3 @@ pub(super) async fn delete(raft: &RaftHandle, mount: &MountName, epoch: u64) {
         Err(_) => tracing::debug!(%mount, "deleting a released claim timed out; retrying"),
     }
 }
-
-//~ asked>first_leader

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::context::Context;
 
-const SWEEP_EVERY: Duration = Duration::from_secs(1);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// A claim without a source is released after this many sweeps. By then a disconnected sender has reconnected or been
 /// replaced.
 const ORPHAN_SWEEPS: u32 = 4;
@@ -31,7 +31,7 @@ const WRITES_MAX: usize = 256;
 
 /// The state of this node's claim on one mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Finding {
+enum ClaimState {
     Settled,
     /// No source holds the claim. It was left by a broken connection, a failed attempt, or the previous process.
     Orphaned(u64),
@@ -55,24 +55,24 @@ struct Snapshot {
 
 impl Snapshot {
     /// `source_epoch` is the epoch of the source on this node; 0 while that source is making its claim.
-    fn finding(&self, mount: &MountName, report: &ClaimReport, source_epoch: Option<u64>) -> Finding {
+    fn finding(&self, mount: &MountName, report: &ClaimReport, source_epoch: Option<u64>) -> ClaimState {
         let stored = self.stored.origins.get(mount).filter(|claim| claim.origin.node == self.view.me);
         let unreleased = stored.filter(|claim| claim.epoch > report.released).cloned();
         let Some(Claim { epoch, origin }) =
             report.claim().into_iter().chain(unreleased).max_by_key(|claim| claim.epoch)
         else {
-            return stored.map_or(Finding::Released, |claim| Finding::Undeleted(claim.epoch));
+            return stored.map_or(ClaimState::Released, |claim| ClaimState::Undeleted(claim.epoch));
         };
         let is_in_force = self.in_force.origins.get(mount).is_some_and(|claim| claim.epoch == epoch);
         let furthest = lag::furthest(&self.view, mount, None).map_or(0, |(_, (epoch, _))| epoch);
         match source_epoch {
-            Some(held) if held == epoch && is_in_force && furthest > epoch => Finding::Forked(epoch),
+            Some(held) if held == epoch && is_in_force && furthest > epoch => ClaimState::Forked(epoch),
             Some(held) if held == epoch && is_in_force && stored.is_none_or(|claim| claim.epoch != epoch) => {
-                if origin.epoch.is_some() { Finding::Provisional(origin) } else { Finding::Settled }
+                if origin.epoch.is_some() { ClaimState::Provisional(origin) } else { ClaimState::Settled }
             }
-            Some(_) => Finding::Settled,
-            None if is_in_force => Finding::Orphaned(epoch),
-            None => Finding::Replaced(epoch),
+            Some(_) => ClaimState::Settled,
+            None if is_in_force => ClaimState::Orphaned(epoch),
+            None => ClaimState::Replaced(epoch),
         }
     }
 }
@@ -80,23 +80,23 @@ impl Snapshot {
 /// Checks this node's claims every second until the node stops. Releases abandoned claims and stores provisional ones.
 pub async fn sweep(ctx: Context) {
     let (mut seen, mut writes) = (BTreeMap::new(), JoinSet::new());
-    while ctx.stop.run_until_cancelled(sleep(SWEEP_EVERY)).await.is_some() {
+    while ctx.stop.run_until_cancelled(sleep(SWEEP_INTERVAL)).await.is_some() {
         while writes.try_join_next().is_some() {}
         // Wait for writes in flight, or this sweep would repeat them.
         let may_write = writes.is_empty() && ctx.raft.has_majority();
-        seen = findings(&ctx, &seen);
+        seen = claim_states(&ctx, &seen);
         for (mount, (finding, times)) in &seen {
             let (raft, name) = (ctx.raft.clone(), mount.clone());
             match finding.clone() {
-                Finding::Orphaned(epoch) if *times >= ORPHAN_SWEEPS => {
+                ClaimState::Orphaned(epoch) if *times >= ORPHAN_SWEEPS => {
                     tracing::info!(%mount, epoch, "releasing a claim without a source");
                     release(&ctx, name, epoch);
                 }
-                Finding::Replaced(epoch) => release(&ctx, name, epoch),
-                Finding::Forked(_) if *times >= FORK_SWEEPS => {
-                    ctx.on_air.get(mount).iter().for_each(|live| live.set_needs_merge(true))
+                ClaimState::Replaced(epoch) => release(&ctx, name, epoch),
+                ClaimState::Forked(_) if *times >= FORK_SWEEPS => {
+                    ctx.logs.get(mount).iter().for_each(|live| live.set_needs_merge(true))
                 }
-                Finding::Provisional(origin) if may_write && writes.len() < WRITES_MAX => {
+                ClaimState::Provisional(origin) if may_write && writes.len() < WRITES_MAX => {
                     writes.spawn(async move {
                         match store(&raft, &name, &origin, origin.epoch.unwrap_or_default()).await {
                             Ok(_) => {
@@ -106,14 +106,14 @@ pub async fn sweep(ctx: Context) {
                         }
                     });
                 }
-                Finding::Undeleted(epoch) if may_write && writes.len() < WRITES_MAX => {
+                ClaimState::Undeleted(epoch) if may_write && writes.len() < WRITES_MAX => {
                     writes.spawn(async move { delete(&raft, &name, epoch).await });
                 }
                 _ => {}
             }
         }
         let is_old = |mount: &MountName| {
-            seen.get(mount).is_some_and(|(it, times)| *it == Finding::Released && *times >= RELEASED_SWEEPS)
+            seen.get(mount).is_some_and(|(it, times)| *it == ClaimState::Released && *times >= RELEASED_SWEEPS)
         };
         if seen.keys().any(is_old) {
             ctx.raft.claims().retain(|mount, report| {
@@ -125,14 +125,17 @@ pub async fn sweep(ctx: Context) {
 
 /// The state of each mount on which this node has a claim or a report, with the number of consecutive sweeps that saw
 /// that state.
-fn findings(ctx: &Context, before: &BTreeMap<MountName, (Finding, u32)>) -> BTreeMap<MountName, (Finding, u32)> {
+fn claim_states(
+    ctx: &Context,
+    before: &BTreeMap<MountName, (ClaimState, u32)>,
+) -> BTreeMap<MountName, (ClaimState, u32)> {
     let (table, no_report) = (ctx.raft.claims(), ClaimReport::default());
     let (own, now) =
         (table.own(), Snapshot { view: ctx.view.now(), in_force: ctx.raft.catalog(), stored: table.stored() });
     let stored =
         now.stored.origins.iter().filter(|(_, claim)| claim.origin.node == now.view.me).map(|(mount, _)| mount);
     let found = |mount: &MountName| {
-        let source_epoch = ctx.on_air.get(mount).and_then(|live| live.source()).map(|source| source.epoch);
+        let source_epoch = ctx.logs.get(mount).and_then(|live| live.source()).map(|source| source.epoch);
         let finding = now.finding(mount, own.get(mount).unwrap_or(&no_report), source_epoch);
         let times = before.get(mount).filter(|(earlier, _)| *earlier == finding).map_or(0, |(_, times)| *times);
         (mount.clone(), (finding, times.saturating_add(1)))
@@ -161,12 +164,12 @@ mod tests {
         let holds = ClaimReport { held: Some(origin(1, 7)), ..ClaimReport::default() };
         let released = ClaimReport { released: 7, ..ClaimReport::default() };
         for (in_force, stored, report, source, wanted) in [
-            (Some((1, 7)), Some((1, 7)), &holds, Some(7), Finding::Settled),
-            (Some((1, 7)), Some((2, 5)), &holds, Some(7), Finding::Provisional(origin(1, 7))),
-            (Some((1, 7)), Some((1, 7)), &ClaimReport::default(), None, Finding::Orphaned(7)),
-            (Some((2, 9)), Some((2, 9)), &holds, None, Finding::Replaced(7)),
-            (None, Some((1, 7)), &released, None, Finding::Undeleted(7)),
-            (None, None, &released, None, Finding::Released),
+            (Some((1, 7)), Some((1, 7)), &holds, Some(7), ClaimState::Settled),
+            (Some((1, 7)), Some((2, 5)), &holds, Some(7), ClaimState::Provisional(origin(1, 7))),
+            (Some((1, 7)), Some((1, 7)), &ClaimReport::default(), None, ClaimState::Orphaned(7)),
+            (Some((2, 9)), Some((2, 9)), &holds, None, ClaimState::Replaced(7)),
+            (None, Some((1, 7)), &released, None, ClaimState::Undeleted(7)),
+            (None, None, &released, None, ClaimState::Released),
         ] {
             let view = Arc::new(ClusterView { me: 1, ..ClusterView::default() });
             let snapshot = Snapshot { view, in_force: catalog(in_force), stored: catalog(stored) };
@@ -174,5 +177,3 @@ mod tests {
         }
     }
 }
-
-//~ SWEEP_EVERY>SWEEP_INTERVAL Finding>ClaimState findings>claim_states

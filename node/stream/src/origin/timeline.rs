@@ -8,7 +8,7 @@ use autoradio_placement::fallback;
 use crate::{context::Context, logs::LiveMount};
 
 /// Timelines count from 2026-01-01. Segment numbers then fit into the 31 bits of the oldest players for 270 years.
-const YEAR_ONE_S: u64 = 1_767_225_600;
+const TIMELINE_BASE_S: u64 = 1_767_225_600;
 /// The shortest interruption that counts as off the air. Players' buffers last about this long.
 const OFF_AIR_MIN: Duration = Duration::from_secs(15);
 
@@ -17,17 +17,15 @@ const OFF_AIR_MIN: Duration = Duration::from_secs(15);
 /// which holds about the same audio, so that players can switch between the two.
 pub(super) fn segmenter(ctx: &Context, live: &LiveMount, content_type: &str) -> Segmenter {
     let of_source = || {
-        let source = ctx.on_air.get(&ctx.raft.catalog().mounts.get(live.name())?.transcode.as_ref()?.source)?;
+        let source = ctx.logs.get(&ctx.raft.catalog().mounts.get(live.name())?.transcode.as_ref()?.source)?;
         source.with_log(|log| log.marks().next_back().map(|mark| mark.start_flicks / FLICKS_PER_S))
     };
-    let by_clock = || (ctx.peers.keyring().time().now_ms() / 1_000).saturating_sub(YEAR_ONE_S);
+    let by_clock = || (ctx.peers.keyring().time().now_ms() / 1_000).saturating_sub(TIMELINE_BASE_S);
     let start_s = of_source().unwrap_or_else(by_clock);
     // After the hold time, waiting players have been disconnected. Before that, they continue as if no time had passed.
     let was_off_air = live
-        .silent_for()
+        .idle_for()
         .zip(fallback::hold(&ctx.view.now(), live.name()))
         .is_some_and(|(silent, hold)| silent > hold.max(OFF_AIR_MIN));
     live.with_log(|log| Segmenter::new(log, content_type, start_s, was_off_air))
 }
-
-//~ YEAR_ONE_S>TIMELINE_BASE_S

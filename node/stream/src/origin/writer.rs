@@ -3,23 +3,23 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
-use autoradio_media::{Container, Cut, Frame, Joint, Progress, Splicer, hls::Segmenter};
+use autoradio_media::{Container, Cut, Frame, Progress, SpliceKind, Splicer, hls::Segmenter};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{ClaimError, Claims, Held, Urgency, claim, timeline};
+use super::{ClaimError, Claims, HeldClaim, Urgency, claim, timeline};
 use crate::logs::{LiveMount, SourceHandle, Tail};
 
 /// How long a holder that lost its lease tries to claim the mount again. After its process was suspended, it must first
 /// reach the cluster and get a new lease. The source is not played meanwhile.
-const RECLAIM_LIMIT: Duration = Duration::from_secs(10);
+const RECLAIM_TIMEOUT: Duration = Duration::from_secs(10);
 /// The initial and the maximum delay between attempts.
-const RECLAIM_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+const RECLAIM_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// The status of a writer's claim, as this node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum ClaimStatus {
     /// The claim is in force.
     Held,
     /// The mount was deleted.
@@ -32,7 +32,7 @@ pub enum Standing {
 
 /// A sender's progress before and after the piece that is being written to the log.
 #[derive(Clone, Copy, Debug)]
-pub struct Count {
+pub struct SenderProgress {
     /// The sender's id.
     pub sender: u64,
     /// The number at which the sender would resume without this piece.
@@ -47,7 +47,7 @@ pub struct Writer {
     live: Arc<LiveMount>,
     handle: SourceHandle,
     origin: Origin,
-    held: Held,
+    held: HeldClaim,
     would_repeat: bool,
     /// Set once the stream's format is known.
     splicer: Option<Splicer>,
@@ -57,8 +57,8 @@ pub struct Writer {
     title: Option<Title>,
     /// Whether the log's audio is in this writer's container.
     continues_stream: bool,
-    joint_told: bool,
-    count: Option<Count>,
+    is_joint_reported: bool,
+    sender_progress: Option<SenderProgress>,
 }
 
 impl Writer {
@@ -68,11 +68,12 @@ impl Writer {
         live: &Arc<LiveMount>,
         handle: SourceHandle,
         origin: Origin,
-        held: Held,
+        held: HeldClaim,
     ) -> Self {
-        let tail = claims.elsewhere().fetch_tail(live, (held.epoch, origin.priority), held.former).await;
+        let tail = claims.elsewhere().fetch_tail(live, (held.epoch, origin.priority), held.previous_holder).await;
         // A sender that reconnects to the same node has found no node with a longer log.
-        let has_moved_here = origin.sender.is_some_and(|sender| sender.turn > 0) && held.former != Some(origin.node);
+        let has_moved_here =
+            origin.sender.is_some_and(|sender| sender.turn > 0) && held.previous_holder != Some(origin.node);
         let would_repeat = tail == Tail::Incomplete && has_moved_here;
         if !would_repeat {
             live.fence(held.epoch);
@@ -91,8 +92,8 @@ impl Writer {
             segmenter: None,
             title: None,
             continues_stream: false,
-            joint_told: false,
-            count: None,
+            is_joint_reported: false,
+            sender_progress: None,
         }
     }
 
@@ -140,11 +141,11 @@ impl Writer {
         if let Some(splicer) = &mut self.splicer {
             self.live.with_log(|log| splicer.restart(&self.origin.content_type, log, title));
         }
-        self.tell_joint();
+        self.report_joint();
     }
 
     /// Begins the epoch in mid-stream, at the position of `splicer`. No other source may have been on air in between.
-    pub fn go_on(&mut self, mut splicer: Splicer) {
+    pub fn resume(&mut self, mut splicer: Splicer) {
         let is_merge = self.live.needs_merge();
         self.live.set_needs_merge(false);
         drop(self.live.begin_own_epoch(self.held.epoch, &self.origin.content_type, is_merge));
@@ -154,13 +155,13 @@ impl Writer {
         }
         // The old segmenter may have seen frames that the log rejected.
         self.segmenter = None;
-        self.joint_told = splicer.joint().is_some();
+        self.is_joint_reported = splicer.joint().is_some();
         self.splicer = Some(splicer);
     }
 
     /// Sets the sender's progress for the next write, which must contain exactly one piece.
-    pub fn count(&mut self, count: Count) {
-        self.count = Some(count);
+    pub fn set_progress(&mut self, count: SenderProgress) {
+        self.sender_progress = Some(count);
     }
 
     /// Returns the splicer, with which another writer can continue the stream.
@@ -175,9 +176,9 @@ impl Writer {
         if !frames.is_empty() {
             self.live.set_ends_with_fallback(self.origin.is_fallback());
             self.continues_stream = true;
-            self.put(frames);
+            self.append(frames);
         }
-        self.tell_joint();
+        self.report_joint();
     }
 
     /// Appends a title to the log, or keeps it until the epoch begins.
@@ -186,27 +187,27 @@ impl Writer {
         let Some(splicer) = &mut self.splicer else { return };
         // A fallback must start and end unnoticed, and VLC pauses at the start of an Ogg chain.
         let frame = if self.origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) };
-        self.put(vec![frame]);
+        self.append(vec![frame]);
     }
 
     /// Checks the writer's claim against `catalog` and this node's current `lease`.
-    pub fn standing(&self, catalog: &Catalog, lease: Option<LeaseId>) -> Standing {
+    pub fn claim_status(&self, catalog: &Catalog, lease: Option<LeaseId>) -> ClaimStatus {
         // A catalog that is older than the claim cannot contain it.
         if self.held.lease.is_some() && catalog.revision.unsigned_abs() < self.held.epoch {
-            return Standing::Held;
+            return ClaimStatus::Held;
         }
         if !self.live.is_in(catalog) {
-            return Standing::Deleted;
+            return ClaimStatus::Deleted;
         }
         match catalog.origins.get(self.live.name()) {
-            Some(claim) if claim.epoch > self.held.epoch => Standing::Overtaken(claim.origin.clone()),
+            Some(claim) if claim.epoch > self.held.epoch => ClaimStatus::Overtaken(claim.origin.clone()),
             Some(claim) if claim.epoch < self.held.epoch || claim.origin.priority < self.origin.priority => {
-                Standing::Lost
+                ClaimStatus::Lost
             }
-            Some(_) if self.live.needs_merge() && self.claims.are_possible() => Standing::Lost,
+            Some(_) if self.live.needs_merge() && self.claims.can_claim() => ClaimStatus::Lost,
             // Without a majority the node's lease is unknown, and the claim counts as held.
-            Some(_) if self.held.lease.zip(lease).is_none_or(|(held, now)| held == now) => Standing::Held,
-            _ => Standing::Lost,
+            Some(_) if self.held.lease.zip(lease).is_none_or(|(held, now)| held == now) => ClaimStatus::Held,
+            _ => ClaimStatus::Lost,
         }
     }
 
@@ -216,19 +217,20 @@ impl Writer {
     /// Returns a description of why the stream cannot continue.
     pub async fn claim_again(&mut self) -> Result<(), String> {
         let before = self.held.epoch;
-        let (until, mut backoff) = (Instant::now() + RECLAIM_LIMIT, Backoff::new(RECLAIM_EVERY.0, RECLAIM_EVERY.1));
+        let (until, mut backoff) =
+            (Instant::now() + RECLAIM_TIMEOUT, Backoff::new(RECLAIM_BACKOFF.0, RECLAIM_BACKOFF.1));
         self.held = loop {
-            let why = match timeout_at(until, claim(&self.claims, &self.live, &self.origin, Urgency::Usual)).await {
+            let why = match timeout_at(until, claim(&self.claims, &self.live, &self.origin, Urgency::Normal)).await {
                 Ok(Ok(held)) => break held,
                 Ok(Err(error @ ClaimError::MountInUse)) => return Err(error.to_string()),
                 // The node's lease may have expired without the node knowing it yet, so retry.
                 Ok(Err(error)) => error.to_string(),
-                Err(_) => format!("no response within {RECLAIM_LIMIT:?}"),
+                Err(_) => format!("no response within {RECLAIM_TIMEOUT:?}"),
             };
             if Instant::now() >= until || !self.live.is_in(&self.claims.context().raft.catalog()) {
                 return Err(why);
             }
-            sleep(backoff.step()).await;
+            sleep(backoff.next_delay()).await;
         };
         self.handle.received();
         tracing::info!(mount = %self.live.name(), epoch = self.held.epoch, "the mount was claimed again");
@@ -238,7 +240,7 @@ impl Writer {
             return Err("another source was on air meanwhile".into());
         }
         match self.splicer.take() {
-            Some(splicer) => self.go_on(splicer),
+            Some(splicer) => self.resume(splicer),
             None => {
                 self.live.fence(self.held.epoch);
                 self.live.set_needs_merge(false);
@@ -248,13 +250,13 @@ impl Writer {
         Ok(())
     }
 
-    fn put(&mut self, frames: Vec<Frame>) {
-        if let Some(Count { sender, before, after }) = self.count {
+    fn append(&mut self, frames: Vec<Frame>) {
+        if let Some(SenderProgress { sender, before, after }) = self.sender_progress {
             // Frames that the splicer inserts before a piece do not advance the sender's progress.
             let next = |at| if at + 1 == frames.len() { after } else { before };
             let mark = |(at, frame): (usize, &Frame)| Progress { position: frame.position, sender, next: next(at) };
             self.live.mark_progress(frames.iter().enumerate().map(mark));
-            self.count = Some(Count { sender, before: after, after });
+            self.sender_progress = Some(SenderProgress { sender, before: after, after });
         }
         let segmenter = self
             .segmenter
@@ -266,23 +268,21 @@ impl Writer {
         }
     }
 
-    fn tell_joint(&mut self) {
+    fn report_joint(&mut self) {
         let joint = self.splicer.as_ref().and_then(Splicer::joint);
-        let Some(joint) = joint.filter(|_| !self.joint_told) else { return };
-        self.joint_told = true;
+        let Some(joint) = joint.filter(|_| !self.is_joint_reported) else { return };
+        self.is_joint_reported = true;
         let (mount, epoch, metrics) = (self.live.name(), self.held.epoch, &self.claims.context().metrics);
         match joint {
-            Joint::First => {}
-            Joint::Continued => {
+            SpliceKind::First => {}
+            SpliceKind::Continued => {
                 metrics.splices_continued_total.inc();
                 tracing::info!(%mount, epoch, "the stream goes on");
             }
-            Joint::NewChain => {
+            SpliceKind::NewChain => {
                 metrics.splices_new_chain_total.inc();
                 tracing::warn!(%mount, epoch, "a new chain begins: the source's codec or its settings have changed");
             }
         }
     }
 }
-
-//~ RECLAIM_LIMIT>RECLAIM_TIMEOUT RECLAIM_EVERY>RECLAIM_BACKOFF Standing>ClaimStatus standing>claim_status Count>SenderProgress count#2>set_progress count#0>sender_progress joint_told>is_joint_reported tell_joint>report_joint go_on>resume put>append

@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn batches_come_back_as_they_were() {
+    fn batches_round_trip() {
         let (mut sender, mut receiver) = (Compact::default(), Compact::default());
         let batches = [
             batch(5, &[(7, 96), (8, 97), (9, 96), (10, 96)]),
@@ -132,5 +132,3 @@ mod tests {
         }
     }
 }
-
-//~ batches_come_back_as_they_were>batches_round_trip

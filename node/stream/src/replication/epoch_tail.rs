@@ -9,10 +9,10 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::NodeId;
 use autoradio_media::Position;
-use autoradio_placement::{fitness::is_alive, lag, tail_timeouts as timeouts, takeover::HolderAnswer};
+use autoradio_placement::{fitness::is_alive, lag, tail_timeouts as timeouts, takeover::HolderResponse};
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use futures_util::future::{join_all, select_ok};
 use tokio::{
     sync::watch,
@@ -21,17 +21,17 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Fabric,
-    replicate::{Feed, take},
+    Replication,
+    replicate::{Feed, apply_batch},
     wire::position_from_wire,
 };
 use crate::{
     context::Context,
-    logs::{Elsewhere, LiveMount, Tail},
+    logs::{LiveMount, PeerQueries, Tail},
 };
 
 /// The initial and maximum backoff before a request is retried after its connection broke.
-const RETRY_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
+const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
 /// An empty log is filled from the start only from nodes within this round-trip time. 40 s of audio can take 10 s on a
 /// lossy link.
 const WHOLE_LOG_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
@@ -42,17 +42,17 @@ const BOTH_LANES: &[Lane] = &[Lane::Control, Lane::Data];
 type Longest = Option<(Position, NodeId)>;
 
 #[async_trait::async_trait]
-impl Elsewhere for Fabric {
-    async fn ask_holder(&self, node: NodeId, live: &LiveMount) -> HolderAnswer {
+impl PeerQueries for Replication {
+    async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse {
         let limit = timeouts::holder(self.ctx().peers.round_trip(node));
         match head(self.ctx(), node, &request(live), limit).await {
-            Ok(reply) => HolderAnswer::Answered {
+            Ok(reply) => HolderResponse::Responded {
                 has_source: reply.has_source,
                 source_idle_ms: reply.source_idle_ms,
                 epoch: reply.source_epoch,
             },
-            Err(NoHead::Ended) => HolderAnswer::Ended,
-            Err(NoHead::Unreachable) => HolderAnswer::NoAnswer { asked_ms: 0 },
+            Err(HeadError::Ended) => HolderResponse::Exited,
+            Err(HeadError::Unreachable) => HolderResponse::NoResponse { waited_ms: 0 },
         }
     }
 
@@ -94,7 +94,7 @@ fn others(ctx: &Context) -> Vec<NodeId> {
 }
 
 /// Why a node has not responded with the end of its log.
-enum NoHead {
+enum HeadError {
     /// The node is not a member, or it refused the connection.
     Ended,
     /// The request timed out, or its connection broke.
@@ -102,20 +102,20 @@ enum NoHead {
 }
 
 /// Sends the request on both lanes and returns the first response.
-async fn head(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Result<HeadReply, NoHead> {
+async fn head(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Result<HeadReply, HeadError> {
     let mut requests = Vec::new();
     for lane in BOTH_LANES {
-        let mut client = ctx.peers.client_on(node, *lane).map_err(|_| NoHead::Ended)?;
+        let mut client = ctx.peers.client_on(node, *lane).map_err(|_| HeadError::Ended)?;
         requests.push(Box::pin(async move {
             match client.head(request.clone()).await {
                 Ok(response) => Ok(Some(response.into_inner())),
                 Err(status) if is_refused(&status) => Ok(None),
-                Err(_) => Err(NoHead::Unreachable),
+                Err(_) => Err(HeadError::Unreachable),
             }
         }));
     }
-    let (reply, _) = timeout(limit, select_ok(requests)).await.map_err(|_| NoHead::Unreachable)??;
-    reply.ok_or(NoHead::Ended)
+    let (reply, _) = timeout(limit, select_ok(requests)).await.map_err(|_| HeadError::Unreachable)??;
+    reply.ok_or(HeadError::Ended)
 }
 
 /// Whether the other machine refused the connection. A node that is only slow does not do that.
@@ -141,7 +141,7 @@ async fn find_longest(
         let end = reply.newest.map(|newest| (position_from_wire(newest), node));
         longest.send_modify(|longest| *longest = end.max(*longest));
     };
-    let ask = |node| async move {
+    let query = |node| async move {
         let round_trip = ctx.peers.round_trip(node);
         if Some(node) == former || !is_alive(view, node) {
             if let Ok(reply) = head(ctx, node, request, timeouts::suspect(round_trip)).await {
@@ -161,27 +161,27 @@ async fn find_longest(
         // The second response is timed to arrive when the wait for the holder ends.
         let Some(former) = former.filter(|_| has_log) else { return };
         let again = began + timeouts::suspect(ctx.peers.round_trip(former)).saturating_sub(round_trip);
-        let ask_again = async {
+        let query_again = async {
             sleep_until(again).await;
             head(ctx, node, request, timeouts::suspect(round_trip)).await
         };
-        if let Some(Ok(reply)) = former_has_stopped.run_until_cancelled(ask_again).await {
+        if let Some(Ok(reply)) = former_has_stopped.run_until_cancelled(query_again).await {
             note(node, reply);
         }
     };
     let mut requests = Vec::new();
     for node in others(ctx) {
-        requests.push(ask(node));
+        requests.push(query(node));
     }
     join_all(requests).await;
 }
 
 async fn head_with_retries(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Option<HeadReply> {
-    let (until, mut backoff) = (Instant::now() + limit, Backoff::new(RETRY_EVERY.0, RETRY_EVERY.1));
+    let (until, mut backoff) = (Instant::now() + limit, Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1));
     loop {
         match head(ctx, node, request, until.saturating_duration_since(Instant::now())).await {
             Ok(reply) => return Some(reply),
-            Err(NoHead::Unreachable) if Instant::now() < until => sleep(backoff.step()).await,
+            Err(HeadError::Unreachable) if Instant::now() < until => sleep(backoff.next_delay()).await,
             Err(_) => return None,
         }
     }
@@ -200,13 +200,13 @@ async fn until_fetched(live: &LiveMount, end: Position) {
 
 /// Fetches frames from the node with the longest log whenever that log is longer than this node's.
 async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Sender<Longest>) -> Infallible {
-    let (mut changes, mut backoff) = (longest.subscribe(), Backoff::new(RETRY_EVERY.0, RETRY_EVERY.1));
+    let (mut changes, mut backoff) = (longest.subscribe(), Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1));
     loop {
         match longest.value().filter(|(end, _)| lacks(live, *end)) {
             Some((end, node)) => {
                 if let Err(status) = fetch(ctx, live, node, end).await {
                     tracing::debug!(mount = %live.name(), %status, "cannot fetch the end of the previous epoch; retrying");
-                    sleep(backoff.step()).await;
+                    sleep(backoff.next_delay()).await;
                 }
             }
             None => {
@@ -220,9 +220,7 @@ async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position
     let is_tail = live.newest().is_some() || ctx.peers.round_trip(node) <= WHOLE_LOG_ROUND_TRIP_MAX;
     let mut feed = Feed::open(ctx, live, node, is_tail).await?;
     while lacks(live, end) {
-        take(ctx, live, feed.next().await?.ok_or_else(|| tonic::Status::unavailable("the stream ended"))?)?;
+        apply_batch(ctx, live, feed.next().await?.ok_or_else(|| tonic::Status::unavailable("the stream ended"))?)?;
     }
     Ok(())
 }
-
-//~ RETRY_EVERY>RETRY_BACKOFF NoHead>HeadError ask>query ask_again>query_again

@@ -19,23 +19,23 @@ use tokio::{
 use tonic::{Code, Status};
 
 use super::{history, reconciler::millis, replicate};
-use crate::{audio_connections::Share, context::Context, logs::LiveMount};
+use crate::{audio_connections::ConnectionShare, context::Context, logs::LiveMount};
 
 /// The longest normal interval between a working source's frames, in addition to the duration of one frame.
-const ARRIVING_WITHIN: Duration = Duration::from_millis(400);
+const FRAME_INTERVAL_MAX: Duration = Duration::from_millis(400);
 /// A subscription is checked for a stall only after this long without frames.
-const SILENCE_MIN: Duration = Duration::from_millis(500);
+const STALL_MIN: Duration = Duration::from_millis(500);
 /// The bit rate assumed for a mount whose rate is unknown.
-const USUAL_BITS_PER_S: u64 = 128_000;
+const DEFAULT_BITS_PER_S: u64 = 128_000;
 
 /// The replication tasks, one per subscription.
 pub(super) struct Subscriptions {
     tasks: JoinSet<(MountName, Status)>,
-    history_turns: Arc<Semaphore>,
+    history_permits: Arc<Semaphore>,
 }
 
 /// A subscription whose task has ended without being aborted.
-pub(super) struct Ended {
+pub(super) struct EndedSubscription {
     pub(super) mount: MountName,
     task: Id,
     status: Status,
@@ -43,11 +43,11 @@ pub(super) struct Ended {
 
 impl Default for Subscriptions {
     fn default() -> Self {
-        Self { tasks: JoinSet::new(), history_turns: Arc::new(Semaphore::new(history::CONCURRENT_MAX)) }
+        Self { tasks: JoinSet::new(), history_permits: Arc::new(Semaphore::new(history::CONCURRENT_MAX)) }
     }
 }
 
-impl Ended {
+impl EndedSubscription {
     /// `None` for a task that was aborted. A panic is passed on to the reconciler, whose supervisor restarts it.
     fn of(joined: Result<(Id, (MountName, Status)), JoinError>) -> Option<Self> {
         match joined.map_err(JoinError::try_into_panic) {
@@ -60,16 +60,16 @@ impl Ended {
 
 impl Subscriptions {
     /// Waits for a subscription to end. Returns `None` if there are no tasks.
-    pub(super) async fn next_ended(&mut self) -> Option<Ended> {
+    pub(super) async fn next_ended(&mut self) -> Option<EndedSubscription> {
         loop {
-            if let Some(ended) = Ended::of(self.tasks.join_next_with_id().await?) {
+            if let Some(ended) = EndedSubscription::of(self.tasks.join_next_with_id().await?) {
                 return Some(ended);
             }
         }
     }
 
-    pub(super) fn try_next_ended(&mut self) -> Option<Ended> {
-        std::iter::from_fn(|| self.tasks.try_join_next_with_id()).find_map(Ended::of)
+    pub(super) fn try_next_ended(&mut self) -> Option<EndedSubscription> {
+        std::iter::from_fn(|| self.tasks.try_join_next_with_id()).find_map(EndedSubscription::of)
     }
 }
 
@@ -116,7 +116,7 @@ impl<'a> Pass<'a> {
 pub(super) struct Follower {
     live: Arc<LiveMount>,
     /// When the copy was last wanted.
-    pub(super) wanted: Instant,
+    pub(super) last_wanted: Instant,
     choice: UpstreamChoice,
     subscription: Option<Subscription>,
     /// The claim by which the upstream was chosen.
@@ -136,7 +136,7 @@ pub(super) struct Follower {
 
 struct Subscription {
     node: NodeId,
-    share: Share,
+    share: ConnectionShare,
     task: AbortHandle,
     began_ms: u64,
     after: Option<Position>,
@@ -149,12 +149,12 @@ impl Drop for Subscription {
 }
 
 impl Follower {
-    pub(super) fn new(live: Arc<LiveMount>, wanted: Instant) -> Self {
+    pub(super) fn new(live: Arc<LiveMount>, last_wanted: Instant) -> Self {
         let (stale_end, choice) =
-            (live.newest().filter(|_| live.is_past() && live.is_leftover()), UpstreamChoice::default());
+            (live.newest().filter(|_| live.is_stale() && live.is_leftover()), UpstreamChoice::default());
         Self {
             live,
-            wanted,
+            last_wanted,
             choice,
             subscription: None,
             claim: None,
@@ -170,7 +170,7 @@ impl Follower {
         &self.live
     }
 
-    pub(super) fn on_ended(&mut self, ended: &Ended, now_ms: u64) {
+    pub(super) fn on_ended(&mut self, ended: &EndedSubscription, now_ms: u64) {
         let Some(subscription) = self.subscription.as_ref().filter(|it| it.task.id() == ended.task) else { return };
         tracing::debug!(mount = %ended.mount, node = %hex_id(subscription.node), status = %ended.status, "subscription ended");
         let code = ended.status.code();
@@ -189,15 +189,12 @@ impl Follower {
     }
 
     /// Replaces the subscription if needed. With `is_review`, also checks for a better parent or connection.
-    pub(super) fn steer(&mut self, pass: &mut Pass<'_>, is_review: bool) {
+    pub(super) fn update(&mut self, pass: &mut Pass<'_>, is_review: bool) {
         let live = self.live.clone();
         // Nearly every call ends here.
         let is_settled =
             self.subscription.as_ref().is_some_and(|it| Some(it.node) == self.parent) && !self.is_contested;
-        if is_settled
-            && !is_review
-            && !pass.claims_changed
-            && live.silent_for().is_some_and(|silent| silent < SILENCE_MIN)
+        if is_settled && !is_review && !pass.claims_changed && live.idle_for().is_some_and(|silent| silent < STALL_MIN)
         {
             return;
         }
@@ -209,7 +206,7 @@ impl Follower {
             is_new && self.claim.as_ref().zip(claim).is_some_and(|(old, new)| will_be_contested(&live, old, new));
         self.is_contested = is_contested;
         if is_new && !is_contested {
-            claim.into_iter().for_each(|claim| self.choice.forgive(claim.origin.node));
+            claim.into_iter().for_each(|claim| self.choice.clear_failures(claim.origin.node));
             self.claim = claim.cloned();
         }
         // After a partition a claim may arrive before its holder's report, and there is no tree until then.
@@ -229,8 +226,8 @@ impl Follower {
 
     fn check_for_stall(&mut self, copy: &CopyState<'_>) {
         let Some(subscription) = &self.subscription else { return };
-        let silent_ms = self.live.silent_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms);
-        if silent_ms >= millis(SILENCE_MIN) && self.choice.has_stalled(copy, subscription.node, silent_ms) {
+        let silent_ms = self.live.idle_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms);
+        if silent_ms >= millis(STALL_MIN) && self.choice.has_stalled(copy, subscription.node, silent_ms) {
             tracing::debug!(mount = %copy.mount, node = %hex_id(subscription.node), silent_ms, "upstream stalled");
             subscription.share.retire();
             self.fail(Failure::Stalled, copy.now_ms);
@@ -249,8 +246,7 @@ impl Follower {
             tracing::info!(mount = %copy.mount, from = %hex_id(node), "changing the upstream: it sends slower than the stream plays");
             subscription.share.retire();
             self.fail(Failure::Stalled, copy.now_ms);
-        } else if pass.ctx.on_air.connections().should_move(copy.view, &mut subscription.share, bits_per_s(copy, node))
-        {
+        } else if pass.ctx.logs.connections().should_move(copy.view, &mut subscription.share, bits_per_s(copy, node)) {
             self.subscription = None;
         }
     }
@@ -260,31 +256,31 @@ impl Follower {
         let tree = pass.topology().tree(copy.mount, Some(me));
         self.parent = tree.parent(me);
         let Some(node) = self.choice.choose(copy, &pass.topology().upstreams(&tree, me)) else {
-            pass.must_retry |= self.failed_ms.is_some_and(|at_ms| copy.now_ms < at_ms + millis(SILENCE_MIN));
+            pass.must_retry |= self.failed_ms.is_some_and(|at_ms| copy.now_ms < at_ms + millis(STALL_MIN));
             return;
         };
         if self.subscription.as_ref().is_some_and(|subscription| subscription.node == node) {
             return;
         }
         self.subscription = None;
-        let share = match ctx.on_air.connections().take(&ctx.peers, copy.view, node, bits_per_s(copy, node)) {
+        let share = match ctx.logs.connections().reserve(&ctx.peers, copy.view, node, bits_per_s(copy, node)) {
             Ok(share) => share,
             Err(error) => {
                 tracing::debug!(mount = %copy.mount, %error, "cannot connect to the upstream");
                 return self.choice.fail(node, Failure::Ended, false, copy.now_ms);
             }
         };
-        let (after, is_heard) = (self.live.newest(), ctx.on_air.is_heard(copy.mount));
+        let (after, is_heard) = (self.live.newest(), ctx.logs.has_listeners(copy.mount));
         let is_read = self.live.has_subscribers() || (is_heard && after != self.stale_end);
         let request =
             SubscribeRequest { may_skip: after.is_none() || !is_read, is_heard, ..replicate::request(&self.live) };
-        let (ctx, live, client, turns) =
-            (ctx.clone(), self.live.clone(), share.client(), pass.subscriptions.history_turns.clone());
+        let (ctx, live, client, permits) =
+            (ctx.clone(), self.live.clone(), share.client(), pass.subscriptions.history_permits.clone());
         let task = pass.subscriptions.tasks.spawn(async move {
             let status = tokio::select! {
                 biased;
                 status = replicate::copy(&ctx, &live, (client, node), request) => status,
-                status = history::keep_complete(&ctx, &live, node, &turns) => status,
+                status = history::keep_complete(&ctx, &live, node, &permits) => status,
             };
             (live.name().clone(), status)
         });
@@ -293,31 +289,28 @@ impl Follower {
 }
 
 fn bits_per_s(copy: &CopyState<'_>, node: NodeId) -> u64 {
-    let log = copy.view.loads.get(&node).and_then(|heard| heard.load.mounts.get(copy.mount));
-    log.map(|log| log.bitrate_bits_per_s).filter(|rate| *rate > 0).unwrap_or(USUAL_BITS_PER_S)
+    let log = copy.view.loads.get(&node).and_then(|report| report.load.mounts.get(copy.mount));
+    log.map(|log| log.bitrate_bits_per_s).filter(|rate| *rate > 0).unwrap_or(DEFAULT_BITS_PER_S)
 }
 
 /// How much audio the upstream had at its last report that this copy still lacks.
 fn lag_ms(live: &LiveMount, copy: &CopyState<'_>, subscription: &Subscription) -> u32 {
-    let log = copy.view.loads.get(&subscription.node).and_then(|heard| heard.load.mounts.get(copy.mount));
+    let log = copy.view.loads.get(&subscription.node).and_then(|report| report.load.mounts.get(copy.mount));
     let Some(log) = log.filter(|log| (log.epoch, log.seq) > copy.newest) else { return 0 };
     let lag_ms = if log.epoch == copy.newest.0 {
         // Subtract one frame, because a report can overtake the frame that it mentions.
         (log.seq - copy.newest.1 - 1).saturating_mul(millis(live.player_buffer(None).frame))
     } else {
-        live.silent_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms)
+        live.idle_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms)
     };
     u32::try_from(lag_ms).unwrap_or(u32::MAX)
 }
 
 /// Whether a new claim has a lower priority than the source whose frames are still arriving. Such a claim comes from
-/// the other
-/// side of a partition, and the current source is about to take the mount back.
+/// the other side of a partition, and the current source is about to take the mount back.
 fn will_be_contested(live: &LiveMount, followed: &Claim, new: &Claim) -> bool {
     let frame = live.player_buffer(None).frame;
     new.origin.priority < followed.origin.priority
         && live.newest().is_some_and(|newest| newest.epoch == followed.epoch)
-        && live.silent_for().is_some_and(|silent| silent < ARRIVING_WITHIN + frame)
+        && live.idle_for().is_some_and(|silent| silent < FRAME_INTERVAL_MAX + frame)
 }
-
-//~ ARRIVING_WITHIN>FRAME_INTERVAL_MAX SILENCE_MIN>STALL_MIN USUAL_BITS_PER_S>DEFAULT_BITS_PER_S Ended>EndedSubscription history_turns>history_permits turns>permits heard>report wanted>last_wanted steer>update

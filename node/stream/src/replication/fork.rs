@@ -1,10 +1,10 @@
-//! Rejoins logs that have forked, as after a partition (`docs/continuity.md`).
+//! Rejoins logs that have forked, as after a partition (`docs/architecture/continuity.md`).
 
 use std::time::Duration;
 
 use autoradio_media::{
     Container, EpochStart, Frame, MountLog, Position, Silence, Splicer,
-    playout::{lacked_after_fork, micros},
+    playout::{micros, missing_after_fork},
 };
 use autoradio_placement::{epoch, fallback::has_waiting_source};
 use tokio::time::{Instant, timeout};
@@ -20,17 +20,17 @@ const MERGE_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_lead_us: i64) -> Position {
     let (began, mut appends) = (Instant::now(), live.appends());
     let subscriber_lead_us = || subscriber_lead_us.saturating_sub(micros(began.elapsed()));
-    let lacked = |log: &MountLog, from: Position| {
-        lacked_after_fork(log.audio_us_after(from), live.lead_us()?, subscriber_lead_us())
+    let missing = |log: &MountLog, from: Position| {
+        missing_after_fork(log.audio_us_after(from), live.lead_us()?, subscriber_lead_us())
     };
     if live.source().is_some_and(|source| (1..after.epoch).contains(&source.epoch)) {
         // The subscriber rejects the frames of this source's epoch.
         live.note_epoch(after.epoch);
         live.set_needs_merge(true);
     }
-    let lacked_time = loop {
+    let missing_time = loop {
         appends.mark_unchanged();
-        match live.with_log(|log| (log.contains(after), log.newest() > Some(after), lacked(log, after))) {
+        match live.with_log(|log| (log.contains(after), log.newest() > Some(after), missing(log, after))) {
             (true, ..) | (false, true, None) => return after,
             (false, true, Some(time)) if live.lead_us() >= Some(subscriber_lead_us()) => break time,
             _ if appends.changed().await.is_err() => return after,
@@ -38,7 +38,8 @@ pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_l
         }
     };
     let merge = live.with_log(MountLog::merge_point);
-    if let Some(recent) = merge.map(Position::before).filter(|from| live.with_log(|log| lacked(log, *from).is_none())) {
+    if let Some(recent) = merge.map(Position::before).filter(|from| live.with_log(|log| missing(log, *from).is_none()))
+    {
         return recent.max(after);
     }
     if live.source().is_some() {
@@ -47,16 +48,16 @@ pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_l
             return first.before().max(after);
         }
     }
-    live.with_log(|log| skip_to_last(log, after, lacked_time))
+    live.with_log(|log| skip_to_last(log, after, missing_time))
 }
 
 /// [`resume_after`] for a new origin, which cannot wait.
 pub(super) fn tail_after(live: &LiveMount, after: Position, subscriber_lead_us: i64) -> Position {
     live.with_log(|log| {
-        let lacked = live
+        let missing = live
             .lead_us()
-            .and_then(|lead_us| lacked_after_fork(log.audio_us_after(after), lead_us, subscriber_lead_us));
-        lacked.filter(|_| !log.contains(after)).map_or(after, |time| skip_to_last(log, after, time))
+            .and_then(|lead_us| missing_after_fork(log.audio_us_after(after), lead_us, subscriber_lead_us));
+        missing.filter(|_| !log.contains(after)).map_or(after, |time| skip_to_last(log, after, time))
     })
 }
 
@@ -95,7 +96,8 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart,
     let mount =
         view.catalog.mounts.get(name).filter(|mount| !mount.fallback.is_empty() || has_waiting_source(&view, name))?;
     // Only a merge epoch may follow frames that its origin has never seen.
-    let may_fill = next.continues.is_none() && ctx.on_air.is_heard(name) && !live.is_past() && live.source().is_none();
+    let may_fill =
+        next.continues.is_none() && ctx.logs.has_listeners(name) && !live.is_stale() && live.source().is_none();
     let gap = live.shortfall_before_merge(start_lead_us, mount).filter(|_| may_fill)?;
     let epoch =
         epoch::between(live.highest_epoch(), next.epoch, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
@@ -115,5 +117,3 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart,
     }
     Some(())
 }
-
-//~ lacked>missing lacked_time>missing_time

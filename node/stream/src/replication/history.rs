@@ -15,7 +15,7 @@ use tonic::Status;
 
 use super::{
     replicate::{Feed, request},
-    wire::{from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
+    wire::{audio_bytes, from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire},
 };
 use crate::{context::Context, logs::LiveMount};
 
@@ -23,14 +23,14 @@ use crate::{context::Context, logs::LiveMount};
 pub(super) const CONCURRENT_MAX: usize = 2;
 /// After this long, the live audio has replaced half of what is being fetched.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Fetches the history from `node` whenever it is missing. Never returns.
-pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, turns: &Semaphore) -> Status {
+pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, permits: &Semaphore) -> Status {
     loop {
         live.until_history_is_missing().await;
-        let _turn = tokio::select! {
-            turn = turns.acquire() => turn.ok(),
+        let _permit = tokio::select! {
+            permit = permits.acquire() => permit.ok(),
             () = live.until_history_is_wanted() => None,
         };
         live.settle_history(timeout(FETCH_TIMEOUT, Box::pin(fetch_with_retries(ctx, live, node))).await.ok());
@@ -45,7 +45,7 @@ async fn fetch_with_retries(ctx: &Context, live: &LiveMount, node: NodeId) -> Mo
                 tracing::debug!(mount = %live.name(), node = %hex_id(node), %status, "cannot fetch the older frames; retrying")
             }
         }
-        sleep(RETRY_AFTER).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
@@ -57,7 +57,7 @@ async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog
     let (mut feed, mut older) =
         (Feed::subscribe(ctx, client, node, request).await?, MountLog::new(LogLimits::default()));
     while let Some(batch) = feed.next().await? {
-        ctx.metrics.fabric_received_bytes_total.inc_by(sound_bytes(&batch));
+        ctx.metrics.replication_received_bytes_total.inc_by(audio_bytes(&batch));
         if append(&mut older, batch, oldest).map_err(|error| Status::aborted(error.to_string()))? {
             break;
         }
@@ -85,5 +85,3 @@ fn append(log: &mut MountLog, batch: FrameBatch, end: Position) -> Result<bool, 
     }
     Ok(false)
 }
-
-//~ RETRY_AFTER>RETRY_DELAY turns>permits turn>permit _turn>_permit

@@ -16,4 +16,4 @@ mod spare_connections;
 mod wire;
 
 pub(crate) use reconciler::start;
-pub use serve::Fabric;
+pub use serve::Replication;

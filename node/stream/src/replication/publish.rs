@@ -92,7 +92,7 @@ impl Publisher {
             let mut frames = match log.after(self.after, BATCH_BYTES) {
                 // The position was evicted. Restart at the oldest frame and resend the headers. The subscriber detects
                 // the gap.
-                Err(LogError::Fallen { .. }) => {
+                Err(LogError::Evicted { .. }) => {
                     self.is_first = true;
                     log.after(None, BATCH_BYTES)
                 }
@@ -134,7 +134,7 @@ async fn live_edge(
         appends.changed().await.ok()?;
     }
     let buffer = live.player_buffer(settings);
-    let burst = BURST_MARGIN + buffer.frame + if is_heard { buffer.most } else { buffer.least };
+    let burst = BURST_MARGIN + buffer.frame + if is_heard { buffer.max } else { buffer.min };
     live.with_log(|log| {
         let first = log.join_point(micros(burst).unsigned_abs())?.first;
         let skips = match after {

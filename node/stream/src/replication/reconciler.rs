@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::MountName;
-use autoradio_placement::followers::Followed;
+use autoradio_placement::followers::FollowedMounts;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use tokio_util::sync::CancellationToken;
 
@@ -18,26 +18,29 @@ use super::{
 use crate::context::Context;
 
 /// How often each copy is checked against the tree and the other nodes' copies.
-const REVIEW_EVERY: Duration = Duration::from_secs(2);
+const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 /// How often copies that receive nothing are checked.
-const POLL_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Delay before a follower without an upstream retries.
-const RETRY_EVERY: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Replication continues for this long after a log was last needed, so that child nodes can find another parent.
 const LINGER: Duration = Duration::from_secs(10);
 /// A smaller lag is not reported, because it is below the precision of load reports.
 const LAG_MS_MIN: u32 = 500;
 
 pub(crate) fn start(context: &Context) {
-    context.lasting.keep("the reconciler of copies", context.clone(), |context, stop| Box::pin(run(context, stop)));
-    context.lasting.keep("spare connections", context.clone(), |context, stop| Box::pin(keep_open(context, stop)));
+    context
+        .supervisor
+        .supervise("the reconciler of copies", context.clone(), |context, stop| Box::pin(run(context, stop)));
+    context
+        .supervisor
+        .supervise("spare connections", context.clone(), |context, stop| Box::pin(keep_open(context, stop)));
 }
 
 async fn run(ctx: &Context, stop: CancellationToken) {
-    let (mut followers, mut followed) = (BTreeMap::<MountName, Follower>::new(), Followed::default());
-    let (mut views, mut logs, mut subscriptions) =
-        (ctx.view.watch(), ctx.on_air.watch_logs(), Subscriptions::default());
-    let (began, mut reviews, mut poll_at) = (Instant::now(), interval(REVIEW_EVERY), None);
+    let (mut followers, mut followed) = (BTreeMap::<MountName, Follower>::new(), FollowedMounts::default());
+    let (mut views, mut logs, mut subscriptions) = (ctx.view.watch(), ctx.logs.watch_logs(), Subscriptions::default());
+    let (began, mut reviews, mut poll_at) = (Instant::now(), interval(REVIEW_INTERVAL), None);
     reviews.set_missed_tick_behavior(MissedTickBehavior::Delay);
     views.mark_changed();
     let mut claims = ctx.view.now().catalog.origins.clone();
@@ -64,12 +67,12 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         let view = ctx.view.now();
         let mut pass = Pass::new(ctx, &view, millis(began.elapsed()), &mut subscriptions);
         pass.claims_changed = !std::mem::replace(&mut claims, view.catalog.origins.clone()).ptr_eq(&claims);
-        followers.values_mut().for_each(|follower| follower.steer(&mut pass, is_review));
-        let wait = if pass.must_retry { RETRY_EVERY } else { POLL_EVERY };
+        followers.values_mut().for_each(|follower| follower.update(&mut pass, is_review));
+        let wait = if pass.must_retry { RETRY_DELAY } else { POLL_INTERVAL };
         poll_at = (!followers.is_empty()).then(|| Instant::now() + wait);
         if is_review {
             pass.lag_ms.retain(|_, lag_ms| *lag_ms >= LAG_MS_MIN);
-            ctx.on_air.replication().set_lag_ms(pass.lag_ms);
+            ctx.logs.replication().set_lag_ms(pass.lag_ms);
         }
     }
 }
@@ -78,30 +81,30 @@ pub(super) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-fn reconcile(ctx: &Context, followed: &mut Followed, followers: &mut BTreeMap<MountName, Follower>) {
+fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTreeMap<MountName, Follower>) {
     let (view, now) = (ctx.view.now(), Instant::now());
     followed.update(&view);
-    let mut needed = ctx.on_air.with_listeners();
+    let mut needed = ctx.logs.with_listeners();
     // A waiting source needs the playout clock to take over, and that clock is replicated with the frames.
-    needed.extend(ctx.on_air.all().iter().filter(|live| live.has_waiting_source()).map(|live| live.name().clone()));
+    needed.extend(ctx.logs.all().iter().filter(|live| live.has_waiting_source()).map(|live| live.name().clone()));
     let desired = followed.desired_logs(&view, &needed);
     for name in desired.iter().filter(|name| !followers.contains_key(*name)) {
-        drop(ctx.on_air.open(name, &ctx.raft.catalog()));
+        drop(ctx.logs.open(name, &ctx.raft.catalog()));
     }
     // The logs that are kept current here. A log is only a leftover if another node is the origin and this node does
     // not follow it.
-    let (mut kept_up, mut before) = (BTreeSet::new(), std::mem::take(followers));
-    for live in ctx.on_air.all() {
+    let (mut maintained, mut before) = (BTreeSet::new(), std::mem::take(followers));
+    for live in ctx.logs.all() {
         let (name, has_source) = (live.name(), live.source().is_some());
         let is_desired = desired.contains(name);
         // A mount that was deleted and created again has another log.
         let known = before.remove(name).filter(|follower| Arc::ptr_eq(follower.live(), &live));
         let follower = match known.filter(|_| !has_source) {
             Some(mut follower) if is_desired => {
-                follower.wanted = now;
+                follower.last_wanted = now;
                 Some(follower)
             }
-            Some(follower) => Some(follower).filter(|follower| now < follower.wanted + LINGER),
+            Some(follower) => Some(follower).filter(|follower| now < follower.last_wanted + LINGER),
             None => (is_desired && !has_source).then(|| Follower::new(live.clone(), now)),
         };
         if follower.is_none() && live.lacks_history() {
@@ -110,11 +113,9 @@ fn reconcile(ctx: &Context, followed: &mut Followed, followers: &mut BTreeMap<Mo
         live.set_leftover(!is_desired && !has_source);
         let is_elsewhere = || view.catalog.origins.get(name).is_some_and(|claim| claim.origin.node != view.me);
         if follower.is_some() || has_source || !is_elsewhere() {
-            kept_up.insert(name.clone());
+            maintained.insert(name.clone());
         }
         followers.extend(follower.map(|follower| (name.clone(), follower)));
     }
-    ctx.on_air.set_kept_up(kept_up);
+    ctx.logs.set_maintained(maintained);
 }
-
-//~ REVIEW_EVERY>REVIEW_INTERVAL POLL_EVERY>POLL_INTERVAL RETRY_EVERY>RETRY_DELAY kept_up>maintained

@@ -1,9 +1,8 @@
 //! The receiving end of a subscription.
 //!
 //! A log is ordered by position, so a subscriber can resume from its last position at any node. The end of an older
-//! epoch is never
-//! skipped: the new origin fetches it before starting, and it precedes the new epoch's frames in the upstream's log.
-//! Frames of an older epoch are rejected only once the first frame of a newer one has arrived.
+//! epoch is never skipped: the new origin fetches it before starting, and it precedes the new epoch's frames in the
+//! upstream's log. Frames of an older epoch are rejected only once the first frame of a newer one has arrived.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,7 +16,7 @@ use tonic::{Status, Streaming};
 use super::{
     compact::Compact,
     fork::{fill_shortfall, has_forked, has_other_headers},
-    wire::{from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
+    wire::{audio_bytes, from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire},
 };
 use crate::{context::Context, logs::LiveMount};
 
@@ -47,8 +46,7 @@ impl Feed {
     /// Subscribes at `node` to the frames after this node's newest. Reuses an open connection if there is one.
     /// Unless `is_tail` is set, the upstream may skip to the live edge.
     pub(super) async fn open(ctx: &Context, live: &LiveMount, node: NodeId, is_tail: bool) -> Result<Self, Status> {
-        let client =
-            ctx.on_air.connections().open_client(node).map_or_else(|| ctx.peers.client_on(node, Lane::Data), Ok);
+        let client = ctx.logs.connections().open_client(node).map_or_else(|| ctx.peers.client_on(node, Lane::Data), Ok);
         let client = client.map_err(|error| Status::unavailable(error.to_string()))?;
         Self::subscribe(ctx, client, node, SubscribeRequest { is_tail, may_skip: !is_tail, ..request(live) }).await
     }
@@ -80,7 +78,7 @@ pub(super) async fn copy(
     let copied = async {
         let mut feed = Feed::subscribe(ctx, client, node, request).await?;
         while let Some(batch) = feed.next().await? {
-            take(ctx, live, batch)?;
+            apply_batch(ctx, live, batch)?;
         }
         Ok(Status::unavailable("the stream ended"))
     };
@@ -88,9 +86,9 @@ pub(super) async fn copy(
 }
 
 /// Appends a received batch to the log.
-pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> Result<(), Status> {
+pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> Result<(), Status> {
     let unusable = |error: LogError| Status::aborted(error.to_string());
-    ctx.metrics.fabric_received_bytes_total.inc_by(sound_bytes(&batch));
+    ctx.metrics.replication_received_bytes_total.inc_by(audio_bytes(&batch));
     let frames: Vec<_> = batch.frames.into_iter().filter_map(from_wire).collect();
     let Some((first, last)) = frames.first().zip(frames.last()) else { return Ok(()) };
     let start = EpochStart {
@@ -104,7 +102,7 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
     let header = batch.header.and_then(from_wire);
     if live.with_log(|log| has_other_headers(log, &start, header.as_ref())) && live.source().is_none() {
         tracing::warn!(mount = %live.name(), "the stream continues with other headers than this node has sent; its listeners must reconnect");
-        ctx.on_air.discard(live);
+        ctx.logs.discard(live);
         return Err(Status::aborted("the log has other headers"));
     }
     let (last_position, has_forked) = (last.position, live.with_log(|log| has_forked(log, &start, first.position)));
@@ -151,5 +149,3 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
         other => other.map_err(unusable),
     }
 }
-
-//~ take>apply_batch

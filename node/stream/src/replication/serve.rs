@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_cluster::server::{BatchStream, FabricService};
+use autoradio_cluster::server::{BatchStream, ReplicationService};
 use autoradio_machine::MountName;
 use autoradio_placement::takeover::URGENT_IDLE_MS;
 use autoradio_proto::peer::{
@@ -14,7 +14,7 @@ use tonic::Status;
 
 use super::{
     publish::Publisher,
-    wire::{position_to_wire, sound_bytes},
+    wire::{audio_bytes, position_to_wire},
 };
 use crate::{
     context::Context,
@@ -23,11 +23,11 @@ use crate::{
 
 /// The replication service of this node. It also makes an origin's queries to other nodes.
 #[derive(Clone)]
-pub struct Fabric {
+pub struct Replication {
     ctx: Context,
 }
 
-impl Fabric {
+impl Replication {
     /// Creates the service for the logs in `ctx`.
     #[must_use]
     pub fn new(ctx: Context) -> Self {
@@ -40,12 +40,12 @@ impl Fabric {
 
     fn live(&self, mount: &str) -> Result<Option<Arc<LiveMount>>, Status> {
         let name = MountName::parse(mount).map_err(Status::invalid_argument)?;
-        Ok(self.ctx.on_air.get(&name))
+        Ok(self.ctx.logs.get(&name))
     }
 }
 
 #[tonic::async_trait]
-impl FabricService for Fabric {
+impl ReplicationService for Replication {
     async fn subscribe(&self, request: SubscribeRequest) -> Result<BatchStream, Status> {
         let is_same_mount = |live: &Arc<LiveMount>| request.created == 0 || request.created == live.created();
         let live = self
@@ -61,9 +61,9 @@ impl FabricService for Fabric {
                 Ok::<_, Status>(it.next().await?.map(|batch| (batch, it)))
             })
         });
-        let sent = self.ctx.metrics.fabric_sent_bytes_total.clone();
+        let sent = self.ctx.metrics.replication_sent_bytes_total.clone();
         let counted = batches.try_flatten().inspect_ok(move |batch| {
-            sent.inc_by(sound_bytes(batch));
+            sent.inc_by(audio_bytes(batch));
         });
         Ok(Box::pin(counted.take_until(self.ctx.stop.child_token().cancelled_owned())))
     }
@@ -92,7 +92,7 @@ impl FabricService for Fabric {
     async fn listeners(&self, request: ListenersRequest) -> Result<ListenersReply, Status> {
         let mount = MountName::parse(&request.mount).map_err(Status::invalid_argument)?;
         let action = request.action.ok_or_else(|| Status::unimplemented("this version does not know that action"))?;
-        self.ctx.on_air.audience().answer(&mount, action).map_err(Status::invalid_argument)
+        self.ctx.logs.audience().handle_action(&mount, action).map_err(Status::invalid_argument)
     }
 
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status> {
@@ -100,5 +100,3 @@ impl FabricService for Fabric {
         Ok(SetTitleReply { done: live.is_some_and(|live| live.set_title(Title::decode(request.title.as_bytes()))) })
     }
 }
-
-//~ Fabric>Replication

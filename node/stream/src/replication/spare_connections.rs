@@ -14,23 +14,21 @@ use crate::context::Context;
 /// Nearer nodes get no spare, because connecting to them takes less than 100 ms.
 const ROUND_TRIP_MIN: Duration = Duration::from_millis(25);
 /// Interval and timeout of the request that checks each connection. The check also reopens lost connections.
-const CHECK_EVERY: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
-    while stop.run_until_cancelled(sleep(CHECK_EVERY)).await.is_some() {
+    while stop.run_until_cancelled(sleep(CHECK_INTERVAL)).await.is_some() {
         let view = ctx.view.now();
         let is_distant = |node: &NodeId| is_alive(&view, *node) && ctx.peers.round_trip(*node) >= ROUND_TRIP_MIN;
         let distant: Vec<_> = view.catalog.members.keys().copied().filter(is_distant).collect();
-        let spares = ctx.on_air.connections().spares(&ctx.peers, &distant);
+        let spares = ctx.logs.connections().spares(&ctx.peers, &distant);
         let checks = spares.into_iter().map(|(node, mut client)| async move {
             // The mount need not exist. Any response shows that the connection works.
             let request = HeadRequest { mount: "/spare".into(), ..HeadRequest::default() };
-            if !matches!(timeout(CHECK_EVERY, client.head(request)).await, Ok(Ok(_))) {
-                ctx.on_air.connections().take_spare(node);
+            if !matches!(timeout(CHECK_INTERVAL, client.head(request)).await, Ok(Ok(_))) {
+                ctx.logs.connections().take_spare(node);
             }
         });
         stop.run_until_cancelled(join_all(checks)).await;
     }
 }
-
-//~ CHECK_EVERY>CHECK_INTERVAL

@@ -37,7 +37,7 @@ pub(super) fn from_wire(frame: peer::Frame) -> Option<Frame> {
 }
 
 /// The total size of the frame data in a batch.
-pub(super) fn sound_bytes(batch: &peer::FrameBatch) -> u64 {
+pub(super) fn audio_bytes(batch: &peer::FrameBatch) -> u64 {
     let run = batch.run.iter().map(|run| &run.data);
     batch.frames.iter().map(|frame| &frame.data).chain(run).map(|data| data.len() as u64).sum()
 }
@@ -73,5 +73,3 @@ pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
     let title = Title::decode(&title);
     Some(SegmentMark { number, frame: position_from_wire(frame?), packet, start_flicks, discontinuity, title })
 }
-
-//~ sound_bytes>audio_bytes

@@ -2,10 +2,10 @@
 
 /// A set of integers below a fixed bound. It implements `Ord` so that it can be part of a `BTreeSet` key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Bits(Vec<u64>);
+pub(crate) struct BitSet(Vec<u64>);
 
-impl Bits {
-    pub(crate) fn below(bound: usize) -> Self {
+impl BitSet {
+    pub(crate) fn with_capacity(bound: usize) -> Self {
         Self(vec![0; bound.div_ceil(64)])
     }
 
@@ -17,5 +17,3 @@ impl Bits {
         self.0[n / 64] &= !(1 << (n % 64));
     }
 }
-
-//~ Bits>BitSet below>with_capacity

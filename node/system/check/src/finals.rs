@@ -23,9 +23,9 @@ pub struct FinalState {
 ///
 /// # Errors
 /// The first [`Violation`] found.
-pub fn equal_finals(members: &[FinalState], changes: Option<&[Change]>) -> Result<(), Violation> {
+pub fn check_final_states(members: &[FinalState], changes: Option<&[Change]>) -> Result<(), Violation> {
     for pair in members.windows(2) {
-        differ(&pair[0], &pair[1], true)?;
+        compare_states(&pair[0], &pair[1], true)?;
     }
     let (Some(first), Some(changes)) = (members.first(), changes) else { return Ok(()) };
     let mut keys = BTreeMap::new();
@@ -36,10 +36,10 @@ pub fn equal_finals(members: &[FinalState], changes: Option<&[Change]>) -> Resul
         };
     }
     let replayed = FinalState { member: "the replayed events".into(), keys, ..FinalState::default() };
-    differ(first, &replayed, false)
+    compare_states(first, &replayed, false)
 }
 
-fn differ(one: &FinalState, other: &FinalState, hashes: bool) -> Result<(), Violation> {
+fn compare_states(one: &FinalState, other: &FinalState, hashes: bool) -> Result<(), Violation> {
     let all: std::collections::BTreeSet<_> = one.keys.keys().chain(other.keys.keys()).collect();
     let key = all.into_iter().find(|key| one.keys.get(*key) != other.keys.get(*key));
     let differ = match key {
@@ -50,7 +50,7 @@ fn differ(one: &FinalState, other: &FinalState, hashes: bool) -> Result<(), Viol
         None if hashes && one.hash != other.hash => format!("hash {:08x} and {:08x}", one.hash, other.hash),
         None => return Ok(()),
     };
-    Err(Violation::FinalDiffers { one: one.member.clone(), other: other.member.clone(), differ })
+    Err(Violation::FinalStateMismatch { one: one.member.clone(), other: other.member.clone(), differ })
 }
 
 #[cfg(test)]
@@ -68,8 +68,8 @@ mod tests {
     }
 
     #[test]
-    fn equal_ones_pass() {
-        assert_eq!(equal_finals(&[state("one"), state("two"), state("three")], Some(&changes())), Ok(()));
+    fn equal_states_pass() {
+        assert_eq!(check_final_states(&[state("one"), state("two"), state("three")], Some(&changes())), Ok(()));
     }
 
     #[test]
@@ -77,7 +77,7 @@ mod tests {
         let caught = |change: fn(&mut FinalState), what: &str| {
             let mut other = state("two");
             change(&mut other);
-            let text = equal_finals(&[state("one"), other], None).expect_err(what).to_string();
+            let text = check_final_states(&[state("one"), other], None).expect_err(what).to_string();
             assert!(text.contains(what), "{text}");
         };
         caught(|s| s.hash = 8, "hash 00000007 and 00000008");
@@ -88,9 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_events_do_not_lead_to_is_caught() {
-        assert!(equal_finals(&[state("one")], Some(&changes()[..3])).is_err());
+    fn state_that_differs_from_replayed_events_is_caught() {
+        assert!(check_final_states(&[state("one")], Some(&changes()[..3])).is_err());
     }
 }
-
-//~ equal_finals>check_final_states differ#2>compare_states equal_ones_pass>equal_states_pass what_the_events_do_not_lead_to_is_caught>state_that_differs_from_replayed_events_is_caught

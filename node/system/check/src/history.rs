@@ -69,13 +69,13 @@ pub struct Op {
 impl Op {
     /// Whether the store executed the request and the client knows the result.
     #[must_use]
-    pub fn answered(&self) -> bool {
+    pub fn is_completed(&self) -> bool {
         !matches!(self.outcome, Outcome::Refused | Outcome::Unknown)
     }
 
     /// The value that a read returned or a swap found. `None` if the operation observed nothing.
     #[must_use]
-    pub fn saw(&self) -> Option<Option<Value>> {
+    pub fn observed_value(&self) -> Option<Option<Value>> {
         match (self.action, self.outcome) {
             (_, Outcome::Saw(value) | Outcome::NotSwapped(value)) => Some(value),
             (Action::Swap { from, .. }, Outcome::Done) => Some(from),
@@ -85,7 +85,7 @@ impl Op {
 
     /// The key's value after this operation, if it is applied. `None` if the operation writes nothing.
     #[must_use]
-    pub fn writes(&self) -> Option<Option<Value>> {
+    pub fn written_value(&self) -> Option<Option<Value>> {
         match (self.action, self.outcome) {
             (Action::Read, _) | (_, Outcome::NotSwapped(_)) => None,
             (Action::Write(value), _) => Some(value),
@@ -101,5 +101,3 @@ impl fmt::Display for Op {
         revision.map_or(Ok(()), |revision| write!(f, " at revision {revision}"))
     }
 }
-
-//~ answered>is_completed saw>observed_value writes>written_value

@@ -20,11 +20,11 @@ mod revisions;
 mod violation;
 mod watch;
 
-pub use finals::{FinalState, equal_finals};
+pub use finals::{FinalState, check_final_states};
 pub use history::{Action, Key, Op, Outcome, Revision, TimeUs, Value};
 pub use linear::{Verdict, linearizable};
-pub use locks::{Hold, locks};
+pub use locks::{LockHold, check_locks};
 pub use outage::longest_outage_us;
-pub use revisions::revisions;
+pub use revisions::check_revisions;
 pub use violation::Violation;
-pub use watch::{Change, Watched, watches};
+pub use watch::{Change, WatchHistory, check_watches};

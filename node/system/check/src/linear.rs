@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     Action, Op, Outcome, Value, Violation,
-    bits::Bits,
-    list::{List, Moment, Place},
-    resolve::{Open, resolve},
+    bits::BitSet,
+    list::{Event, List, Position},
+    resolve::{BoundedOp, resolve},
 };
 
 /// The result of a linearizability check.
@@ -40,28 +40,28 @@ pub fn linearizable(history: &[Op], steps_max: usize) -> Verdict {
         let ops = resolve(&ops);
         operations += ops.len();
         match Search::new(&ops).run(steps_max) {
-            Found::Order => {}
-            Found::None(violation) => return Verdict::Violated(violation),
-            Found::GaveUp => undecided.push(key.to_owned()),
+            SearchResult::Linearizable => {}
+            SearchResult::None(violation) => return Verdict::Violated(violation),
+            SearchResult::GaveUp => undecided.push(key.to_owned()),
         }
     }
     if undecided.is_empty() { Verdict::Holds { operations } } else { Verdict::Undecided(undecided) }
 }
 
-enum Found {
-    Order,
+enum SearchResult {
+    Linearizable,
     None(Box<Violation>),
     GaveUp,
 }
 
 struct Search<'a> {
-    ops: &'a [Open<'a>],
+    ops: &'a [BoundedOp<'a>],
     list: List,
-    placed: Bits,
+    placed: BitSet,
     /// The operations placed so far, in order, each with the key's value before it.
     order: Vec<(usize, Option<Value>)>,
     held: Option<Value>,
-    tried: BTreeSet<(Bits, Option<Value>)>,
+    visited: BTreeSet<(BitSet, Option<Value>)>,
     /// The longest linearization found: its length, the key's value after it, and the operations that could not follow.
     best: Option<(usize, Option<Value>, Vec<usize>)>,
 }
@@ -80,37 +80,37 @@ fn step(op: &Op, held: Option<Value>) -> Option<Option<Value>> {
 }
 
 impl<'a> Search<'a> {
-    fn new(ops: &'a [Open<'a>]) -> Self {
+    fn new(ops: &'a [BoundedOp<'a>]) -> Self {
         let mut moments = Vec::new();
         for (n, open) in ops.iter().enumerate() {
             // On equal timestamps, calls sort before returns, so that the operations count as concurrent.
-            moments.push((open.op.called_us, 0, Moment::Call(n)));
-            if let Some(by) = open.by_us {
-                moments.push((by.max(open.op.called_us), 1, Moment::Return(n)));
+            moments.push((open.op.called_us, 0, Event::Call(n)));
+            if let Some(by) = open.deadline_us {
+                moments.push((by.max(open.op.called_us), 1, Event::Return(n)));
             }
         }
         moments.sort_by_key(|(at, kind, _)| (*at, *kind));
         let list = List::new(moments.into_iter().map(|(_, _, moment)| moment).collect(), ops.len());
-        let placed = Bits::below(ops.len());
-        Self { ops, list, placed, order: Vec::new(), held: None, tried: BTreeSet::new(), best: None }
+        let placed = BitSet::with_capacity(ops.len());
+        Self { ops, list, placed, order: Vec::new(), held: None, visited: BTreeSet::new(), best: None }
     }
 
-    fn run(mut self, steps_max: usize) -> Found {
+    fn run(mut self, steps_max: usize) -> SearchResult {
         let (mut place, mut steps) = (self.list.first(), 0);
         loop {
             match self.list.at(place) {
                 // Every operation that returned has been placed.
-                None => return Found::Order,
-                Some(Moment::Call(op)) => {
+                None => return SearchResult::Linearizable,
+                Some(Event::Call(op)) => {
                     steps += 1;
                     if steps > steps_max {
-                        return Found::GaveUp;
+                        return SearchResult::GaveUp;
                     }
                     place = if self.place(op) { self.list.first() } else { self.list.after(place) };
                 }
-                Some(Moment::Return(_)) => match self.take_back() {
+                Some(Event::Return(_)) => match self.backtrack() {
                     Some(next) => place = next,
-                    None => return Found::None(Box::new(self.violation())),
+                    None => return SearchResult::None(Box::new(self.violation())),
                 },
             }
         }
@@ -120,7 +120,7 @@ impl<'a> Search<'a> {
     fn place(&mut self, op: usize) -> bool {
         let Some(held) = step(self.ops[op].op, self.held) else { return false };
         self.placed.insert(op);
-        if !self.tried.insert((self.placed.clone(), held)) {
+        if !self.visited.insert((self.placed.clone(), held)) {
             self.placed.remove(op);
             return false;
         }
@@ -131,22 +131,22 @@ impl<'a> Search<'a> {
     }
 
     /// Undoes the last placement and returns the position to continue from. `None` if nothing was placed.
-    fn take_back(&mut self) -> Option<Place> {
+    fn backtrack(&mut self) -> Option<Position> {
         if self.best.as_ref().is_none_or(|(length, ..)| self.order.len() > *length) {
-            self.best = Some((self.order.len(), self.held, self.running()));
+            self.best = Some((self.order.len(), self.held, self.candidates()));
         }
         let (op, held) = self.order.pop()?;
         self.placed.remove(op);
         self.held = held;
-        self.list.put_back(op);
+        self.list.restore(op);
         Some(self.list.after(self.list.call(op)))
     }
 
     /// The unplaced operations that were called before the earliest unplaced return.
-    fn running(&self) -> Vec<usize> {
+    fn candidates(&self) -> Vec<usize> {
         let places = std::iter::successors(Some(self.list.first()), |place| Some(self.list.after(*place)));
         let moments = places.map_while(|place| self.list.at(place));
-        let calls = moments.map_while(|moment| if let Moment::Call(op) = moment { Some(op) } else { None });
+        let calls = moments.map_while(|moment| if let Event::Call(op) = moment { Some(op) } else { None });
         calls.collect()
     }
 
@@ -160,5 +160,3 @@ impl<'a> Search<'a> {
 
 #[cfg(test)]
 mod tests;
-
-//~ Found>SearchResult Order>Linearizable take_back>backtrack running>candidates tried>visited

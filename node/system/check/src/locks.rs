@@ -9,7 +9,7 @@ use crate::{Key, TimeUs, Violation};
 /// A lock is attached to a lease. The client may rely on the lease for the TTL in the last response. The TTL counts
 /// from when the client sent the request, because the server responded later than that.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Hold {
+pub struct LockHold {
     /// The client that held the lock.
     pub client: u32,
     /// The lock's key.
@@ -20,7 +20,7 @@ pub struct Hold {
     pub until_us: TimeUs,
 }
 
-impl fmt::Display for Hold {
+impl fmt::Display for LockHold {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { client, lock, from_us, until_us } = self;
         write!(f, "client {client} held {lock} [{from_us}, {until_us}]")
@@ -31,16 +31,16 @@ impl fmt::Display for Hold {
 ///
 /// # Errors
 /// The first [`Violation`] found.
-pub fn locks(holds: &[Hold]) -> Result<(), Violation> {
+pub fn check_locks(holds: &[LockHold]) -> Result<(), Violation> {
     // A client whose lease had expired before the response arrived never relied on the lock.
-    let mut sure: Vec<&Hold> = holds.iter().filter(|hold| hold.from_us < hold.until_us).collect();
-    sure.sort_by_key(|hold| hold.from_us);
-    let mut last: BTreeMap<&str, &Hold> = BTreeMap::new();
-    for hold in sure {
+    let mut valid: Vec<&LockHold> = holds.iter().filter(|hold| hold.from_us < hold.until_us).collect();
+    valid.sort_by_key(|hold| hold.from_us);
+    let mut last: BTreeMap<&str, &LockHold> = BTreeMap::new();
+    for hold in valid {
         if let Some(before) = last.get(hold.lock.as_str()).filter(|before| before.until_us > hold.from_us) {
             let together_us = before.until_us.min(hold.until_us) - hold.from_us;
             let (one, other) = (Box::new((*before).clone()), Box::new(hold.clone()));
-            return Err(Violation::HeldByTwo { one, other, together_us });
+            return Err(Violation::LockOverlap { one, other, together_us });
         }
         last.insert(&hold.lock, hold);
     }
@@ -51,35 +51,33 @@ pub fn locks(holds: &[Hold]) -> Result<(), Violation> {
 mod tests {
     use super::*;
 
-    fn hold(client: u32, lock: &str, from_us: TimeUs, until_us: TimeUs) -> Hold {
-        Hold { client, lock: lock.into(), from_us, until_us }
+    fn hold(client: u32, lock: &str, from_us: TimeUs, until_us: TimeUs) -> LockHold {
+        LockHold { client, lock: lock.into(), from_us, until_us }
     }
 
     #[test]
-    fn one_after_the_other_passes() {
+    fn sequential_holds_pass() {
         let history = [hold(1, "a", 0, 10), hold(2, "a", 10, 20), hold(3, "b", 5, 15), hold(1, "a", 25, 30)];
-        assert_eq!(locks(&history), Ok(()));
+        assert_eq!(check_locks(&history), Ok(()));
         // Client 2's lease had expired when its response arrived, so it never relied on the lock.
-        assert_eq!(locks(&[hold(1, "a", 0, 10), hold(2, "a", 5, 4)]), Ok(()));
+        assert_eq!(check_locks(&[hold(1, "a", 0, 10), hold(2, "a", 5, 4)]), Ok(()));
     }
 
     #[test]
-    fn two_at_once_are_caught_in_whatever_order_they_were_recorded() {
+    fn overlapping_holds_are_caught_in_any_order() {
         let history = [hold(2, "a", 9, 20), hold(3, "b", 0, 99), hold(1, "a", 0, 10)];
-        let found = locks(&history);
-        assert!(matches!(found, Err(Violation::HeldByTwo { together_us: 1, .. })), "{found:?}");
-        let within = locks(&[hold(1, "a", 0, 100), hold(2, "a", 20, 30)]);
-        assert!(matches!(within, Err(Violation::HeldByTwo { together_us: 10, .. })), "{within:?}");
+        let found = check_locks(&history);
+        assert!(matches!(found, Err(Violation::LockOverlap { together_us: 1, .. })), "{found:?}");
+        let within = check_locks(&[hold(1, "a", 0, 100), hold(2, "a", 20, 30)]);
+        assert!(matches!(within, Err(Violation::LockOverlap { together_us: 10, .. })), "{within:?}");
     }
 
     /// Models a paused leader that resumes and renews a lease that its successor has revoked.
     #[test]
-    fn who_was_told_of_a_lease_that_was_gone_is_caught() {
-        let told_by_the_sleeper = hold(1, "a", 1_000, 10_400_000);
+    fn renewal_of_revoked_lease_is_caught() {
+        let renewed_by_stale_leader = hold(1, "a", 1_000, 10_400_000);
         let next = hold(2, "a", 10_336_000, 13_000_000);
-        let text = locks(&[told_by_the_sleeper, next]).unwrap_err().to_string();
+        let text = check_locks(&[renewed_by_stale_leader, next]).unwrap_err().to_string();
         assert!(text.contains("64 ms"), "{text}");
     }
 }
-
-//~ Hold>LockHold locks>check_locks sure>valid one_after_the_other_passes>sequential_holds_pass two_at_once_are_caught_in_whatever_order_they_were_recorded>overlapping_holds_are_caught_in_any_order who_was_told_of_a_lease_that_was_gone_is_caught>renewal_of_revoked_lease_is_caught told_by_the_sleeper>renewed_by_stale_leader

@@ -6,10 +6,10 @@ use crate::{Action, Op, Outcome, TimeUs, Value};
 
 /// An operation as input to the search.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Open<'a> {
+pub(crate) struct BoundedOp<'a> {
     pub(crate) op: &'a Op,
     /// The latest time at which the operation can have taken effect. `None` if it may never have.
-    pub(crate) by_us: Option<TimeUs>,
+    pub(crate) deadline_us: Option<TimeUs>,
 }
 
 /// Returns the operations that a linearization must or may contain.
@@ -20,32 +20,32 @@ pub(crate) struct Open<'a> {
 /// write can have followed it, and that write hides it.
 ///
 /// Only deletions with an unknown outcome remain without a deadline.
-pub(crate) fn resolve<'a>(ops: &[&'a Op]) -> Vec<Open<'a>> {
+pub(crate) fn resolve<'a>(ops: &[&'a Op]) -> Vec<BoundedOp<'a>> {
     let mut seen: BTreeMap<Value, TimeUs> = BTreeMap::new();
-    for op in ops.iter().filter(|op| op.answered()) {
-        if let Some(Some(value)) = op.saw() {
+    for op in ops.iter().filter(|op| op.is_completed()) {
+        if let Some(Some(value)) = op.observed_value() {
             let by = seen.entry(value).or_insert(op.ended_us);
             *by = op.ended_us.min(*by);
         }
     }
-    through_unknown_swaps(ops, &mut seen);
+    propagate_through_unknown_swaps(ops, &mut seen);
     let open = |op: &&'a Op| {
-        let by_us = match op.outcome {
+        let deadline_us = match op.outcome {
             Outcome::Refused => return None,
-            Outcome::Unknown => match op.writes()? {
+            Outcome::Unknown => match op.written_value()? {
                 Some(value) => Some(*seen.get(&value)?),
                 None => None,
             },
             _ => Some(op.ended_us),
         };
-        Some(Open { op, by_us })
+        Some(BoundedOp { op, deadline_us })
     };
     ops.iter().filter_map(open).collect()
 }
 
 /// If the result of an unknown swap was observed, the swap was applied. Its expected value then counts as observed by
 /// the same time.
-fn through_unknown_swaps(ops: &[&Op], seen: &mut BTreeMap<Value, TimeUs>) {
+fn propagate_through_unknown_swaps(ops: &[&Op], seen: &mut BTreeMap<Value, TimeUs>) {
     let unknown = |op: &&Op| match (op.outcome, op.action) {
         (Outcome::Unknown, Action::Swap { from: Some(from), to }) => Some((from, to)),
         _ => None,
@@ -66,5 +66,3 @@ fn through_unknown_swaps(ops: &[&Op], seen: &mut BTreeMap<Value, TimeUs>) {
         }
     }
 }
-
-//~ Open>BoundedOp by_us>deadline_us through_unknown_swaps>propagate_through_unknown_swaps

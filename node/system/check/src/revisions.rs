@@ -11,10 +11,10 @@ use crate::{Action, Op, Outcome, Revision, Value, Violation};
 ///
 /// # Errors
 /// The first [`Violation`] found.
-pub fn revisions(history: &[Op]) -> Result<(), Violation> {
-    unique(history)?;
-    in_real_time(history)?;
-    as_told(history)
+pub fn check_revisions(history: &[Op]) -> Result<(), Violation> {
+    check_unique(history)?;
+    check_real_time_order(history)?;
+    check_reads_match_writes(history)
 }
 
 /// Whether an operation changed the store.
@@ -23,22 +23,22 @@ fn wrote(op: &Op) -> bool {
     op.outcome == Outcome::Done && !matches!(op.action, Action::Read | Action::Write(None))
 }
 
-fn unique(history: &[Op]) -> Result<(), Violation> {
+fn check_unique(history: &[Op]) -> Result<(), Violation> {
     let mut by_revision: BTreeMap<Revision, &Op> = BTreeMap::new();
     for op in history.iter().filter(|op| wrote(op)) {
         let Some(revision) = op.revision else { continue };
         if let Some(one) = by_revision.insert(revision, op) {
-            return Err(Violation::RevisionTwice { revision, one: boxed(one), other: boxed(op) });
+            return Err(Violation::DuplicateRevision { revision, one: boxed(one), other: boxed(op) });
         }
     }
     Ok(())
 }
 
-fn in_real_time(history: &[Op]) -> Result<(), Violation> {
-    let told = || history.iter().filter(|op| op.answered()).filter_map(|op| op.revision.map(|r| (op, r)));
-    let mut ended: Vec<_> = told().collect();
+fn check_real_time_order(history: &[Op]) -> Result<(), Violation> {
+    let completed = || history.iter().filter(|op| op.is_completed()).filter_map(|op| op.revision.map(|r| (op, r)));
+    let mut ended: Vec<_> = completed().collect();
     ended.sort_by_key(|(op, _)| op.ended_us);
-    let mut called: Vec<_> = told().collect();
+    let mut called: Vec<_> = completed().collect();
     called.sort_by_key(|(op, _)| op.called_us);
     let mut ended = ended.into_iter().peekable();
     let mut greatest: Option<(&Op, Revision)> = None;
@@ -51,25 +51,25 @@ fn in_real_time(history: &[Op]) -> Result<(), Violation> {
         if let Some((earlier, most)) = greatest
             && (revision < most || (revision == most && wrote(later)))
         {
-            return Err(Violation::RevisionBack { earlier: boxed(earlier), later: boxed(later) });
+            return Err(Violation::RevisionOutOfOrder { earlier: boxed(earlier), later: boxed(later) });
         }
     }
     Ok(())
 }
 
-fn as_told(history: &[Op]) -> Result<(), Violation> {
-    let write = |op: &'_ Op| Some((op.writes()??, op.revision?));
-    let told: BTreeMap<Value, (&Op, Revision)> = history
+fn check_reads_match_writes(history: &[Op]) -> Result<(), Violation> {
+    let write = |op: &'_ Op| Some((op.written_value()??, op.revision?));
+    let acknowledged: BTreeMap<Value, (&Op, Revision)> = history
         .iter()
         .filter(|op| op.outcome == Outcome::Done)
         .filter_map(|op| write(op).map(|(value, revision)| (value, (op, revision))))
         .collect();
     for read in history {
-        let (Some(Some(value)), Some(written_at)) = (read.saw(), read.written_at) else { continue };
-        if let Some((write, revision)) = told.get(&value)
+        let (Some(Some(value)), Some(written_at)) = (read.observed_value(), read.written_at) else { continue };
+        if let Some((write, revision)) = acknowledged.get(&value)
             && *revision != written_at
         {
-            return Err(Violation::RevisionOther { write: boxed(write), read: boxed(read), written_at });
+            return Err(Violation::RevisionMismatch { write: boxed(write), read: boxed(read), written_at });
         }
     }
     Ok(())
@@ -100,16 +100,16 @@ mod tests {
     fn a_good_history_passes() {
         let unknown = Op { outcome: Outcome::Unknown, revision: None, ..write(12, 9, 0) };
         let history = [write(0, 1, 2), write(10, 2, 3), unknown, read(20, 2, 3, 3), read(30, 2, 4, 3), write(40, 3, 5)];
-        assert_eq!(revisions(&history), Ok(()));
+        assert_eq!(check_revisions(&history), Ok(()));
         // Concurrent writes may get their revisions in either order.
-        assert_eq!(revisions(&[write(0, 1, 3), write(4, 2, 2)]), Ok(()));
+        assert_eq!(check_revisions(&[write(0, 1, 3), write(4, 2, 2)]), Ok(()));
         // Deleting a missing key keeps the revision.
-        assert_eq!(revisions(&[write(0, 1, 2), op(Action::Write(None), 10, Outcome::Done, 2)]), Ok(()));
+        assert_eq!(check_revisions(&[write(0, 1, 2), op(Action::Write(None), 10, Outcome::Done, 2)]), Ok(()));
     }
 
     #[test]
-    fn a_revision_that_runs_back_is_caught() {
-        let back = |history: &[Op]| matches!(revisions(history), Err(Violation::RevisionBack { .. }));
+    fn decreasing_revision_is_caught() {
+        let back = |history: &[Op]| matches!(check_revisions(history), Err(Violation::RevisionOutOfOrder { .. }));
         assert!(back(&[write(0, 1, 3), write(10, 2, 2)]));
         assert!(back(&[write(0, 1, 3), read(10, 1, 2, 2)]));
         // A write must get a greater revision than an earlier read.
@@ -119,18 +119,16 @@ mod tests {
     }
 
     #[test]
-    fn a_revision_of_two_writes_is_caught() {
+    fn duplicate_revision_is_caught() {
         assert!(matches!(
-            revisions(&[write(0, 1, 3), write(2, 2, 3)]),
-            Err(Violation::RevisionTwice { revision: 3, .. })
+            check_revisions(&[write(0, 1, 3), write(2, 2, 3)]),
+            Err(Violation::DuplicateRevision { revision: 3, .. })
         ));
     }
 
     #[test]
-    fn a_read_that_says_another_revision_is_caught() {
-        let wrong = revisions(&[write(0, 1, 3), read(10, 1, 4, 4)]);
-        assert!(matches!(wrong, Err(Violation::RevisionOther { written_at: 4, .. })), "{wrong:?}");
+    fn read_with_wrong_revision_is_caught() {
+        let wrong = check_revisions(&[write(0, 1, 3), read(10, 1, 4, 4)]);
+        assert!(matches!(wrong, Err(Violation::RevisionMismatch { written_at: 4, .. })), "{wrong:?}");
     }
 }
-
-//~ revisions>check_revisions unique>check_unique in_real_time>check_real_time_order as_told>check_reads_match_writes told#0>completed told#3>acknowledged a_revision_that_runs_back_is_caught>decreasing_revision_is_caught a_revision_of_two_writes_is_caught>duplicate_revision_is_caught a_read_that_says_another_revision_is_caught>read_with_wrong_revision_is_caught

@@ -1,6 +1,6 @@
 //! The consistency violations that the checkers report.
 
-use crate::{Hold, Key, Op, Revision, TimeUs, Value};
+use crate::{Key, LockHold, Op, Revision, TimeUs, Value};
 
 /// A guarantee that a history shows to be broken.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,7 +24,7 @@ pub enum Violation {
     },
     /// The revision decreased, or a write did not increase it.
     #[error("revisions are out of order:\n{earlier}\nended before\n{later}")]
-    RevisionBack {
+    RevisionOutOfOrder {
         /// The operation that ended first.
         earlier: Box<Op>,
         /// The operation that was called after `earlier` had ended.
@@ -32,7 +32,7 @@ pub enum Violation {
     },
     /// Two writes have the same revision.
     #[error("two writes have revision {revision}:\n{one}\n{other}")]
-    RevisionTwice {
+    DuplicateRevision {
         /// The revision that both writes report.
         revision: Revision,
         /// The first write in the history.
@@ -44,7 +44,7 @@ pub enum Violation {
     #[error(
         "a write and a read report different revisions for the same value:\n{write}\n{read} (written at {written_at})"
     )]
-    RevisionOther {
+    RevisionMismatch {
         /// The write that stored the value.
         write: Box<Op>,
         /// The read that returned the value.
@@ -66,7 +66,7 @@ pub enum Violation {
     },
     /// Two watchers received different events for a range of revisions that both cover.
     #[error("watchers {one} and {other} differ at revision {revision}: {differ}")]
-    WatchDiffers {
+    WatchMismatch {
         /// The first watcher's name.
         one: String,
         /// The second watcher's name.
@@ -88,7 +88,7 @@ pub enum Violation {
     },
     /// A watcher received a value that was never written, was refused, or had already been delivered.
     #[error("watcher {watcher} saw {value} at {key}, revision {revision}, which {why}")]
-    WatchInvented {
+    WatchUnexpected {
         /// The watcher's name.
         watcher: String,
         /// The key in the event.
@@ -102,17 +102,17 @@ pub enum Violation {
     },
     /// Two clients held the same lock at the same time.
     #[error("two clients held the same lock for {} ms:\n{one}\n{other}", together_us / 1_000)]
-    HeldByTwo {
+    LockOverlap {
         /// The hold that began first.
-        one: Box<Hold>,
+        one: Box<LockHold>,
         /// The hold that began before the first one ended.
-        other: Box<Hold>,
+        other: Box<LockHold>,
         /// How long the two holds overlapped.
         together_us: TimeUs,
     },
     /// Two members have different states after the workload has stopped.
     #[error("{one} and {other} differ: {differ}")]
-    FinalDiffers {
+    FinalStateMismatch {
         /// The first member's name.
         one: String,
         /// The second member's name.
@@ -121,5 +121,3 @@ pub enum Violation {
         differ: String,
     },
 }
-
-//~ RevisionBack>RevisionOutOfOrder RevisionTwice>DuplicateRevision RevisionOther>RevisionMismatch WatchInvented>WatchUnexpected HeldByTwo>LockOverlap FinalDiffers>FinalStateMismatch WatchDiffers>WatchMismatch

@@ -17,7 +17,7 @@ pub struct Change {
 
 /// All events that one watcher received, across all its connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Watched {
+pub struct WatchHistory {
     /// A name for the watcher and the member that it was connected to.
     pub watcher: String,
     /// The revision from which the watcher requested events.
@@ -32,16 +32,16 @@ pub struct Watched {
 ///
 /// # Errors
 /// The first [`Violation`] found.
-pub fn watches(watched: &[Watched], history: &[Op]) -> Result<(), Violation> {
+pub fn check_watches(watched: &[WatchHistory], history: &[Op]) -> Result<(), Violation> {
     for watcher in watched {
-        in_order(watcher)?;
-        all_acknowledged(watcher, history)?;
-        none_invented(watcher, history)?;
+        check_order(watcher)?;
+        check_none_missed(watcher, history)?;
+        check_none_unexpected(watcher, history)?;
     }
-    watched.windows(2).try_for_each(|pair| same(&pair[0], &pair[1]))
+    watched.windows(2).try_for_each(|pair| check_same_events(&pair[0], &pair[1]))
 }
 
-fn in_order(watcher: &Watched) -> Result<(), Violation> {
+fn check_order(watcher: &WatchHistory) -> Result<(), Violation> {
     let wrong = |what, change: &Change| {
         let (watcher, key) = (watcher.watcher.clone(), change.key.clone());
         Err(Violation::WatchOrder { watcher, what, revision: change.revision, key })
@@ -62,15 +62,15 @@ fn in_order(watcher: &Watched) -> Result<(), Violation> {
     Ok(())
 }
 
-fn all_acknowledged(watcher: &Watched, history: &[Op]) -> Result<(), Violation> {
-    let told: BTreeMap<(Revision, &str), Option<Value>> =
+fn check_none_missed(watcher: &WatchHistory, history: &[Op]) -> Result<(), Violation> {
+    let received: BTreeMap<(Revision, &str), Option<Value>> =
         watcher.changes.iter().map(|c| ((c.revision, c.key.as_str()), c.value)).collect();
     for op in history.iter().filter(|op| op.outcome == Outcome::Done) {
-        let (Some(Some(value)), Some(revision)) = (op.writes(), op.revision) else { continue };
+        let (Some(Some(value)), Some(revision)) = (op.written_value(), op.revision) else { continue };
         if !(watcher.from..=watcher.through).contains(&revision) {
             continue;
         }
-        let saw = told.get(&(revision, op.key.as_str()));
+        let saw = received.get(&(revision, op.key.as_str()));
         if saw != Some(&Some(value)) {
             let saw = saw.map_or_else(|| "nothing".to_owned(), |saw| format!("{saw:?}"));
             return Err(Violation::WatchMissed { watcher: watcher.watcher.clone(), op: Box::new(op.clone()), saw });
@@ -79,10 +79,10 @@ fn all_acknowledged(watcher: &Watched, history: &[Op]) -> Result<(), Violation> 
     Ok(())
 }
 
-fn none_invented(watcher: &Watched, history: &[Op]) -> Result<(), Violation> {
+fn check_none_unexpected(watcher: &WatchHistory, history: &[Op]) -> Result<(), Violation> {
     let mut written: BTreeMap<(&str, Value), bool> = BTreeMap::new();
     for op in history {
-        if let Some(Some(value)) = op.writes() {
+        if let Some(Some(value)) = op.written_value() {
             written.insert((&op.key, value), op.outcome == Outcome::Refused);
         }
     }
@@ -96,15 +96,15 @@ fn none_invented(watcher: &Watched, history: &[Op]) -> Result<(), Violation> {
             Some(false) => continue,
         };
         let (watcher, key) = (watcher.watcher.clone(), change.key.clone());
-        return Err(Violation::WatchInvented { watcher, key, value, revision: change.revision, why });
+        return Err(Violation::WatchUnexpected { watcher, key, value, revision: change.revision, why });
     }
     Ok(())
 }
 
 /// Checks that two watchers received the same events for the revisions that both cover.
-fn same(one: &Watched, other: &Watched) -> Result<(), Violation> {
+fn check_same_events(one: &WatchHistory, other: &WatchHistory) -> Result<(), Violation> {
     let range = one.from.max(other.from)..=one.through.min(other.through);
-    let common = |watched: &Watched| {
+    let common = |watched: &WatchHistory| {
         let mut common: Vec<_> = watched.changes.iter().filter(|c| range.contains(&c.revision)).cloned().collect();
         common.sort_by(|a, b| (a.revision, &a.key).cmp(&(b.revision, &b.key)));
         common
@@ -117,7 +117,7 @@ fn same(one: &Watched, other: &Watched) -> Result<(), Violation> {
     let (a, b) = (ours.get(at), theirs.get(at));
     let revision = [a, b].into_iter().flatten().map(|c| c.revision).min().unwrap_or_default();
     let (one, other) = (one.watcher.clone(), other.watcher.clone());
-    Err(Violation::WatchDiffers { one, other, revision, differ: format!("{a:?} and {b:?}") })
+    Err(Violation::WatchMismatch { one, other, revision, differ: format!("{a:?} and {b:?}") })
 }
 
 #[cfg(test)]
@@ -129,8 +129,8 @@ mod tests {
         Change { revision, key: key.into(), value: Some(value) }
     }
 
-    fn watched(watcher: &str, changes: &[Change]) -> Watched {
-        Watched { watcher: watcher.into(), from: 2, through: 10, changes: changes.to_vec() }
+    fn watched(watcher: &str, changes: &[Change]) -> WatchHistory {
+        WatchHistory { watcher: watcher.into(), from: 2, through: 10, changes: changes.to_vec() }
     }
 
     fn write(key: &str, value: Value, outcome: Outcome, revision: Revision) -> Op {
@@ -144,21 +144,21 @@ mod tests {
     }
 
     #[test]
-    fn the_same_to_everybody_passes() {
+    fn identical_events_pass() {
         let all = [change(2, "a", 1), change(3, "b", 2), change(4, "a", 3)];
         let mut late = watched("late", &all[1..]);
         late.from = 3;
         let mut early = watched("early", &all[..2]);
         early.through = 3;
-        assert_eq!(watches(&[watched("one", &all), late, early], &history()), Ok(()));
+        assert_eq!(check_watches(&[watched("one", &all), late, early], &history()), Ok(()));
         // A write with an unknown outcome need not appear.
-        assert_eq!(watches(&[watched("one", &[all[0].clone(), all[2].clone()])], &history()), Ok(()));
+        assert_eq!(check_watches(&[watched("one", &[all[0].clone(), all[2].clone()])], &history()), Ok(()));
     }
 
     #[test]
-    fn events_out_of_order_or_told_twice_are_caught() {
+    fn reordered_or_duplicate_events_are_caught() {
         let order = |changes: &[Change]| {
-            matches!(watches(&[watched("one", changes)], &history()), Err(Violation::WatchOrder { .. }))
+            matches!(check_watches(&[watched("one", changes)], &history()), Err(Violation::WatchOrder { .. }))
         };
         assert!(order(&[change(4, "a", 3), change(2, "a", 1)]));
         assert!(order(&[change(2, "a", 1), change(2, "a", 1), change(4, "a", 3)]));
@@ -166,41 +166,40 @@ mod tests {
     }
 
     #[test]
-    fn an_event_that_is_told_again_under_a_new_revision_is_caught() {
-        let again = watches(&[watched("one", &[change(2, "a", 1), change(4, "a", 3), change(5, "a", 1)])], &history());
-        assert!(matches!(again, Err(Violation::WatchInvented { why: "was already delivered", .. })), "{again:?}");
+    fn event_repeated_with_new_revision_is_caught() {
+        let again =
+            check_watches(&[watched("one", &[change(2, "a", 1), change(4, "a", 3), change(5, "a", 1)])], &history());
+        assert!(matches!(again, Err(Violation::WatchUnexpected { why: "was already delivered", .. })), "{again:?}");
     }
 
     #[test]
     fn an_acknowledged_write_that_is_missing_is_caught() {
-        let missed = watches(&[watched("one", &[change(2, "a", 1)])], &history());
+        let missed = check_watches(&[watched("one", &[change(2, "a", 1)])], &history());
         assert!(matches!(missed, Err(Violation::WatchMissed { .. })), "{missed:?}");
         let mut behind = watched("one", &[change(2, "a", 1)]);
         behind.through = 3;
-        assert_eq!(watches(&[behind], &history()), Ok(()), "the watcher has not reached that revision yet");
+        assert_eq!(check_watches(&[behind], &history()), Ok(()), "the watcher has not reached that revision yet");
     }
 
     #[test]
-    fn what_nobody_wrote_or_what_was_refused_is_caught() {
+    fn unwritten_or_refused_value_is_caught() {
         let mut history = history();
         history.push(write("c", 7, Outcome::Refused, 0));
         for (value, why) in [(7, "was refused"), (8, "was never written")] {
             let changes = [change(2, "a", 1), change(4, "a", 3), change(5, "c", value)];
-            let invented = watches(&[watched("one", &changes)], &history);
+            let invented = check_watches(&[watched("one", &changes)], &history);
             assert!(
-                matches!(&invented, Err(Violation::WatchInvented { why: found, .. }) if *found == why),
+                matches!(&invented, Err(Violation::WatchUnexpected { why: found, .. }) if *found == why),
                 "{invented:?}"
             );
         }
     }
 
     #[test]
-    fn two_who_differ_are_caught() {
+    fn differing_watchers_are_caught() {
         let base = [change(2, "a", 1), change(4, "a", 3)];
         let more = [change(2, "a", 1), change(3, "b", 2), change(4, "a", 3)];
-        let differs = watches(&[watched("one", &base), watched("two", &more)], &history());
-        assert!(matches!(differs, Err(Violation::WatchDiffers { revision: 3, .. })), "{differs:?}");
+        let differs = check_watches(&[watched("one", &base), watched("two", &more)], &history());
+        assert!(matches!(differs, Err(Violation::WatchMismatch { revision: 3, .. })), "{differs:?}");
     }
 }
-
-//~ Watched>WatchHistory watches>check_watches in_order>check_order all_acknowledged>check_none_missed none_invented>check_none_unexpected same>check_same_events told>received the_same_to_everybody_passes>identical_events_pass events_out_of_order_or_told_twice_are_caught>reordered_or_duplicate_events_are_caught an_event_that_is_told_again_under_a_new_revision_is_caught>event_repeated_with_new_revision_is_caught what_nobody_wrote_or_what_was_refused_is_caught>unwritten_or_refused_value_is_caught two_who_differ_are_caught>differing_watchers_are_caught

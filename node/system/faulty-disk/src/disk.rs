@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    Dice, History, Loss, State,
+    History, Loss, Rng, State,
     history::Event,
     loss::Pending,
     state::{BLOCK, Op, ROOT},
@@ -44,7 +44,7 @@ pub(crate) struct Inner {
     pub(crate) faults: Faults,
     pub(crate) capacity_bytes: u64,
     /// Incremented by each power failure. File handles from an earlier generation are invalid.
-    pub(crate) life: u64,
+    pub(crate) generation: u64,
     /// True from a power failure until the disk is powered on again.
     off: bool,
     open: BTreeMap<u64, u32>,
@@ -61,7 +61,7 @@ impl Disk {
             pending: Pending::default(),
             faults: Faults::default(),
             capacity_bytes,
-            life: 0,
+            generation: 0,
             off: false,
             open: BTreeMap::new(),
             next_ino: ROOT + 1,
@@ -85,18 +85,18 @@ impl Disk {
 
     /// Simulates a power failure. `loss` decides which unsynced data is lost. All operations fail with EIO until
     /// [`Disk::power_on`].
-    pub fn cut(&self, loss: Loss, seed: u64) {
+    pub fn cut_power(&self, loss: Loss, seed: u64) {
         let mut inner = self.lock();
-        let left = inner.pending.survivors(loss, &mut Dice::new(seed));
+        let left = inner.pending.survivors(loss, &mut Rng::new(seed));
         inner.live = left.clone();
         inner.pending = Pending::of(left);
         inner.open.clear();
-        inner.life += 1;
+        inner.generation += 1;
         inner.off = true;
     }
 
     /// Powers the disk on again. Files that were opened before the power failure stay unusable.
-    pub fn on(&self) {
+    pub fn power_on(&self) {
         self.lock().off = false;
     }
 
@@ -118,7 +118,7 @@ impl Disk {
 
     /// Adds a numbered marker to the history, for example after a write was acknowledged.
     pub fn mark(&self, number: u64) {
-        self.lock().note(Event::Mark(number), 0);
+        self.lock().record(Event::Mark(number), 0);
     }
 
     /// Returns the history so far. It is empty unless the disk is recording.
@@ -131,7 +131,7 @@ impl Disk {
     ///
     /// # Errors
     /// The file does not exist, or ends before `offset`.
-    pub fn rot(&self, path: &Path, offset: u64) -> io::Result<()> {
+    pub fn flip_bit(&self, path: &Path, offset: u64) -> io::Result<()> {
         let mut inner = self.lock();
         let found = inner.live.at(path).and_then(|ino| Some((ino, inner.live.file(ino)?.read(offset, 1))));
         let Some((ino, byte)) = found else { return Err(io::ErrorKind::NotFound.into()) };
@@ -145,16 +145,16 @@ impl Disk {
 
 /// A filesystem error. Each variant maps to an errno.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum FsError {
     Io,
     Full,
-    Missing,
+    NotFound,
     Exists,
     NotEmpty,
 }
 
 impl Inner {
-    fn note(&mut self, event: Event, bytes: u64) {
+    fn record(&mut self, event: Event, bytes: u64) {
         if let Some((history, held)) = &mut self.history {
             *held += bytes;
             if *held <= HISTORY_BYTES_MAX {
@@ -168,77 +168,77 @@ impl Inner {
     }
 
     /// Checks that the disk is on and that a handle opened in `generation` is still valid.
-    pub(crate) fn usable(&self, life: u64) -> Result<(), Trouble> {
-        if self.off || life != self.life || self.history_full() { Err(Trouble::Io) } else { Ok(()) }
+    pub(crate) fn check_usable(&self, generation: u64) -> Result<(), FsError> {
+        if self.off || generation != self.generation || self.history_full() { Err(FsError::Io) } else { Ok(()) }
     }
 
-    fn carry_out(&mut self, op: Op) {
+    fn execute(&mut self, op: Op) {
         self.live.apply(&op);
         let bytes = if let Op::Write { data, .. } = &op { data.len() as u64 } else { 0 };
-        self.note(Event::Did(op.clone()), bytes);
+        self.record(Event::Applied(op.clone()), bytes);
         self.pending.push(op);
     }
 
-    pub(crate) fn write(&mut self, ino: u64, offset: u64, data: &[u8]) -> Result<(), Trouble> {
+    pub(crate) fn write(&mut self, ino: u64, offset: u64, data: &[u8]) -> Result<(), FsError> {
         if self.faults.write_fails {
-            return Err(Trouble::Io);
+            return Err(FsError::Io);
         }
-        let missing = self.live.file(ino).ok_or(Trouble::Io)?.missing_blocks(offset, data.len());
+        let missing = self.live.file(ino).ok_or(FsError::Io)?.missing_blocks(offset, data.len());
         if missing > 0 && self.live.used_bytes() + missing * BLOCK as u64 > self.capacity_bytes {
-            return Err(Trouble::Full);
+            return Err(FsError::Full);
         }
-        self.carry_out(Op::Write { ino, offset, data: data.into() });
+        self.execute(Op::Write { ino, offset, data: data.into() });
         Ok(())
     }
 
-    pub(crate) fn resize(&mut self, ino: u64, len: u64) -> Result<(), Trouble> {
-        self.live.file(ino).ok_or(Trouble::Missing)?;
-        self.carry_out(Op::Resize { ino, len });
+    pub(crate) fn resize(&mut self, ino: u64, len: u64) -> Result<(), FsError> {
+        self.live.file(ino).ok_or(FsError::NotFound)?;
+        self.execute(Op::Resize { ino, len });
         Ok(())
     }
 
-    pub(crate) fn make(&mut self, parent: u64, name: &std::ffi::OsStr, folder: bool) -> Result<u64, Trouble> {
-        self.live.folder(parent).ok_or(Trouble::Missing)?;
+    pub(crate) fn create(&mut self, parent: u64, name: &std::ffi::OsStr, folder: bool) -> Result<u64, FsError> {
+        self.live.folder(parent).ok_or(FsError::NotFound)?;
         if self.live.find(parent, name).is_some() {
-            return Err(Trouble::Exists);
+            return Err(FsError::Exists);
         }
         let ino = self.next_ino;
         self.next_ino += 1;
-        self.carry_out(Op::Make { parent, name: name.into(), ino, folder });
+        self.execute(Op::Create { parent, name: name.into(), ino, folder });
         Ok(ino)
     }
 
-    pub(crate) fn remove(&mut self, parent: u64, name: &std::ffi::OsStr) -> Result<(), Trouble> {
-        let ino = self.live.find(parent, name).ok_or(Trouble::Missing)?;
+    pub(crate) fn remove(&mut self, parent: u64, name: &std::ffi::OsStr) -> Result<(), FsError> {
+        let ino = self.live.find(parent, name).ok_or(FsError::NotFound)?;
         if self.live.folder(ino).is_some_and(|names| !names.is_empty()) {
-            return Err(Trouble::NotEmpty);
+            return Err(FsError::NotEmpty);
         }
-        self.carry_out(Op::Remove { parent, name: name.into() });
+        self.execute(Op::Remove { parent, name: name.into() });
         self.sweep();
         Ok(())
     }
 
-    pub(crate) fn rename(&mut self, from: (u64, &std::ffi::OsStr), to: (u64, &std::ffi::OsStr)) -> Result<(), Trouble> {
-        self.live.find(from.0, from.1).ok_or(Trouble::Missing)?;
+    pub(crate) fn rename(&mut self, from: (u64, &std::ffi::OsStr), to: (u64, &std::ffi::OsStr)) -> Result<(), FsError> {
+        self.live.find(from.0, from.1).ok_or(FsError::NotFound)?;
         let op = Op::Rename { from: (from.0, from.1.into()), to: (to.0, to.1.into()) };
-        self.carry_out(op);
+        self.execute(op);
         self.sweep();
         Ok(())
     }
 
     /// Makes a file's contents or a directory's entries durable.
-    pub(crate) fn sync(&mut self, ino: u64) -> Result<(), Trouble> {
+    pub(crate) fn sync(&mut self, ino: u64) -> Result<(), FsError> {
         if self.faults.sync_fails {
-            return Err(Trouble::Io);
+            return Err(FsError::Io);
         }
         if self.live.folder(ino).is_some() {
-            self.note(Event::SyncedNames, 0);
+            self.record(Event::SyncedNames, 0);
             self.pending.sync_names();
-            let mut besides = self.live.named();
-            besides.extend(self.open.keys());
-            self.pending.durable.sweep(&besides);
+            let mut retained = self.live.named();
+            retained.extend(self.open.keys());
+            self.pending.durable.sweep(&retained);
         } else {
-            self.note(Event::SyncedFile(ino), 0);
+            self.record(Event::SyncedFile(ino), 0);
             self.pending.sync_file(ino);
         }
         Ok(())
@@ -263,5 +263,3 @@ impl Inner {
         self.live.sweep(&open);
     }
 }
-
-//~ Trouble>FsError life>generation cut>cut_power on>power_on rot>flip_bit carry_out>execute note>record usable>check_usable make>create besides>retained Missing>NotFound

@@ -13,7 +13,7 @@ use fuser::{
 
 use crate::{
     Disk,
-    disk::{Inner, Trouble},
+    disk::{FsError, Inner},
     state::{BLOCK, Node},
 };
 
@@ -21,40 +21,40 @@ const UNCACHED: Duration = Duration::ZERO;
 
 pub(crate) struct Fuse(pub(crate) Disk);
 
-impl From<Trouble> for Errno {
-    fn from(trouble: Trouble) -> Self {
-        match trouble {
-            Trouble::Io => Self::EIO,
-            Trouble::Full => Self::ENOSPC,
-            Trouble::Missing => Self::ENOENT,
-            Trouble::Exists => Self::EEXIST,
-            Trouble::NotEmpty => Self::ENOTEMPTY,
+impl From<FsError> for Errno {
+    fn from(fs_error: FsError) -> Self {
+        match fs_error {
+            FsError::Io => Self::EIO,
+            FsError::Full => Self::ENOSPC,
+            FsError::NotFound => Self::ENOENT,
+            FsError::Exists => Self::EEXIST,
+            FsError::NotEmpty => Self::ENOTEMPTY,
         }
     }
 }
 
 impl Fuse {
     /// Runs an operation that needs no file handle. Fails if the disk is off.
-    fn named<T>(&self, act: impl FnOnce(&mut Inner) -> Result<T, Trouble>) -> Result<T, Errno> {
+    fn with_disk<T>(&self, act: impl FnOnce(&mut Inner) -> Result<T, FsError>) -> Result<T, Errno> {
         let mut inner = self.0.lock();
-        let life = inner.life;
-        inner.usable(life).and_then(|()| act(&mut inner)).map_err(Errno::from)
+        let generation = inner.generation;
+        inner.check_usable(generation).and_then(|()| act(&mut inner)).map_err(Errno::from)
     }
 
     /// Runs an operation on a file handle. Fails if the handle was opened before the last power failure.
-    fn opened<T>(&self, fh: FileHandle, act: impl FnOnce(&mut Inner) -> Result<T, Trouble>) -> Result<T, Errno> {
+    fn with_handle<T>(&self, fh: FileHandle, act: impl FnOnce(&mut Inner) -> Result<T, FsError>) -> Result<T, Errno> {
         let mut inner = self.0.lock();
-        inner.usable(fh.0).and_then(|()| act(&mut inner)).map_err(Errno::from)
+        inner.check_usable(fh.0).and_then(|()| act(&mut inner)).map_err(Errno::from)
     }
 
     fn sync(&self, ino: INodeNo, fh: Option<FileHandle>, reply: ReplyEmpty) {
         let (disk, delay) = (self.0.clone(), self.0.lock().faults.sync_delay);
         let act = move || {
             let mut inner = disk.lock();
-            let life = fh.map_or(inner.life, |fh| fh.0);
-            match inner.usable(life).and_then(|()| inner.sync(ino.0)) {
+            let generation = fh.map_or(inner.generation, |fh| fh.0);
+            match inner.check_usable(generation).and_then(|()| inner.sync(ino.0)) {
                 Ok(()) => reply.ok(),
-                Err(trouble) => reply.error(trouble.into()),
+                Err(fs_error) => reply.error(fs_error.into()),
             }
         };
         if delay.is_zero() {
@@ -70,8 +70,8 @@ impl Fuse {
     }
 }
 
-fn attr(inner: &Inner, ino: u64) -> Result<FileAttr, Trouble> {
-    let (kind, perm, size, blocks) = match inner.live.node(ino).ok_or(Trouble::Missing)? {
+fn attr(inner: &Inner, ino: u64) -> Result<FileAttr, FsError> {
+    let (kind, perm, size, blocks) = match inner.live.node(ino).ok_or(FsError::NotFound)? {
         Node::File(bytes) => (FileType::RegularFile, 0o644, bytes.len, bytes.block_count()),
         Node::Folder(_) => (FileType::Directory, 0o755, 0, 0),
     };
@@ -95,7 +95,7 @@ fn attr(inner: &Inner, ino: u64) -> Result<FileAttr, Trouble> {
     })
 }
 
-fn answer(reply: ReplyEmpty, result: Result<(), Errno>) {
+fn send_reply(reply: ReplyEmpty, result: Result<(), Errno>) {
     match result {
         Ok(()) => reply.ok(),
         Err(error) => reply.error(error),
@@ -104,18 +104,18 @@ fn answer(reply: ReplyEmpty, result: Result<(), Errno>) {
 
 impl Filesystem for Fuse {
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let found = self.named(|inner| {
-            let ino = inner.live.find(parent.0, name).ok_or(Trouble::Missing)?;
-            Ok((attr(inner, ino)?, inner.life))
+        let found = self.with_disk(|inner| {
+            let ino = inner.live.find(parent.0, name).ok_or(FsError::NotFound)?;
+            Ok((attr(inner, ino)?, inner.generation))
         });
         match found {
-            Ok((attr, life)) => reply.entry(&UNCACHED, &attr, Generation(life)),
+            Ok((attr, generation)) => reply.entry(&UNCACHED, &attr, Generation(generation)),
             Err(error) => reply.error(error),
         }
     }
 
     fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        match self.named(|inner| attr(inner, ino.0)) {
+        match self.with_disk(|inner| attr(inner, ino.0)) {
             Ok(attr) => reply.attr(&UNCACHED, &attr),
             Err(error) => reply.error(error),
         }
@@ -139,8 +139,8 @@ impl Filesystem for Fuse {
         _flags: Option<BsdFileFlags>,
         reply: ReplyAttr,
     ) {
-        let done = self.named(|inner| {
-            inner.usable(fh.map_or(inner.life, |fh| fh.0))?;
+        let done = self.with_disk(|inner| {
+            inner.check_usable(fh.map_or(inner.generation, |fh| fh.0))?;
             size.map_or(Ok(()), |size| inner.resize(ino.0, size))?;
             attr(inner, ino.0)
         });
@@ -151,22 +151,22 @@ impl Filesystem for Fuse {
     }
 
     fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, _mode: u32, _umask: u32, reply: ReplyEntry) {
-        let made = self.named(|inner| {
-            let ino = inner.make(parent.0, name, true)?;
-            Ok((attr(inner, ino)?, inner.life))
+        let made = self.with_disk(|inner| {
+            let ino = inner.create(parent.0, name, true)?;
+            Ok((attr(inner, ino)?, inner.generation))
         });
         match made {
-            Ok((attr, life)) => reply.entry(&UNCACHED, &attr, Generation(life)),
+            Ok((attr, generation)) => reply.entry(&UNCACHED, &attr, Generation(generation)),
             Err(error) => reply.error(error),
         }
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        answer(reply, self.named(|inner| inner.remove(parent.0, name)));
+        send_reply(reply, self.with_disk(|inner| inner.remove(parent.0, name)));
     }
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        answer(reply, self.named(|inner| inner.remove(parent.0, name)));
+        send_reply(reply, self.with_disk(|inner| inner.remove(parent.0, name)));
     }
 
     fn rename(
@@ -182,17 +182,17 @@ impl Filesystem for Fuse {
         if !flags.is_empty() {
             return reply.error(Errno::EINVAL);
         }
-        answer(reply, self.named(|inner| inner.rename((parent.0, name), (newparent.0, newname))));
+        send_reply(reply, self.with_disk(|inner| inner.rename((parent.0, name), (newparent.0, newname))));
     }
 
     fn open(&self, _: &Request, ino: INodeNo, _flags: OpenFlags, reply: ReplyOpen) {
-        let opened = self.named(|inner| {
+        let opened = self.with_disk(|inner| {
             attr(inner, ino.0)?;
             inner.opened(ino.0);
-            Ok(inner.life)
+            Ok(inner.generation)
         });
         match opened {
-            Ok(life) => reply.opened(FileHandle(life), FopenFlags::FOPEN_DIRECT_IO),
+            Ok(generation) => reply.opened(FileHandle(generation), FopenFlags::FOPEN_DIRECT_IO),
             Err(error) => reply.error(error),
         }
     }
@@ -207,14 +207,20 @@ impl Filesystem for Fuse {
         _flags: i32,
         reply: ReplyCreate,
     ) {
-        let made = self.named(|inner| {
-            let ino = inner.make(parent.0, name, false)?;
+        let made = self.with_disk(|inner| {
+            let ino = inner.create(parent.0, name, false)?;
             inner.opened(ino);
-            Ok((attr(inner, ino)?, inner.life))
+            Ok((attr(inner, ino)?, inner.generation))
         });
         match made {
-            Ok((attr, life)) => {
-                reply.created(&UNCACHED, &attr, Generation(life), FileHandle(life), FopenFlags::FOPEN_DIRECT_IO);
+            Ok((attr, generation)) => {
+                reply.created(
+                    &UNCACHED,
+                    &attr,
+                    Generation(generation),
+                    FileHandle(generation),
+                    FopenFlags::FOPEN_DIRECT_IO,
+                );
             }
             Err(error) => reply.error(error),
         }
@@ -231,8 +237,8 @@ impl Filesystem for Fuse {
         _lock_owner: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        let read = self.opened(fh, |inner| {
-            let file = inner.live.file(ino.0).filter(|_| !inner.faults.read_fails).ok_or(Trouble::Io)?;
+        let read = self.with_handle(fh, |inner| {
+            let file = inner.live.file(ino.0).filter(|_| !inner.faults.read_fails).ok_or(FsError::Io)?;
             Ok(file.read(offset, size as usize))
         });
         match read {
@@ -253,7 +259,7 @@ impl Filesystem for Fuse {
         _lock_owner: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        match self.opened(fh, |inner| inner.write(ino.0, offset, data)) {
+        match self.with_handle(fh, |inner| inner.write(ino.0, offset, data)) {
             Ok(()) => reply.written(u32::try_from(data.len()).unwrap_or(u32::MAX)),
             Err(error) => reply.error(error),
         }
@@ -274,7 +280,7 @@ impl Filesystem for Fuse {
         reply: ReplyEmpty,
     ) {
         let mut inner = self.0.lock();
-        if fh.0 == inner.life {
+        if fh.0 == inner.generation {
             inner.closed(ino.0);
         }
         drop(inner);
@@ -290,8 +296,8 @@ impl Filesystem for Fuse {
     }
 
     fn readdir(&self, _: &Request, ino: INodeNo, _fh: FileHandle, offset: u64, mut reply: ReplyDirectory) {
-        let listed = self.named(|inner| {
-            let names = inner.live.folder(ino.0).ok_or(Trouble::Missing)?;
+        let listed = self.with_disk(|inner| {
+            let names = inner.live.folder(ino.0).ok_or(FsError::NotFound)?;
             let own = [(".".into(), ino.0), ("..".into(), ino.0)];
             let all = own.into_iter().chain(names.iter().map(|(name, ino)| (name.clone(), *ino)));
             let skip = usize::try_from(offset).unwrap_or(usize::MAX);
@@ -320,5 +326,3 @@ impl Filesystem for Fuse {
         reply.statfs(capacity, free, free, u64::from(u32::MAX), u64::from(u32::MAX), BLOCK as u32, 255, BLOCK as u32);
     }
 }
-
-//~ named>with_disk opened#0>with_handle life>generation trouble>fs_error answer>send_reply

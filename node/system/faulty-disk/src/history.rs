@@ -1,10 +1,10 @@
 //! Records a disk's operations, so that a power failure can be simulated afterwards at any point.
 
-use crate::{Dice, Loss, State, loss::Pending, state::Op};
+use crate::{Loss, Rng, State, loss::Pending, state::Op};
 
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
-    Did(Op),
+    Applied(Op),
     SyncedFile(u64),
     SyncedNames,
     Mark(u64),
@@ -18,7 +18,7 @@ pub struct History {
 
 /// A simulated power failure at one point of a history.
 #[derive(Debug)]
-pub struct Cut {
+pub struct PowerFailure {
     /// The number of events before the failure.
     pub at: usize,
     /// How unsynced data was lost.
@@ -26,7 +26,7 @@ pub struct Cut {
     /// The last marker that was set before the failure.
     pub mark: Option<u64>,
     /// The disk's contents after the failure.
-    pub left: State,
+    pub surviving: State,
 }
 
 impl History {
@@ -51,19 +51,19 @@ impl History {
 
     /// Simulates `count` power failures at points chosen by `seed`, cycling through all kinds of [`Loss`]. Calls
     /// `visit` for each, in chronological order.
-    pub fn cuts(&self, count: usize, seed: u64, mut look: impl FnMut(Cut)) {
-        let mut dice = Dice::new(seed);
-        let mut moments: Vec<_> = (0..count).map(|_| dice.below(self.events.len() + 1)).collect();
+    pub fn power_failures(&self, count: usize, seed: u64, mut visit: impl FnMut(PowerFailure)) {
+        let mut rng = Rng::new(seed);
+        let mut moments: Vec<_> = (0..count).map(|_| rng.below(self.events.len() + 1)).collect();
         moments.sort_unstable();
         let mut moments = moments.into_iter().peekable();
         let (mut pending, mut mark, mut kinds) = (Pending::default(), None, Loss::EACH.into_iter().cycle());
         for at in 0..=self.events.len() {
             while moments.next_if_eq(&at).is_some() {
                 let loss = kinds.next().unwrap_or(Loss::All);
-                look(Cut { at, loss, mark, left: pending.survivors(loss, &mut dice) });
+                visit(PowerFailure { at, loss, mark, surviving: pending.survivors(loss, &mut rng) });
             }
             match self.events.get(at) {
-                Some(Event::Did(op)) => pending.push(op.clone()),
+                Some(Event::Applied(op)) => pending.push(op.clone()),
                 Some(Event::SyncedFile(ino)) => pending.sync_file(*ino),
                 Some(Event::SyncedNames) => pending.sync_names(),
                 Some(Event::Mark(number)) => mark = Some(*number),
@@ -72,5 +72,3 @@ impl History {
         }
     }
 }
-
-//~ Cut>PowerFailure cuts>power_failures look>visit dice>rng left>surviving Did>Applied

@@ -13,9 +13,9 @@ mod loss;
 mod mounted;
 mod state;
 
-pub use dice::Dice;
+pub use dice::Rng;
 pub use disk::{Disk, Faults};
-pub use history::{Cut, History};
+pub use history::{History, PowerFailure};
 pub use loss::Loss;
-pub use mounted::{Mounted, missing};
+pub use mounted::{MountGuard, fuse_unavailable};
 pub use state::State;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    Dice, State,
+    Rng, State,
     state::{BLOCK, Op},
 };
 
@@ -59,44 +59,44 @@ impl Pending {
     }
 
     /// The state that a power failure would leave now.
-    pub(crate) fn survivors(&self, loss: Loss, dice: &mut Dice) -> State {
+    pub(crate) fn survivors(&self, loss: Loss, rng: &mut Rng) -> State {
         let mut state = self.durable.clone();
-        let keep = dice.below(self.ops.len() + 1);
+        let keep = rng.below(self.ops.len() + 1);
         match loss {
             Loss::All => {}
             Loss::Ordered => self.ops[..keep].iter().for_each(|op| state.apply(op)),
             Loss::Torn => {
                 self.ops[..keep].iter().for_each(|op| state.apply(op));
                 if let Some(Op::Write { ino, offset, data }) = self.ops.get(keep) {
-                    let part = &data[..dice.below(data.len())];
+                    let part = &data[..rng.below(data.len())];
                     state.apply(&Op::Write { ino: *ino, offset: *offset, data: part.into() });
                 }
             }
-            Loss::Reordered => self.reordered(&mut state, dice),
+            Loss::Reordered => self.reordered(&mut state, rng),
         }
         state
     }
 
-    fn reordered(&self, state: &mut State, dice: &mut Dice) {
+    fn reordered(&self, state: &mut State, rng: &mut Rng) {
         let names = self.ops.iter().filter(|op| op.file().is_none()).count();
-        let mut names_kept = dice.below(names + 1);
+        let mut names_kept = rng.below(names + 1);
         let mut pages: BTreeMap<(u64, u64), bool> = BTreeMap::new();
-        let mut lives = |page: (u64, u64), dice: &mut Dice| {
+        let mut survives = |page: (u64, u64), rng: &mut Rng| {
             let alive = pages.entry(page).or_insert(true);
-            *alive = *alive && dice.below(2) == 0;
+            *alive = *alive && rng.below(2) == 0;
             *alive
         };
         for op in &self.ops {
             match op {
                 Op::Write { ino, offset, data } => {
-                    for (at, piece) in pages_of(*offset, data) {
-                        if lives((*ino, at / BLOCK as u64), dice) {
-                            state.apply(&Op::Write { ino: *ino, offset: at, data: piece.into() });
+                    for (at, chunk) in split_into_pages(*offset, data) {
+                        if survives((*ino, at / BLOCK as u64), rng) {
+                            state.apply(&Op::Write { ino: *ino, offset: at, data: chunk.into() });
                         }
                     }
                 }
                 Op::Resize { ino, .. } => {
-                    if lives((*ino, u64::MAX), dice) {
+                    if survives((*ino, u64::MAX), rng) {
                         state.apply(op);
                     }
                 }
@@ -112,16 +112,14 @@ impl Pending {
 }
 
 /// Splits a write at page boundaries.
-fn pages_of(mut offset: u64, mut data: &[u8]) -> Vec<(u64, &[u8])> {
-    let mut pieces = Vec::new();
+fn split_into_pages(mut offset: u64, mut data: &[u8]) -> Vec<(u64, &[u8])> {
+    let mut chunks = Vec::new();
     while !data.is_empty() {
         let within = usize::try_from(offset % BLOCK as u64).unwrap_or(0);
-        let (piece, rest) = data.split_at(data.len().min(BLOCK - within));
-        pieces.push((offset, piece));
-        offset += piece.len() as u64;
+        let (chunk, rest) = data.split_at(data.len().min(BLOCK - within));
+        chunks.push((offset, chunk));
+        offset += chunk.len() as u64;
         data = rest;
     }
-    pieces
+    chunks
 }
-
-//~ dice>rng lives>survives piece>chunk pieces>chunks pages_of>split_into_pages

@@ -8,10 +8,10 @@ use std::{
     time::Duration,
 };
 
-use faulty_disk::{Disk, Faults, Loss, Mounted};
+use faulty_disk::{Disk, Faults, Loss, MountGuard};
 
 const CAPACITY_MIB: u64 = 256;
-const LIMIT_S: u64 = 600;
+const TIMEOUT_S: u64 = 600;
 
 const COMMANDS: &str = "cut all|ordered|torn|reordered [SEED], on, delay MS, fail sync|write|read, well, \
                         capacity BYTES, used, rot PATH OFFSET";
@@ -27,7 +27,7 @@ fn main() -> ExitCode {
 }
 
 fn run(words: Vec<String>) -> Result<(), String> {
-    let (mut folder, mut capacity_mib, mut limit_s) = (None, CAPACITY_MIB, LIMIT_S);
+    let (mut folder, mut capacity_mib, mut limit_s) = (None, CAPACITY_MIB, TIMEOUT_S);
     let mut words = words.into_iter();
     while let Some(word) = words.next() {
         match word.as_str() {
@@ -39,25 +39,25 @@ fn run(words: Vec<String>) -> Result<(), String> {
     let folder = folder.ok_or("usage: faulty-disk FOLDER [--capacity-mib N] [--limit-s N]")?;
     let disk = Disk::new(capacity_mib << 20);
     let limit = Duration::from_secs(limit_s);
-    let mounted = Mounted::at(&folder, disk.clone(), limit).map_err(|e| format!("{}: {e}", folder.display()))?;
+    let mounted = MountGuard::mount(&folder, disk.clone(), limit).map_err(|e| format!("{}: {e}", folder.display()))?;
     // Exit at the time limit even if the main thread is blocked on standard input.
     std::thread::spawn(move || {
         std::thread::sleep(limit);
         std::process::exit(1);
     });
-    say("ok mounted")?;
+    print_line("ok mounted")?;
     for line in io::stdin().lock().lines() {
         let line = line.map_err(|e| e.to_string())?;
-        match obey(&disk, &line) {
-            Ok(answer) => say(&format!("ok {answer}"))?,
-            Err(reason) => say(&format!("error {reason}"))?,
+        match run_command(&disk, &line) {
+            Ok(answer) => print_line(&format!("ok {answer}"))?,
+            Err(reason) => print_line(&format!("error {reason}"))?,
         }
     }
     drop(mounted);
     Ok(())
 }
 
-fn say(line: &str) -> Result<(), String> {
+fn print_line(line: &str) -> Result<(), String> {
     let mut out = io::stdout().lock();
     writeln!(out, "{}", line.trim_end()).and_then(|()| out.flush()).map_err(|e| e.to_string())
 }
@@ -67,7 +67,7 @@ fn number(word: Option<&str>) -> Result<u64, String> {
     word.parse().map_err(|_| format!("{word:?} is not a number"))
 }
 
-fn obey(disk: &Disk, line: &str) -> Result<String, String> {
+fn run_command(disk: &Disk, line: &str) -> Result<String, String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     match words[..] {
         ["cut", kind, ref seed @ ..] => {
@@ -78,9 +78,9 @@ fn obey(disk: &Disk, line: &str) -> Result<String, String> {
                 "reordered" => Loss::Reordered,
                 _ => return Err(format!("unknown kind of loss {kind:?}; use all, ordered, torn or reordered")),
             };
-            disk.cut(loss, seed.first().map_or(Ok(0), |seed| number(Some(seed)))?);
+            disk.cut_power(loss, seed.first().map_or(Ok(0), |seed| number(Some(seed)))?);
         }
-        ["on"] => disk.on(),
+        ["on"] => disk.power_on(),
         ["well"] => disk.set_faults(Faults::default()),
         ["delay", ms] => {
             disk.set_faults(Faults { sync_delay: Duration::from_millis(number(Some(ms))?), ..Faults::default() });
@@ -91,11 +91,9 @@ fn obey(disk: &Disk, line: &str) -> Result<String, String> {
         ["capacity", bytes] => disk.set_capacity(number(Some(bytes))?),
         ["used"] => return Ok(disk.used_bytes().to_string()),
         ["rot", path, offset] => {
-            disk.rot(Path::new(path), number(Some(offset))?).map_err(|e| format!("{path}: {e}"))?;
+            disk.flip_bit(Path::new(path), number(Some(offset))?).map_err(|e| format!("{path}: {e}"))?;
         }
         _ => return Err(format!("unknown command {line:?}; commands: {COMMANDS}")),
     }
     Ok(String::new())
 }
-
-//~ say>print_line obey>run_command LIMIT_S>TIMEOUT_S

@@ -14,7 +14,7 @@ use crate::{Disk, fuse::Fuse};
 
 /// Returns the reason why FUSE is unavailable on this machine, or `None` if it is available.
 #[must_use]
-pub fn missing() -> Option<String> {
+pub fn fuse_unavailable() -> Option<String> {
     if let Err(error) = fs::File::options().read(true).write(true).open("/dev/fuse") {
         return Some(format!("/dev/fuse cannot be opened: {error}"));
     }
@@ -23,19 +23,19 @@ pub fn missing() -> Option<String> {
 
 /// Guard for a mounted disk. Dropping it unmounts the disk, and blocked callers fail with `ENOTCONN`.
 #[derive(Debug)]
-pub struct Mounted {
+pub struct MountGuard {
     dir: PathBuf,
     session: Option<BackgroundSession>,
     /// Dropping this sender stops the timeout thread.
     _watch: SyncSender<()>,
 }
 
-impl Mounted {
+impl MountGuard {
     /// Mounts `disk` on `dir`. The disk is unmounted by force after `timeout`, so that a test that hangs on it fails.
     ///
     /// # Errors
     /// Any IO error from mounting. See also [`fuse_unavailable`].
-    pub fn at(dir: &Path, disk: Disk, limit: Duration) -> io::Result<Self> {
+    pub fn mount(dir: &Path, disk: Disk, timeout: Duration) -> io::Result<Self> {
         let dir = dir.canonicalize()?;
         let mut config = Config::default();
         config.mount_options = vec![
@@ -48,9 +48,9 @@ impl Mounted {
         let (watch, ended) = sync_channel(1);
         let watched = dir.clone();
         std::thread::Builder::new().name("faulty-disk-limit".into()).spawn(move || {
-            if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
-                eprintln!("faulty-disk: unmounting {}: the time limit of {limit:?} has expired", watched.display());
-                cut_off(&watched);
+            if ended.recv_timeout(timeout) == Err(RecvTimeoutError::Timeout) {
+                eprintln!("faulty-disk: unmounting {}: the time limit of {timeout:?} has expired", watched.display());
+                force_unmount(&watched);
             }
         })?;
         Ok(Self { dir, session: Some(session), _watch: watch })
@@ -64,7 +64,7 @@ impl Mounted {
 }
 
 /// Aborts the FUSE connection and detaches the mount, even if it is still in use.
-fn cut_off(dir: &Path) {
+fn force_unmount(dir: &Path) {
     if let Err(error) = unmount(dir, UnmountFlags::FORCE | UnmountFlags::DETACH)
         // EINVAL means that it is already unmounted.
         && error != rustix::io::Errno::INVAL
@@ -73,12 +73,10 @@ fn cut_off(dir: &Path) {
     }
 }
 
-impl Drop for Mounted {
+impl Drop for MountGuard {
     fn drop(&mut self) {
-        cut_off(&self.dir);
+        force_unmount(&self.dir);
         // The session's thread exits by itself once the connection is aborted.
         drop(self.session.take());
     }
 }
-
-//~ Mounted>MountGuard missing>fuse_unavailable cut_off>force_unmount limit>timeout at>mount

@@ -14,7 +14,7 @@ pub(crate) const ROOT: u64 = 1;
 
 /// A file's contents. Missing blocks read as zeros.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Bytes {
+pub(crate) struct FileContents {
     pub(crate) len: u64,
     blocks: BTreeMap<u64, Arc<[u8; BLOCK]>>,
 }
@@ -22,7 +22,7 @@ pub(crate) struct Bytes {
 /// An inode.
 #[derive(Clone, Debug)]
 pub(crate) enum Node {
-    File(Bytes),
+    File(FileContents),
     Folder(BTreeMap<OsString, u64>),
 }
 
@@ -31,7 +31,7 @@ pub(crate) enum Node {
 pub(crate) enum Op {
     Write { ino: u64, offset: u64, data: Arc<[u8]> },
     Resize { ino: u64, len: u64 },
-    Make { parent: u64, name: OsString, ino: u64, folder: bool },
+    Create { parent: u64, name: OsString, ino: u64, folder: bool },
     Remove { parent: u64, name: OsString },
     Rename { from: (u64, OsString), to: (u64, OsString) },
 }
@@ -41,7 +41,7 @@ impl Op {
     pub(crate) fn file(&self) -> Option<u64> {
         match self {
             Self::Write { ino, .. } | Self::Resize { ino, .. } => Some(*ino),
-            Self::Make { .. } | Self::Remove { .. } | Self::Rename { .. } => None,
+            Self::Create { .. } | Self::Remove { .. } | Self::Rename { .. } => None,
         }
     }
 }
@@ -58,13 +58,13 @@ impl Default for State {
     }
 }
 
-impl Bytes {
+impl FileContents {
     pub(crate) fn read(&self, offset: u64, size: usize) -> Vec<u8> {
         let end = self.len.min(offset.saturating_add(size as u64));
         let mut bytes = Vec::new();
         let mut at = offset;
         while at < end {
-            let (block, within) = place(at);
+            let (block, within) = block_and_offset(at);
             let some = (BLOCK - within).min(usize::try_from(end - at).unwrap_or(BLOCK));
             match self.blocks.get(&block) {
                 Some(found) => bytes.extend_from_slice(&found[within..within + some]),
@@ -78,7 +78,7 @@ impl Bytes {
     pub(crate) fn write(&mut self, offset: u64, mut data: &[u8]) {
         let mut at = offset;
         while !data.is_empty() {
-            let (block, within) = place(at);
+            let (block, within) = block_and_offset(at);
             let (some, rest) = data.split_at(data.len().min(BLOCK - within));
             let found = self.blocks.entry(block).or_insert_with(|| Arc::new([0; BLOCK]));
             Arc::make_mut(found)[within..within + some.len()].copy_from_slice(some);
@@ -90,7 +90,7 @@ impl Bytes {
 
     fn resize(&mut self, len: u64) {
         if len < self.len {
-            let (block, within) = place(len);
+            let (block, within) = block_and_offset(len);
             self.blocks.split_off(&(block + u64::from(within > 0)));
             if let Some(last) = self.blocks.get_mut(&block) {
                 Arc::make_mut(last)[within..].fill(0);
@@ -101,7 +101,7 @@ impl Bytes {
 
     /// The number of new blocks that a write to this range would allocate.
     pub(crate) fn missing_blocks(&self, offset: u64, len: usize) -> u64 {
-        let (first, last) = (place(offset).0, place(offset + (len as u64).saturating_sub(1)).0);
+        let (first, last) = (block_and_offset(offset).0, block_and_offset(offset + (len as u64).saturating_sub(1)).0);
         let present = self.blocks.range(first..=last).count() as u64;
         if len == 0 { 0 } else { last - first + 1 - present }
     }
@@ -111,7 +111,7 @@ impl Bytes {
     }
 }
 
-fn place(offset: u64) -> (u64, usize) {
+fn block_and_offset(offset: u64) -> (u64, usize) {
     let size = BLOCK as u64;
     (offset / size, usize::try_from(offset % size).unwrap_or(0))
 }
@@ -121,7 +121,7 @@ impl State {
         self.nodes.get(&ino)
     }
 
-    pub(crate) fn file(&self, ino: u64) -> Option<&Bytes> {
+    pub(crate) fn file(&self, ino: u64) -> Option<&FileContents> {
         match self.nodes.get(&ino)? {
             Node::File(bytes) => Some(bytes),
             Node::Folder(_) => None,
@@ -149,8 +149,8 @@ impl State {
         match op {
             Op::Write { ino, offset, data } => self.bytes(*ino).write(*offset, data),
             Op::Resize { ino, len } => self.bytes(*ino).resize(*len),
-            Op::Make { parent, name, ino, folder } => {
-                let empty = if *folder { Node::Folder(BTreeMap::new()) } else { Node::File(Bytes::default()) };
+            Op::Create { parent, name, ino, folder } => {
+                let empty = if *folder { Node::Folder(BTreeMap::new()) } else { Node::File(FileContents::default()) };
                 self.nodes.entry(*ino).or_insert(empty);
                 self.names(*parent, |names| names.insert(name.clone(), *ino));
             }
@@ -168,10 +168,10 @@ impl State {
         }
     }
 
-    fn bytes(&mut self, ino: u64) -> &mut Bytes {
-        let node = self.nodes.entry(ino).or_insert_with(|| Node::File(Bytes::default()));
+    fn bytes(&mut self, ino: u64) -> &mut FileContents {
+        let node = self.nodes.entry(ino).or_insert_with(|| Node::File(FileContents::default()));
         if !matches!(node, Node::File(_)) {
-            *node = Node::File(Bytes::default());
+            *node = Node::File(FileContents::default());
         }
         match node {
             Node::File(bytes) => bytes,
@@ -186,9 +186,9 @@ impl State {
     }
 
     /// Frees the inodes that have no directory entry and are not in `retained`.
-    pub(crate) fn sweep(&mut self, besides: &BTreeSet<u64>) {
+    pub(crate) fn sweep(&mut self, retained: &BTreeSet<u64>) {
         let named: BTreeSet<u64> = self.named();
-        self.nodes.retain(|ino, _| *ino == ROOT || named.contains(ino) || besides.contains(ino));
+        self.nodes.retain(|ino, _| *ino == ROOT || named.contains(ino) || retained.contains(ino));
     }
 
     pub(crate) fn named(&self) -> BTreeSet<u64> {
@@ -200,7 +200,7 @@ impl State {
     }
 
     pub(crate) fn used_bytes(&self) -> u64 {
-        let blocks: u64 = self.nodes.keys().filter_map(|ino| self.file(*ino)).map(Bytes::block_count).sum();
+        let blocks: u64 = self.nodes.keys().filter_map(|ino| self.file(*ino)).map(FileContents::block_count).sum();
         blocks * BLOCK as u64
     }
 
@@ -227,7 +227,7 @@ impl State {
         Ok(())
     }
 
-    fn write_file(&self, bytes: &Bytes, path: &Path) -> io::Result<()> {
+    fn write_file(&self, bytes: &FileContents, path: &Path) -> io::Result<()> {
         use std::os::unix::fs::FileExt;
         let file = fs::File::create(path)?;
         file.set_len(bytes.len)?;
@@ -239,5 +239,3 @@ impl State {
         Ok(())
     }
 }
-
-//~ Bytes>FileContents place>block_and_offset besides>retained Make>Create

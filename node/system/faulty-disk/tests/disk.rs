@@ -8,19 +8,19 @@ use std::{
     time::{Duration, Instant},
 };
 
-use faulty_disk::{Disk, Faults, Loss, Mounted, State, missing};
+use faulty_disk::{Disk, Faults, Loss, MountGuard, State, fuse_unavailable};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const MOUNT_TIMEOUT: Duration = Duration::from_secs(60);
 const MIB: u64 = 1 << 20;
 
 /// Mounts `disk` on a temporary directory. Returns `None` if the test is skipped because FUSE is unavailable.
-fn mounted(disk: &Disk) -> Option<(tempfile::TempDir, Mounted)> {
-    if let Some(why) = missing() {
+fn mounted(disk: &Disk) -> Option<(tempfile::TempDir, MountGuard)> {
+    if let Some(why) = fuse_unavailable() {
         autoradio_skip::skip(why);
         return None;
     }
     let dir = tempfile::tempdir().expect("a temporary folder");
-    let mounted = Mounted::at(dir.path(), disk.clone(), LIMIT).expect("the disk is mounted");
+    let mounted = MountGuard::mount(dir.path(), disk.clone(), MOUNT_TIMEOUT).expect("the disk is mounted");
     Some((dir, mounted))
 }
 
@@ -36,14 +36,14 @@ fn sync_folder(path: &Path) {
     File::open(path).expect("the directory opens").sync_all().expect("the sync succeeds");
 }
 
-fn left(state: &State, name: &str) -> Option<String> {
+fn read_file(state: &State, name: &str) -> Option<String> {
     let dir = tempfile::tempdir().expect("a temporary folder");
     state.write_out(dir.path()).expect("the state is written to the directory");
     fs::read_to_string(dir.path().join(name)).ok()
 }
 
 #[test]
-fn what_was_synced_is_kept_and_the_rest_is_lost() {
+fn power_failure_keeps_only_synced_data() {
     let disk = Disk::new(8 * MIB);
     let Some((dir, mounted)) = mounted(&disk) else { return };
     append(&mounted.dir().join("named"), "synced ", true);
@@ -51,9 +51,9 @@ fn what_was_synced_is_kept_and_the_rest_is_lost() {
     append(&mounted.dir().join("named"), "not synced", false);
     append(&mounted.dir().join("nameless"), "its name was not synced", true);
     let old = File::open(mounted.dir().join("named")).unwrap();
-    disk.cut(Loss::All, 0);
+    disk.cut_power(Loss::All, 0);
     assert_eq!(fs::read(mounted.dir().join("named")).unwrap_err().raw_os_error(), Some(5), "the disk is off");
-    disk.on();
+    disk.power_on();
     assert_eq!(fs::read_to_string(mounted.dir().join("named")).unwrap(), "synced ");
     assert_eq!(fs::read(mounted.dir().join("nameless")).unwrap_err().kind(), ErrorKind::NotFound);
     assert!(old.read_at(&mut [0; 4], 0).is_err(), "a power failure invalidates open files");
@@ -62,7 +62,7 @@ fn what_was_synced_is_kept_and_the_rest_is_lost() {
 }
 
 #[test]
-fn each_moment_of_a_history_can_be_cut_and_keeps_what_was_promised() {
+fn synced_data_survives_power_failure_at_any_point() {
     let disk = Disk::recording(8 * MIB);
     let Some((_dir, mounted)) = mounted(&disk) else { return };
     let file = mounted.dir().join("log");
@@ -74,10 +74,10 @@ fn each_moment_of_a_history_can_be_cut_and_keeps_what_was_promised() {
         append(&file, &format!("x{number:02} "), false);
     }
     let (mut cuts, mut partial) = (0, 0);
-    disk.history().cuts(200, 7, |cut| {
+    disk.history().power_failures(200, 7, |cut| {
         cuts += 1;
         let Some(mark) = cut.mark else { return };
-        let text = left(&cut.left, "log").expect("the synced file survives");
+        let text = read_file(&cut.surviving, "log").expect("the synced file survives");
         assert!(text.contains(&format!("{mark:02} ")), "{:?} at {} lost {mark}: {text}", cut.loss, cut.at);
         partial += u32::from(!text.ends_with(' '));
     });
@@ -86,7 +86,7 @@ fn each_moment_of_a_history_can_be_cut_and_keeps_what_was_promised() {
 }
 
 #[test]
-fn it_fails_fills_up_and_takes_its_time_as_told() {
+fn injected_faults_take_effect() {
     let disk = Disk::new(MIB);
     let Some((_dir, mounted)) = mounted(&disk) else { return };
     let path = mounted.dir().join("file");
@@ -108,7 +108,7 @@ fn it_fails_fills_up_and_takes_its_time_as_told() {
     file.write_all_at(&vec![1; 2 << 20], 0).unwrap();
     assert!(disk.used_bytes() >= 2 * MIB);
     fs::rename(&path, mounted.dir().join("other")).unwrap();
-    disk.rot(Path::new("other"), 5).unwrap();
+    disk.flip_bit(Path::new("other"), 5).unwrap();
     assert_eq!(fs::read(mounted.dir().join("other")).unwrap()[4..7], [1, 0, 1]);
     drop(file);
     fs::remove_file(mounted.dir().join("other")).unwrap();
@@ -116,11 +116,11 @@ fn it_fails_fills_up_and_takes_its_time_as_told() {
 }
 
 #[test]
-fn its_end_frees_whoever_waits_for_it() {
+fn unmounting_unblocks_callers() {
     let disk = Disk::new(MIB);
     let Some((_dir, mounted)) = mounted(&disk) else { return };
     let file = File::create_new(mounted.dir().join("file")).unwrap();
-    disk.set_faults(Faults { sync_delay: LIMIT, ..Faults::default() });
+    disk.set_faults(Faults { sync_delay: MOUNT_TIMEOUT, ..Faults::default() });
     let waiting = std::thread::spawn(move || file.sync_all());
     while fs::metadata(mounted.dir()).is_err() {}
     drop(mounted);
@@ -128,16 +128,14 @@ fn its_end_frees_whoever_waits_for_it() {
 }
 
 #[test]
-fn its_time_limit_frees_whoever_waits_for_it() {
-    if let Some(why) = missing() {
+fn mount_timeout_unblocks_callers() {
+    if let Some(why) = fuse_unavailable() {
         autoradio_skip::skip(why);
         return;
     }
     let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::new(MIB));
-    let mounted = Mounted::at(dir.path(), disk.clone(), Duration::from_millis(500)).unwrap();
+    let mounted = MountGuard::mount(dir.path(), disk.clone(), Duration::from_millis(500)).unwrap();
     let file = File::create_new(mounted.dir().join("file")).unwrap();
-    disk.set_faults(Faults { sync_delay: LIMIT, ..Faults::default() });
+    disk.set_faults(Faults { sync_delay: MOUNT_TIMEOUT, ..Faults::default() });
     assert!(file.sync_all().is_err());
 }
-
-//~ LIMIT>MOUNT_TIMEOUT left#0>read_file what_was_synced_is_kept_and_the_rest_is_lost>power_failure_keeps_only_synced_data each_moment_of_a_history_can_be_cut_and_keeps_what_was_promised>synced_data_survives_power_failure_at_any_point it_fails_fills_up_and_takes_its_time_as_told>injected_faults_take_effect its_end_frees_whoever_waits_for_it>unmounting_unblocks_callers its_time_limit_frees_whoever_waits_for_it>mount_timeout_unblocks_callers

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_check::{Action, Hold, Op, Outcome, Value};
+use autoradio_check::{Action, LockHold, Op, Outcome, Value};
 use autoradio_machine::{
     Command, Compare, CompareResult, CompareTarget, DeleteRequest, MountName, NodeId, Op as TxnOp, PutRequest,
     RangeRequest, Response, TxnRequest,
@@ -18,9 +18,9 @@ use bytes::Bytes;
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    dice::Dice,
+    dice::Rng,
     net::{Net, UNPOISONED},
-    wire::{Failure, Place, Reply, Request},
+    wire::{Address, Failure, Reply, Request},
 };
 
 /// The prefix of the clients' keys.
@@ -29,13 +29,13 @@ pub(crate) const KEYS: &str = "key/";
 const KEYS_AT_ONCE: u64 = 3;
 const KEYS_FOR_MS: u64 = 2_500;
 /// A client's request timeout.
-const GIVE_UP: Duration = Duration::from_millis(1_500);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
 const THINK_MS: std::ops::RangeInclusive<u64> = 0..=12;
 /// The interval between an encoder's chunks.
-const PIECE_MS: u64 = 80;
+const CHUNK_MS: u64 = 80;
 /// The chance per chunk that an encoder moves to another node without a reason.
 const ENCODER_LEAVES_PER_MILLE: u64 = 20;
-const ENCODER_GIVES_UP: Duration = Duration::from_millis(600);
+const ENCODER_TIMEOUT: Duration = Duration::from_millis(600);
 
 /// Parses a value that a client wrote.
 pub(crate) fn value(bytes: &[u8]) -> Option<Value> {
@@ -44,15 +44,15 @@ pub(crate) fn value(bytes: &[u8]) -> Option<Value> {
 
 /// State that all clients share. Clones refer to the same state.
 #[derive(Clone)]
-pub(crate) struct Crowd {
+pub(crate) struct Clients {
     pub(crate) net: Net,
     /// The slot of each node.
     pub(crate) directory: Arc<Mutex<BTreeMap<NodeId, usize>>>,
     pub(crate) stop: Arc<AtomicBool>,
     /// The number of clients that are still running.
-    pub(crate) at_work: Arc<AtomicU64>,
+    pub(crate) running: Arc<AtomicU64>,
     /// The periods in which clients held locks.
-    pub(crate) holds: Arc<Mutex<Vec<Hold>>>,
+    pub(crate) holds: Arc<Mutex<Vec<LockHold>>>,
     /// The times at which probes were acknowledged.
     pub(crate) acknowledged_ms: Arc<Mutex<Vec<u64>>>,
     history: Arc<Mutex<Vec<Op>>>,
@@ -60,17 +60,17 @@ pub(crate) struct Crowd {
 }
 
 /// The node that a client believes to be the leader.
-pub(crate) struct Guess {
+pub(crate) struct LeaderGuess {
     pub(crate) place: usize,
 }
 
-impl Crowd {
+impl Clients {
     pub(crate) fn new(net: Net) -> Self {
         Self {
             net,
             directory: Arc::default(),
             stop: Arc::default(),
-            at_work: Arc::default(),
+            running: Arc::default(),
             holds: Arc::default(),
             acknowledged_ms: Arc::default(),
             history: Arc::default(),
@@ -88,7 +88,7 @@ impl Crowd {
 
     /// Sends a request to a node, with the client's timeout.
     pub(crate) async fn ask(&self, place: usize, request: Request) -> Result<Reply, Failure> {
-        match timeout(GIVE_UP, self.net.call(Place::Clients, place, request)).await {
+        match timeout(REQUEST_TIMEOUT, self.net.call(Address::Clients, place, request)).await {
             Ok(Ok(Reply::Failed(failure))) => Err(failure),
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(_)) | Err(_) => Err(Failure::Unknown),
@@ -96,48 +96,50 @@ impl Crowd {
     }
 
     /// Picks the node to try after a failure: the reported leader, or else a random node.
-    pub(crate) fn guess_again(&self, guess: &mut Guess, failure: &Failure, dice: &mut Dice) {
-        let told = match failure {
+    pub(crate) fn guess_again(&self, guess: &mut LeaderGuess, failure: &Failure, rng: &mut Rng) {
+        let reported = match failure {
             Failure::NotLeader(Some(leader)) => self.directory.lock().expect(UNPOISONED).get(leader).copied(),
             _ => None,
         };
-        guess.place = told.unwrap_or_else(|| self.anybody(dice));
+        guess.place = reported.unwrap_or_else(|| self.random_node(rng));
     }
 
     /// The slot of a random node.
-    pub(crate) fn anybody(&self, dice: &mut Dice) -> usize {
+    pub(crate) fn random_node(&self, rng: &mut Rng) -> usize {
         let places: Vec<usize> = self.directory.lock().expect(UNPOISONED).values().copied().collect();
-        dice.pick(&places).unwrap_or(0)
+        rng.pick(&places).unwrap_or(0)
     }
 
     /// Runs one client until the clients are stopped.
-    pub(crate) async fn client(self, number: u32, mut dice: Dice) {
-        let mut guess = Guess { place: self.anybody(&mut dice) };
+    pub(crate) async fn client(self, number: u32, mut rng: Rng) {
+        let mut guess = LeaderGuess { place: self.random_node(&mut rng) };
         let mut last_seen: BTreeMap<String, Value> = BTreeMap::new();
         while !self.stopped() {
-            sleep(Duration::from_millis(dice.within(THINK_MS))).await;
+            sleep(Duration::from_millis(rng.within(THINK_MS))).await;
             let now_ms = self.net.now_ms();
-            let key = format!("{KEYS}{}-{}", now_ms / KEYS_FOR_MS, dice.below(KEYS_AT_ONCE));
-            let action = self.choose(&key, &last_seen, &mut dice);
-            let reads_anywhere = action == Action::Read && dice.chance(600);
-            let place = if reads_anywhere { self.anybody(&mut dice) } else { guess.place };
+            let key = format!("{KEYS}{}-{}", now_ms / KEYS_FOR_MS, rng.below(KEYS_AT_ONCE));
+            let action = self.choose(&key, &last_seen, &mut rng);
+            let reads_anywhere = action == Action::Read && rng.chance(600);
+            let place = if reads_anywhere { self.random_node(&mut rng) } else { guess.place };
             let answer = self.ask(place, request(&key, action)).await;
             if let Err(failure) = &answer {
-                self.guess_again(&mut guess, failure, &mut dice);
+                self.guess_again(&mut guess, failure, &mut rng);
             }
-            let op = told(number, key, action, (now_ms, self.net.now_ms()), answer);
+            let op = to_operation(number, key, action, (now_ms, self.net.now_ms()), answer);
             self.net.note(&op.to_string(), &[]);
-            if let Some(value) = op.saw().flatten().or(op.writes().flatten().filter(|_| op.outcome == Outcome::Done)) {
+            if let Some(value) =
+                op.observed_value().flatten().or(op.written_value().flatten().filter(|_| op.outcome == Outcome::Done))
+            {
                 last_seen.insert(op.key.clone(), value);
             }
             self.history.lock().expect(UNPOISONED).push(op);
         }
-        self.at_work.fetch_sub(1, Ordering::Relaxed);
+        self.running.fetch_sub(1, Ordering::Relaxed);
     }
 
-    fn choose(&self, key: &str, last_seen: &BTreeMap<String, Value>, dice: &mut Dice) -> Action {
+    fn choose(&self, key: &str, last_seen: &BTreeMap<String, Value>, rng: &mut Rng) -> Action {
         let fresh = || self.next_value.fetch_add(1, Ordering::Relaxed);
-        match dice.below(100) {
+        match rng.below(100) {
             0..45 => Action::Read,
             45..70 => Action::Write(Some(fresh())),
             70..75 => Action::Write(None),
@@ -146,21 +148,21 @@ impl Crowd {
     }
 
     /// Runs a source that sends chunks to a node, and moves to another node if they are rejected.
-    pub(crate) async fn encoder(self, mount: MountName, number: u64, mut dice: Dice) {
-        let mut guess = Guess { place: self.anybody(&mut dice) };
+    pub(crate) async fn encoder(self, mount: MountName, number: u64, mut rng: Rng) {
+        let mut guess = LeaderGuess { place: self.random_node(&mut rng) };
         let mut piece = 0u64;
         while !self.stopped() {
-            sleep(Duration::from_millis(PIECE_MS)).await;
+            sleep(Duration::from_millis(CHUNK_MS)).await;
             piece += 1;
             let data = Bytes::from(format!("{number}-{piece}"));
             let request = Request::Source { mount: mount.clone(), piece: data };
-            let answer = timeout(ENCODER_GIVES_UP, self.net.call(Place::Clients, guess.place, request)).await;
-            if !matches!(answer, Ok(Ok(Reply::Source(true)))) || dice.chance(ENCODER_LEAVES_PER_MILLE) {
-                guess.place = self.anybody(&mut dice);
-                sleep(Duration::from_millis(dice.within(100..=500))).await;
+            let answer = timeout(ENCODER_TIMEOUT, self.net.call(Address::Clients, guess.place, request)).await;
+            if !matches!(answer, Ok(Ok(Reply::Source(true)))) || rng.chance(ENCODER_LEAVES_PER_MILLE) {
+                guess.place = self.random_node(&mut rng);
+                sleep(Duration::from_millis(rng.within(100..=500))).await;
             }
         }
-        self.at_work.fetch_sub(1, Ordering::Relaxed);
+        self.running.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -188,7 +190,7 @@ fn request(key: &str, action: Action) -> Request {
 }
 
 /// Converts a response to an operation for the checkers.
-fn told(client: u32, key: String, asked: Action, ms: (u64, u64), answer: Result<Reply, Failure>) -> Op {
+fn to_operation(client: u32, key: String, asked: Action, ms: (u64, u64), answer: Result<Reply, Failure>) -> Op {
     let (mut action, mut revision, mut written_at) = (asked, None, None);
     let outcome = match answer {
         Ok(Reply::Read { value, written_at: at, revision: r }) => {
@@ -220,5 +222,3 @@ fn told(client: u32, key: String, asked: Action, ms: (u64, u64), answer: Result<
     };
     Op { client, key, action, called_us: ms.0 * 1_000, ended_us: ms.1 * 1_000, outcome, revision, written_at }
 }
-
-//~ GIVE_UP>REQUEST_TIMEOUT PIECE_MS>CHUNK_MS ENCODER_GIVES_UP>ENCODER_TIMEOUT Crowd>Clients Guess>LeaderGuess at_work>running anybody>random_node told#0>reported told#3>to_operation dice>rng

@@ -6,27 +6,27 @@ use autoradio_placement::seeded_hash::{self, mix};
 
 /// A seeded RNG with helpers for the simulation.
 #[derive(Clone, Debug)]
-pub(crate) struct Dice(seeded_hash::Dice);
+pub(crate) struct Rng(seeded_hash::Rng);
 
-impl Deref for Dice {
-    type Target = seeded_hash::Dice;
+impl Deref for Rng {
+    type Target = seeded_hash::Rng;
 
     fn deref(&self) -> &Self::Target {
         &self.0
     }
 }
 
-impl DerefMut for Dice {
+impl DerefMut for Rng {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut self.0
     }
 }
 
-impl Dice {
+impl Rng {
     /// Derives a separate RNG for each purpose, so that drawing from one does not affect the others.
     pub(crate) fn of(seed: u64, purpose: &str, number: u64) -> Self {
         let hash = purpose.bytes().fold(seed ^ mix(number), |h, b| mix(h ^ u64::from(b)));
-        Self(seeded_hash::Dice::new(hash))
+        Self(seeded_hash::Rng::new(hash))
     }
 
     pub(crate) fn within(&mut self, range: RangeInclusive<u64>) -> u64 {
@@ -44,5 +44,3 @@ impl Dice {
         items.get(at).copied()
     }
 }
-
-//~ Dice>Rng

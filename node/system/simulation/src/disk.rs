@@ -10,17 +10,17 @@ use std::{
 };
 
 use autoradio_machine::LogIndex;
-use autoradio_store::{Cell, Disk, Done, Files, Tree, Visit};
+use autoradio_store::{Cell, Disk, Files, SyncCallback, Tree, Visitor};
 use tokio::sync::Notify;
 
-use crate::{dice::Dice, net::UNPOISONED, scenario::Planted};
+use crate::{dice::Rng, net::UNPOISONED, scenario::Planted};
 
 /// The duration of a normal sync. The next two constants describe occasional slow syncs.
 const SYNC_MS: RangeInclusive<u64> = 1..=4;
 const SLOW_SYNC_PER_MILLE: u64 = 15;
 const SLOW_SYNC_MS: RangeInclusive<u64> = 40..=150;
 /// How often a hanging sync checks whether the disk has recovered.
-const HANGS_FOR: Duration = Duration::from_millis(10);
+const HANG_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// With `Planted::ack_before_sync`, the time until an acknowledged write becomes durable.
 const LATE_SYNC_MS: u64 = 250;
 /// The key under which the store keeps the vote.
@@ -63,14 +63,14 @@ struct Inner {
     durable: Trees,
     /// Written, and not durable yet.
     pending: VecDeque<(Tree, Vec<Cell>)>,
-    waiting: Vec<Done>,
+    waiting: Vec<SyncCallback>,
     /// Snapshots: they are synced before the write returns.
     files: BTreeMap<String, Vec<u8>>,
     /// Whether syncs are blocked.
     hangs: bool,
     /// The duration of each sync while the disk is slow.
     slowed: Option<RangeInclusive<u64>>,
-    dice: Dice,
+    rng: Rng,
 }
 
 /// A simulated disk. Clones refer to the same disk.
@@ -82,7 +82,7 @@ pub(crate) struct SimDisk {
 }
 
 impl SimDisk {
-    pub(crate) fn new(dice: Dice, planted: Planted) -> Self {
+    pub(crate) fn new(rng: Rng, planted: Planted) -> Self {
         let inner = Inner {
             seen: Trees::default(),
             durable: Trees::default(),
@@ -91,7 +91,7 @@ impl SimDisk {
             files: BTreeMap::new(),
             hangs: false,
             slowed: None,
-            dice,
+            rng,
         };
         Self { inner: Arc::new(Mutex::new(inner)), wanted: Arc::default(), planted }
     }
@@ -105,15 +105,15 @@ impl SimDisk {
         loop {
             self.wanted.notified().await;
             let (waiting, writes, wait_ms) = self.with(|inner| {
-                let slow = inner.dice.chance(SLOW_SYNC_PER_MILLE);
+                let slow = inner.rng.chance(SLOW_SYNC_PER_MILLE);
                 let usual = if slow { SLOW_SYNC_MS } else { SYNC_MS };
-                let wait_ms = inner.dice.within(inner.slowed.clone().unwrap_or(usual));
+                let wait_ms = inner.rng.within(inner.slowed.clone().unwrap_or(usual));
                 (std::mem::take(&mut inner.waiting), inner.pending.len(), wait_ms)
             });
             let wait_ms = if self.planted.ack_before_sync { LATE_SYNC_MS } else { wait_ms };
             tokio::time::sleep(Duration::from_millis(wait_ms)).await;
             while self.with(|inner| inner.hangs) {
-                tokio::time::sleep(HANGS_FOR).await;
+                tokio::time::sleep(HANG_POLL_INTERVAL).await;
             }
             self.with(|inner| inner.keep(writes, self.planted));
             waiting.into_iter().for_each(|done| done(Ok(())));
@@ -133,7 +133,7 @@ impl SimDisk {
     /// Simulates a crash or power failure. A random prefix of the unsynced writes survives.
     pub(crate) fn crash(&self) {
         self.with(|inner| {
-            let reached = inner.dice.below(inner.pending.len() as u64 + 1);
+            let reached = inner.rng.below(inner.pending.len() as u64 + 1);
             inner.keep(usize::try_from(reached).unwrap_or(0), self.planted);
             inner.pending.clear();
             inner.waiting.clear();
@@ -176,7 +176,7 @@ impl Disk for SimDisk {
         Ok(self.with(|inner| inner.seen.of(tree).get(key).cloned()))
     }
 
-    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
+    fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visitor<'_>) -> io::Result<()> {
         self.with(|inner| {
             for (key, value) in inner.seen.of(tree).range(start.to_vec()..end.to_vec()) {
                 if visit(key, value)?.is_break() {
@@ -207,7 +207,7 @@ impl Disk for SimDisk {
         Ok(())
     }
 
-    fn sync(&self, done: Done) {
+    fn sync(&self, done: SyncCallback) {
         if self.planted.ack_before_sync {
             done(Ok(()));
         } else {
@@ -222,7 +222,7 @@ impl Files for SimDisk {
         PathBuf::from("simulated")
     }
 
-    fn blocks(&self) -> bool {
+    fn may_block(&self) -> bool {
         false
     }
 
@@ -265,9 +265,9 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_keeps_what_was_synced_and_a_first_part_of_the_rest() {
+    fn crash_keeps_synced_writes_and_a_prefix_of_the_rest() {
         for seed in 0..50 {
-            let disk = SimDisk::new(Dice::of(seed, "disk", 0), Planted::default());
+            let disk = SimDisk::new(Rng::of(seed, "disk", 0), Planted::default());
             disk.write(Tree::Log, cell("a", "1")).unwrap();
             synced(&disk);
             disk.write(Tree::Log, cell("b", "2")).unwrap();
@@ -280,8 +280,8 @@ mod tests {
     }
 
     #[test]
-    fn planted_faults_lose_what_was_called_durable() {
-        let early = SimDisk::new(Dice::of(4, "disk", 0), Planted { ack_before_sync: true, ..Planted::default() });
+    fn planted_faults_lose_synced_writes() {
+        let early = SimDisk::new(Rng::of(4, "disk", 0), Planted { ack_before_sync: true, ..Planted::default() });
         let lost = (0..20).any(|n| {
             early.write(Tree::Log, cell(&format!("k{n}"), "1")).unwrap();
             synced(&early);
@@ -289,7 +289,7 @@ mod tests {
             early.get(Tree::Log, format!("k{n}").as_bytes()).unwrap().is_none()
         });
         assert!(lost);
-        let forgetful = SimDisk::new(Dice::of(4, "disk", 0), Planted { forget_vote: true, ..Planted::default() });
+        let forgetful = SimDisk::new(Rng::of(4, "disk", 0), Planted { forget_vote: true, ..Planted::default() });
         for vote in ["1", "2"] {
             forgetful.write(Tree::Marks, cell("vote", vote)).unwrap();
             synced(&forgetful);
@@ -298,5 +298,3 @@ mod tests {
         assert_eq!(forgetful.get(Tree::Marks, VOTE).unwrap().as_deref(), Some("1".as_bytes()));
     }
 }
-
-//~ HANGS_FOR>HANG_POLL_INTERVAL dice>rng a_crash_keeps_what_was_synced_and_a_first_part_of_the_rest>crash_keeps_synced_writes_and_a_prefix_of_the_rest planted_faults_lose_what_was_called_durable>planted_faults_lose_synced_writes

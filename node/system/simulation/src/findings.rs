@@ -20,7 +20,7 @@ impl Findings {
     }
 
     /// Records a violation that is only visible in a node's internal state.
-    pub(crate) fn inside(&self, what: impl Into<String>) {
+    pub(crate) fn add_internal(&self, what: impl Into<String>) {
         if !self.histories_only {
             self.add(what);
         }
@@ -72,5 +72,3 @@ pub struct Report {
     /// With `Events::Kept`, one line per event: the time, the hash so far, and a description.
     pub lines: Vec<String>,
 }
-
-//~ inside>add_internal

@@ -6,13 +6,13 @@ use std::{
 };
 
 use autoradio_machine::{Command, LeaseId, Machine};
-use autoradio_placement::leases::LeaseKeeper;
+use autoradio_placement::leases::LeaseTracker;
 use autoradio_store::ConsensusError;
 use tokio::time::sleep;
 
 use crate::{
     net::UNPOISONED,
-    server::{LIMIT, Server, failed},
+    server::{REQUEST_TIMEOUT, Server, failed},
     wire::{Failure, Reply},
 };
 
@@ -22,7 +22,7 @@ const TICK: Duration = Duration::from_millis(250);
 /// The lease state of one node process.
 #[derive(Default)]
 pub(crate) struct Leases {
-    keeper: Mutex<LeaseKeeper>,
+    keeper: Mutex<LeaseTracker>,
     /// The term in which this node was the leader at the last check.
     led: Mutex<Option<u64>>,
 }
@@ -34,7 +34,7 @@ impl Server {
 
     /// Renews a lease to its full TTL.
     pub(crate) async fn keep_alive(&self, id: LeaseId) -> Reply {
-        if self.planted.old_word {
+        if self.planted.stale_keep_alive {
             let lease = self.consensus.read(|machine| machine.lease(id));
             return match *self.leases.led.lock().expect(UNPOISONED) {
                 Some(_) => Reply::Alive(lease.map_or(0, |lease| lease.ttl_s)),
@@ -46,10 +46,10 @@ impl Server {
             let Some(lease) = self.consensus.read(|machine| machine.lease(id)) else { return Ok(0) };
             let now_ms = self.consensus.now_ms();
             let mut keeper = self.leases.keeper.lock().expect(UNPOISONED);
-            keeper.lead(Some(term));
-            Ok(keeper.keep(now_ms, lease).unwrap_or(0))
+            keeper.set_leader_term(Some(term));
+            Ok(keeper.renew(now_ms, lease).unwrap_or(0))
         };
-        let answer = self.consensus.vouch(LIMIT, answer).await.and_then(|answer| answer);
+        let answer = self.consensus.vouch(REQUEST_TIMEOUT, answer).await.and_then(|answer| answer);
         answer.map_or_else(failed, Reply::Alive)
     }
 
@@ -58,7 +58,7 @@ impl Server {
             (self.leading_term(), self.consensus.read(Machine::leases), self.consensus.now_ms());
         *self.leases.led.lock().expect(UNPOISONED) = term;
         let mut keeper = self.leases.keeper.lock().expect(UNPOISONED);
-        keeper.lead(term);
+        keeper.set_leader_term(term);
         keeper.sync(now_ms, &leases);
         keeper.expired(now_ms)
     }
@@ -70,7 +70,7 @@ pub(crate) async fn keep_leases(server: Arc<Server>) {
         sleep(TICK).await;
         for id in server.expired() {
             // A failed revocation is retried at the next tick.
-            if server.consensus.propose(&Command::LeaseRevoke { id }, LIMIT).await.is_err() {
+            if server.consensus.propose(&Command::LeaseRevoke { id }, REQUEST_TIMEOUT).await.is_err() {
                 break;
             }
         }

@@ -5,9 +5,8 @@
 //! `scripts/simulate` sets.
 //!
 //! Each node has its own runtime, whose clock only advances while the simulation drives it. A paused node is not
-//! driven,
-//! and its clock jumps when it resumes, as after SIGSTOP. Killing a node drops its runtime; its disk keeps the synced
-//! data.
+//! driven, and its clock jumps when it resumes, as after SIGSTOP. Killing a node drops its runtime; its disk keeps the
+//! synced data.
 //!
 //! [`continuity`] is a second simulation, of the audio that listeners hear during such faults.
 
@@ -35,5 +34,5 @@ mod wire;
 mod world;
 
 pub use findings::Report;
-pub use scenario::{Events, Planted, Scenario, Single};
+pub use scenario::{Events, Planted, Scenario, SingleFault};
 pub use world::simulate;

@@ -1,10 +1,9 @@
 //! `simulate [SEEDS] [FROM]` runs a range of seeds, and prints how to reproduce each failure. `--only KIND` injects
-//! single
-//! faults of one kind and reports the write outages. `--continuity` runs the audio simulation.
+//! single faults of one kind and reports the write outages. `--continuity` runs the audio simulation.
 
 use std::{collections::BTreeMap, process::ExitCode};
 
-use autoradio_simulation::{Events, Report, Scenario, Single, continuity, simulate};
+use autoradio_simulation::{Events, Report, Scenario, SingleFault, continuity, simulate};
 
 const USAGE: &str = "simulate [SEEDS (default 1000)] [FROM (default 1)]; simulate --twice SEEDS [FROM]; simulate --print SEED…; \
                      simulate --only FAULT SEEDS [FROM]; simulate --continuity [SEEDS] [FROM]";
@@ -18,9 +17,9 @@ fn main() -> ExitCode {
     let mut single = None;
     if option.as_deref() == Some("--only") && !arguments.is_empty() {
         let name = arguments.remove(0);
-        single = Single::ALL.into_iter().find(|single| format!("{single:?}").eq_ignore_ascii_case(&name));
+        single = SingleFault::ALL.into_iter().find(|single| format!("{single:?}").eq_ignore_ascii_case(&name));
         if single.is_none() {
-            eprintln!("unknown fault {name}; the faults are {:?}", Single::ALL);
+            eprintln!("unknown fault {name}; the faults are {:?}", SingleFault::ALL);
             return ExitCode::from(2);
         }
     }
@@ -83,7 +82,7 @@ fn twice(seed: u64) -> Report {
 }
 
 /// Runs seeds with single faults of one kind. A single seed is run with its trace.
-fn only(single: Option<Single>, seeds: u64, from: u64) -> ExitCode {
+fn only(single: Option<SingleFault>, seeds: u64, from: u64) -> ExitCode {
     let outages = std::cell::RefCell::new(Vec::new());
     let code = run(seeds, from, |seed| {
         let events = if seeds == 1 { Events::Printed } else { Events::Dropped };

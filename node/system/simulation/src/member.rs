@@ -11,8 +11,8 @@ use autoradio_machine::{
 use tokio::time::sleep;
 
 use crate::{
-    client::{Crowd, Guess},
-    dice::Dice,
+    client::{Clients, LeaderGuess},
+    dice::Rng,
     net::UNPOISONED,
     server::{CLUSTER, address},
     wire::{Failure, Reply, Request},
@@ -39,9 +39,9 @@ pub(crate) type Orders = Arc<Mutex<Vec<Order>>>;
 
 /// The administrator.
 pub(crate) struct Admin {
-    pub(crate) crowd: Crowd,
+    pub(crate) crowd: Clients,
     pub(crate) orders: Orders,
-    pub(crate) dice: Dice,
+    pub(crate) rng: Rng,
 }
 
 fn started(id: NodeId, place: usize) -> Member {
@@ -62,10 +62,10 @@ impl Admin {
     /// Initializes the cluster with its members, and creates the mount.
     pub(crate) async fn make(mut self, members: Vec<(NodeId, usize)>, mount: MountName) {
         let members = members.into_iter().map(|(id, place)| started(id, place)).collect();
-        self.surely(Command::Init(InitRequest { cluster_id: CLUSTER, members })).await;
+        self.propose_with_retries(Command::Init(InitRequest { cluster_id: CLUSTER, members })).await;
         let settings = br#"{"username":"source","password_hash":"$argon2id$v=19$m=1$x"}"#;
         let value = Mount::from_json(settings).map(|mount| mount.to_json()).unwrap_or_default();
-        self.surely(Command::Put(PutRequest { key: mount.key(), value, ..PutRequest::default() })).await;
+        self.propose_with_retries(Command::Put(PutRequest { key: mount.key(), value, ..PutRequest::default() })).await;
         self.order(Order::Made);
     }
 
@@ -73,7 +73,7 @@ impl Admin {
     pub(crate) async fn add(mut self, place: usize) {
         let url = address(place);
         let add = MemberAdd { name: String::new(), peer_urls: vec![url.clone()], learner: false };
-        let id = match self.surely(Command::MemberAdd(add)).await {
+        let id = match self.propose_with_retries(Command::MemberAdd(add)).await {
             Some(Ok(Response::Member(member))) => Some(member.id),
             // An earlier attempt succeeded, but its response was lost.
             Some(Err(Refusal::PeerUrlsExist)) => self.member_at(&url).await,
@@ -85,14 +85,14 @@ impl Admin {
             let update =
                 MemberUpdate { id, name: Some(name), client_urls: Some(client_urls), ..MemberUpdate::default() };
             // A real node publishes this itself, and retries until it succeeds or has been removed.
-            let _refused = self.until_known(Command::MemberUpdate(update)).await;
+            let _refused = self.propose_until_decided(Command::MemberUpdate(update)).await;
         }
         self.order(Order::Over);
     }
 
     /// Removes a member.
     pub(crate) async fn remove(mut self, id: NodeId, place: usize) {
-        let gone = self.until_known(Command::MemberRemove { id }).await;
+        let gone = self.propose_until_decided(Command::MemberRemove { id }).await;
         if matches!(gone, Ok(_) | Err(Refusal::MemberNotFound)) {
             self.order(Order::Stop { place, id });
         }
@@ -100,41 +100,39 @@ impl Admin {
     }
 
     /// Retries a command until it is applied or refused. Returns `None` after `TRIES` attempts.
-    async fn surely(&mut self, command: Command) -> Option<Result<Response, Refusal>> {
-        let mut guess = Guess { place: self.crowd.anybody(&mut self.dice) };
+    async fn propose_with_retries(&mut self, command: Command) -> Option<Result<Response, Refusal>> {
+        let mut guess = LeaderGuess { place: self.crowd.random_node(&mut self.rng) };
         for _ in 0..TRIES {
             match self.crowd.ask(guess.place, Request::Propose(Box::new(command.clone()))).await {
                 Ok(Reply::Proposed { response, .. }) => return Some(Ok(response)),
                 Err(Failure::Refused(refusal)) => return Some(Err(refusal)),
-                Err(failure) => self.crowd.guess_again(&mut guess, &failure, &mut self.dice),
+                Err(failure) => self.crowd.guess_again(&mut guess, &failure, &mut self.rng),
                 Ok(_) => {}
             }
-            sleep(Duration::from_millis(self.dice.within(50..=400))).await;
+            sleep(Duration::from_millis(self.rng.within(50..=400))).await;
         }
         None
     }
 
     /// Retries a command without a limit until it is applied or refused.
-    async fn until_known(&mut self, command: Command) -> Result<Response, Refusal> {
+    async fn propose_until_decided(&mut self, command: Command) -> Result<Response, Refusal> {
         loop {
-            if let Some(result) = self.surely(command.clone()).await {
+            if let Some(result) = self.propose_with_retries(command.clone()).await {
                 return result;
             }
         }
     }
 
     async fn member_at(&mut self, url: &str) -> Option<NodeId> {
-        let mut guess = Guess { place: self.crowd.anybody(&mut self.dice) };
+        let mut guess = LeaderGuess { place: self.crowd.random_node(&mut self.rng) };
         for _ in 0..TRIES {
             let request = Request::MemberAt { url: url.to_owned() };
             if let Ok(Reply::Member(Some(id))) = self.crowd.ask(guess.place, request).await {
                 return Some(id);
             }
-            self.crowd.guess_again(&mut guess, &Failure::Unknown, &mut self.dice);
+            self.crowd.guess_again(&mut guess, &Failure::Unknown, &mut self.rng);
             sleep(Duration::from_millis(100)).await;
         }
         None
     }
 }
-
-//~ surely>propose_with_retries until_known>propose_until_decided dice>rng

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use autoradio_store::Role;
 
-use crate::{alone::Alone, dice::Dice, scenario::Single, wire::Place, world::World};
+use crate::{alone::ActiveFault, dice::Rng, scenario::SingleFault, wire::Address, world::World};
 
 /// The time between two faults.
 const PAUSE_MS: RangeInclusive<u64> = 150..=3_500;
@@ -26,23 +26,23 @@ const MEMBERS_MIN: usize = 3;
 
 /// The fault injector and its schedule.
 pub(crate) struct Nemesis {
-    pub(crate) dice: Dice,
+    pub(crate) rng: Rng,
     pub(crate) next_ms: u64,
     heal_ms: Option<u64>,
     pub(crate) faults: usize,
     pub(crate) membership_changes: usize,
     /// Whether faults come one at a time. The remaining fields apply only in that mode.
     one_at_a_time: bool,
-    pub(crate) single: Option<Single>,
-    pub(crate) alone: Option<Alone>,
+    pub(crate) single: Option<SingleFault>,
+    pub(crate) alone: Option<ActiveFault>,
     pub(crate) longest_outage_ms: u64,
 }
 
 impl Nemesis {
-    pub(crate) fn new(mut dice: Dice, start_ms: u64, single: Option<Single>) -> Self {
-        let one_at_a_time = dice.chance(ALONE_PER_MILLE) || single.is_some();
+    pub(crate) fn new(mut rng: Rng, start_ms: u64, single: Option<SingleFault>) -> Self {
+        let one_at_a_time = rng.chance(ALONE_PER_MILLE) || single.is_some();
         Self {
-            dice,
+            rng,
             next_ms: start_ms,
             heal_ms: None,
             faults: 0,
@@ -57,7 +57,7 @@ impl Nemesis {
     /// Starts and ends the faults that are due.
     pub(crate) fn act(&mut self, world: &mut World) {
         if self.one_at_a_time {
-            return self.act_alone(world);
+            return self.act_single(world);
         }
         if self.heal_ms.is_some_and(|at| at <= world.now_ms) {
             self.heal(world);
@@ -65,43 +65,43 @@ impl Nemesis {
         if self.next_ms > world.now_ms {
             return;
         }
-        self.next_ms = world.now_ms + self.dice.within(PAUSE_MS);
+        self.next_ms = world.now_ms + self.rng.within(PAUSE_MS);
         self.faults += 1;
-        match self.dice.below(100) {
+        match self.rng.below(100) {
             0..22 => self.cut(world),
             22..37 => self.kill_one(world),
             37..46 => self.kill_many(world),
             46..61 => {
                 if let Some(victim) = self.victim(world, 600) {
-                    let paused_ms = self.dice.within(PAUSED_MS);
+                    let paused_ms = self.rng.within(PAUSED_MS);
                     self.pause(world, victim, paused_ms);
                 }
             }
             61..68 => {
                 if let Some(victim) = self.victim(world, 600) {
-                    let hangs_ms = self.dice.within(HANGS_MS);
+                    let hangs_ms = self.rng.within(HANGS_MS);
                     self.hang(world, victim, hangs_ms);
                 }
             }
             68..73 => {
                 if let Some(victim) = self.victim(world, 500) {
                     self.close(world, victim);
-                    self.heal_ms = Some(world.now_ms + self.dice.within(CUT_MS));
+                    self.heal_ms = Some(world.now_ms + self.rng.within(CUT_MS));
                 }
             }
             73..78 => {
                 self.slow(world);
-                self.heal_ms = Some(world.now_ms + self.dice.within(CUT_MS));
+                self.heal_ms = Some(world.now_ms + self.rng.within(CUT_MS));
             }
             78..81 => {
                 self.slow_disks(world, &SLOW_SYNC_MS);
-                self.heal_ms = Some(world.now_ms + self.dice.within(CUT_MS));
+                self.heal_ms = Some(world.now_ms + self.rng.within(CUT_MS));
             }
             81..86 => {
-                let per_mille = self.dice.pick(&LOSSES_PER_MILLE).unwrap_or(0);
+                let per_mille = self.rng.pick(&LOSSES_PER_MILLE).unwrap_or(0);
                 world.shared.net.note(&("loss", per_mille), &[]);
                 world.shared.net.set_loss(per_mille);
-                self.heal_ms = Some(world.now_ms + self.dice.within(CUT_MS));
+                self.heal_ms = Some(world.now_ms + self.rng.within(CUT_MS));
             }
             _ => self.change_members(world),
         }
@@ -120,54 +120,54 @@ impl Nemesis {
 
     /// Picks a running node. It prefers the leader with a probability of `leader_per_mille`.
     pub(crate) fn victim(&mut self, world: &World, leader_per_mille: u64) -> Option<usize> {
-        let alive = |slot: &&crate::node::Slot| slot.life.is_some() && !slot.paused();
+        let alive = |slot: &&crate::node::Slot| slot.process.is_some() && !slot.paused();
         let places: Vec<_> = world.slots.iter().filter(alive).map(|slot| slot.place).collect();
         let leads = |place: &&usize| {
-            let life = world.slots[**place].life.as_ref();
+            let life = world.slots[**place].process.as_ref();
             life.is_some_and(|life| life.server.consensus.status().role == Role::Leader)
         };
         let leader = places.iter().find(leads).copied();
-        let any = self.dice.pick(&places);
-        if self.dice.chance(leader_per_mille) { leader.or(any) } else { any }
+        let any = self.rng.pick(&places);
+        if self.rng.chance(leader_per_mille) { leader.or(any) } else { any }
     }
 
     fn cut(&mut self, world: &mut World) {
         let Some(victim) = self.victim(world, 500) else { return };
         let all: Vec<_> = world.slots.iter().map(|slot| slot.place).collect();
         let mut ways = BTreeSet::new();
-        let kind = self.dice.below(6);
+        let kind = self.rng.below(6);
         let both = |ways: &mut BTreeSet<_>, a: usize, b: usize| {
-            ways.extend([(Place::Node(a), Place::Node(b)), (Place::Node(b), Place::Node(a))]);
+            ways.extend([(Address::Node(a), Address::Node(b)), (Address::Node(b), Address::Node(a))]);
         };
         let others = all.iter().copied().filter(|place| *place != victim);
         match kind {
             // Cut one node's traffic: both directions, only outgoing, or only incoming.
             0 | 1 => others.for_each(|other| both(&mut ways, victim, other)),
-            2 => ways.extend(others.map(|other| (Place::Node(victim), Place::Node(other)))),
-            3 => ways.extend(others.map(|other| (Place::Node(other), Place::Node(victim)))),
+            2 => ways.extend(others.map(|other| (Address::Node(victim), Address::Node(other)))),
+            3 => ways.extend(others.map(|other| (Address::Node(other), Address::Node(victim)))),
             // Two halves.
             4 => {
                 let mut shuffled = all.clone();
-                self.dice.shuffle(&mut shuffled);
+                self.rng.shuffle(&mut shuffled);
                 let (one, other) = shuffled.split_at(all.len() / 2);
                 one.iter().for_each(|a| other.iter().for_each(|b| both(&mut ways, *a, *b)));
             }
             // Cut random links in one direction.
             _ => {
                 for (a, b) in all.iter().flat_map(|a| all.iter().map(move |b| (*a, *b))) {
-                    if a != b && self.dice.chance(250) {
-                        ways.insert((Place::Node(a), Place::Node(b)));
+                    if a != b && self.rng.chance(250) {
+                        ways.insert((Address::Node(a), Address::Node(b)));
                     }
                 }
             }
         }
-        if kind < 4 && self.dice.chance(300) {
-            ways.extend([(Place::Clients, Place::Node(victim)), (Place::Node(victim), Place::Clients)]);
+        if kind < 4 && self.rng.chance(300) {
+            ways.extend([(Address::Clients, Address::Node(victim)), (Address::Node(victim), Address::Clients)]);
         }
-        let refuses = self.dice.chance(300);
+        let refuses = self.rng.chance(300);
         world.shared.net.note(&("cut", kind, victim, refuses, ways.len()), &[]);
         world.shared.net.cut(ways, refuses);
-        self.heal_ms = Some(world.now_ms + self.dice.within(CUT_MS));
+        self.heal_ms = Some(world.now_ms + self.rng.within(CUT_MS));
     }
 
     fn kill_one(&mut self, world: &mut World) {
@@ -178,18 +178,18 @@ impl Nemesis {
 
     /// Simulates a simultaneous power failure of several or all nodes.
     fn kill_many(&mut self, world: &mut World) {
-        let all = self.dice.chance(500);
+        let all = self.rng.chance(500);
         for place in 0..world.slots.len() {
-            if all || self.dice.chance(500) {
+            if all || self.rng.chance(500) {
                 self.kill(world, place);
             }
         }
     }
 
     pub(crate) fn kill(&mut self, world: &mut World, place: usize) {
-        let dead_ms = self.dice.within(DEAD_MS);
+        let dead_ms = self.rng.within(DEAD_MS);
         let slot = &mut world.slots[place];
-        if slot.life.is_some() {
+        if slot.process.is_some() {
             world.shared.net.note(&("kill", place, dead_ms), &[]);
             slot.kill(&world.shared.net);
             slot.restart_ms = Some(world.now_ms + dead_ms);
@@ -204,7 +204,7 @@ impl Nemesis {
 
     /// Slows the links between nodes, which also starts the writer of large values.
     pub(crate) fn slow(&mut self, world: &World) {
-        let bytes_per_ms = self.dice.within(SLOW_BYTES_PER_MS);
+        let bytes_per_ms = self.rng.within(SLOW_BYTES_PER_MS);
         world.shared.net.note(&("slow", bytes_per_ms), &[]);
         world.shared.net.set_slow(Some(bytes_per_ms));
     }
@@ -234,12 +234,12 @@ impl Nemesis {
         let staying: Vec<_> =
             members.iter().copied().filter(|(_, place)| world.slots[*place].stop_ms.is_none()).collect();
         let free: Vec<_> = world.slots.iter().filter(|slot| slot.id.is_none()).map(|slot| slot.place).collect();
-        let add = staying.len() <= MEMBERS_MIN || self.dice.chance(550);
+        let add = staying.len() <= MEMBERS_MIN || self.rng.chance(550);
         self.membership_changes += 1;
-        if add && let Some(place) = self.dice.pick(&free) {
+        if add && let Some(place) = self.rng.pick(&free) {
             world.shared.net.note(&("add", place), &[]);
             world.add_member(place);
-        } else if !add && let Some((id, place)) = self.dice.pick(&staying) {
+        } else if !add && let Some((id, place)) = self.rng.pick(&staying) {
             world.shared.net.note(&("remove", id, place), &[]);
             world.remove_member(id, place);
         } else {
@@ -247,5 +247,3 @@ impl Nemesis {
         }
     }
 }
-
-//~ dice>rng

@@ -9,9 +9,9 @@ use std::{
 use tokio::sync::oneshot;
 
 use crate::{
-    dice::Dice,
+    dice::Rng,
     trace::Trace,
-    wire::{Failure, Place, Reply, Request},
+    wire::{Address, Failure, Reply, Request},
 };
 
 pub(crate) const UNPOISONED: &str = "the lock is not poisoned";
@@ -29,14 +29,14 @@ pub(crate) type Answer = oneshot::Sender<Reply>;
 /// A message that has arrived.
 pub(crate) enum Packet {
     Request {
-        from: Place,
+        from: Address,
         to: usize,
         request: Box<Request>,
         answer: Answer,
     },
     Reply {
-        from: Place,
-        to: Place,
+        from: Address,
+        to: Address,
         reply: Box<Reply>,
         answer: Answer,
     },
@@ -51,11 +51,11 @@ impl Packet {
     /// The bytes that count against the bandwidth between nodes. Only Raft payloads are large enough to matter.
     fn bytes_between_nodes(&self) -> u64 {
         let payload = match self {
-            Self::Request { from: Place::Node(_), request, .. } => match request.as_ref() {
+            Self::Request { from: Address::Node(_), request, .. } => match request.as_ref() {
                 Request::Raft { payload, .. } => payload.len(),
                 _ => 0,
             },
-            Self::Reply { to: Place::Node(_), reply, .. } => match reply.as_ref() {
+            Self::Reply { to: Address::Node(_), reply, .. } => match reply.as_ref() {
                 Reply::Raft(payload) => payload.len(),
                 _ => 0,
             },
@@ -68,11 +68,11 @@ impl Packet {
 struct Inner {
     now_ms: u64,
     sequence: u64,
-    on_the_way: BTreeMap<(u64, u64), Packet>,
+    in_flight: BTreeMap<(u64, u64), Packet>,
     /// Requests that nodes have received and not yet answered, by slot and request number.
-    taken_in: BTreeMap<(usize, u64), (Place, Answer)>,
+    unanswered: BTreeMap<(usize, u64), (Address, Answer)>,
     /// The cut links, as pairs of sender and receiver.
-    cut: BTreeSet<(Place, Place)>,
+    cut: BTreeSet<(Address, Address)>,
     loss_per_mille: u64,
     /// Nodes that can send requests, but receive none from other nodes.
     closed: BTreeSet<usize>,
@@ -80,7 +80,7 @@ struct Inner {
     bytes_per_ms: Option<u64>,
     /// Whether requests over a cut link are refused instead of dropped.
     refuses: bool,
-    dice: Dice,
+    rng: Rng,
     trace: Trace,
 }
 
@@ -89,18 +89,18 @@ struct Inner {
 pub(crate) struct Net(Arc<Mutex<Inner>>);
 
 impl Net {
-    pub(crate) fn new(dice: Dice, trace: Trace) -> Self {
+    pub(crate) fn new(rng: Rng, trace: Trace) -> Self {
         Self(Arc::new(Mutex::new(Inner {
             now_ms: 0,
             sequence: 0,
-            on_the_way: BTreeMap::new(),
-            taken_in: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
+            unanswered: BTreeMap::new(),
             cut: BTreeSet::new(),
             closed: BTreeSet::new(),
             bytes_per_ms: None,
             loss_per_mille: 0,
             refuses: false,
-            dice,
+            rng,
             trace,
         })))
     }
@@ -110,10 +110,10 @@ impl Net {
     }
 
     /// Sends a request, and returns the receiver for its reply. The reply may never arrive.
-    pub(crate) fn call(&self, from: Place, to: usize, request: Request) -> oneshot::Receiver<Reply> {
+    pub(crate) fn call(&self, from: Address, to: usize, request: Request) -> oneshot::Receiver<Reply> {
         let (answer, receiver) = oneshot::channel();
         self.with(|inner| {
-            let refused = inner.refuses && inner.cut.contains(&(from, Place::Node(to)));
+            let refused = inner.refuses && inner.cut.contains(&(from, Address::Node(to)));
             let packet = if refused {
                 let reply = Box::new(Reply::Failed(Failure::Unreachable));
                 Packet::Reply { from, to: from, reply, answer }
@@ -126,10 +126,10 @@ impl Net {
     }
 
     /// Records that a node has received a request. Returns the number to pass to `answer`.
-    pub(crate) fn taken_in(&self, at: usize, from: Place, answer: Answer) -> u64 {
+    pub(crate) fn register_request(&self, at: usize, from: Address, answer: Answer) -> u64 {
         self.with(|inner| {
             inner.sequence += 1;
-            inner.taken_in.insert((at, inner.sequence), (from, answer));
+            inner.unanswered.insert((at, inner.sequence), (from, answer));
             inner.sequence
         })
     }
@@ -137,8 +137,8 @@ impl Net {
     /// Sends the reply to a received request.
     pub(crate) fn answer(&self, at: usize, number: u64, reply: Reply) {
         self.with(|inner| {
-            if let Some((to, answer)) = inner.taken_in.remove(&(at, number)) {
-                inner.send(Packet::Reply { from: Place::Node(at), to, reply: Box::new(reply), answer });
+            if let Some((to, answer)) = inner.unanswered.remove(&(at, number)) {
+                inner.send(Packet::Reply { from: Address::Node(at), to, reply: Box::new(reply), answer });
             }
         });
     }
@@ -146,15 +146,15 @@ impl Net {
     /// Breaks a dead node's connections in a fixed order. Leaving this to the dropped runtime would not be
     /// deterministic.
     pub(crate) fn reset(&self, at: usize) {
-        self.with(|inner| inner.taken_in.retain(|(place, _), _| *place != at));
+        self.with(|inner| inner.unanswered.retain(|(place, _), _| *place != at));
     }
 
     /// Advances the time, and returns the packets that have arrived.
     pub(crate) fn arrived(&self, now_ms: u64) -> Vec<Packet> {
         self.with(|inner| {
             inner.now_ms = now_ms;
-            let later = inner.on_the_way.split_off(&(now_ms + 1, 0));
-            let due = std::mem::replace(&mut inner.on_the_way, later);
+            let later = inner.in_flight.split_off(&(now_ms + 1, 0));
+            let due = std::mem::replace(&mut inner.in_flight, later);
             due.into_values().filter_map(|packet| inner.arrive(packet)).collect()
         })
     }
@@ -164,8 +164,8 @@ impl Net {
     }
 
     /// Replaces the set of cut links. Each pair cuts one direction.
-    pub(crate) fn cut(&self, ways: BTreeSet<(Place, Place)>, refuses: bool) {
-        self.with(|inner| (inner.cut, inner.refuses) = (ways, refuses));
+    pub(crate) fn cut(&self, links: BTreeSet<(Address, Address)>, refuses: bool) {
+        self.with(|inner| (inner.cut, inner.refuses) = (links, refuses));
     }
 
     /// Replaces the set of nodes whose peer port is closed.
@@ -199,10 +199,10 @@ impl Net {
 
 impl Inner {
     fn send(&mut self, packet: Packet) {
-        let late = self.dice.chance(LATE_PER_MILLE);
-        let mut delay_ms = self.dice.within(if late { LATE_MS } else { DELAY_MS });
+        let late = self.rng.chance(LATE_PER_MILLE);
+        let mut delay_ms = self.rng.within(if late { LATE_MS } else { DELAY_MS });
         delay_ms += packet.bytes_between_nodes().checked_div(self.bytes_per_ms.unwrap_or(0)).unwrap_or(0);
-        let lost = self.dice.chance(self.loss_per_mille);
+        let lost = self.rng.chance(self.loss_per_mille);
         let packet = match packet {
             Packet::Request { answer, .. } | Packet::Reply { answer, .. } if lost => {
                 delay_ms = FORGOTTEN_MS;
@@ -211,22 +211,22 @@ impl Inner {
             packet => packet,
         };
         self.sequence += 1;
-        self.on_the_way.insert((self.now_ms + delay_ms, self.sequence), packet);
+        self.in_flight.insert((self.now_ms + delay_ms, self.sequence), packet);
     }
 
     /// Delivers a packet, unless its link was cut while it was in flight.
     fn arrive(&mut self, packet: Packet) -> Option<Packet> {
         let (from, to) = match &packet {
-            Packet::Request { from, to, .. } => (*from, Place::Node(*to)),
+            Packet::Request { from, to, .. } => (*from, Address::Node(*to)),
             Packet::Reply { from, to, .. } => (*from, *to),
             Packet::Lost { .. } => return None,
         };
         let is_closed =
-            matches!((&packet, from), (Packet::Request { to, .. }, Place::Node(_)) if self.closed.contains(to));
+            matches!((&packet, from), (Packet::Request { to, .. }, Address::Node(_)) if self.closed.contains(to));
         if is_closed || self.cut.contains(&(from, to)) {
             if let Packet::Request { answer, .. } | Packet::Reply { answer, .. } = packet {
                 self.sequence += 1;
-                self.on_the_way.insert((self.now_ms + FORGOTTEN_MS, self.sequence), Packet::Lost { _answer: answer });
+                self.in_flight.insert((self.now_ms + FORGOTTEN_MS, self.sequence), Packet::Lost { _answer: answer });
             }
             return None;
         }
@@ -250,5 +250,3 @@ impl Inner {
         }
     }
 }
-
-//~ on_the_way>in_flight taken_in#0>unanswered taken_in#2>register_request dice>rng ways>links

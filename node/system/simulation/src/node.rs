@@ -10,16 +10,16 @@ use tokio::{
 };
 
 use crate::{
-    air::{Air, AirBook, push},
-    dice::Dice,
+    air::{Mounts, SharedLedger, push},
+    dice::Rng,
     disk::SimDisk,
     findings::Findings,
     leases::{Leases, keep_leases},
     net::{Net, Packet},
-    observer::{AppliedBook, Witness},
+    observer::{ApplyObserver, SharedHistory},
     reconciler::reconcile_membership,
     scenario::Planted,
-    server::{CLUSTER, Disks, Heard, Server, Wire},
+    server::{CLUSTER, Disks, LastSeen, Server, SimTransport},
     wire::{Failure, Reply},
 };
 
@@ -33,13 +33,13 @@ pub(crate) struct Shared {
     pub(crate) net: Net,
     pub(crate) disks: Disks,
     pub(crate) findings: Findings,
-    pub(crate) applied: AppliedBook,
-    pub(crate) air: AirBook,
+    pub(crate) applied: SharedHistory,
+    pub(crate) air: SharedLedger,
     pub(crate) planted: Planted,
 }
 
 /// A runtime whose clock and tasks only advance when it is driven.
-pub(crate) struct Driven {
+pub(crate) struct VirtualRuntime {
     runtime: Runtime,
     /// The clock speed in thousandths of real time.
     rate: u64,
@@ -47,10 +47,10 @@ pub(crate) struct Driven {
     born_ms: u64,
 }
 
-impl Driven {
-    pub(crate) fn new(now_ms: u64, dice: &mut Dice, rate: u64) -> Self {
+impl VirtualRuntime {
+    pub(crate) fn new(now_ms: u64, rng: &mut Rng, rate: u64) -> Self {
         let mut builder = Builder::new_current_thread();
-        seed(builder.enable_time().start_paused(true), dice);
+        seed(builder.enable_time().start_paused(true), rng);
         let runtime = builder.build().expect("a runtime without IO can always be built");
         let born = runtime.block_on(async { Instant::now() });
         Self { runtime, rate, born, born_ms: now_ms }
@@ -83,16 +83,16 @@ impl Driven {
 /// tokio randomizes the branch of a `select!` (openraft has one) and the order in which a `watch` wakes receivers.
 /// Seeding that RNG needs `tokio_unstable`.
 #[cfg(tokio_unstable)]
-fn seed(builder: &mut Builder, dice: &mut Dice) {
-    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&dice.roll().to_le_bytes()));
+fn seed(builder: &mut Builder, dice: &mut Rng) {
+    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&dice.next_u64().to_le_bytes()));
 }
 
 #[cfg(not(tokio_unstable))]
-fn seed(_: &mut Builder, _: &mut Dice) {}
+fn seed(_: &mut Builder, _: &mut Rng) {}
 
 /// One process of a node, from its start until it is killed.
-pub(crate) struct Life {
-    pub(crate) driven: Driven,
+pub(crate) struct Process {
+    pub(crate) driven: VirtualRuntime,
     pub(crate) server: Arc<Server>,
 }
 
@@ -101,8 +101,8 @@ pub(crate) struct Slot {
     pub(crate) place: usize,
     pub(crate) id: Option<NodeId>,
     disk: Option<SimDisk>,
-    pub(crate) life: Option<Life>,
-    lives: u64,
+    pub(crate) process: Option<Process>,
+    starts: u64,
     /// The highest term that the node has reported.
     term: u64,
     /// When a killed node restarts.
@@ -123,8 +123,8 @@ impl Slot {
             place,
             id: None,
             disk: None,
-            life: None,
-            lives: 0,
+            process: None,
+            starts: 0,
             term: 0,
             restart_ms: None,
             resume_ms: None,
@@ -140,7 +140,7 @@ impl Slot {
 
     /// Puts a new node with an empty disk into the slot.
     pub(crate) fn settle(&mut self, id: NodeId, shared: &Shared) {
-        let disk = SimDisk::new(Dice::of(shared.seed, "disk", id), shared.planted);
+        let disk = SimDisk::new(Rng::of(shared.seed, "disk", id), shared.planted);
         shared.disks.lock().expect(crate::net::UNPOISONED).insert(id, disk.clone());
         (self.id, self.disk) = (Some(id), Some(disk));
         (self.restart_ms, self.resume_ms, self.thaw_ms, self.stop_ms) = (None, None, None, None);
@@ -149,36 +149,41 @@ impl Slot {
     /// Starts the node on its disk.
     pub(crate) fn start(&mut self, now_ms: u64, shared: &Shared) -> Result<(), StoreError> {
         let (Some(id), Some(disk)) = (self.id, self.disk.clone()) else { return Ok(()) };
-        self.lives += 1;
+        self.starts += 1;
         self.restart_ms = None;
-        let mut dice = Dice::of(shared.seed, "life", id ^ (self.lives << 32));
-        let entries = dice.within(40..=200);
-        let rate = dice.within(RATE);
-        let driven = Driven::new(now_ms, &mut dice, rate);
+        let mut rng = Rng::of(shared.seed, "life", id ^ (self.starts << 32));
+        let entries = rng.within(40..=200);
+        let rate = rng.within(RATE);
+        let driven = VirtualRuntime::new(now_ms, &mut rng, rate);
         let options = Options {
             clock: Clock::Tokio(driven.born),
-            seed: Some(dice.roll()),
+            seed: Some(rng.next_u64()),
             snapshot_every_entries: entries,
             keep_entries: entries / 4,
             ..Options::new(PathBuf::from("simulated"))
         };
-        let (name, heard) = (format!("node{} ({id:x})", self.place), Heard::default());
+        let (name, heard) = (format!("node{} ({id:x})", self.place), LastSeen::default());
         let net = shared.net.clone();
-        let wire =
-            Arc::new(Wire { id, place: self.place, net: net.clone(), heard: heard.clone(), planted: shared.planted });
-        let witness = Arc::new(Witness::new(name.clone(), shared.applied.clone(), shared.findings.clone()));
+        let wire = Arc::new(SimTransport {
+            id,
+            place: self.place,
+            net: net.clone(),
+            last_seen: heard.clone(),
+            planted: shared.planted,
+        });
+        let witness = Arc::new(ApplyObserver::new(name.clone(), shared.applied.clone(), shared.findings.clone()));
         driven.spawn(disk.clone().serve());
         let storage = Storage { disk: Arc::new(disk.clone()), files: Arc::new(disk) };
         let identity = Identity { cluster_id: CLUSTER, node_id: id };
         let consensus =
             driven.runtime.block_on(async { Consensus::start(options, identity, storage, wire, witness).await })?;
-        let air = Air::new(name, id, shared.air.clone(), shared.findings.clone(), shared.planted);
+        let air = Mounts::new(name, id, shared.air.clone(), shared.findings.clone(), shared.planted);
         let server = Arc::new(Server {
             id,
             place: self.place,
             consensus,
             net,
-            heard,
+            last_seen: heard,
             disks: shared.disks.clone(),
             findings: shared.findings.clone(),
             planted: shared.planted,
@@ -189,36 +194,37 @@ impl Slot {
         driven.spawn(reconcile_membership(server.clone()));
         driven.spawn(push(server.clone()));
         driven.spawn(keep_leases(server.clone()));
-        self.life = Some(Life { driven, server });
+        self.process = Some(Process { driven, server });
         Ok(())
     }
 
     /// Checks that the consensus is running and that the term never decreases. Losing a term would also lose its vote.
-    pub(crate) fn look(&mut self, findings: &Findings) {
-        let Some(life) = &self.life else { return };
-        let status = life.server.consensus.status();
+    pub(crate) fn check_status(&mut self, findings: &Findings) {
+        let Some(process) = &self.process else { return };
+        let status = process.server.consensus.status();
         // The term is 0 until the consensus has read its vote.
-        let told = status.term > 0;
-        if told && status.term < self.term {
-            findings.inside(format!("node{} forgot its vote: term {} after {}", self.place, status.term, self.term));
+        let has_read_vote = status.term > 0;
+        if has_read_vote && status.term < self.term {
+            findings
+                .add_internal(format!("node{} forgot its vote: term {} after {}", self.place, status.term, self.term));
         }
         self.term = self.term.max(status.term);
         if let Some(fatal) = status.fatal {
-            findings.inside(format!("the consensus of node{} stopped: {fatal}", self.place));
+            findings.add_internal(format!("the consensus of node{} stopped: {fatal}", self.place));
         }
     }
 
     /// Makes a new cluster of these voters.
     pub(crate) fn bootstrap(&self, voters: BTreeMap<NodeId, String>, findings: &Findings) {
-        let Some(life) = &self.life else { return };
-        if let Err(error) = life.driven.runtime.block_on(life.server.consensus.bootstrap(voters)) {
-            findings.inside(format!("the cluster could not be created: {error}"));
+        let Some(process) = &self.process else { return };
+        if let Err(error) = process.driven.runtime.block_on(process.server.consensus.bootstrap(voters)) {
+            findings.add_internal(format!("the cluster could not be created: {error}"));
         }
     }
 
     /// Kills the node. Unsynced writes may be lost.
     pub(crate) fn kill(&mut self, net: &Net) {
-        self.life = None;
+        self.process = None;
         net.reset(self.place);
         self.held.clear();
         self.resume_ms = None;
@@ -247,9 +253,9 @@ impl Slot {
 
     /// Delivers a packet to the node.
     pub(crate) fn deliver(&mut self, packet: Packet, net: &Net) {
-        let Some(life) = self.life.as_ref() else {
+        let Some(process) = self.process.as_ref() else {
             if let Packet::Request { from, answer, .. } = packet {
-                let number = net.taken_in(self.place, from, answer);
+                let number = net.register_request(self.place, from, answer);
                 net.answer(self.place, number, Reply::Failed(Failure::Unreachable));
             }
             return;
@@ -260,9 +266,9 @@ impl Slot {
         }
         match packet {
             Packet::Request { from, request, answer, .. } => {
-                let (server, net, place) = (life.server.clone(), net.clone(), self.place);
-                let number = net.taken_in(place, from, answer);
-                life.driven.spawn(async move {
+                let (server, net, place) = (process.server.clone(), net.clone(), self.place);
+                let number = net.register_request(place, from, answer);
+                process.driven.spawn(async move {
                     let reply = server.handle(*request).await;
                     net.answer(place, number, reply);
                 });
@@ -274,17 +280,15 @@ impl Slot {
     }
 
     /// Resumes a paused node: its clock jumps, and it receives the queued packets.
-    pub(crate) fn resume(&mut self, now_ms: u64, net: &Net, first_the_clock: bool) {
+    pub(crate) fn resume(&mut self, now_ms: u64, net: &Net, clock_first: bool) {
         self.resume_ms = None;
         let held = std::mem::take(&mut self.held);
-        if let (true, Some(life)) = (first_the_clock, &self.life) {
-            life.driven.jump(now_ms);
+        if let (true, Some(process)) = (clock_first, &self.process) {
+            process.driven.jump(now_ms);
         }
         held.into_iter().for_each(|packet| self.deliver(packet, net));
-        if let (false, Some(life)) = (first_the_clock, &self.life) {
-            life.driven.jump(now_ms);
+        if let (false, Some(process)) = (clock_first, &self.process) {
+            process.driven.jump(now_ms);
         }
     }
 }
-
-//~ Driven>VirtualRuntime Life>Process life>process lives>starts look>check_status told>has_read_vote first_the_clock>clock_first dice>rng

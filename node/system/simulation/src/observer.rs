@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use autoradio_check::{Change, Revision, Watched};
+use autoradio_check::{Change, Revision, WatchHistory};
 use autoradio_machine::{Event, EventKind, LogIndex, Machine};
 use autoradio_placement::seeded_hash::mix;
 use autoradio_store::Observer;
@@ -14,21 +14,21 @@ use crate::{client::KEYS, findings::Findings, net::UNPOISONED};
 
 /// A global record of the applied events.
 #[derive(Default)]
-pub(crate) struct Applied {
+pub(crate) struct History {
     /// The hash of all events up to each log index.
     chains: BTreeMap<LogIndex, u64>,
     /// The changes that each node process has applied.
-    watched: Vec<Watched>,
+    watched: Vec<WatchHistory>,
     snapshots_taken: usize,
 }
 
 /// The record that all nodes share. Clones refer to the same record.
 #[derive(Clone, Default)]
-pub(crate) struct AppliedBook(Arc<Mutex<Applied>>);
+pub(crate) struct SharedHistory(Arc<Mutex<History>>);
 
-impl AppliedBook {
+impl SharedHistory {
     /// The changes that each node process has applied, in the form that the watch checker takes.
-    pub(crate) fn watched(&self) -> Vec<Watched> {
+    pub(crate) fn watched(&self) -> Vec<WatchHistory> {
         self.0.lock().expect(UNPOISONED).watched.clone()
     }
 
@@ -39,16 +39,16 @@ impl AppliedBook {
 }
 
 /// Observes the consensus of one node process.
-pub(crate) struct Witness {
+pub(crate) struct ApplyObserver {
     name: String,
-    book: AppliedBook,
+    book: SharedHistory,
     findings: Findings,
-    at: Mutex<At>,
+    at: Mutex<Progress>,
 }
 
 /// A process's progress through the log.
 #[derive(Clone, Copy, Default)]
-struct At {
+struct Progress {
     /// The hash of the events so far.
     chain: u64,
     index: LogIndex,
@@ -56,8 +56,8 @@ struct At {
     watched: Option<usize>,
 }
 
-impl Witness {
-    pub(crate) fn new(name: String, book: AppliedBook, findings: Findings) -> Self {
+impl ApplyObserver {
+    pub(crate) fn new(name: String, book: SharedHistory, findings: Findings) -> Self {
         Self { name, book, findings, at: Mutex::default() }
     }
 }
@@ -83,18 +83,18 @@ fn change(event: &Event) -> Option<Change> {
     Some(Change { revision: event.kv.mod_revision, key, value })
 }
 
-impl Observer for Witness {
+impl Observer for ApplyObserver {
     fn applied(&self, machine: &Machine, index: LogIndex, events: &[Event]) {
         let mut at = self.at.lock().expect(UNPOISONED);
         let mut book = self.book.0.lock().expect(UNPOISONED);
         if index <= at.index {
-            self.findings.inside(format!("{} applied entry {index} after {}", self.name, at.index));
+            self.findings.add_internal(format!("{} applied entry {index} after {}", self.name, at.index));
         }
         let chain = events.iter().fold(at.chain, fold);
         (at.chain, at.index) = (chain, index);
         if *book.chains.entry(index).or_insert(chain) != chain {
             self.findings
-                .inside(format!("{} applied different events than other nodes up to entry {index}", self.name));
+                .add_internal(format!("{} applied different events than other nodes up to entry {index}", self.name));
         }
         let Some(watched) = at.watched.and_then(|place| book.watched.get_mut(place)) else { return };
         watched.changes.extend(events.iter().filter_map(change));
@@ -107,19 +107,18 @@ impl Observer for Witness {
         book.snapshots_taken += usize::from(at.watched.is_some());
         let known = if index == 0 { Some(0) } else { book.chains.get(&index).copied() };
         let Some(chain) = known else {
-            self.findings.inside(format!("{} has a snapshot of entry {index}, which no node has applied", self.name));
+            self.findings
+                .add_internal(format!("{} has a snapshot of entry {index}, which no node has applied", self.name));
             return;
         };
         let revision: Revision = machine.revision();
         let number = book.watched.len();
-        book.watched.push(Watched {
+        book.watched.push(WatchHistory {
             watcher: format!("{} from revision {revision}", self.name),
             from: revision + 1,
             through: revision,
             changes: Vec::new(),
         });
-        *at = At { chain, index, watched: Some(number) };
+        *at = Progress { chain, index, watched: Some(number) };
     }
 }
-
-//~ Applied>History AppliedBook>SharedHistory Witness>ApplyObserver At>Progress

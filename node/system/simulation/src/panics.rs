@@ -10,10 +10,10 @@ thread_local! {
 static HOOK: Once = Once::new();
 
 /// Guard that captures this thread's panics instead of printing them.
-pub(crate) struct Kept;
+pub(crate) struct PanicCapture;
 
-impl Kept {
-    pub(crate) fn from_now_on() -> Self {
+impl PanicCapture {
+    pub(crate) fn start() -> Self {
         HOOK.call_once(|| {
             let before = panic::take_hook();
             panic::set_hook(Box::new(move |info| {
@@ -28,7 +28,7 @@ impl Kept {
     }
 }
 
-impl Drop for Kept {
+impl Drop for PanicCapture {
     /// Prints the captured panics if the simulation itself is panicking. They would be lost otherwise.
     fn drop(&mut self) {
         if thread::panicking() {
@@ -42,5 +42,3 @@ impl Drop for Kept {
 pub(crate) fn all() -> Vec<String> {
     PANICS.with_borrow_mut(|kept| kept.as_mut().map(std::mem::take)).unwrap_or_default()
 }
-
-//~ Kept>PanicCapture from_now_on>start

@@ -6,10 +6,10 @@ use autoradio_machine::{Command, PutRequest};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    client::{Crowd, Guess},
-    dice::Dice,
+    client::{Clients, LeaderGuess},
+    dice::Rng,
     net::UNPOISONED,
-    wire::{Place, Reply, Request},
+    wire::{Address, Reply, Request},
 };
 
 /// The interval between probes. They rotate through the nodes, and only the leader accepts them.
@@ -17,7 +17,7 @@ const PROBE_EVERY: Duration = Duration::from_millis(40);
 /// The size of a large value. Sending one over a slow link takes longer than the election timeout.
 const LARGE_BYTES: std::ops::RangeInclusive<u64> = 30_000..=60_000;
 const LARGE_EVERY: Duration = Duration::from_millis(600);
-const LARGE_LIMIT: Duration = Duration::from_secs(10);
+const LARGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn put(key: &'static str, value: Vec<u8>) -> Request {
     Request::Propose(Box::new(Command::Put(PutRequest {
@@ -27,7 +27,7 @@ fn put(key: &'static str, value: Vec<u8>) -> Request {
     })))
 }
 
-impl Crowd {
+impl Clients {
     /// Writes to each node in turn without waiting for responses, until the clients are stopped.
     pub(crate) async fn probe(self) {
         for turn in 0.. {
@@ -45,7 +45,7 @@ impl Crowd {
                 }
             });
         }
-        self.at_work.fetch_sub(1, Ordering::Relaxed);
+        self.running.fetch_sub(1, Ordering::Relaxed);
     }
 
     /// The longest write outage since `since_ms`.
@@ -58,21 +58,19 @@ impl Crowd {
     }
 
     /// Writes large values while links are slow, until the clients are stopped.
-    pub(crate) async fn heavy(self, mut dice: Dice) {
-        let mut guess = Guess { place: self.anybody(&mut dice) };
+    pub(crate) async fn write_large_values(self, mut rng: Rng) {
+        let mut guess = LeaderGuess { place: self.random_node(&mut rng) };
         while !self.stopped() {
             sleep(LARGE_EVERY).await;
             if !self.net.is_slow() {
                 continue;
             }
-            let value = vec![b'x'; usize::try_from(dice.within(LARGE_BYTES)).unwrap_or(0)];
-            let asking = self.net.call(Place::Clients, guess.place, put("large", value));
-            if let Ok(Ok(Reply::Failed(failure))) = timeout(LARGE_LIMIT, asking).await {
-                self.guess_again(&mut guess, &failure, &mut dice);
+            let value = vec![b'x'; usize::try_from(rng.within(LARGE_BYTES)).unwrap_or(0)];
+            let asking = self.net.call(Address::Clients, guess.place, put("large", value));
+            if let Ok(Ok(Reply::Failed(failure))) = timeout(LARGE_TIMEOUT, asking).await {
+                self.guess_again(&mut guess, &failure, &mut rng);
             }
         }
-        self.at_work.fetch_sub(1, Ordering::Relaxed);
+        self.running.fetch_sub(1, Ordering::Relaxed);
     }
 }
-
-//~ LARGE_LIMIT>LARGE_TIMEOUT heavy>write_large_values dice>rng

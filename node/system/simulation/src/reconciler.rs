@@ -3,14 +3,14 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
-use autoradio_placement::membership::{RaftPicture, Step, next_step};
+use autoradio_placement::membership::{RaftMembership, Step, next_step};
 use autoradio_store::ConsensusError;
 use tokio::time::{Instant, sleep};
 
 use crate::{net::UNPOISONED, server::Server};
 
 const TICK: Duration = Duration::from_millis(250);
-const STEP_LIMIT: Duration = Duration::from_secs(5);
+const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Changes the membership whenever this node is the leader.
 pub(crate) async fn reconcile_membership(server: Arc<Server>) {
@@ -18,7 +18,7 @@ pub(crate) async fn reconcile_membership(server: Arc<Server>) {
     loop {
         sleep(TICK).await;
         if let Some(step) = wanted(&server, listening_since) {
-            let done = carry_out(&server, &step).await;
+            let done = apply_step(&server, &step).await;
             server.net.note(&("step", server.id, &step, done.is_ok()), &[]);
         }
     }
@@ -30,14 +30,14 @@ fn wanted(server: &Server, listening_since: Instant) -> Option<Step> {
     }
     let now = Instant::now();
     let age = |at: &Instant| u64::try_from((now - *at).as_millis()).unwrap_or(u64::MAX);
-    let heard: BTreeMap<NodeId, u64> =
-        server.heard.lock().expect(UNPOISONED).iter().map(|(id, at)| (*id, age(at))).collect();
+    let last_seen_ms: BTreeMap<NodeId, u64> =
+        server.last_seen.lock().expect(UNPOISONED).iter().map(|(id, at)| (*id, age(at))).collect();
     let status = server.consensus.status();
     // A leader that is no longer a voter must not make further changes.
     if !status.voters.contains(&status.node_id) {
         return None;
     }
-    let picture = RaftPicture {
+    let picture = RaftMembership {
         me: status.node_id,
         unfinished: status.unfinished_voters(),
         voters: status.voters,
@@ -46,25 +46,23 @@ fn wanted(server: &Server, listening_since: Instant) -> Option<Step> {
         last_log_index: status.last_log_index,
         addresses: status.addresses,
         autopilot: true,
-        listened_ms: age(&listening_since),
+        observed_for_ms: age(&listening_since),
     };
     let members = server.consensus.read(|machine| machine.catalog().members);
-    next_step(&members, &picture, &heard)
+    next_step(&members, &picture, &last_seen_ms)
 }
 
-async fn carry_out(server: &Server, step: &Step) -> Result<(), ConsensusError> {
+async fn apply_step(server: &Server, step: &Step) -> Result<(), ConsensusError> {
     match step.clone() {
-        Step::SetLearner { id, addr } => server.consensus.set_learner(id, addr, STEP_LIMIT).await,
+        Step::SetLearner { id, addr } => server.consensus.set_learner(id, addr, STEP_TIMEOUT).await,
         Step::SetVoters(voters) if !voters.contains(&server.id) => {
             // The next leader applies the step.
-            match server.consensus.hand_over(None, STEP_LIMIT).await {
+            match server.consensus.transfer_leadership(None, STEP_TIMEOUT).await {
                 Ok(_) => Ok(()),
-                Err(_) => server.consensus.set_voters(voters, STEP_LIMIT).await,
+                Err(_) => server.consensus.set_voters(voters, STEP_TIMEOUT).await,
             }
         }
-        Step::SetVoters(voters) => server.consensus.set_voters(voters, STEP_LIMIT).await,
-        Step::RemoveLearners(nodes) => server.consensus.remove_learners(nodes, STEP_LIMIT).await,
+        Step::SetVoters(voters) => server.consensus.set_voters(voters, STEP_TIMEOUT).await,
+        Step::RemoveLearners(nodes) => server.consensus.remove_learners(nodes, STEP_TIMEOUT).await,
     }
 }
-
-//~ STEP_LIMIT>STEP_TIMEOUT carry_out>apply_step heard>last_seen_ms

@@ -11,9 +11,9 @@ pub struct Planted {
     /// A leader serves reads without confirming its leadership with a majority.
     pub read_without_barrier: bool,
     /// A leader renews leases based on its last leadership check, which may predate a pause.
-    pub old_word: bool,
+    pub stale_keep_alive: bool,
     /// Appends of any size time out after one heartbeat interval and are resent.
-    pub hurried_appends: bool,
+    pub short_append_timeout: bool,
     /// Nodes accept frames of an epoch that is older than one they know.
     pub no_fence: bool,
     /// Disables the checks of internal state, so that only the clients' histories count.
@@ -22,7 +22,7 @@ pub struct Planted {
 
 /// A fault that is injected on its own into a healthy cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Single {
+pub enum SingleFault {
     /// A node is killed.
     Killed,
     /// A node is paused and later resumed.
@@ -38,12 +38,11 @@ pub enum Single {
     /// A node's outgoing traffic, incoming traffic, or both are cut.
     CutOff,
     /// Like `CutOff`, but only for about the length of an election, and with syncs of 100 ms. The old leader returns
-    /// just
-    /// as a new one is being elected.
+    /// just as a new one is being elected.
     CutShort,
 }
 
-impl Single {
+impl SingleFault {
     /// Every kind of single fault.
     pub const ALL: [Self; 8] = [
         Self::Killed,
@@ -77,7 +76,7 @@ pub struct Scenario {
     /// How long faults are injected, in milliseconds of virtual time.
     pub faults_ms: u64,
     /// Restricts the run to single faults of this kind. With `None`, the seed chooses the faults.
-    pub single: Option<Single>,
+    pub single: Option<SingleFault>,
     /// The deliberate bugs to enable.
     pub planted: Planted,
     /// What to do with the run's events.
@@ -94,5 +93,3 @@ impl Scenario {
         Self { seed, faults_ms: Self::FAULTS_MS, single: None, planted: Planted::default(), events: Events::default() }
     }
 }
-
-//~ Single>SingleFault old_word>stale_keep_alive hurried_appends>short_append_timeout

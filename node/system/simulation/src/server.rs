@@ -7,25 +7,25 @@ use std::{
 };
 
 use autoradio_machine::{ClusterId, Command, LogIndex, NodeId, RangeRequest};
-use autoradio_store::{BoxFuture, Consensus, ConsensusError, Proposed, Role, RpcKind, Transport, TransportError};
+use autoradio_store::{BoxFuture, Consensus, ConsensusError, ProposalResult, Role, RpcKind, Transport, TransportError};
 use bytes::Bytes;
 use tokio::time::{Instant, timeout};
 
 use crate::{
-    air::Air,
+    air::Mounts,
     client::value,
     disk::SimDisk,
     findings::Findings,
     leases::Leases,
     net::{Net, UNPOISONED},
     scenario::Planted,
-    wire::{Envelope, Failure, Place, Reply, Request},
+    wire::{Address, Envelope, Failure, Reply, Request},
 };
 
 /// The time that a node spends on a client's request at most.
-pub(crate) const LIMIT: Duration = Duration::from_secs(2);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The append timeout with `Planted::short_append_timeout`: one heartbeat interval.
-const HURRIED: Duration = Duration::from_millis(200);
+const SHORT_APPEND_TIMEOUT: Duration = Duration::from_millis(200);
 /// The cluster id.
 pub(crate) const CLUSTER: ClusterId = 0xc1;
 
@@ -40,20 +40,20 @@ pub(crate) fn place_of(address: &str) -> Option<usize> {
 }
 
 /// When each other node was last seen.
-pub(crate) type Heard = Arc<Mutex<BTreeMap<NodeId, Instant>>>;
+pub(crate) type LastSeen = Arc<Mutex<BTreeMap<NodeId, Instant>>>;
 /// Every node's disk, for the durability check.
 pub(crate) type Disks = Arc<Mutex<BTreeMap<NodeId, SimDisk>>>;
 
 /// The Raft transport over the simulated network.
-pub(crate) struct Wire {
+pub(crate) struct SimTransport {
     pub(crate) id: NodeId,
     pub(crate) place: usize,
     pub(crate) net: Net,
-    pub(crate) heard: Heard,
+    pub(crate) last_seen: LastSeen,
     pub(crate) planted: Planted,
 }
 
-impl Transport for Wire {
+impl Transport for SimTransport {
     fn call(
         &self,
         target: NodeId,
@@ -66,11 +66,12 @@ impl Transport for Wire {
             let unreachable = |reason: String| TransportError::Unreachable { target, reason };
             let to = place_of(&addr).ok_or_else(|| unreachable(format!("{addr} is no address")))?;
             let envelope = Envelope { cluster: CLUSTER, target, from: self.id };
-            let answer = self.net.call(Place::Node(self.place), to, Request::Raft { envelope, kind, payload });
-            let limit = if self.planted.hurried_appends && kind == RpcKind::Append { HURRIED } else { limit };
+            let answer = self.net.call(Address::Node(self.place), to, Request::Raft { envelope, kind, payload });
+            let limit =
+                if self.planted.short_append_timeout && kind == RpcKind::Append { SHORT_APPEND_TIMEOUT } else { limit };
             match timeout(limit, answer).await {
                 Ok(Ok(Reply::Raft(payload))) => {
-                    self.heard.lock().expect(UNPOISONED).insert(target, Instant::now());
+                    self.last_seen.lock().expect(UNPOISONED).insert(target, Instant::now());
                     Ok(payload)
                 }
                 Ok(Ok(other)) => Err(unreachable(format!("{other:?}"))),
@@ -87,11 +88,11 @@ pub(crate) struct Server {
     pub(crate) place: usize,
     pub(crate) consensus: Consensus,
     pub(crate) net: Net,
-    pub(crate) heard: Heard,
+    pub(crate) last_seen: LastSeen,
     pub(crate) disks: Disks,
     pub(crate) findings: Findings,
     pub(crate) planted: Planted,
-    pub(crate) air: Air,
+    pub(crate) air: Mounts,
     pub(crate) leases: Leases,
     /// Serializes waits for the applied index, because tokio wakes several waiters in an unpredictable order.
     pub(crate) gate: tokio::sync::Mutex<()>,
@@ -103,14 +104,14 @@ impl Server {
         match request {
             Request::Raft { envelope, kind, payload } => match self.check(envelope) {
                 Ok(()) => {
-                    self.heard.lock().expect(UNPOISONED).insert(envelope.from, Instant::now());
+                    self.last_seen.lock().expect(UNPOISONED).insert(envelope.from, Instant::now());
                     let answer = self.consensus.handle(kind, payload).await;
                     answer.map_or(Reply::Failed(Failure::Unreachable), Reply::Raft)
                 }
                 Err(failure) => Reply::Failed(failure),
             },
             Request::ReadIndex { envelope } => match self.check(envelope) {
-                Ok(()) => self.consensus.read_index(LIMIT).await.map_or_else(failed, Reply::Index),
+                Ok(()) => self.consensus.read_index(REQUEST_TIMEOUT).await.map_or_else(failed, Reply::Index),
                 Err(failure) => Reply::Failed(failure),
             },
             Request::Frames { envelope, mount, starts, frames } => match self.check(envelope) {
@@ -122,7 +123,7 @@ impl Server {
                 Err(failure) => Reply::Failed(failure),
             },
             Request::Propose(command) => match self.propose_here(&command).await {
-                Ok(Proposed { revision, response, .. }) => Reply::Proposed { revision, response },
+                Ok(ProposalResult { revision, response, .. }) => Reply::Proposed { revision, response },
                 Err(error) => failed(error),
             },
             Request::KeepAlive { lease } => self.keep_alive(lease).await,
@@ -142,9 +143,9 @@ impl Server {
         if fits { Ok(()) } else { Err(Failure::WrongTarget) }
     }
 
-    async fn propose_here(&self, command: &Command) -> Result<Proposed, ConsensusError> {
+    async fn propose_here(&self, command: &Command) -> Result<ProposalResult, ConsensusError> {
         let before = self.consensus.status().voters;
-        let proposed = self.consensus.propose(command, LIMIT).await?;
+        let proposed = self.consensus.propose(command, REQUEST_TIMEOUT).await?;
         if self.consensus.status().voters == before {
             self.check_durable(&before, proposed.index);
         }
@@ -160,7 +161,7 @@ impl Server {
         let alike = entries.iter().map(|entry| entries.iter().filter(|other| *other == entry).count()).max();
         let (have, of) = (alike.unwrap_or_default() + snapshots.len(), voters.len());
         if have <= of / 2 {
-            self.findings.inside(format!("entry {index} was acknowledged with {have} of {of} disks having it"));
+            self.findings.add_internal(format!("entry {index} was acknowledged with {have} of {of} disks having it"));
         }
     }
 
@@ -175,8 +176,8 @@ impl Server {
             }));
         }
         let to = status.addresses.get(&leader).and_then(|a| place_of(a)).ok_or(Failure::NotLeader(None))?;
-        let answer = self.net.call(Place::Node(self.place), to, Request::Propose(Box::new(command)));
-        timeout(LIMIT, answer).await.map_err(|_| Failure::Unknown)?.map_err(|_| Failure::Unknown)
+        let answer = self.net.call(Address::Node(self.place), to, Request::Propose(Box::new(command)));
+        timeout(REQUEST_TIMEOUT, answer).await.map_err(|_| Failure::Unknown)?.map_err(|_| Failure::Unknown)
     }
 
     /// Reads a key as the product does: gets a read index from the leader, waits until it is applied, then reads
@@ -186,7 +187,7 @@ impl Server {
         if !(self.planted.read_without_barrier && status.role == Role::Leader) {
             let index = self.read_index().await?;
             let _turn = self.gate.lock().await;
-            self.consensus.wait_applied(index, LIMIT).await.map_err(|_| Failure::Unknown)?;
+            self.consensus.wait_applied(index, REQUEST_TIMEOUT).await.map_err(|_| Failure::Unknown)?;
         }
         let request = RangeRequest { key: key.into(), ..RangeRequest::default() };
         let (found, revision) = self.consensus.read(|machine| (machine.range(&request), machine.revision()));
@@ -199,12 +200,12 @@ impl Server {
         let status = self.consensus.status();
         let leader = status.leader.ok_or(Failure::NotLeader(None))?;
         if leader == self.id {
-            return self.consensus.read_index(LIMIT).await.map_err(failure);
+            return self.consensus.read_index(REQUEST_TIMEOUT).await.map_err(failure);
         }
         let to = status.addresses.get(&leader).and_then(|a| place_of(a)).ok_or(Failure::NotLeader(None))?;
         let envelope = Envelope { cluster: CLUSTER, target: leader, from: self.id };
-        let answer = self.net.call(Place::Node(self.place), to, Request::ReadIndex { envelope });
-        match timeout(LIMIT, answer).await {
+        let answer = self.net.call(Address::Node(self.place), to, Request::ReadIndex { envelope });
+        match timeout(REQUEST_TIMEOUT, answer).await {
             Ok(Ok(Reply::Index(index))) => Ok(index),
             Ok(Ok(Reply::Failed(failure))) => Err(failure),
             _ => Err(Failure::Unknown),
@@ -224,5 +225,3 @@ fn failure(error: ConsensusError) -> Failure {
 pub(crate) fn failed(error: ConsensusError) -> Reply {
     Reply::Failed(failure(error))
 }
-
-//~ LIMIT>REQUEST_TIMEOUT HURRIED>SHORT_APPEND_TIMEOUT Heard>LastSeen heard>last_seen Wire>SimTransport

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 /// A network address. A node's address may be reused after the node is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Place {
+pub(crate) enum Address {
     Node(usize),
     Clients,
 }
@@ -87,5 +87,3 @@ pub(crate) enum Failure {
     /// The request may or may not have been applied.
     Unknown,
 }
-
-//~ Place>Address

@@ -2,29 +2,31 @@
 
 use std::{collections::BTreeMap, sync::atomic::Ordering};
 
-use autoradio_check::{FinalState, Verdict, equal_finals, linearizable, locks, revisions, watches};
+use autoradio_check::{
+    FinalState, Verdict, check_final_states, check_locks, check_revisions, check_watches, linearizable,
+};
 use autoradio_machine::{MountName, NodeId, RangeRequest};
 use autoradio_store::Role;
 
 use crate::{
-    client::{Crowd, KEYS, value},
-    dice::Dice,
+    client::{Clients, KEYS, value},
+    dice::Rng,
     findings::{Findings, Report},
     member::{Admin, Order, Orders},
     nemesis::Nemesis,
     net::{Net, Packet, UNPOISONED},
-    node::{Driven, Shared, Slot},
+    node::{Shared, Slot, VirtualRuntime},
     panics,
     scenario::Scenario,
     server::address,
     trace::Trace,
-    wire::Place,
+    wire::Address,
 };
 
 /// The step of virtual time.
 const TICK_MS: u64 = 4;
 /// The number of node addresses in the network.
-const PLACES: usize = 7;
+const SLOTS: usize = 7;
 const CLIENTS: u32 = 5;
 const ENCODERS: u64 = 2;
 /// Clients that want locks.
@@ -32,8 +34,8 @@ const HOLDERS: u32 = 4;
 /// The probe writer and the writer of large values.
 const WRITERS: u64 = 2;
 /// How long the cluster may take to form. `CONVERGENCE_TIMEOUT_MS` applies after the last fault.
-const MAKE_LIMIT_MS: u64 = 20_000;
-const WHOLE_LIMIT_MS: u64 = 30_000;
+const BOOTSTRAP_TIMEOUT_MS: u64 = 20_000;
+const CONVERGENCE_TIMEOUT_MS: u64 = 30_000;
 /// How long a removed node keeps running, unaware of its removal.
 const ZOMBIE_MS: std::ops::RangeInclusive<u64> = 500..=5_000;
 /// The most steps per key that the linearizability search may take.
@@ -46,58 +48,58 @@ pub(crate) struct World {
     pub(crate) slots: Vec<Slot>,
     /// Whether a membership change is in progress.
     pub(crate) changing: bool,
-    pub(crate) crowd: Crowd,
-    clients: Driven,
+    pub(crate) crowd: Clients,
+    clients: VirtualRuntime,
     orders: Orders,
     made: bool,
-    dice: Dice,
+    rng: Rng,
     admins: u64,
 }
 
 /// Runs a scenario to its end, or to the first finding.
 #[must_use]
 pub fn simulate(scenario: &Scenario) -> Report {
-    let _kept = panics::Kept::from_now_on();
+    let _kept = panics::PanicCapture::start();
     World::new(scenario).run(scenario)
 }
 
 impl World {
     fn new(scenario: &Scenario) -> Self {
-        let net = Net::new(Dice::of(scenario.seed, "net", 0), Trace::new(scenario.events));
+        let net = Net::new(Rng::of(scenario.seed, "net", 0), Trace::new(scenario.events));
         let shared = Shared {
             seed: scenario.seed,
             net: net.clone(),
             disks: crate::server::Disks::default(),
             findings: Findings::new(scenario.planted.histories_only),
-            applied: crate::observer::AppliedBook::default(),
-            air: crate::air::AirBook::default(),
+            applied: crate::observer::SharedHistory::default(),
+            air: crate::air::SharedLedger::default(),
             planted: scenario.planted,
         };
         Self {
             now_ms: 0,
             shared,
-            slots: (0..PLACES).map(Slot::new).collect(),
+            slots: (0..SLOTS).map(Slot::new).collect(),
             changing: false,
-            crowd: Crowd::new(net),
-            clients: Driven::new(0, &mut Dice::of(scenario.seed, "clients", 0), 1_000),
+            crowd: Clients::new(net),
+            clients: VirtualRuntime::new(0, &mut Rng::of(scenario.seed, "clients", 0), 1_000),
             orders: Orders::default(),
             made: false,
-            dice: Dice::of(scenario.seed, "world", 0),
+            rng: Rng::of(scenario.seed, "world", 0),
             admins: 0,
         }
     }
 
     fn run(&mut self, scenario: &Scenario) -> Report {
-        let mut nemesis = Nemesis::new(Dice::of(scenario.seed, "nemesis", 0), u64::MAX, scenario.single);
+        let mut nemesis = Nemesis::new(Rng::of(scenario.seed, "nemesis", 0), u64::MAX, scenario.single);
         if self.make() {
-            nemesis = Nemesis::new(Dice::of(scenario.seed, "nemesis", 0), self.now_ms + 300, scenario.single);
+            nemesis = Nemesis::new(Rng::of(scenario.seed, "nemesis", 0), self.now_ms + 300, scenario.single);
             let until_ms = self.now_ms + scenario.faults_ms;
             while self.now_ms < until_ms && !self.shared.findings.any() {
                 nemesis.act(self);
                 self.tick();
             }
             nemesis.heal(self);
-            self.become_whole();
+            self.converge();
             // After an earlier finding the histories are incomplete, and further findings would only be its
             // consequences.
             if !self.shared.findings.any() {
@@ -109,7 +111,7 @@ impl World {
         Report {
             seed: scenario.seed,
             findings: self.shared.findings.all(),
-            answered: history.iter().filter(|op| op.answered()).count(),
+            answered: history.iter().filter(|op| op.is_completed()).count(),
             operations: history.len(),
             faults: nemesis.faults,
             snapshots_taken: self.shared.applied.snapshots_taken(),
@@ -125,7 +127,7 @@ impl World {
 
     /// Creates a cluster of three or five nodes, and then starts the clients.
     fn make(&mut self) -> bool {
-        let count = if self.dice.chance(500) { 3 } else { 5 };
+        let count = if self.rng.chance(500) { 3 } else { 5 };
         let voters: Vec<(NodeId, usize)> = (0..count).map(|place| (0x100 + place as NodeId, place)).collect();
         for (id, place) in &voters {
             self.settle(*id, *place);
@@ -135,27 +137,27 @@ impl World {
         let mount = MountName::parse("/live.mp3").expect("a good name");
         let admin = self.admin();
         self.clients.spawn(admin.make(voters, mount.clone()));
-        while !self.made && self.now_ms < MAKE_LIMIT_MS && !self.shared.findings.any() {
+        while !self.made && self.now_ms < BOOTSTRAP_TIMEOUT_MS && !self.shared.findings.any() {
             self.tick();
         }
         if !self.made {
-            self.shared.findings.add(format!("the cluster was not created within {MAKE_LIMIT_MS} ms"));
+            self.shared.findings.add(format!("the cluster was not created within {BOOTSTRAP_TIMEOUT_MS} ms"));
             return false;
         }
-        self.crowd.at_work.store(u64::from(CLIENTS + HOLDERS) + ENCODERS + WRITERS, Ordering::Relaxed);
+        self.crowd.running.store(u64::from(CLIENTS + HOLDERS) + ENCODERS + WRITERS, Ordering::Relaxed);
         for number in 0..CLIENTS {
-            let dice = Dice::of(self.shared.seed, "client", number.into());
-            self.clients.spawn(self.crowd.clone().client(number, dice));
+            let rng = Rng::of(self.shared.seed, "client", number.into());
+            self.clients.spawn(self.crowd.clone().client(number, rng));
         }
         for number in 0..HOLDERS {
-            let dice = Dice::of(self.shared.seed, "holder", number.into());
-            self.clients.spawn(self.crowd.clone().holder(number, dice));
+            let rng = Rng::of(self.shared.seed, "holder", number.into());
+            self.clients.spawn(self.crowd.clone().holder(number, rng));
         }
         self.clients.spawn(self.crowd.clone().probe());
-        self.clients.spawn(self.crowd.clone().heavy(Dice::of(self.shared.seed, "heavy", 0)));
+        self.clients.spawn(self.crowd.clone().write_large_values(Rng::of(self.shared.seed, "heavy", 0)));
         for number in 0..ENCODERS {
-            let dice = Dice::of(self.shared.seed, "encoder", number);
-            self.clients.spawn(self.crowd.clone().encoder(mount.clone(), number, dice));
+            let rng = Rng::of(self.shared.seed, "encoder", number);
+            self.clients.spawn(self.crowd.clone().encoder(mount.clone(), number, rng));
         }
         true
     }
@@ -175,8 +177,8 @@ impl World {
 
     fn admin(&mut self) -> Admin {
         self.admins += 1;
-        let dice = Dice::of(self.shared.seed, "admin", self.admins);
-        Admin { crowd: self.crowd.clone(), orders: self.orders.clone(), dice }
+        let rng = Rng::of(self.shared.seed, "admin", self.admins);
+        Admin { crowd: self.crowd.clone(), orders: self.orders.clone(), rng }
     }
 
     pub(crate) fn add_member(&mut self, place: usize) {
@@ -194,13 +196,13 @@ impl World {
     /// Advances all nodes and clients by one tick.
     fn tick(&mut self) {
         self.now_ms += TICK_MS;
-        self.carry_out();
+        self.apply_orders();
         for slot in 0..self.slots.len() {
             self.due(slot);
         }
         for packet in self.shared.net.arrived(self.now_ms) {
             match packet {
-                Packet::Request { to, .. } | Packet::Reply { to: Place::Node(to), .. } => {
+                Packet::Request { to, .. } | Packet::Reply { to: Address::Node(to), .. } => {
                     self.slots[to].deliver(packet, &self.shared.net);
                 }
                 // Sending fails if the caller has timed out, which is fine.
@@ -209,17 +211,17 @@ impl World {
             }
         }
         for slot in self.slots.iter_mut().filter(|slot| !slot.paused()) {
-            if let Some(life) = &slot.life {
+            if let Some(life) = &slot.process {
                 life.driven.drive(self.now_ms);
             }
-            slot.look(&self.shared.findings);
+            slot.check_status(&self.shared.findings);
         }
         self.clients.drive(self.now_ms);
-        panics::all().into_iter().for_each(|panic| self.shared.findings.inside(panic));
+        panics::all().into_iter().for_each(|panic| self.shared.findings.add_internal(panic));
     }
 
     /// Applies the administrator's orders.
-    fn carry_out(&mut self) {
+    fn apply_orders(&mut self) {
         let orders = std::mem::take(&mut *self.orders.lock().expect(UNPOISONED));
         for order in orders {
             self.shared.net.note(&order, &[]);
@@ -228,7 +230,7 @@ impl World {
                 Order::Over => self.changing = false,
                 Order::Start { place, id } => self.settle(id, place),
                 Order::Stop { place, id } if self.slots[place].id == Some(id) => {
-                    let zombie_ms = self.dice.within(ZOMBIE_MS);
+                    let zombie_ms = self.rng.within(ZOMBIE_MS);
                     self.slots[place].stop_ms = Some(self.now_ms + zombie_ms);
                 }
                 Order::Stop { .. } => {}
@@ -249,7 +251,7 @@ impl World {
             return;
         }
         if slot.resume_ms.is_some_and(|at| at <= now_ms) {
-            let first_the_clock = self.dice.chance(500);
+            let first_the_clock = self.rng.chance(500);
             self.shared.net.note(&("resume", place, first_the_clock), &[]);
             self.slots[place].resume(now_ms, &self.shared.net, first_the_clock);
         }
@@ -263,25 +265,27 @@ impl World {
     }
 
     /// Stops the clients, and runs until all nodes are back and have applied the whole log.
-    fn become_whole(&mut self) {
+    fn converge(&mut self) {
         self.crowd.stop.store(true, Ordering::Relaxed);
-        let until_ms = self.now_ms + WHOLE_LIMIT_MS;
-        while !self.is_whole() && !self.shared.findings.any() {
+        let until_ms = self.now_ms + CONVERGENCE_TIMEOUT_MS;
+        while !self.has_converged() && !self.shared.findings.any() {
             if self.now_ms >= until_ms {
                 let states = self.slots.iter().filter_map(|slot| {
-                    let status = slot.life.as_ref()?.server.consensus.status();
+                    let status = slot.process.as_ref()?.server.consensus.status();
                     Some(format!("node{}: {status:?}", slot.place))
                 });
                 let states: Vec<_> = states.collect();
-                self.shared.findings.inside(format!("not converged after {WHOLE_LIMIT_MS} ms: {}", states.join("\n")));
+                self.shared
+                    .findings
+                    .add_internal(format!("not converged after {CONVERGENCE_TIMEOUT_MS} ms: {}", states.join("\n")));
                 return;
             }
             self.tick();
         }
     }
 
-    fn is_whole(&self) -> bool {
-        let idle = self.crowd.at_work.load(Ordering::Relaxed) == 0;
+    fn has_converged(&self) -> bool {
+        let idle = self.crowd.running.load(Ordering::Relaxed) == 0;
         if self.shared.planted.histories_only {
             return idle;
         }
@@ -292,7 +296,7 @@ impl World {
             return false;
         }
         let statuses: Vec<_> =
-            self.slots.iter().filter_map(|s| Some(s.life.as_ref()?.server.consensus.status())).collect();
+            self.slots.iter().filter_map(|s| Some(s.process.as_ref()?.server.consensus.status())).collect();
         let Some(leader) = statuses.iter().filter(|s| s.role == Role::Leader).max_by_key(|s| s.term) else {
             return false;
         };
@@ -309,23 +313,23 @@ impl World {
             Verdict::Violated(violation) => findings.add(violation.to_string()),
             Verdict::Undecided(keys) => findings.add(format!("undecided within {STEPS_MAX} steps: {keys:?}")),
         }
-        if let Err(violation) = revisions(&history) {
+        if let Err(violation) = check_revisions(&history) {
             findings.add(violation.to_string());
         }
-        if let Err(violation) = locks(&self.crowd.holds.lock().expect(UNPOISONED)) {
+        if let Err(violation) = check_locks(&self.crowd.holds.lock().expect(UNPOISONED)) {
             findings.add(violation.to_string());
         }
         if self.shared.planted.histories_only {
             return;
         }
-        if let Err(violation) = watches(&self.shared.applied.watched(), &history) {
+        if let Err(violation) = check_watches(&self.shared.applied.watched(), &history) {
             findings.add(violation.to_string());
         }
         let finals: Vec<_> = self.slots.iter().filter_map(final_state).collect();
-        if let Err(violation) = equal_finals(&finals, None) {
+        if let Err(violation) = check_final_states(&finals, None) {
             findings.add(violation.to_string());
         }
-        let lives = self.slots.iter().filter_map(|slot| slot.life.as_ref());
+        let lives = self.slots.iter().filter_map(|slot| slot.process.as_ref());
         let snapshots: Vec<_> = lives.map(|life| life.server.consensus.read(|m| m.to_snapshot())).collect();
         if snapshots.windows(2).any(|pair| pair[0] != pair[1]) && !findings.any() {
             findings.add("state machines differ although they applied the same entries");
@@ -334,7 +338,7 @@ impl World {
 }
 
 fn final_state(slot: &Slot) -> Option<FinalState> {
-    let consensus = &slot.life.as_ref()?.server.consensus;
+    let consensus = &slot.process.as_ref()?.server.consensus;
     let all = RangeRequest { key: KEYS.into(), range_end: "key0".into(), ..RangeRequest::default() };
     consensus.read(|machine| {
         let kvs = machine.range(&all).ok()?.kvs;
@@ -350,5 +354,3 @@ fn final_state(slot: &Slot) -> Option<FinalState> {
         })
     })
 }
-
-//~ PLACES>SLOTS MAKE_LIMIT_MS>BOOTSTRAP_TIMEOUT_MS WHOLE_LIMIT_MS>CONVERGENCE_TIMEOUT_MS carry_out>apply_orders become_whole>converge is_whole>has_converged dice>rng

@@ -22,7 +22,7 @@ use tokio::task::{LocalSet, spawn_local};
 const WRITES: usize = 300;
 
 /// The timeout of each operation, long enough for an election.
-const LIMIT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The delay before a failed call is retried.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -52,7 +52,7 @@ async fn retry<T>(what: &str, mut call: impl AsyncFnMut() -> Result<T, Error>) -
     loop {
         match call().await {
             Ok(done) => return done,
-            Err(error) => assert!(begun.elapsed() < LIMIT, "{what}: {error}"),
+            Err(error) => assert!(begun.elapsed() < TIMEOUT, "{what}: {error}"),
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -207,5 +207,3 @@ async fn count_under_a_lock(mut client: Client) {
         tokio::time::sleep(PAUSE).await;
     }
 }
-
-//~ LIMIT>TIMEOUT

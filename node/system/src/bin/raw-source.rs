@@ -10,7 +10,7 @@ use std::{
 use autoradio_media::{Cut, FrameKind, Parser};
 use bytes::Bytes;
 
-const LIMIT: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -65,10 +65,10 @@ fn send_all(frames: &[Cut], mime: &str, mount: &str, login: &str, hosts: &[Strin
 fn connect(host: &str, mime: &str, mount: &str, login: &str) -> std::io::Result<TcpStream> {
     let name = if host.contains(':') { host.to_owned() } else { format!("{host}:80") };
     let address = name.to_socket_addrs()?.next().ok_or(std::io::ErrorKind::NotFound)?;
-    let mut stream = TcpStream::connect_timeout(&address, LIMIT)?;
+    let mut stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
     stream.set_nodelay(true)?;
-    stream.set_read_timeout(Some(LIMIT * 3))?;
-    stream.set_write_timeout(Some(LIMIT))?;
+    stream.set_read_timeout(Some(TIMEOUT * 3))?;
+    stream.set_write_timeout(Some(TIMEOUT))?;
     write!(
         stream,
         "PUT {mount} HTTP/1.1\r\nHost: {host}\r\nAuthorization: Basic {}\r\nContent-Type: {mime}\r\n\
@@ -98,5 +98,3 @@ fn base64(bytes: &[u8]) -> String {
     }
     text
 }
-
-//~ LIMIT>TIMEOUT

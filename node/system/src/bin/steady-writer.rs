@@ -48,15 +48,15 @@ async fn write_on(every: Duration, limit: Duration, endpoints: &[String]) -> Res
     let (begun, begun_at) = (Instant::now(), SystemTime::now().duration_since(UNIX_EPOCH)?);
     let mut clock = interval(every);
     clock.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    let (mut asking, mut turn) = (JoinSet::new(), 0usize);
+    let (mut in_flight, mut turn) = (JoinSet::new(), 0usize);
     loop {
         tokio::select! {
             _ = clock.tick() => {
                 let (channel, key) = (channels[turn % channels.len()].clone(), format!("{KEYS}{turn:07}"));
-                asking.spawn(async move { (put(channel, key.clone(), limit).await, key) });
+                in_flight.spawn(async move { (put(channel, key.clone(), limit).await, key) });
                 turn += 1;
             }
-            Some(answer) = asking.join_next() => {
+            Some(answer) = in_flight.join_next() => {
                 let (answer, key) = answer?;
                 let at_us = (begun_at + begun.elapsed()).as_micros();
                 let mut out = io::stdout().lock();
@@ -82,5 +82,3 @@ async fn put(channel: Channel, key: String, limit: Duration) -> Result<(), Strin
         Err(_) => Err(format!("no answer in {limit:?}")),
     }
 }
-
-//~ asking>in_flight

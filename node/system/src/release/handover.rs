@@ -80,7 +80,7 @@ pub fn check(release: &Release) {
 fn park(binaries: &Path, folder: &Path) {
     let mut cluster = super::single_host(Some(binaries));
     cluster.supervise(1);
-    cluster.found();
+    cluster.init();
     super::wait_healthy(&cluster, 1);
     let clients: Vec<Client> = Encoding::ALL.into_iter().flat_map(|encoding| connect(&cluster, encoding)).collect();
     let (state, sockets) = parcel::open(&cluster.hand_over(1));
@@ -122,7 +122,7 @@ fn connect(cluster: &Cluster, encoding: Encoding) -> Vec<Client> {
         clients.push(Client { name: format!("listener-{kind}.{ending}"), stream, unsent: Vec::new() });
     }
     let title = format!("GET /admin/metadata?mode=updinfo&mount={}&song=Before", login.mount);
-    let response = http::request(http::FRONT, &title, &[&http::basic_auth(&login.username, &login.password)], "");
+    let response = http::request(http::HTTP_PORT, &title, &[&http::basic_auth(&login.username, &login.password)], "");
     assert_eq!(response.expect("the node responds").status, 200, "{title}");
     clients
 }

@@ -11,7 +11,7 @@ use base64::Engine;
 use crate::TIMEOUT;
 
 /// Where sources and listeners connect to host 1.
-pub(super) const FRONT: &str = "10.77.0.1:80";
+pub(super) const HTTP_PORT: &str = "10.77.0.1:80";
 /// Where etcd clients connect to host 1.
 pub(super) const CLIENT_PORT: &str = "10.77.0.1:2379";
 
@@ -58,15 +58,13 @@ pub(super) fn basic_auth(user: &str, password: &str) -> String {
 /// Connects as a source. Returns `None` if the node refuses it.
 pub(super) fn source(mount: &str, user: &str, password: &str, media_type: &str) -> Option<TcpStream> {
     let headers = [basic_auth(user, password), format!("Content-Type: {media_type}")];
-    let response = request(FRONT, &format!("PUT {mount}"), &headers.each_ref().map(String::as_str), "").ok()?;
+    let response = request(HTTP_PORT, &format!("PUT {mount}"), &headers.each_ref().map(String::as_str), "").ok()?;
     (response.status == 200).then_some(response.stream)
 }
 
 /// Connects as a listener. Returns `None` unless the node responds with audio.
 pub(super) fn listener(mount: &str, headers: &[&str]) -> Option<TcpStream> {
-    let response = request(FRONT, &format!("GET {mount}"), headers, "").ok()?;
+    let response = request(HTTP_PORT, &format!("GET {mount}"), headers, "").ok()?;
     let is_audio = response.media_type().starts_with("audio/") || response.media_type() == "application/ogg";
     (response.status == 200 && is_audio).then_some(response.stream)
 }
-
-//~ FRONT>HTTP_PORT

@@ -82,7 +82,7 @@ fn listed_probes(release: &Release) -> Vec<String> {
 impl Station {
     fn start(binaries: Option<&Path>) -> Self {
         let mut cluster = super::single_host(binaries);
-        cluster.found();
+        cluster.init();
         super::wait_healthy(&cluster, 1);
         let login = cluster.create_mount(1, "/live.mp3");
         let source = Tone::start(&cluster.testbed, Encoding::Mp3, &login, Host::Node(1), 400);
@@ -91,7 +91,7 @@ impl Station {
         // A title reaches the status with the next load report, so the probes cannot rely on the titles that they set.
         let set_title = format!("GET /admin/metadata?mode=updinfo&mount={}&song=First", login.mount);
         let authorization = http::basic_auth(&login.username, &login.password);
-        let response = http::request(http::FRONT, &set_title, &[&authorization], "").expect("the node answers");
+        let response = http::request(http::HTTP_PORT, &set_title, &[&authorization], "").expect("the node answers");
         assert_eq!(response.status, 200, "the title is accepted");
         wait_until("the listener, the bit rate and the title are reported", TIMEOUT, || {
             let status = cluster.status(1);
@@ -141,7 +141,7 @@ impl Station {
             "message" | "enum" => signature(),
             "rpc" => signature().into_iter().chain(self.grpc.served_at(rest)).collect(),
             "run" => self.command_facts(rest),
-            "front" => self.route_facts(http::FRONT, rest),
+            "front" => self.route_facts(http::HTTP_PORT, rest),
             "client" => self.route_facts(http::CLIENT_PORT, rest),
             _ => panic!("unknown kind of probe: {probe}"),
         }
@@ -178,8 +178,8 @@ impl Station {
         let (line, body) = request.find(" {").map_or((request, ""), |at| (&request[..at], &request[at + 1..]));
         let login = http::basic_auth(&self.login.username, &self.login.password);
         let headers: &[&str] = match address {
-            http::FRONT if line.contains(&self.login.mount) => &[&login, "Icy-MetaData: 1"],
-            http::FRONT => &[&login],
+            http::HTTP_PORT if line.contains(&self.login.mount) => &[&login, "Icy-MetaData: 1"],
+            http::HTTP_PORT => &[&login],
             _ => &["Content-Type: application/json"],
         };
         let response = http::request(address, line, headers, body).unwrap_or_else(|error| panic!("{request}: {error}"));

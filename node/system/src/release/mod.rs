@@ -1,4 +1,4 @@
-//! Released versions, and fixtures that their real binaries wrote (`docs/upgrades.md`).
+//! Released versions, and fixtures that their real binaries wrote (`docs/operating/upgrades.md`).
 //!
 //! `scripts/record-release` calls the `record` function of each submodule with a release's binaries. The tests in
 //! `tests/system/releases.rs` run the current build on the results.
@@ -106,7 +106,7 @@ fn now_s() -> u64 {
 
 /// One host with the given binaries (`None`: the current build). The calling thread moves into its network.
 fn single_host(binaries: Option<&Path>) -> Cluster {
-    let mut cluster = Cluster::idle(1, &["--icecast", "off", "--http-listen", http::FRONT]);
+    let mut cluster = Cluster::idle(1, &["--icecast", "off", "--http-listen", http::HTTP_PORT]);
     cluster.install(1, binaries.map(Path::to_owned));
     cluster.testbed.enter(Host::Node(1));
     cluster

@@ -43,7 +43,7 @@ pub fn populate(cluster: &Cluster, stage: &str) {
 /// Writes the fixtures with the release's binaries.
 pub fn record(release: &Release, binaries: &Path) {
     let mut cluster = super::single_host(Some(binaries));
-    cluster.found();
+    cluster.init();
     super::wait_healthy(&cluster, 1);
     populate(&cluster, "accepted");
     let snapshot = workload::write_until_snapshot(&cluster, 1, 0);

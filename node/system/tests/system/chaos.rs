@@ -24,7 +24,7 @@ const OUTAGE_GOAL: Duration = Duration::from_secs(4);
 /// The clients keep running for this long after the last fault.
 const QUIET: Duration = Duration::from_secs(4);
 /// How long `chaos-load` may take to wait for convergence and run its checks.
-const CHECKED_WITHIN: Duration = Duration::from_secs(120);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(120);
 
 fn number_from(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
@@ -33,16 +33,16 @@ fn number_from(variable: &str) -> Option<u64> {
 /// The faults to inject: those in `AUTORADIO_CHAOS_FAULTS`, or by default all that this machine supports.
 fn kinds(cluster: &mut Cluster) -> Vec<Kind> {
     let named = std::env::var("AUTORADIO_CHAOS_FAULTS").unwrap_or_default();
-    let is_meant = |kind: &Kind| named.is_empty() || named.split([' ', ',']).any(|name| name == kind.name());
-    let meant: Vec<_> = Kind::ALL.into_iter().filter(is_meant).collect();
-    assert!(!meant.is_empty(), "{named}: no such fault; there are {}", Kind::ALL.map(Kind::name).join(", "));
-    meant
+    let is_selected = |kind: &Kind| named.is_empty() || named.split([' ', ',']).any(|name| name == kind.name());
+    let selected: Vec<_> = Kind::ALL.into_iter().filter(is_selected).collect();
+    assert!(!selected.is_empty(), "{named}: no such fault; there are {}", Kind::ALL.map(Kind::name).join(", "));
+    selected
         .into_iter()
-        .filter(|kind| kind.prepare(cluster).inspect_err(|reason| left_out(*kind, reason)).is_ok())
+        .filter(|kind| kind.prepare(cluster).inspect_err(|reason| skip_fault(*kind, reason)).is_ok())
         .collect()
 }
 
-fn left_out(kind: Kind, reason: &str) {
+fn skip_fault(kind: Kind, reason: &str) {
     autoradio_skip::skip(format_args!("the fault {}: {reason}", kind.name()));
 }
 
@@ -55,7 +55,7 @@ fn no_promise_is_broken_under_chaos() {
     println!("AUTORADIO_CHAOS_SEED={seed} makes the same faults, though not at the same instants");
     let mut cluster = Cluster::idle(HOSTS, &["--icecast", "off"]);
     let kinds = kinds(&mut cluster);
-    cluster.found();
+    cluster.init();
     (2..=HOSTS).for_each(|n| cluster.join(n));
     cluster.wait_voters(1, HOSTS);
 
@@ -84,12 +84,12 @@ fn no_promise_is_broken_under_chaos() {
     }
     nemesis.end_all();
     let left = lasts.saturating_sub(begun.elapsed());
-    wait_until("the clients' end", left + CHECKED_WITHIN, || (!load.running()).then_some(()));
+    wait_until("the clients' end", left + CHECK_TIMEOUT, || (!load.running()).then_some(()));
 
-    let said = cluster.testbed.log("chaos-load.log");
-    println!("{said}");
-    assert!(said.contains("members are equal") && !said.contains("FAILED"), "a promise was broken, seed {seed}");
-    let longest_ms = longest_alone_ms(&said);
+    let report = cluster.testbed.log("chaos-load.log");
+    println!("{report}");
+    assert!(report.contains("members are equal") && !report.contains("FAILED"), "a promise was broken, seed {seed}");
+    let longest_ms = longest_alone_ms(&report);
     record_time("writes pause after a single fault", Duration::from_millis(longest_ms), OUTAGE_GOAL);
     if let Some(most_ms) = number_from("AUTORADIO_CHAOS_OUTAGE_MS") {
         assert!(longest_ms <= most_ms, "{longest_ms} ms without a write after a single fault, seed {seed}");
@@ -97,10 +97,8 @@ fn no_promise_is_broken_under_chaos() {
 }
 
 /// The longest write outage after a single fault.
-fn longest_alone_ms(said: &str) -> u64 {
+fn longest_alone_ms(report: &str) -> u64 {
     let outage = |line: &str| line.strip_prefix("outage ")?.split(' ').next()?.parse::<u64>().ok();
-    let alone = said.lines().filter(|line| line.contains(nemesis::ALONE));
+    let alone = report.lines().filter(|line| line.contains(nemesis::ALONE));
     alone.filter_map(outage).max().expect("there was a single fault")
 }
-
-//~ said>report is_meant>is_selected meant>selected left_out>skip_fault CHECKED_WITHIN>CHECK_TIMEOUT

@@ -8,7 +8,7 @@ use autoradio_system::{Cluster, Host, Job, TIMEOUT, wait_until};
 const KILL_AFTER: &str = "acknowledged 100\n";
 
 /// The timeout of a client's workload, which includes an election and more than one lease TTL.
-const WORK: Duration = Duration::from_secs(90);
+const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The leader according to node `n`.
 fn leader(cluster: &Cluster, n: usize) -> Option<usize> {
@@ -28,11 +28,11 @@ fn works_through_a_kill(log: &str, command: &[&str], endpoint: impl Fn(usize) ->
         assert!(said.contains(text) || client.running(), "the client ended: {said}");
         cluster.testbed.log(log).contains(text).then_some(())
     };
-    wait_until("the client is at work", WORK, || wrote(&cluster, &mut client, KILL_AFTER));
+    wait_until("the client is at work", WORKLOAD_TIMEOUT, || wrote(&cluster, &mut client, KILL_AFTER));
     let victim = leader(&cluster, 1).expect("a leader");
     cluster.kill(victim);
     let killed = Instant::now();
-    wait_until("the client has done its work", WORK, || wrote(&cluster, &mut client, "all is well\n"));
+    wait_until("the client has done its work", WORKLOAD_TIMEOUT, || wrote(&cluster, &mut client, "all is well\n"));
     println!("{log}: done {:?} after host{victim}, the leader, was killed", killed.elapsed());
 }
 
@@ -55,7 +55,7 @@ fn pythons_etcd3_works_through_a_kill() {
 /// Guards against etcd's bug 20418: a leader that resumed from a pause returned stale data to linearizable reads.
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_leader_that_was_stopped_for_a_while_tells_nothing_old() {
+fn paused_leader_serves_no_stale_reads() {
     let cluster = Cluster::up(3);
     let etcdctl = |n: usize, words: &[&str]| {
         let endpoint = format!("{}:2379", Host::Node(n).ip());
@@ -82,7 +82,3 @@ fn a_leader_that_was_stopped_for_a_while_tells_nothing_old() {
         });
     }
 }
-
-//~ WORK>WORKLOAD_TIMEOUT
-
-//~ a_leader_that_was_stopped_for_a_while_tells_nothing_old>paused_leader_serves_no_stale_reads

@@ -20,7 +20,7 @@ fn mounts(status: &Value) -> Vec<&str> {
 fn three_nodes_join_and_agree_and_a_mount_is_everywhere() {
     let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
     let started = Instant::now();
-    cluster.found();
+    cluster.init();
     record_time("the first node starts", started.elapsed(), Duration::from_secs(5));
     (2..=3).for_each(|n| cluster.join(n));
     cluster.wait_voters(1, 3);
@@ -57,20 +57,20 @@ fn three_nodes_join_and_agree_and_a_mount_is_everywhere() {
     let again = cluster
         .testbed
         .exec(Host::Node(2), &[program.to_str().expect("a plain path"), "join", "host1", "--admin-socket", &socket]);
-    let said = String::from_utf8_lossy(&again.stdout).into_owned() + &String::from_utf8_lossy(&again.stderr);
-    assert!(again.status.success() && said.contains("already"), "{said}");
+    let message = String::from_utf8_lossy(&again.stdout).into_owned() + &String::from_utf8_lossy(&again.stderr);
+    assert!(again.status.success() && message.contains("already"), "{message}");
     // Each kind of error has its own exit code.
-    let (code, _, said) = cluster.radioctl(1, &["create-mount", "/live.ogg"]);
-    assert_eq!(code, 4, "{said}");
-    let (code, _, said) = cluster.radioctl(1, &["show-mount", "/nothing"]);
-    assert_eq!(code, 3, "{said}");
-    let (code, _, said) = cluster.radioctl(1, &["create-mount", "no-slash"]);
-    assert_eq!(code, 2, "{said}");
+    let (code, _, message) = cluster.radioctl(1, &["create-mount", "/live.ogg"]);
+    assert_eq!(code, 4, "{message}");
+    let (code, _, message) = cluster.radioctl(1, &["show-mount", "/nothing"]);
+    assert_eq!(code, 3, "{message}");
+    let (code, _, message) = cluster.radioctl(1, &["create-mount", "no-slash"]);
+    assert_eq!(code, 2, "{message}");
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn the_majority_goes_on_without_the_leader_and_one_history_remains() {
+fn majority_continues_without_the_leader_and_histories_converge() {
     let cluster = Cluster::up(3);
     let credentials = cluster.create_mount(1, "/live.mp3");
     let leader = leader(&cluster, 1).expect("a leader");
@@ -195,5 +195,3 @@ pub(crate) fn leader(cluster: &Cluster, n: usize) -> Option<usize> {
     let name = status["nodes"].as_array()?.iter().find(|n| n["role"] == "leader")?["name"].as_str()?.to_owned();
     name.strip_prefix("host")?.parse().ok()
 }
-
-//~ said>message the_majority_goes_on_without_the_leader_and_one_history_remains>majority_continues_without_the_leader_and_histories_converge

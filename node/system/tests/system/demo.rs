@@ -10,9 +10,9 @@ fn the_demo_ends_by_itself_and_says_what_a_kill_cost() {
     let binary = program("autoradio-node");
     let line = ["timeout", "90", binary.to_str().expect("a plain path"), "demo", "--seconds", "24"];
     let output = testbed.exec(Host::Node(1), &line);
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{}: {said}{}", output.status, String::from_utf8_lossy(&output.stderr));
-    let mut lines = said.lines().rev();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{}: {printed}{}", output.status, String::from_utf8_lossy(&output.stderr));
+    let mut lines = printed.lines().rev();
     let (sum, last) = (lines.next().expect("a line"), lines.next().expect("a line before it"));
     println!("{last}\n{sum}");
     assert!(last.contains("killed node") && last.contains("no origin for "), "{last}");
@@ -31,5 +31,3 @@ fn the_demo_ends_by_itself_and_says_what_a_kill_cost() {
         assert!(heard.contains("reconnected 0x"), "{heard}");
     }
 }
-
-//~ said>printed

@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_system::{
-    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, Writer, go_first, record_time, wait_until,
+    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, Writer, raise_priority, record_time, wait_until,
 };
 
 use crate::cluster::leader;
@@ -22,7 +22,7 @@ const DISK_MIB: u64 = 160;
 const LEFT_MIB: u64 = 24;
 
 /// Corrupts one byte of an old acknowledged entry, in whichever log file holds it.
-fn rot(cluster: &Cluster, n: usize, key: &str) {
+fn corrupt_entry(cluster: &Cluster, n: usize, key: &str) {
     let found = ["journal-a", "journal-b", "db"].iter().find_map(|name| {
         let path = cluster.data_dir(n).join("raft/log").join(name);
         let bytes = fs::read(&path).expect("a file of the log");
@@ -47,25 +47,28 @@ fn hashes(cluster: &Cluster) -> Vec<u64> {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_rotten_log_is_moved_aside_and_the_node_joins_anew_with_equal_data() {
+fn corrupt_log_is_moved_aside_and_the_node_rejoins_with_equal_data() {
     let mut cluster = Cluster::up(3);
     let writer = Writer::start(&cluster.testbed, &[Host::Node(1), Host::Node(2)]);
     writer.wait_more(50);
     let key = writer.acknowledged().pop_first().expect("a write");
     assert_eq!(cluster.terminate(3), 0);
-    rot(&cluster, 3, &key);
+    corrupt_entry(&cluster, 3, &key);
     cluster.restart(3);
     assert_eq!(cluster.wait_exit(3), 65, "it refuses: {}", cluster.log(3));
-    let said = cluster.log(3);
-    assert!(said.contains("raft.damaged-") && said.contains("node remove") && said.contains("join"), "{said}");
-    assert!(!said.contains("panicked"), "{said}");
+    let message = cluster.log(3);
+    assert!(
+        message.contains("raft.damaged-") && message.contains("node remove") && message.contains("join"),
+        "{message}"
+    );
+    assert!(!message.contains("panicked"), "{message}");
     // A second start must fail too.
     cluster.restart(3);
     assert_eq!(cluster.wait_exit(3), 65, "it refuses again: {}", cluster.log(3));
 
     let old = cluster.member(1, "host3")["id"].clone();
     wait_until("its silence is noticed", TIMEOUT, || (cluster.member(1, "host3")["state"] == "silent").then_some(()));
-    let _ = cluster.radioctl_well(1, &["node", "remove", "host3", "--yes"]);
+    let _ = cluster.radioctl_ok(1, &["node", "remove", "host3", "--yes"]);
     cluster.join(3);
     cluster.wait_voters(1, 3);
     assert_ne!(cluster.member(1, "host3")["id"], old);
@@ -83,7 +86,7 @@ fn a_rotten_log_is_moved_aside_and_the_node_joins_anew_with_equal_data() {
 fn small_disk(cluster: &mut Cluster, n: usize) {
     let data = cluster.data_dir(n).display().to_string();
     let script = format!("mount -t tmpfs -o size={DISK_MIB}m,mode=700 small-disk {data} && exec \"$@\"");
-    cluster.run_by(n, ["bash", "-c", &script, "small-disk"].map(str::to_owned).to_vec());
+    cluster.set_command_prefix(n, ["bash", "-c", &script, "small-disk"].map(str::to_owned).to_vec());
 }
 
 /// The path of the file that fills the node's disk, through the node's mount namespace.
@@ -122,11 +125,11 @@ fn wait_full(cluster: &Cluster, n: usize, full: bool) {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there_is_room() {
-    go_first();
+fn full_disk_stops_no_stream_and_writes_resume_when_space_is_freed() {
+    raise_priority();
     let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
     (1..=2).for_each(|n| small_disk(&mut cluster, n));
-    cluster.found();
+    cluster.init();
     (2..=3).for_each(|n| cluster.join(n));
     cluster.wait_voters(1, 3);
     let credentials = cluster.create_mount(3, "/live.mp3");
@@ -145,16 +148,16 @@ fn a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there
     record_time("writes pause when the leader's disk is full", writer.longest_gap(since), HANDED_OVER_MAX);
     let healthz = cluster.testbed.exec(Host::Client, &["curl", "--silent", "--fail", "http://10.77.0.1/healthz"]);
     assert!(healthz.status.success() && healthz.stdout.starts_with(b"ok; the disk is full"), "{healthz:?}");
-    let (code, said, _) = cluster.radioctl(3, &["status"]);
-    assert!(code == 8 && said.contains("host1's disk is full"), "{code} {said}");
+    let (code, message, _) = cluster.radioctl(3, &["status"]);
+    assert!(code == 8 && message.contains("host1's disk is full"), "{code} {message}");
 
     // With a majority of disks full, writes fail with etcd's error. Streams, reads and DNS keep working on the full
     // nodes.
     fill(&cluster, 2);
-    let refused = |said: &str| said.contains("mvcc: database space exceeded");
+    let refused = |message: &str| message.contains("mvcc: database space exceeded");
     wait_until("writes are refused", TIMEOUT, || refused(&cluster.etcdctl(3, &["put", "k", "v"]).2).then_some(()));
-    let (code, out, said) = cluster.etcdctl(3, &["get", "steady/", "--prefix", "--limit=1", "--keys-only"]);
-    assert!(code == 0 && out.contains("steady/"), "{code} {said}");
+    let (code, out, message) = cluster.etcdctl(3, &["get", "steady/", "--prefix", "--limit=1", "--keys-only"]);
+    assert!(code == 0 && out.contains("steady/"), "{code} {message}");
     listener.wait_more(60_000, TIMEOUT);
     let dig = cluster.testbed.exec(Host::Client, &["dig", "+short", "+time=5", "@10.77.0.1", "radio.test", "A"]);
     assert!(String::from_utf8_lossy(&dig.stdout).contains("10.77.0.1"), "a full node gets listeners: {dig:?}");
@@ -171,5 +174,3 @@ fn a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there
     let (_, out, _) = cluster.etcdctl(1, &["get", "steady/", "--prefix", "--keys-only", "--consistency=s"]);
     assert!(written.iter().all(|key| out.contains(key.as_str())), "all that was acknowledged is at host1");
 }
-
-//~ rot>corrupt_entry said>message a_rotten_log_is_moved_aside_and_the_node_joins_anew_with_equal_data>corrupt_log_is_moved_aside_and_the_node_rejoins_with_equal_data a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there_is_room>full_disk_stops_no_stream_and_writes_resume_when_space_is_freed

@@ -13,7 +13,7 @@ use autoradio_system::{
 /// The most audio that may be lost: what was in flight to the killed node, plus its last unreplicated batch.
 const LOST_MS_MAX: i64 = 1_000;
 /// The goal for a new claim, from the encoder's next write. It includes half a second for polling.
-const LEASE_LIMIT: Duration = Duration::from_millis(2_500);
+const CLAIM_GOAL: Duration = Duration::from_millis(2_500);
 
 /// The encoder sends a file of unique packets, so that each received packet can be identified.
 fn packets_by_name(encoding: Encoding) {
@@ -30,7 +30,7 @@ fn packets_by_name(encoding: Encoding) {
     cluster.kill(1);
     let killed = Instant::now();
     wait_until("the lease changes hands", TIMEOUT, || (cluster.origin(3, "/live")? == "host2").then_some(()));
-    record_time(&format!("{encoding:?}: another origin after the kill"), killed.elapsed(), LEASE_LIMIT);
+    record_time(&format!("{encoding:?}: another origin after the kill"), killed.elapsed(), CLAIM_GOAL);
     Recording::wait_more_of_each(&listeners, 60_000, TIMEOUT);
     assert!(listeners.iter_mut().all(Recording::connected), "listeners stay connected");
 
@@ -107,5 +107,3 @@ for_each_encoding!(
     Opus every_packet_is_heard_once_opus decoders_notice_nothing_opus,
     WebM every_packet_is_heard_once_webm decoders_notice_nothing_webm
 );
-
-//~ LEASE_LIMIT>CLAIM_GOAL

@@ -10,7 +10,7 @@ const HOSTS: usize = 3;
 /// How long the fuzzer runs, unless `AUTORADIO_FUZZ_SECONDS` is set.
 const SECONDS: u64 = 120;
 /// Additional time for the fuzzer to compare the members.
-const FINALS_WITHIN: Duration = Duration::from_secs(120);
+const COMPARE_TIMEOUT: Duration = Duration::from_secs(120);
 /// The name sorts before all names that the fuzzer uses, so that no generated range includes it.
 const MOUNT: &str = "/a-stream";
 /// Extra audio for the time before and after the fuzzing.
@@ -44,16 +44,16 @@ fn no_request_ends_or_freezes_a_node_or_parts_the_members() {
     let mut line = vec![binary.as_str(), &seed_text, &duration];
     line.extend(endpoints.iter().map(String::as_str));
     let mut fuzz = cluster.testbed.spawn(Host::Client, "etcd-fuzz.log", &line);
-    wait_until("the requests' end", Duration::from_secs(seconds) + FINALS_WITHIN, || (!fuzz.running()).then_some(()));
-    let said = cluster.testbed.log("etcd-fuzz.log");
-    println!("{said}");
+    wait_until("the requests' end", Duration::from_secs(seconds) + COMPARE_TIMEOUT, || (!fuzz.running()).then_some(()));
+    let report = cluster.testbed.log("etcd-fuzz.log");
+    println!("{report}");
     for (n, pid) in (1..=HOSTS).zip(pids) {
-        assert!(cluster.runs(n) && cluster.pid(n) == pid, "host{n} ended, seed {seed}: {}", cluster.log(n));
+        assert!(cluster.is_running(n) && cluster.pid(n) == pid, "host{n} ended, seed {seed}: {}", cluster.log(n));
         let log = cluster.log(n);
         let broken = log.lines().find(|line| line.contains("panicked") || line.contains("which is a bug"));
         assert_eq!(broken, None, "host{n}, seed {seed}");
     }
-    assert!(said.contains(" requests") && !said.contains("FAILED") && !said.contains("panicked"), "seed {seed}");
+    assert!(report.contains(" requests") && !report.contains("FAILED") && !report.contains("panicked"), "seed {seed}");
 
     listener.wait_more(30_000, TIMEOUT);
     assert!(listener.connected(), "the listener stays connected");
@@ -68,5 +68,3 @@ fn no_request_ends_or_freezes_a_node_or_parts_the_members() {
     assert_eq!(same, heard.len(), "a gap after {same} of {} bytes, seed {seed}", heard.len());
     println!("{} bytes were heard without a gap", heard.len());
 }
-
-//~ said>report FINALS_WITHIN>COMPARE_TIMEOUT

@@ -6,7 +6,7 @@ use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, decoder_c
 
 #[test]
 #[ignore = "needs root, network namespaces and icecast2"]
-fn every_nodes_icecast_plays_the_mount_and_comes_back_after_a_crash() {
+fn local_icecast_plays_the_mount_and_restarts_after_a_crash() {
     let cluster = Cluster::up_with(3, &["--icecast", "auto"]);
     let credentials = cluster.create_mount(1, "/live.ogg");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Vorbis, &credentials, &[Host::Node(1)]);
@@ -33,14 +33,13 @@ fn every_nodes_icecast_plays_the_mount_and_comes_back_after_a_crash() {
 }
 
 /// A node replicates only its share of the mounts, plus those that have listeners on it. For the first listener,
-/// Icecast
-/// fetches the mount from the node. For later listeners, the node feeds it to Icecast.
+/// Icecast fetches the mount from the node. For later listeners, the node feeds it to Icecast.
 #[test]
 #[ignore = "needs root, network namespaces and icecast2"]
-fn a_mount_that_a_node_does_not_copy_is_found_by_its_icecast_and_kept_while_somebody_hears_it() {
+fn icecast_listener_starts_replication_and_keeps_it_running() {
     // `up_with` would wait for four voters, but the fourth node stays a learner.
     let mut cluster = Cluster::idle(4, &["--icecast", "auto"]);
-    cluster.found();
+    cluster.init();
     (2..=4).for_each(|n| cluster.join(n));
     let credentials = cluster.create_mount(1, "/live.ogg");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Vorbis, &credentials, &[Host::Node(1)]);
@@ -90,5 +89,3 @@ fn answers(cluster: &Cluster, url: &str) {
         (String::from_utf8_lossy(&got.stdout) == "200").then_some(())
     });
 }
-
-//~ every_nodes_icecast_plays_the_mount_and_comes_back_after_a_crash>local_icecast_plays_the_mount_and_restarts_after_a_crash a_mount_that_a_node_does_not_copy_is_found_by_its_icecast_and_kept_while_somebody_hears_it>icecast_listener_starts_replication_and_keeps_it_running

@@ -7,8 +7,8 @@ use std::{
 };
 
 use autoradio_system::{
-    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, Writer, decoder_complaints, go_first, mpv_complaints,
-    record_time, wait_until,
+    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, Writer, decoder_complaints, mpv_complaints,
+    raise_priority, record_time, wait_until,
 };
 
 use crate::cluster::leader;
@@ -20,7 +20,7 @@ const HANDED_OVER_MAX: Duration = Duration::from_millis(300);
 const ELECTED_MAX: Duration = Duration::from_secs(2);
 
 /// Counts the entries of a data folder whose names start with `name`.
-fn kept_aside(data: &Path, name: &str) -> usize {
+fn count_entries(data: &Path, name: &str) -> usize {
     let entries = std::fs::read_dir(data).expect("the data folder can be read");
     entries.flatten().filter(|entry| entry.file_name().to_string_lossy().starts_with(name)).count()
 }
@@ -52,8 +52,8 @@ fn restart_cleanly(cluster: &mut Cluster, n: usize, writer: &Writer) -> Duration
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_rolling_restart_is_heard_by_no_client_of_another_node() {
-    go_first();
+fn rolling_restart_does_not_affect_clients_of_other_nodes() {
+    raise_priority();
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(2, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(1), Host::Node(3)]);
@@ -71,11 +71,11 @@ fn a_rolling_restart_is_heard_by_no_client_of_another_node() {
     gaps.push(restart_cleanly(&mut cluster, 2, &writer));
     let longest = gaps.into_iter().max().unwrap_or_default();
     record_time("writes pause in a rolling restart", longest, HANDED_OVER_MAX);
-    all_there(&cluster, 1, &writer.finish());
+    assert_has_keys(&cluster, 1, &writer.finish());
 }
 
 /// Asserts that node `n` has every acknowledged key.
-fn all_there(cluster: &Cluster, n: usize, acknowledged: &BTreeSet<String>) {
+fn assert_has_keys(cluster: &Cluster, n: usize, acknowledged: &BTreeSet<String>) {
     let (code, out, err) = cluster.etcdctl(n, &["get", "steady/", "--prefix", "--keys-only"]);
     assert_eq!(code, 0, "{err}");
     let found: BTreeSet<_> = out.lines().map(str::to_owned).collect();
@@ -86,7 +86,7 @@ fn all_there(cluster: &Cluster, n: usize, acknowledged: &BTreeSet<String>) {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id() {
+fn dead_node_is_removed_and_rejoins_with_a_new_id() {
     let mut cluster = Cluster::up(3);
     let writer = Writer::start(&cluster.testbed, &NODES[..2]);
     let old = cluster.member(2, "host3")["id"].clone();
@@ -95,43 +95,43 @@ fn a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id() {
     wait_until("its silence is noticed", TIMEOUT, || (cluster.member(2, "host3")["state"] == "silent").then_some(()));
     // Removing a live node is refused while another is dead, and the error gives the voter counts.
     for n in [1, 2] {
-        let (code, _, said) = cluster.radioctl(n, &["node", "remove", &format!("host{}", 3 - n), "--yes"]);
+        let (code, _, message) = cluster.radioctl(n, &["node", "remove", &format!("host{}", 3 - n), "--yes"]);
         assert!(
-            code == 1 && said.contains("1 of the 2 remaining voters would be reachable, and 2 are needed"),
-            "{code} {said}"
+            code == 1 && message.contains("1 of the 2 remaining voters would be reachable, and 2 are needed"),
+            "{code} {message}"
         );
-        assert!(said.contains("host3"), "it says who is silent: {said}");
+        assert!(message.contains("host3"), "it says who is silent: {message}");
     }
-    let (code, _, said) = cluster.radioctl(2, &["node", "remove", "host7", "--yes"]);
-    assert_eq!(code, 3, "{said}");
-    let said = cluster.radioctl_well(2, &["node", "remove", "host3", "--yes"]);
-    assert!(said.contains("Removed host3; 2 voters are left"), "{said}");
+    let (code, _, message) = cluster.radioctl(2, &["node", "remove", "host7", "--yes"]);
+    assert_eq!(code, 3, "{message}");
+    let message = cluster.radioctl_ok(2, &["node", "remove", "host3", "--yes"]);
+    assert!(message.contains("Removed host3; 2 voters are left"), "{message}");
 
     // The removed node restarts and learns of its removal.
     cluster.restart(3);
     cluster.wait_log(3, "was removed from cluster");
-    let said = cluster.log(3);
-    assert!(said.contains("autoradio-node join HOST"), "it says how to go on: {said}");
-    assert_eq!(kept_aside(&cluster.data_dir(3), "raft.removed-"), 1);
+    let message = cluster.log(3);
+    assert!(message.contains("autoradio-node join HOST"), "it says how to go on: {message}");
+    assert_eq!(count_entries(&cluster.data_dir(3), "raft.removed-"), 1);
     let served = cluster.testbed.exec(Host::Client, &["curl", "--silent", "http://10.77.0.3/healthz"]);
     assert_eq!(served.status.code(), Some(7), "nothing is served: {served:?}");
-    let (code, _, said) = cluster.radioctl(3, &["status"]);
-    assert!(code == 1 && said.contains("autoradio-node join"), "{code} {said}");
+    let (code, _, message) = cluster.radioctl(3, &["status"]);
+    assert!(code == 1 && message.contains("autoradio-node join"), "{code} {message}");
 
-    let said = cluster.join_anew(3, 2);
-    assert!(said.contains("joined in"), "{said}");
+    let message = cluster.rejoin(3, 2);
+    assert!(message.contains("joined in"), "{message}");
     cluster.wait_voters(2, 3);
     let new = cluster.member(2, "host3")["id"].clone();
     assert!(new.is_string() && new != old, "a new id: {new}, before {old}");
     healthy(&cluster, 3);
     record_time("writes pause while a dead node is replaced", writer.longest_gap(since), ELECTED_MAX);
-    all_there(&cluster, 3, &writer.finish());
+    assert_has_keys(&cluster, 3, &writer.finish());
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn the_leader_leaves_and_its_sources_listeners_and_writers_go_on() {
-    go_first();
+fn sources_listeners_and_writers_continue_when_the_leader_leaves() {
+    raise_priority();
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(3, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(1), Host::Node(2)]);
@@ -142,8 +142,8 @@ fn the_leader_leaves_and_its_sources_listeners_and_writers_go_on() {
     assert_eq!(leader(&cluster, 3), Some(1));
 
     let (since, begun) = (SystemTime::now(), Instant::now());
-    let said = cluster.radioctl_well(1, &["node", "leave", "--yes"]);
-    assert!(said.contains("host1 is leaving the cluster; 2 voters are left"), "{said}");
+    let message = cluster.radioctl_ok(1, &["node", "leave", "--yes"]);
+    assert!(message.contains("host1 is leaving the cluster; 2 voters are left"), "{message}");
     wait_until("another origin", TIMEOUT, || (cluster.origin(3, "/live.mp3")? == "host2").then_some(()));
     println!("the mount's lease changed hands {:?} after node leave", begun.elapsed());
     cluster.wait_log(1, "was removed from cluster");
@@ -155,13 +155,13 @@ fn the_leader_leaves_and_its_sources_listeners_and_writers_go_on() {
     let path = listener.finish(Encoding::Mp3);
     assert_eq!((decoder_complaints(&path), mpv_complaints(&path)), Default::default(), "{}", path.display());
     assert_eq!(cluster.member(3, "host1"), serde_json::Value::Null, "no member any more");
-    all_there(&cluster, 2, &writer.finish());
+    assert_has_keys(&cluster, 2, &writer.finish());
     assert_eq!(cluster.terminate(1), 0, "the daemon waits, and ends when told: {}", cluster.log(1));
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn what_is_left_of_a_lost_majority_is_recovered_with_all_that_was_acknowledged() {
+fn recovery_from_a_lost_majority_keeps_acknowledged_writes() {
     let mut cluster = Cluster::up(3);
     let writer = Writer::start(&cluster.testbed, &NODES);
     writer.wait_more(60);
@@ -169,23 +169,23 @@ fn what_is_left_of_a_lost_majority_is_recovered_with_all_that_was_acknowledged()
     let mount = cluster.create_mount(2, "/live.mp3");
     let old = cluster.status(1)["cluster_id"].as_str().expect("an id").to_owned();
     // Recovery is refused while a majority is alive.
-    let (code, _, said) = cluster.radioctl(1, &["raft", "recover", "--confirm", &old]);
-    assert!(code == 1 && said.contains("nothing to recover"), "{code} {said}");
+    let (code, _, message) = cluster.radioctl(1, &["raft", "recover", "--confirm", &old]);
+    assert!(code == 1 && message.contains("nothing to recover"), "{code} {message}");
     cluster.kill(2);
     cluster.kill(3);
     let acknowledged = writer.finish();
-    let (code, _, said) = cluster.radioctl(1, &["--timeout", "3s", "create-mount", "/refused.mp3"]);
-    assert!(code == 6 || code == 7, "{code} {said}");
-    let (code, said, _) = cluster.radioctl(1, &["raft", "recover"]);
-    assert!(code == 0 && said.matches("\n! ").count() == 4 && said.contains(&old), "it warns: {code} {said}");
-    let (code, _, said) = cluster.radioctl(1, &["raft", "recover", "--confirm", "1234"]);
-    assert_eq!(code, 2, "{said}");
-    let said = cluster.radioctl_well(1, &["raft", "recover", "--confirm", &old]);
-    assert!(said.contains("raft.lost-"), "{said}");
+    let (code, _, message) = cluster.radioctl(1, &["--timeout", "3s", "create-mount", "/refused.mp3"]);
+    assert!(code == 6 || code == 7, "{code} {message}");
+    let (code, message, _) = cluster.radioctl(1, &["raft", "recover"]);
+    assert!(code == 0 && message.matches("\n! ").count() == 4 && message.contains(&old), "it warns: {code} {message}");
+    let (code, _, message) = cluster.radioctl(1, &["raft", "recover", "--confirm", "1234"]);
+    assert_eq!(code, 2, "{message}");
+    let message = cluster.radioctl_ok(1, &["raft", "recover", "--confirm", &old]);
+    assert!(message.contains("raft.lost-"), "{message}");
     let new = cluster.status(1)["cluster_id"].clone();
     assert!(new.is_string() && new != *old, "another cluster: {new}");
-    assert_eq!(kept_aside(&cluster.data_dir(1), "raft.lost-"), 1);
-    all_there(&cluster, 1, &acknowledged);
+    assert_eq!(count_entries(&cluster.data_dir(1), "raft.lost-"), 1);
+    assert_has_keys(&cluster, 1, &acknowledged);
     assert_eq!(cluster.json(1, &["show-mount", "/live.mp3"]).pointer("/mount/name"), Some(&mount.mount.into()));
 
     // Node 2 rejoins as the manual describes. Node 3 restarts with its old data, and stays in the old cluster without a
@@ -194,7 +194,7 @@ fn what_is_left_of_a_lost_majority_is_recovered_with_all_that_was_acknowledged()
     std::fs::rename(&data, data.with_extension("lost")).expect("the folder can be moved");
     cluster.join(2);
     cluster.wait_voters(1, 2);
-    all_there(&cluster, 2, &acknowledged);
+    assert_has_keys(&cluster, 2, &acknowledged);
     cluster.restart(3);
     cluster.wait_log(3, "cluster");
     wait_until("host3 stands alone", TIMEOUT, || (cluster.status(3)["quorum"] == false).then_some(()));
@@ -209,7 +209,7 @@ fn a_dead_voter_is_replaced_by_a_learner_after_a_minute() {
     /// The least time that the leader waits, and the most that it may take to complete the replacement.
     const GRACE: (Duration, Duration) = (Duration::from_secs(55), Duration::from_secs(80));
     let mut cluster = Cluster::idle(4, &["--icecast", "off"]);
-    cluster.found();
+    cluster.init();
     (2..=4).for_each(|n| cluster.join(n));
     let role = |cluster: &Cluster, name: &str| cluster.member(1, name)["role"].clone();
     wait_until("three vote, the fourth learns", TIMEOUT, || {
@@ -229,5 +229,3 @@ fn a_dead_voter_is_replaced_by_a_learner_after_a_minute() {
     cluster.kill(2);
     wait_until("writes with the new voter", TIMEOUT, || (cluster.etcdctl(4, &["put", "k", "v"]).0 == 0).then_some(()));
 }
-
-//~ said>message kept_aside>count_entries all_there>assert_has_keys a_rolling_restart_is_heard_by_no_client_of_another_node>rolling_restart_does_not_affect_clients_of_other_nodes a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id>dead_node_is_removed_and_rejoins_with_a_new_id what_is_left_of_a_lost_majority_is_recovered_with_all_that_was_acknowledged>recovery_from_a_lost_majority_keeps_acknowledged_writes the_leader_leaves_and_its_sources_listeners_and_writers_go_on>sources_listeners_and_writers_continue_when_the_leader_leaves

@@ -33,7 +33,7 @@ fn reached_at(cluster: &Cluster, id: &str) -> Option<(String, String)> {
 #[ignore = "needs root and network namespaces"]
 fn a_node_that_moved_is_found_at_its_new_address_and_a_copy_of_it_stops_both() {
     let mut cluster = Cluster::idle(4, &["--icecast", "off"]);
-    cluster.found();
+    cluster.init();
     (2..=3).for_each(|n| cluster.join(n));
     cluster.wait_voters(1, 3);
     let id = cluster.member(1, "host3")["id"].as_str().expect("an id").to_owned();
@@ -67,7 +67,7 @@ fn a_node_that_moved_is_found_at_its_new_address_and_a_copy_of_it_stops_both() {
 
     // Recover as the log message instructs.
     wait_until("its silence is noticed", TIMEOUT, || (reached_at(&cluster, &id)?.1 == "silent").then_some(()));
-    let _ = cluster.radioctl_well(1, &["node", "remove", &id, "--yes"]);
+    let _ = cluster.radioctl_ok(1, &["node", "remove", &id, "--yes"]);
     for n in [3, 4] {
         let data = cluster.data_dir(n);
         std::fs::rename(&data, data.with_extension("copied")).expect("the folder can be moved");

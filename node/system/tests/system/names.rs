@@ -6,7 +6,7 @@ use autoradio_system::{Cluster, Host, wait_until};
 
 #[test]
 #[ignore = "needs root, network namespaces and dig"]
-fn dig_gets_the_fit_nodes_and_no_dead_one() {
+fn dig_returns_healthy_nodes_and_no_dead_one() {
     let mut cluster = Cluster::up(3);
     let dig = |cluster: &Cluster, line: &[&str]| {
         let output = cluster.testbed.exec(Host::Client, &[&["dig", "+time=1", "+tries=1"], line].concat());
@@ -64,5 +64,3 @@ fn dig_gets_the_fit_nodes_and_no_dead_one() {
     let (_, took) = wait_until("the silent node leaves the apex", Duration::from_secs(10), has_left);
     println!("a node that lost its power left DNS after {took:?}");
 }
-
-//~ dig_gets_the_fit_nodes_and_no_dead_one>dig_returns_healthy_nodes_and_no_dead_one

@@ -4,27 +4,27 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use autoradio_system::{
     Cluster, Encoding, HlsListener, Host, NumberedListener, NumberedSource, Recording, TIMEOUT, Tone,
-    decoder_complaints, heard, packets, wait_until,
+    decoder_complaints, detect_tones, packets, wait_until,
 };
 
 use crate::{
     playout::{wait_recovered, wait_run},
-    programmes::{mount, wait_heard},
-    sender::{HEARD_BYTES, LIMIT, LOG, NOISE, count, listen, origin, send},
+    programmes::{mount, wait_playing},
+    sender::{LOG, NOISE, PROGRESS_BYTES, STEP_TIMEOUT, count, listen, origin, send},
 };
 
 fn wait_healthy(cluster: &Cluster, n: usize) {
-    wait_until("a healthy cluster", LIMIT, || (cluster.status(n)["health"] == "healthy").then_some(()));
+    wait_until("a healthy cluster", STEP_TIMEOUT, || (cluster.status(n)["health"] == "healthy").then_some(()));
 }
 
 fn wait_origin(cluster: &Cluster, seen_by: usize, mount: &str, origin: usize) {
     let is_there = || cluster.origin(seen_by, mount).filter(|name| *name == format!("host{origin}"));
-    wait_until(&format!("host{seen_by} sees {mount} at host{origin}"), LIMIT, is_there);
+    wait_until(&format!("host{seen_by} sees {mount} at host{origin}"), STEP_TIMEOUT, is_there);
 }
 
 fn make_leader(cluster: &Cluster, n: usize) {
     let member = || cluster.member(n, &format!("host{n}"));
-    wait_until(&format!("host{n} leads"), LIMIT, || {
+    wait_until(&format!("host{n} leads"), STEP_TIMEOUT, || {
         let member = member();
         if member["role"] != "leader" {
             cluster.etcdctl(3 - n, &["move-leader", member["id"].as_str()?]).0.eq(&0).then_some(())?;
@@ -48,7 +48,7 @@ fn two_nodes_lose_no_frame_when_each_loses_its_power_in_turn() {
     let mut dead = origin(&cluster, LOG);
     let mut ffmpeg = Tone::start(&cluster.testbed, encoding, &plain, Host::Node(dead), 400);
     let by_hls = HlsListener::start(&cluster.testbed, "/live");
-    wait_until("HLS is heard", LIMIT, || by_hls.heard().pop());
+    wait_until("HLS is heard", STEP_TIMEOUT, || by_hls.received().pop());
     let (mut recordings, mut took) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
     for death in 0..deaths {
         let (survivor, leads) = (3 - dead, matches!(death % 4, 0 | 3));
@@ -57,18 +57,18 @@ fn two_nodes_lose_no_frame_when_each_loses_its_power_in_turn() {
         let continued = |cluster: &Cluster| cluster.log(survivor).matches("the stream goes on mount=/live").count();
         let before = continued(&cluster);
         cluster.testbed.script(&["unplug", &dead.to_string()]);
-        let (_, after) = wait_until("the sender moves", LIMIT, || (continued(&cluster) > before).then_some(()));
+        let (_, after) = wait_until("the sender moves", STEP_TIMEOUT, || (continued(&cluster) > before).then_some(()));
         took.entry(if leads { "the leader" } else { "the follower" }).or_default().push(after.as_millis());
         cluster.kill(dead);
         // Restart the encoder as its reconnect loop would. Its first attempt at the other node must succeed.
         ffmpeg.end();
         ffmpeg = Tone::start(&cluster.testbed, encoding, &plain, Host::Node(survivor), 400);
         wait_origin(&cluster, survivor, "/plain", survivor);
-        listener.wait_more(3 * HEARD_BYTES, LIMIT);
+        listener.wait_more(3 * PROGRESS_BYTES, STEP_TIMEOUT);
         cluster.testbed.script(&["heal", &dead.to_string()]);
         cluster.restart(dead);
         wait_healthy(&cluster, dead);
-        listener.wait_more(HEARD_BYTES, LIMIT);
+        listener.wait_more(PROGRESS_BYTES, STEP_TIMEOUT);
         assert!(listener.connected() && ffmpeg.sends(), "death {death}");
         assert_eq!(origin(&cluster, LOG), survivor, "the sender stays at a node that works");
         recordings.push(listener.finish(encoding));
@@ -78,8 +78,8 @@ fn two_nodes_lose_no_frame_when_each_loses_its_power_in_turn() {
         println!("power cut of {role}: on air at the other node after {took:?} ms");
     }
     let hashes = |path: &Path| packets(path).into_iter().map(|packet| packet.hash).collect::<Vec<_>>();
-    by_hls.wait_for(hashes(&made).iter().nth_back(1).expect("it was made"), LIMIT);
-    let recordings: Vec<_> = recordings.iter().map(|path| hashes(path)).chain([by_hls.heard()]).collect();
+    by_hls.wait_for(hashes(&made).iter().nth_back(1).expect("it was made"), STEP_TIMEOUT);
+    let recordings: Vec<_> = recordings.iter().map(|path| hashes(path)).chain([by_hls.received()]).collect();
     let (all, lost, doubled) = count(&made, &recordings);
     println!("{deaths} power cuts, {all} frames at {} listeners: {lost} lost, {doubled} repeated", recordings.len());
     assert_eq!((lost, doubled), (0, 0));
@@ -112,7 +112,7 @@ fn node_that_reboots_alone_admits_sources_unless_they_need_a_majority() {
     assert_eq!(listener.runs().iter().filter(|run| run.tag == b'A').count(), 1, "{:?}", listener.runs());
 
     drop((source, _fallback));
-    let _set = cluster.radioctl_well(1, &["cluster", "set", "sources-need-majority", "true"]);
+    let _set = cluster.radioctl_ok(1, &["cluster", "set", "sources-need-majority", "true"]);
     wait_until("no claim is left", TIMEOUT, || {
         cluster.etcdctl(1, &["get", "--prefix", "autoradio/origins/"]).1.is_empty().then_some(())
     });
@@ -134,7 +134,7 @@ fn after_a_partition_the_live_source_wins_and_nobody_hears_a_backlog() {
     let sources = [NumberedSource::start(Host::Node(1), &a, b'A'), NumberedSource::start(Host::Node(2), &b, b'A')];
     let unfilled = NumberedSource::start(Host::Node(1), &mount(&cluster, "/no-fallback", &["--hold", "2m"]), b'A');
     let _tone = Tone::start(&cluster.testbed, Encoding::Opus, &ogg, Host::Node(1), 400);
-    ["/a", "/b", "/ogg"].iter().for_each(|path| wait_heard(&cluster, path, None));
+    ["/a", "/b", "/ogg"].iter().for_each(|path| wait_playing(&cluster, path, None));
     let near = [NumberedListener::start(Host::Node(1), "/a"), NumberedListener::start(Host::Node(2), "/b")];
     let far = [NumberedListener::start(Host::Node(3), "/a"), NumberedListener::start(Host::Node(1), "/b")];
     let dry = NumberedListener::start(Host::Node(3), "/no-fallback");
@@ -155,7 +155,7 @@ fn after_a_partition_the_live_source_wins_and_nobody_hears_a_backlog() {
         wait_recovered(listener, source, b'A', buffer_s);
     }
     let is_live = || dry.runs().pop().filter(|run| unfilled.age_of(run.last) < Duration::from_secs(2));
-    wait_until("the listener without a fallback hears the source", LIMIT, is_live);
+    wait_until("the listener without a fallback hears the source", STEP_TIMEOUT, is_live);
     assert!(dry.runs().len() > 1, "a player that ran dry skips the backlog: {:?}", dry.runs());
     for seen_by in 1..=3 {
         [("/a", 1), ("/b", 2), ("/ogg", 1)]
@@ -165,10 +165,10 @@ fn after_a_partition_the_live_source_wins_and_nobody_hears_a_backlog() {
     for listener in near {
         assert_eq!(listener.runs().len(), 1, "listeners on the source's side miss nothing: {:?}", listener.runs());
     }
-    far_ogg.wait_more(3 * HEARD_BYTES, LIMIT);
+    far_ogg.wait_more(3 * PROGRESS_BYTES, STEP_TIMEOUT);
     assert!(far_ogg.connected());
     let path = far_ogg.finish(Encoding::Opus);
-    let heard = heard(&path);
+    let heard = detect_tones(&path);
     let is_tone = |(hz, length): &(u32, Duration)| *hz == 400 && *length >= Duration::from_secs(1);
     assert!(heard.last().is_some_and(is_tone) && heard.iter().any(|(hz, _)| *hz == 0), "{heard:?}");
     assert_eq!(decoder_complaints(&path), "");

@@ -5,7 +5,7 @@ use std::{fs, path::Path, process::Command, time::Duration};
 use autoradio_system::{Cluster, Credentials, Encoding, FfmpegLoop, Host, Job, Recording, program, wait_until};
 use serde_json::{Value, json};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Writes a file in the testbed's folder, and returns its path.
 fn file(cluster: &Cluster, name: &str, text: &str) -> String {
@@ -15,63 +15,64 @@ fn file(cluster: &Cluster, name: &str, text: &str) -> String {
 }
 
 #[track_caller]
-fn says(cluster: &Cluster, line: &[&str], code: i32, text: &str) {
+fn assert_radioctl(cluster: &Cluster, line: &[&str], code: i32, text: &str) {
     let (ended, out, err) = cluster.radioctl(1, line);
     assert!(ended == code && (out.contains(text) || err.contains(text)), "{line:?}: {ended}\n{out}{err}");
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn mounts_become_what_a_file_says_or_stay_as_they_are() {
+fn apply_changes_all_mounts_or_none() {
     let cluster = Cluster::up_with(1, &["--icecast", "off"]);
     let apply = |text: &str, more: &[&str], code, said: &str| {
-        says(&cluster, &[&["apply", "-f", &file(&cluster, "mounts.toml", text)], more].concat(), code, said);
+        assert_radioctl(&cluster, &[&["apply", "-f", &file(&cluster, "mounts.toml", text)], more].concat(), code, said);
     };
     let both = "['/a']\nfallback = ['/b']\nhold = '1m'\n['/b']\nfallback = ['/a']\n";
     apply(both, &["--dry-run"], 0, "2 to create");
     apply(&format!("{both}['/c']\nfallback = ['/none']"), &[], 2, "/c: there is no mount /none");
-    says(&cluster, &["show-mount", "/a"], 3, "no mount");
+    assert_radioctl(&cluster, &["show-mount", "/a"], 3, "no mount");
     apply(both, &[], 0, "+ password = ");
-    says(&cluster, &["dj", "create", "/a", "anna"], 0, "anna");
+    assert_radioctl(&cluster, &["dj", "create", "/a", "anna"], 0, "anna");
     apply(both, &[], 0, "0 created, 0 changed, 0 deleted, 2 unchanged");
     let one = "['/a']\nfallback = ['/b']\ntitle = 'A'";
     apply(one, &[], 0, "change /a\n  - hold = 60s\n  + title = A\n0 created, 1 changed, 0 deleted");
-    says(&cluster, &["dj", "list", "/a"], 0, "anna");
+    assert_radioctl(&cluster, &["dj", "list", "/a"], 0, "anna");
     apply(one, &["--prune", "--yes"], 2, "/a: there is no mount /b");
     let many: String = (0..150).map(|n| format!("['/{n}']\n")).collect();
     apply(&many, &["--prune", "--yes"], 0, "150 created, 0 changed, 2 deleted");
-    says(&cluster, &["check", "--mount", "/7"], 2, "CRITICAL - /7 is not on air");
-    says(&cluster, &["check", "--nonsense"], 3, "UNKNOWN");
+    assert_radioctl(&cluster, &["check", "--mount", "/7"], 2, "CRITICAL - /7 is not on air");
+    assert_radioctl(&cluster, &["check", "--nonsense"], 3, "UNKNOWN");
 }
 
 #[test]
 #[ignore = "needs root, network namespaces and ffmpeg"]
-fn an_icecasts_encoder_goes_on_with_its_password_and_events_tell_of_all_nodes() {
+fn imported_password_works_and_events_cover_all_nodes() {
     let cluster = Cluster::up_with(2, &["--icecast", "off"]);
     let xml = "<icecast><mount><mount-name>/live.mp3</mount-name><password>as-before</password></mount></icecast>";
-    says(&cluster, &["import", &file(&cluster, "icecast.xml", xml)], 0, "1 created");
+    assert_radioctl(&cluster, &["import", &file(&cluster, "icecast.xml", xml)], 0, "1 created");
     let (radioctl, socket) = (program("radioctl").display().to_string(), cluster.socket(1).display().to_string());
     let _events = cluster.testbed.spawn(Host::Node(1), "events", &[&radioctl, "--socket", &socket, "events"]);
-    let told = |text: &str| wait_until(text, LIMIT, || cluster.testbed.log("events").contains(text).then_some(()));
-    told("host2: following");
+    let wait_event =
+        |text: &str| wait_until(text, TIMEOUT, || cluster.testbed.log("events").contains(text).then_some(()));
+    wait_event("host2: following");
     // A node announces no event for a source that was on air before the node reported ready.
-    wait_until("both have reported twice", LIMIT, || {
+    wait_until("both have reported twice", TIMEOUT, || {
         ["host1", "host2"].iter().all(|name| cluster.member(1, name)["uptime_s"].as_u64() >= Some(2)).then_some(())
     });
     let login = Credentials { mount: "/live.mp3".into(), username: "source".into(), password: "as-before".into() };
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &login, &[Host::Node(2)]);
-    told("source-up     host2  /live.mp3");
-    wait_until("it is OK", LIMIT, || (cluster.radioctl(1, &["check", "--mount", "/live.mp3"]).0 == 0).then_some(()));
+    wait_event("source-up     host2  /live.mp3");
+    wait_until("it is OK", TIMEOUT, || (cluster.radioctl(1, &["check", "--mount", "/live.mp3"]).0 == 0).then_some(()));
     let title = "http://source:as-before@10.77.0.1/admin/metadata?mode=updinfo&mount=/live.mp3&song=One";
     assert!(cluster.testbed.exec(Host::Client, &["curl", "--noproxy", "*", "-sf", title]).status.success());
-    told("title=\"One\"");
+    wait_event("title=\"One\"");
     let listener = Recording::start(&cluster.testbed, "heard", Host::Node(2), "/live.mp3");
-    told("listener-in   host2");
-    wait_until("it is counted", LIMIT, || (cluster.member(1, "host2")["listeners"] == 1).then_some(()));
-    says(&cluster, &["drain", "host2", "--wait", "1s"], 7, "listeners left: 1");
+    wait_event("listener-in   host2");
+    wait_until("it is counted", TIMEOUT, || (cluster.member(1, "host2")["listeners"] == 1).then_some(()));
+    assert_radioctl(&cluster, &["drain", "host2", "--wait", "1s"], 7, "listeners left: 1");
     drop(listener);
-    says(&cluster, &["drain", "host2", "--wait", "1m"], 0, "is drained");
-    told("listener-out  host2");
+    assert_radioctl(&cluster, &["drain", "host2", "--wait", "1m"], 0, "is drained");
+    wait_event("listener-out  host2");
 }
 
 /// Serves the parent zone, without a delegation, with NSD on the client host.
@@ -88,22 +89,22 @@ fn parent_zone(cluster: &Cluster) -> Job {
 
 #[test]
 #[ignore = "needs root, network namespaces, nsd, unbound and icecast2"]
-fn the_records_that_doctor_prints_delegate_the_domain_and_a_firewall_is_found() {
+fn doctor_prints_a_working_delegation_and_detects_a_firewall() {
     let cluster = Cluster::up_with(2, &["--icecast", "auto"]);
     let doctor = |topic: &str, severity: &str, text: &str| {
-        let look = || {
+        let find_fix = || {
             let all = cluster.json(1, &["doctor", "--resolver", "127.0.0.1"]);
             let is_it =
                 |it: &&Value| it["topic"] == topic && it["severity"] == severity && it.to_string().contains(text);
             all["findings"].as_array()?.iter().find(is_it)?["cure"].as_str().map(str::to_owned)
         };
-        wait_until(text, LIMIT, look).0
+        wait_until(text, TIMEOUT, find_fix).0
     };
     let config = "server:\ninterface: 127.0.0.1\nusername: \"\"\nchroot: \"\"\npidfile: \"\"\nuse-syslog: no\n\
                   module-config: iterator\nlocal-zone: test. nodefault\nstub-zone:\nname: test\nstub-addr: 10.77.0.100\n";
     let config = file(&cluster, "unbound.conf", config);
     let parent = parent_zone(&cluster);
-    wait_until("NSD runs", LIMIT, || cluster.testbed.log("nsd").contains("nsd started").then_some(()));
+    wait_until("NSD runs", TIMEOUT, || cluster.testbed.log("nsd").contains("nsd started").then_some(()));
     let _resolver = cluster.testbed.spawn(Host::Node(1), "unbound", &["/usr/sbin/unbound", "-d", "-c", &config]);
     let cure = doctor("delegation", "problem", "test does not delegate radio.test to host1.radio.test, host2");
     let zone = fs::read_to_string(cluster.testbed.folder("files").join("zone")).unwrap();
@@ -135,7 +136,3 @@ fn promtool_passes_the_alerts_and_the_dashboards_queries() {
         assert!(output.status.success(), "{line:?}: {output:?}");
     }
 }
-
-//~ LIMIT>TIMEOUT says>assert_radioctl told>wait_event look>find_fix an_icecasts_encoder_goes_on_with_its_password_and_events_tell_of_all_nodes>imported_password_works_and_events_cover_all_nodes the_records_that_doctor_prints_delegate_the_domain_and_a_firewall_is_found>doctor_prints_a_working_delegation_and_detects_a_firewall
-
-//~ mounts_become_what_a_file_says_or_stay_as_they_are>apply_changes_all_mounts_or_none

@@ -6,7 +6,7 @@ use std::{thread::sleep, time::Duration};
 
 use autoradio_system::{Cluster, Credentials, Host, NumberedListener, NumberedSource, Run, TIMEOUT, wait_until};
 
-use crate::programmes::{credentials, mount, wait_heard};
+use crate::programmes::{credentials, mount, wait_playing};
 
 const LIVE: u8 = b'A';
 const LOOP: u8 = b'L';
@@ -31,7 +31,7 @@ pub(super) fn wait_recovered(listener: &NumberedListener, source: &NumberedSourc
 /// A source on node 1, a listener on node 2, and that listener's buffer.
 fn on_air(cluster: &Cluster, live: &Credentials) -> (NumberedSource, NumberedListener, f64) {
     let source = NumberedSource::start(Host::Node(1), live, LIVE);
-    wait_heard(cluster, &live.mount, None);
+    wait_playing(cluster, &live.mount, None);
     let listener = NumberedListener::start(Host::Node(2), &live.mount);
     wait_run(&listener, LIVE, 4);
     // The highest value: a read may end in the middle of a chunk.
@@ -121,10 +121,10 @@ fn fallback_loses_and_repeats_no_frame_when_its_node_stops_or_dies() {
     cluster.testbed.enter(Host::Client);
     let _fallback = NumberedSource::start(Host::Node(3), &mount(&cluster, "/loop", &[]), LOOP);
     // Only nodes 1 and 2 take turns, so that the listener's node stays up.
-    let _drained = cluster.radioctl_well(1, &["drain", "host3"]);
+    let _drained = cluster.radioctl_ok(1, &["drain", "host3"]);
     let live = mount(&cluster, "/live", &["--fallback", "/loop"]);
-    wait_heard(&cluster, &live.mount, Some("/loop"));
-    let _slower = cluster.radioctl_well(1, &["edit-mount", "/live", "--fallback-after", "60s"]);
+    wait_playing(&cluster, &live.mount, Some("/loop"));
+    let _slower = cluster.radioctl_ok(1, &["edit-mount", "/live", "--fallback-after", "60s"]);
     let listener = NumberedListener::start(Host::Node(3), "/_stream/live");
     let before = wait_run(&listener, LOOP, 2).length.as_secs();
     for round in 1..=2 {

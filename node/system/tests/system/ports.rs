@@ -38,7 +38,7 @@ fn problems(cluster: &Cluster, n: usize) -> String {
 /// the firewall was fixed.
 #[test]
 #[ignore = "needs root, network namespaces and nft"]
-fn a_leader_behind_a_closed_port_hands_on_and_every_node_names_the_port() {
+fn leader_behind_a_closed_port_hands_over_and_all_nodes_report_it() {
     let cluster = Cluster::up(3);
     let shut = leader(&cluster, 1).expect("a leader");
     let others: Vec<usize> = (1..=3).filter(|n| *n != shut).collect();
@@ -85,7 +85,7 @@ fn a_leader_behind_a_closed_port_hands_on_and_every_node_names_the_port() {
 /// One node cannot reach another, while the third reaches both. The cluster keeps working and reports the blocked link.
 #[test]
 #[ignore = "needs root, network namespaces and nft"]
-fn what_is_closed_to_one_node_only_is_said_as_such() {
+fn port_closed_to_one_node_is_reported() {
     let cluster = Cluster::up(3);
     nft(&cluster, 3, "add table inet shut");
     nft(&cluster, 3, "add chain inet shut in { type filter hook input priority 0 ; }");
@@ -100,5 +100,3 @@ fn what_is_closed_to_one_node_only_is_said_as_such() {
     }
     assert_eq!(cluster.status(2)["quorum"], true);
 }
-
-//~ a_leader_behind_a_closed_port_hands_on_and_every_node_names_the_port>leader_behind_a_closed_port_hands_over_and_all_nodes_report_it what_is_closed_to_one_node_only_is_said_as_such>port_closed_to_one_node_is_reported

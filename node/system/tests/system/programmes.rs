@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use autoradio_system::{
-    Cluster, Credentials, Encoding, Host, Recording, TIMEOUT, Tone, decoder_complaints, heard, mpv_complaints,
+    Cluster, Credentials, Encoding, Host, Recording, TIMEOUT, Tone, decoder_complaints, detect_tones, mpv_complaints,
     record_time, wait_until,
 };
 use serde_json::Value;
@@ -34,7 +34,7 @@ pub(super) fn credentials(mount: &str, username: &str, password: &Value) -> Cred
 }
 
 /// Waits until node 3 reports the mount as on air with this fallback, or with a source if `fallback` is `None`.
-pub(super) fn wait_heard(cluster: &Cluster, mount: &str, fallback: Option<&str>) {
+pub(super) fn wait_playing(cluster: &Cluster, mount: &str, fallback: Option<&str>) {
     wait_until(&format!("{mount} with {fallback:?}"), TIMEOUT, || {
         let shown = &cluster.json(3, &["show-mount", mount])["mount"];
         let is_heard = shown["origin"].is_string() && shown["waiting"] == false;
@@ -46,7 +46,7 @@ fn tones(recording: Recording, encoding: Encoding) -> Vec<(u32, Duration)> {
     let path = recording.finish(encoding);
     assert_eq!(decoder_complaints(&path), "", "{encoding:?}: ffmpeg");
     assert_eq!(mpv_complaints(&path), "", "{encoding:?}: mpv");
-    let heard = heard(&path);
+    let heard = detect_tones(&path);
     println!("{encoding:?}: {heard:?}");
     heard
 }
@@ -71,7 +71,7 @@ fn a_fallback_comes_and_goes_and_nobody_leaves() {
             .collect()
     };
     let mut sources = start();
-    mounts.iter().for_each(|(_, live, ..)| wait_heard(&cluster, &live.mount, None));
+    mounts.iter().for_each(|(_, live, ..)| wait_playing(&cluster, &live.mount, None));
     let mut listeners: Vec<_> = mounts
         .iter()
         .map(|(encoding, live, ..)| {
@@ -83,10 +83,10 @@ fn a_fallback_comes_and_goes_and_nobody_leaves() {
     hear();
     for _ in 0..times {
         sources.into_iter().for_each(Tone::end);
-        mounts.iter().for_each(|(_, live, other, _)| wait_heard(&cluster, &live.mount, Some(&other.mount)));
+        mounts.iter().for_each(|(_, live, other, _)| wait_playing(&cluster, &live.mount, Some(&other.mount)));
         hear();
         sources = start();
-        mounts.iter().for_each(|(_, live, ..)| wait_heard(&cluster, &live.mount, None));
+        mounts.iter().for_each(|(_, live, ..)| wait_playing(&cluster, &live.mount, None));
         hear();
     }
     assert!(listeners.iter_mut().all(|(_, listener)| listener.connected()), "nobody is disconnected");
@@ -106,15 +106,15 @@ fn a_fallback_comes_and_goes_and_nobody_leaves() {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_fallback_outlives_the_node_that_gives_it() {
+fn fallback_survives_the_death_of_its_node() {
     let mut cluster = Cluster::up(3);
     let live = mount(&cluster, "/live.mp3", &["--fallback", "silence"]);
     let source = Tone::start(&cluster.testbed, Encoding::Mp3, &live, Host::Node(3), LIVE);
-    wait_heard(&cluster, &live.mount, None);
+    wait_playing(&cluster, &live.mount, None);
     let mut listener = Recording::start(&cluster.testbed, "at3.mp3", Host::Node(3), &live.mount);
     listener.wait_more(30_000, TIMEOUT);
     source.end();
-    wait_heard(&cluster, &live.mount, Some("silence"));
+    wait_playing(&cluster, &live.mount, Some("silence"));
     // Kill the node that plays the fallback, unless it is the listener's own node.
     let origin = cluster.origin(3, &live.mount).expect("it is heard");
     if origin != "host3" {
@@ -123,7 +123,7 @@ fn a_fallback_outlives_the_node_that_gives_it() {
     listener.wait_more(60_000, TIMEOUT);
     assert!(listener.connected(), "its own node lives");
     let source = Tone::start(&cluster.testbed, Encoding::Mp3, &live, Host::Node(3), LIVE);
-    wait_heard(&cluster, &live.mount, None);
+    wait_playing(&cluster, &live.mount, None);
     listener.wait_more(40_000, TIMEOUT);
     source.end();
     let order: Vec<_> = tones(listener, Encoding::Mp3).into_iter().map(|(hz, _)| hz).collect();
@@ -132,13 +132,13 @@ fn a_fallback_outlives_the_node_that_gives_it() {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more() {
+fn dj_takes_over_hands_back_and_is_disconnected_when_deleted() {
     let cluster = Cluster::up(3);
     let live = mount(&cluster, "/live.ogg", &[]);
     let made = cluster.json(2, &["dj", "create", "/live.ogg", "anna", "--priority", "10"]);
     let anna = credentials("/live.ogg", "anna", &made["dj"]["password"]);
     let mut source = Tone::start(&cluster.testbed, Encoding::Vorbis, &live, Host::Node(1), LIVE);
-    wait_heard(&cluster, "/live.ogg", None);
+    wait_playing(&cluster, "/live.ogg", None);
     let mut listener = Recording::start(&cluster.testbed, "at3.ogg", Host::Node(3), "/live.ogg");
     listener.wait_more(VORBIS_BYTES, TIMEOUT);
     let on_air = |dj: Option<&str>| {
@@ -154,7 +154,7 @@ fn a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more() {
     on_air(None);
     let mut show = Tone::start(&cluster.testbed, Encoding::Vorbis, &anna, Host::Node(2), DJ);
     on_air(Some("anna"));
-    let _said = cluster.radioctl_well(1, &["dj", "delete", "/live.ogg", "anna", "--yes"]);
+    let _output = cluster.radioctl_ok(1, &["dj", "delete", "/live.ogg", "anna", "--yes"]);
     let ((), took) = wait_until("she is cut off", TIMEOUT, || (!show.sends()).then_some(()));
     record_time("a deleted DJ is disconnected", took, CUT_OFF_MAX);
     on_air(None);
@@ -177,7 +177,7 @@ fn put_file(cluster: &Cluster, name: &str, hz: u32) {
     let path = cluster.testbed.folder("files").join(name).display().to_string();
     let tone = format!("sine=frequency={hz}:r=96000:d=2");
     assert_eq!(cluster.exec(2, &["ffmpeg", "-v", "error", "-f", "lavfi", "-i", &tone, &path]).0, 0);
-    let _said = cluster.radioctl_well(2, &["put-file", &path]);
+    let _output = cluster.radioctl_ok(2, &["put-file", &path]);
 }
 
 #[test]
@@ -191,12 +191,12 @@ fn files_are_heard_in_turn_in_each_mounts_format_when_the_origin_dies() {
         (encoding, Tone::start(&cluster.testbed, encoding, &live, Host::Node(1), LIVE), live.mount)
     });
     let listeners = sources.each_ref().map(|(encoding, _, path)| {
-        wait_heard(&cluster, path, None);
-        let _said = cluster.radioctl_well(1, &["edit-mount", path, "--fallback", "file:one.wav,file:two.m4a"]);
+        wait_playing(&cluster, path, None);
+        let _output = cluster.radioctl_ok(1, &["edit-mount", path, "--fallback", "file:one.wav,file:two.m4a"]);
         (*encoding, Recording::start(&cluster.testbed, &path[1..], Host::Node(3), path))
     });
     wait_until("all are transcoded", 2 * TIMEOUT, || {
-        (!cluster.radioctl_well(1, &["list-files"]).contains("not ready")).then_some(())
+        (!cluster.radioctl_ok(1, &["list-files"]).contains("not ready")).then_some(())
     });
     assert!(cluster.radioctl(1, &["delete-file", "one.wav", "--yes"]).2.contains("is a fallback of"));
     assert!(cluster.radioctl(1, &["edit-mount", "/live.mp3", "--fallback", "file:three"]).2.contains("no file three"));
@@ -213,7 +213,7 @@ fn files_are_heard_in_turn_in_each_mounts_format_when_the_origin_dies() {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn dead_air_is_reported_and_gives_way_to_the_fallback_until_there_is_sound() {
+fn dead_air_is_reported_and_replaced_by_the_fallback() {
     let cluster = Cluster::up(3);
     let mounts = [Encoding::Mp3, Encoding::Opus].map(|encoding| {
         let other = mount(&cluster, &format!("/loop.{}", encoding.ending()), &[]);
@@ -221,7 +221,7 @@ fn dead_air_is_reported_and_gives_way_to_the_fallback_until_there_is_sound() {
         let options = ["--fallback", &other.mount, "--silence-after", "2s"];
         (encoding, mount(&cluster, &format!("/live.{}", encoding.ending()), &options), other.mount, stays)
     });
-    mounts.iter().for_each(|(_, live, other, _)| wait_heard(&cluster, &live.mount, Some(other)));
+    mounts.iter().for_each(|(_, live, other, _)| wait_playing(&cluster, &live.mount, Some(other)));
     let sound = format!("sine=frequency={LIVE}:r=48000,volume=0:enable='between(t,4,13)'");
     let ends = mounts.each_ref().map(|(encoding, live, ..)| {
         let listener = Recording::start(&cluster.testbed, &live.mount[1..], Host::Node(3), &live.mount);
@@ -243,31 +243,29 @@ fn dead_air_is_reported_and_gives_way_to_the_fallback_until_there_is_sound() {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn an_operator_gives_the_mount_to_who_comes_and_to_who_waits() {
+fn operator_hands_the_mount_to_a_new_or_waiting_source() {
     let cluster = Cluster::up(3);
     let live = mount(&cluster, "/live.mp3", &[]);
     let made = cluster.json(2, &["dj", "create", "/live.mp3", "anna", "--priority", "-5"]);
     let anna = credentials("/live.mp3", "anna", &made["dj"]["password"]);
     let source = Tone::start(&cluster.testbed, Encoding::Mp3, &live, Host::Node(1), LIVE);
-    wait_heard(&cluster, "/live.mp3", None);
+    wait_playing(&cluster, "/live.mp3", None);
     let listener = Recording::start(&cluster.testbed, "at3.mp3", Host::Node(3), "/live.mp3");
     let on_air = |dj| {
         wait_shown(&cluster, "/live.mp3", "dj", dj);
         listener.wait_more(32_000, TIMEOUT);
     };
     on_air(None);
-    let _said = cluster.radioctl_well(2, &["source", "takeover", "/live.mp3", "source"]);
+    let _output = cluster.radioctl_ok(2, &["source", "takeover", "/live.mp3", "source"]);
     cluster.wait_log(1, "the mount was claimed again");
     assert!(cluster.radioctl(2, &["source", "takeover", "/live.mp3", "ben"]).2.contains("may not send"));
-    let _said = cluster.radioctl_well(2, &["source", "takeover", "/live.mp3", "anna"]);
+    let _output = cluster.radioctl_ok(2, &["source", "takeover", "/live.mp3", "anna"]);
     let _show = Tone::start(&cluster.testbed, Encoding::Mp3, &anna, Host::Node(2), DJ);
     on_air(Some("anna"));
-    let _said = cluster.radioctl_well(2, &["source", "takeover", "/live.mp3", "source"]);
+    let _output = cluster.radioctl_ok(2, &["source", "takeover", "/live.mp3", "source"]);
     on_air(None);
     source.end();
     on_air(Some("anna"));
     let order: Vec<_> = tones(listener, Encoding::Mp3).into_iter().map(|(hz, _)| hz).filter(|hz| *hz > 0).collect();
     assert_eq!(order, [LIVE, DJ, LIVE, DJ]);
 }
-
-//~ wait_heard>wait_playing _said>_output a_fallback_outlives_the_node_that_gives_it>fallback_survives_the_death_of_its_node a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more>dj_takes_over_hands_back_and_is_disconnected_when_deleted dead_air_is_reported_and_gives_way_to_the_fallback_until_there_is_sound>dead_air_is_reported_and_replaced_by_the_fallback an_operator_gives_the_mount_to_who_comes_and_to_who_waits>operator_hands_the_mount_to_a_new_or_waiting_source

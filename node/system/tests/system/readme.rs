@@ -10,7 +10,7 @@ use std::{
 use autoradio_system::{Host, Job, Testbed, program, wait_until};
 
 /// Long enough for a cluster to form and play on a busy machine.
-const LIMIT: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The code blocks of the README and the getting-started page.
 fn blocks() -> Vec<String> {
@@ -57,7 +57,7 @@ impl Machines {
     }
 
     /// Runs a command to completion, and returns its output.
-    fn type_in(&self, n: usize, line: &str) -> String {
+    fn run_line(&self, n: usize, line: &str) -> String {
         let words = self.words(n, "", line);
         let output = self.testbed.exec(Host::Node(n), &words.iter().map(String::as_str).collect::<Vec<_>>());
         assert!(output.status.success(), "host{n}# {line}\n{}", text(&output));
@@ -65,12 +65,14 @@ impl Machines {
     }
 
     /// Starts a daemon with `answer` on its standard input, and waits until it prints `expected`.
-    fn leave(&mut self, n: usize, line: &str, answer: &str, said: &str) {
+    fn start_daemon(&mut self, n: usize, line: &str, answer: &str, expected: &str) {
         let before = if answer.is_empty() { String::new() } else { format!("echo {answer} | ") };
         let (words, log) = (self.words(n, &before, line), format!("host{n}.log"));
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         self.daemons.push(self.testbed.spawn(Host::Node(n), &log, &words));
-        wait_until(&format!("{said:?} on host{n}"), LIMIT, || self.testbed.log(&log).contains(said).then_some(()));
+        wait_until(&format!("{expected:?} on host{n}"), TIMEOUT, || {
+            self.testbed.log(&log).contains(expected).then_some(())
+        });
     }
 
     /// Repeats `radioctl status` until it succeeds.
@@ -80,7 +82,7 @@ impl Machines {
             let output = self.testbed.exec(Host::Node(n), &words.iter().map(String::as_str).collect::<Vec<_>>());
             output.status.success().then(|| text(&output))
         };
-        wait_until("the cluster is healthy", LIMIT, healthy).0
+        wait_until("the cluster is healthy", TIMEOUT, healthy).0
     }
 
     /// Runs the documented player until it has played a few seconds.
@@ -95,14 +97,14 @@ impl Machines {
         let _player = self.testbed.spawn(Host::Client, &format!("mpv{round}.log"), &["bash", "-c", &script]);
         // Three seconds in stereo, of 16 bits each.
         let size = || fs::metadata(&heard).map_or(0, |file| file.len());
-        wait_until("the player hears it", LIMIT, || (size() > 3 * 4 * 44_100).then_some(()));
+        wait_until("the player hears it", TIMEOUT, || (size() > 3 * 4 * 44_100).then_some(()));
     }
 
     /// Waits until every node resolves the domain to all three nodes.
     fn look_up(&self) {
         for n in 1..=3 {
             let server = format!("@host{n}");
-            wait_until(&format!("host{n} answers DNS with all nodes"), LIMIT, || {
+            wait_until(&format!("host{n} answers DNS with all nodes"), TIMEOUT, || {
                 let line = ["dig", "+time=1", "+tries=1", "+short", &server, "radio.example.org", "A"];
                 let answer = text(&self.testbed.exec(Host::Client, &line));
                 (1..=3).all(|n| answer.lines().any(|line| line == Host::Node(n).ip())).then_some(())
@@ -113,23 +115,23 @@ impl Machines {
 
 #[test]
 #[ignore = "needs root, network namespaces, ffmpeg, mpv and dig"]
-fn what_readme_has_people_type_puts_a_station_on_air_and_a_reboot_of_all_brings_it_back() {
+fn documented_commands_start_a_station_that_survives_a_full_reboot() {
     let mut machines = Machines { testbed: Testbed::up(3), daemons: Vec::new() };
     let mut token = String::new();
     for line in block("autoradio-node init").lines() {
         let Some((host, line)) = line.split_once("# ") else { continue };
         let n: usize = host.trim_start_matches("host").parse().expect("a host's name is before the prompt");
         match line.split_whitespace().nth(1) {
-            Some("init") => machines.leave(n, line, "", "created; this node: host1"),
-            Some("token") => token = machines.type_in(n, line).lines().next().expect("a token").to_owned(),
-            Some("join") => machines.leave(n, line, &token, "joined in"),
+            Some("init") => machines.start_daemon(n, line, "", "created; this node: host1"),
+            Some("token") => token = machines.run_line(n, line).lines().next().expect("a token").to_owned(),
+            Some("join") => machines.start_daemon(n, line, &token, "joined in"),
             Some("status") => drop(machines.wait_healthy(n)),
             _ => panic!("nobody knows how that goes on: {line}"),
         }
     }
 
     let create = block("radioctl create-mount").trim().trim_start_matches("host1# ").to_owned();
-    let made = machines.type_in(1, &create);
+    let made = machines.run_line(1, &create);
     let password = made.lines().find_map(|line| line.trim().strip_prefix("password")).expect("a password").trim();
     let studio = machines.testbed.folder("studio");
     let show = ["ffmpeg", "-loglevel", "error", "-f", "lavfi", "-i", "sine=440:duration=600", "show.flac"];
@@ -145,7 +147,7 @@ fn what_readme_has_people_type_puts_a_station_on_air_and_a_reboot_of_all_brings_
     (1..=3).for_each(|n| drop(machines.testbed.script(&["kill", &n.to_string()])));
     machines.daemons.clear();
     for n in 1..=3 {
-        machines.leave(n, "autoradio-node run", "", "accepting sources and listeners");
+        machines.start_daemon(n, "autoradio-node run", "", "accepting sources and listeners");
     }
     machines.look_up();
     machines.listen(2);
@@ -184,7 +186,7 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
 
     let first = testbed.spawn(Host::Node(1), "first.log", &["bash", "-c", &script]);
     // Wait first. Two demos that start at the same time would each get only some of the ports.
-    wait_until("the first demo's last node is there", LIMIT, || {
+    wait_until("the first demo's last node is there", TIMEOUT, || {
         let asked = testbed.exec(Host::Node(1), &["curl", "-sf", "http://127.0.0.1:8720/healthz"]);
         asked.status.success().then_some(())
     });
@@ -203,14 +205,14 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
         );
         (!again.status.success()).then(|| text(&again))
     };
-    let (refused, _) = wait_until("a second demo says that there is one", LIMIT, port_is_taken);
+    let (refused, _) = wait_until("a second demo says that there is one", TIMEOUT, port_is_taken);
     assert!(refused.contains("127.0.0.1:8700: another autoradio-node") && !refused.contains("panicked"), "{refused}");
     drop(first);
 }
 
 /// Regression test: Debian's old cargo failed after minutes with an error about a file format.
 #[test]
-fn a_compiler_that_is_too_old_is_named_with_what_to_install_before_anything_is_built() {
+fn old_compiler_is_reported_before_the_build() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     fake(folder.path(), "rustc", "echo 'rustc 1.63.0 (4b91a6ea7 2022-08-08)'");
     fake(folder.path(), "cargo", "echo it was asked to build; exit 9");
@@ -232,5 +234,3 @@ fn fake(folder: &Path, name: &str, does: &str) {
     fs::write(&path, format!("#!/bin/sh\n{does}\n")).expect("a file is written");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("it may be run");
 }
-
-//~ LIMIT>TIMEOUT leave>start_daemon type_in>run_line said#0>expected what_readme_has_people_type_puts_a_station_on_air_and_a_reboot_of_all_brings_it_back>documented_commands_start_a_station_that_survives_a_full_reboot a_compiler_that_is_too_old_is_named_with_what_to_install_before_anything_is_built>old_compiler_is_reported_before_the_build

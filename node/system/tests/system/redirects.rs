@@ -3,17 +3,17 @@
 
 use std::time::Duration;
 
-use autoradio_system::{Cluster, Credentials, Encoding, Host, Recording, Tone, heard, wait_until};
+use autoradio_system::{Cluster, Credentials, Encoding, Host, Recording, Tone, detect_tones, wait_until};
 
-const PATIENCE: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_secs(40);
 
 fn cluster(hosts: usize) -> Cluster {
     let icecast = std::env::var("AUTORADIO_TEST_ICECAST").unwrap_or_else(|_| "auto".into());
     let cluster =
         Cluster::up_with(hosts, &["--icecast", &icecast, "--enable-icecast-proxy=false", "--bwlimit", "10000"]);
     // The client host cannot resolve the cluster's domain.
-    let _said = cluster.radioctl_well(1, &["cluster", "unset", "domain"]);
-    wait_until("all Icecasts run", PATIENCE, || {
+    let _output = cluster.radioctl_ok(1, &["cluster", "unset", "domain"]);
+    wait_until("all Icecasts run", TIMEOUT, || {
         (1..=hosts).all(|n| cluster.member(1, &format!("host{n}"))["icecast"] == "running").then_some(())
     });
     cluster
@@ -26,21 +26,21 @@ fn sh(cluster: &Cluster, line: &str) -> (bool, String) {
 }
 
 fn wait_answer(cluster: &Cluster, curl: &str, text: &str) {
-    wait_until(&format!("{text:?} from {curl}"), PATIENCE, || {
+    wait_until(&format!("{text:?} from {curl}"), TIMEOUT, || {
         sh(cluster, &format!("curl -sig -m 2 {curl}")).1.contains(text).then_some(())
     });
 }
 
 fn wait_shown(cluster: &Cluster, mount: &str, field: &str, value: impl Into<serde_json::Value>) {
     let value = value.into();
-    wait_until(&format!("{field} {value}"), PATIENCE, || {
+    wait_until(&format!("{field} {value}"), TIMEOUT, || {
         (cluster.json(3, &["show-mount", mount])["mount"][field] == value).then_some(())
     });
 }
 
 #[test]
 #[ignore = "needs root, network namespaces and icecast2"]
-fn a_source_at_one_icecast_is_heard_at_the_others_whose_listeners_outlive_it() {
+fn source_at_one_icecast_plays_at_all_and_listeners_survive_its_node() {
     let mut cluster = cluster(3);
     let live = cluster.create_mount(1, "/live.mp3");
     wait_answer(&cluster, "-X SOURCE http://host1/live.mp3", " 307 ");
@@ -73,23 +73,23 @@ fn a_source_at_one_icecast_is_heard_at_the_others_whose_listeners_outlive_it() {
     cluster.kill(1);
     let direct = Tone::of(&cluster.testbed, Encoding::Mp3, &live, "10.77.0.2:8000", "sine=frequency=800:r=48000");
     wait_shown(&cluster, "/live.mp3", "origin", "host2");
-    listeners[1].wait_more(48_000, PATIENCE);
+    listeners[1].wait_more(48_000, TIMEOUT);
     // The source's connection stalls without closing. Its first reconnect must succeed.
     direct.stall();
     let mut direct = Tone::of(&cluster.testbed, Encoding::Mp3, &live, "10.77.0.2:8000", "sine=frequency=1200:r=48000");
-    listeners[1].wait_more(48_000, PATIENCE);
-    let _said = cluster.radioctl_well(3, &["reset-password", "/live.mp3", "--yes"]);
-    wait_until("the source is cut off", PATIENCE, || (!direct.sends()).then_some(()));
+    listeners[1].wait_more(48_000, TIMEOUT);
+    let _output = cluster.radioctl_ok(3, &["reset-password", "/live.mp3", "--yes"]);
+    wait_until("the source is cut off", TIMEOUT, || (!direct.sends()).then_some(()));
     assert!(listeners.iter_mut().all(Recording::connected), "also at the Icecast that the source left");
     for n in [2, 3] {
-        let heard = heard(&cluster.testbed.folder("recordings").join(format!("at{n}.mp3")));
+        let heard = detect_tones(&cluster.testbed.folder("recordings").join(format!("at{n}.mp3")));
         assert_eq!(heard.iter().map(|(hz, _)| *hz).filter(|hz| *hz > 0).collect::<Vec<_>>(), [400, 800, 1_200]);
     }
 }
 
 #[test]
 #[ignore = "needs root, network namespaces and icecast2"]
-fn libshout_has_two_ways_in_and_a_crowd_is_spread() {
+fn libshout_connects_on_both_ports_and_listeners_are_balanced() {
     let cluster = cluster(3);
     let [_at_front, mut at_icecast] = [("/a.ogg", 80, "/_stream"), ("/b.ogg", 8000, "")].map(|(path, port, prefix)| {
         let Credentials { password, .. } = cluster.create_mount(1, path);
@@ -108,24 +108,24 @@ fn libshout_has_two_ways_in_and_a_crowd_is_spread() {
     let counts = [1, 2, 3].map(|n| sent.matches(&format!("10.77.0.{n}:8000")).count());
     println!("500 listeners: {counts:?}");
     assert!(counts.iter().all(|count| (150..=183).contains(count)), "{counts:?}");
-    let _said = cluster.radioctl_well(3, &["delete-mount", "/b.ogg", "--yes"]);
-    wait_until("the source is cut off", PATIENCE, || (!at_icecast.running()).then_some(()));
+    let _output = cluster.radioctl_ok(3, &["delete-mount", "/b.ogg", "--yes"]);
+    wait_until("the source is cut off", TIMEOUT, || (!at_icecast.running()).then_some(()));
 }
 
 #[test]
 #[ignore = "needs root, network namespaces and icecast2"]
-fn icecast_takes_a_configuration_of_any_names_and_titles_without_a_complaint() {
+fn icecast_accepts_the_configuration_for_any_names_and_titles() {
     let cluster = cluster(1);
-    let mut dice = fastrand::Rng::with_seed(15);
+    let mut rng = fastrand::Rng::with_seed(15);
     let mut text =
-        |of: &str| -> String { (0..12).filter_map(|_| dice.choice(of.chars().collect::<Vec<_>>())).collect() };
+        |of: &str| -> String { (0..12).filter_map(|_| rng.choice(of.chars().collect::<Vec<_>>())).collect() };
     for _ in 0..20 {
         let (path, title) =
             (format!("/{}x", text("a&;'[]{}$=+*é–")), format!("x{}", text("<>&\"']!- #{}\\%é\u{ffff}")));
-        let _said = cluster.radioctl_well(1, &["create-mount", &path, "--title", &title, "--url", &title]);
+        let _output = cluster.radioctl_ok(1, &["create-mount", &path, "--title", &title, "--url", &title]);
     }
-    let _said =
-        cluster.radioctl_well(1, &["create-mount", "/relay", "--relay", "http://a.example/", "--relay-on-demand"]);
+    let _output =
+        cluster.radioctl_ok(1, &["create-mount", "/relay", "--relay", "http://a.example/", "--relay-on-demand"]);
     let last = cluster.create_mount(1, "/é&b=c+d.mp3");
     let last = Credentials { mount: "/%C3%A9&b=c+d.mp3".into(), ..last };
     wait_answer(&cluster, &format!("-X SOURCE 'http://host1{}'", last.mount), " 307 ");
@@ -138,5 +138,3 @@ fn icecast_takes_a_configuration_of_any_names_and_titles_without_a_complaint() {
         |line: &&str| line.contains(" CONFIG/") && !line.contains("INFO") && !line.contains("<hostname>");
     assert_eq!(log.lines().filter(is_complaint).collect::<Vec<_>>(), [""; 0]);
 }
-
-//~ PATIENCE>TIMEOUT _said>_output dice>rng a_source_at_one_icecast_is_heard_at_the_others_whose_listeners_outlive_it>source_at_one_icecast_plays_at_all_and_listeners_survive_its_node libshout_has_two_ways_in_and_a_crowd_is_spread>libshout_connects_on_both_ports_and_listeners_are_balanced icecast_takes_a_configuration_of_any_names_and_titles_without_a_complaint>icecast_accepts_the_configuration_for_any_names_and_titles

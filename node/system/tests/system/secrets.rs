@@ -19,12 +19,12 @@ fn cluster_with_a_group() -> Cluster {
     let mut cluster = Cluster::idle(2, &["--log-level", "trace"]);
     for (n, groups) in [(1, format!("autoradio-admin:x:{GROUP}:\n")), (2, String::new())] {
         let words = own_etc(&cluster.testbed.folder(&format!("etc{n}")), &groups);
-        cluster.run_by(n, words);
+        cluster.set_command_prefix(n, words);
     }
     // Open the parent folder to everyone, so that only the sockets' own permissions restrict access.
     let top = cluster.testbed.folder("run1").parent().expect("it has one above").to_owned();
     fs::set_permissions(top, fs::Permissions::from_mode(0o711)).expect("the testbed's folder is ours");
-    cluster.found();
+    cluster.init();
     cluster.join(2);
     cluster.wait_voters(1, 2);
     cluster
@@ -46,12 +46,15 @@ fn as_nobody(cluster: &Cluster, n: usize, groups: &str) -> (i32, String) {
 fn only_root_and_the_group_open_the_socket(cluster: &Cluster) {
     let member = format!("--groups={GROUP}");
     for (n, groups) in [(1, "--clear-groups"), (2, "--clear-groups"), (2, &member)] {
-        let (code, said) = as_nobody(cluster, n, groups);
-        assert!(code == 5 && said.contains("permission denied for the socket"), "host{n} {groups}: {code} {said}");
+        let (code, message) = as_nobody(cluster, n, groups);
+        assert!(
+            code == 5 && message.contains("permission denied for the socket"),
+            "host{n} {groups}: {code} {message}"
+        );
     }
-    let (code, said) = as_nobody(cluster, 1, &member);
+    let (code, message) = as_nobody(cluster, 1, &member);
     // The node responded, whether or not the cluster is healthy yet.
-    assert!([0, 8].contains(&code) && said.contains("host1"), "a member of the group: {code} {said}");
+    assert!([0, 8].contains(&code) && message.contains("host1"), "a member of the group: {code} {message}");
     assert!(cluster.log(2).contains("there is no group autoradio-admin"), "the log says so");
 }
 
@@ -68,7 +71,7 @@ fn is_open_to_all(file: &Path, top: &Path) -> bool {
     mode(file) & 0o004 != 0 && ways.into_iter().all(|folder| mode(folder) & 0o001 != 0)
 }
 
-fn holds(bytes: &[u8], text: &str) -> bool {
+fn contains_text(bytes: &[u8], text: &str) -> bool {
     bytes.windows(text.len()).any(|window| window == text.as_bytes())
 }
 
@@ -98,11 +101,11 @@ fn nothing_leaks(cluster: &Cluster, secrets: &[(&str, String)]) {
             assert!(all.len() > 5, "{all:?}");
             for file in all {
                 let bytes = fs::read(&file).unwrap_or_default();
-                assert!(!holds(&bytes, secret), "{what} in {}", file.display());
+                assert!(!contains_text(&bytes, secret), "{what} in {}", file.display());
             }
         }
         for (path, bytes) in &running {
-            assert!(!holds(bytes, secret), "{what} in {path}");
+            assert!(!contains_text(bytes, secret), "{what} in {path}");
         }
     }
     // Password hashes and private keys must not be world-readable.
@@ -111,7 +114,7 @@ fn nothing_leaks(cluster: &Cluster, secrets: &[(&str, String)]) {
         let (mut hashes, mut keys) = (0, 0);
         for file in files(&data) {
             let bytes = fs::read(&file).unwrap_or_default();
-            let (hash, key) = (holds(&bytes, "$argon2"), holds(&bytes, "PRIVATE KEY"));
+            let (hash, key) = (contains_text(&bytes, "$argon2"), contains_text(&bytes, "PRIVATE KEY"));
             hashes += usize::from(hash);
             keys += usize::from(key);
             assert!(!(hash || key) || !is_open_to_all(&file, &data), "everybody reads {}", file.display());
@@ -126,7 +129,7 @@ fn no_secret_is_in_logs_command_lines_or_files_and_the_socket_is_for_the_group()
     let cluster = cluster_with_a_group();
     only_root_and_the_group_open_the_socket(&cluster);
 
-    let open = cluster.radioctl_well(1, &["token", "create"]).trim().to_owned();
+    let open = cluster.radioctl_ok(1, &["token", "create"]).trim().to_owned();
     let used = fs::read_to_string(cluster.testbed.folder("tokens").join("token2")).expect("the token of host2");
     let mount = cluster.create_mount(1, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &mount, &[Host::Node(2)]);
@@ -134,18 +137,18 @@ fn no_secret_is_in_logs_command_lines_or_files_and_the_socket_is_for_the_group()
     let url = format!("http://x:{PASSWORD}@10.77.0.1/live.mp3");
     let wrong = cluster.testbed.exec(Host::Client, &["curl", "--silent", "--max-time", "2", "-T", "/dev/null", &url]);
     assert!(!String::from_utf8_lossy(&wrong.stdout).contains("200 OK"), "{wrong:?}");
-    let out = cluster.radioctl_well(1, &["-o", "json", "user", "add", "olga", "--role", "owner"]);
+    let out = cluster.radioctl_ok(1, &["-o", "json", "user", "add", "olga", "--role", "owner"]);
     let olga: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let olga = olga.pointer("/user/password").and_then(|text| text.as_str()).expect("a password").to_owned();
-    let (code, _, said) = cluster.etcdctl(1, &["user", "add", &format!("root:{PASSWORD}")]);
-    assert_eq!(code, 0, "{said}");
+    let (code, _, message) = cluster.etcdctl(1, &["user", "add", &format!("root:{PASSWORD}")]);
+    assert_eq!(code, 0, "{message}");
     assert_eq!(cluster.etcdctl(1, &["user", "grant-role", "root", "root"]).0, 0);
     assert_eq!(cluster.etcdctl(1, &["auth", "enable"]).0, 0);
-    let (code, out, said) = cluster.etcdctl(2, &["--user", &format!("root:{PASSWORD}"), "get", "", "--prefix"]);
-    assert_eq!(code, 0, "{said}");
+    let (code, out, message) = cluster.etcdctl(2, &["--user", &format!("root:{PASSWORD}"), "get", "", "--prefix"]);
+    assert_eq!(code, 0, "{message}");
     let (code, _, _) = cluster.etcdctl(2, &["--user", "root:wrong-horse-battery-x", "get", "k"]);
     assert_ne!(code, 0);
-    let audit = cluster.radioctl_well(1, &["audit", "-n", "0", "-o", "json"]);
+    let audit = cluster.radioctl_ok(1, &["audit", "-n", "0", "-o", "json"]);
 
     // The token's last part is its secret and its checksum.
     let secret_of = |token: &str| token.trim()[token.trim().len() - 24..].to_owned();
@@ -162,5 +165,3 @@ fn no_secret_is_in_logs_command_lines_or_files_and_the_socket_is_for_the_group()
     }
     nothing_leaks(&cluster, &secrets);
 }
-
-//~ said>message holds>contains_text

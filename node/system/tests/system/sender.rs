@@ -3,16 +3,16 @@
 
 use std::{collections::BTreeMap, path::Path, process::Command, time::Duration};
 
-use autoradio_media::{Detected, Detector, FrameKind, LogLimits, MountLog, Splicer};
+use autoradio_media::{Detection, Detector, FrameKind, LogLimits, MountLog, Splicer};
 use autoradio_system::{
     Cluster, Encoding, HlsListener, Host, Job, Link, Recording, packets, program, record_time, wait_until,
 };
 use serde_json::Value;
 
 /// Generous enough for any step on a busy machine.
-pub(super) const LIMIT: Duration = Duration::from_secs(40);
+pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(40);
 /// More than a second of any of the streams, because a node writes to listeners once per second.
-pub(super) const HEARD_BYTES: u64 = 17_000;
+pub(super) const PROGRESS_BYTES: u64 = 17_000;
 /// The data rate of the MP3 stream.
 const BYTES_PER_S: usize = 16_000;
 /// Generates noise, so that every packet is unique.
@@ -31,7 +31,7 @@ pub(super) fn send(cluster: &Cluster, mount: &str, log: &str, line: &str) -> Job
 }
 
 /// The sender's last status line.
-fn said(cluster: &Cluster, log: &str) -> Value {
+fn sender_status(cluster: &Cluster, log: &str) -> Value {
     let log = cluster.testbed.log(log);
     log.lines().rev().find_map(|line| serde_json::from_str(line).ok()).unwrap_or_default()
 }
@@ -39,19 +39,20 @@ fn said(cluster: &Cluster, log: &str) -> Value {
 /// Waits until the sender is on air, and returns its node.
 pub(super) fn origin(cluster: &Cluster, log: &str) -> usize {
     let at = || {
-        let said = Some(said(cluster, log)).filter(|said| said["state"] == "on_air" && said["problem"] == "")?;
+        let said =
+            Some(sender_status(cluster, log)).filter(|said| said["state"] == "on_air" && said["problem"] == "")?;
         said["node"].as_str()?.strip_prefix("host")?.parse().ok()
     };
-    wait_until("the sender is on air", LIMIT, at).0
+    wait_until("the sender is on air", STEP_TIMEOUT, at).0
 }
 
 pub(super) fn listen(cluster: &Cluster, name: &str, n: usize, mount: &str) -> Recording {
     let starts = || {
         let mut recording = Recording::start(&cluster.testbed, name, Host::Node(n), mount);
-        wait_until("an answer", LIMIT, || (!recording.is_empty() || !recording.connected()).then_some(()));
+        wait_until("an answer", STEP_TIMEOUT, || (!recording.is_empty() || !recording.connected()).then_some(()));
         recording.connected().then_some(recording)
     };
-    wait_until("the node serves listeners", LIMIT, starts).0
+    wait_until("the node serves listeners", STEP_TIMEOUT, starts).0
 }
 
 /// Compares the recordings with the encoder's output. Returns the numbers of received, lost and duplicated packets.
@@ -75,8 +76,7 @@ pub(super) fn count(made: &Path, recordings: &[Vec<String>]) -> (usize, usize, u
 }
 
 /// `AUTORADIO_DEATHS` sets the number of failures. They rotate between `kill -9`, a power cut that sends no reset, and
-/// a
-/// partition in which the sender still reaches the node.
+/// a partition in which the sender still reaches the node.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn no_frame_is_lost_or_doubled_when_origins_die() {
@@ -90,7 +90,7 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
     let mut listeners: BTreeMap<_, _> =
         (1..=3).map(|n| (n, listen(&cluster, &format!("0at{n}.mp3"), n, "/live"))).collect();
     let by_hls = HlsListener::start(&cluster.testbed, "/live");
-    wait_until("HLS is heard", LIMIT, || by_hls.heard().pop());
+    wait_until("HLS is heard", STEP_TIMEOUT, || by_hls.received().pop());
     let (mut recordings, mut took, mut oldest_s) = (Vec::new(), BTreeMap::<_, Vec<_>>::new(), 0);
     for death in 1..=deaths {
         let (dead, fault) = (origin(&cluster, LOG), ["cut", "kill", "unplug"][death % 3]);
@@ -101,25 +101,25 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
             silent => drop(cluster.testbed.script(&[silent, &dead.to_string()])),
         }
         let goes_on = |n: &usize| cluster.log(*n).matches("the stream goes on").count() > logs[n - 1];
-        let (_, after) = wait_until("another origin", LIMIT, || (1..=3).filter(|n| *n != dead).find(goes_on));
+        let (_, after) = wait_until("another origin", STEP_TIMEOUT, || (1..=3).filter(|n| *n != dead).find(goes_on));
         took.entry((fault, if leads { "the leader" } else { "a follower" })).or_default().push(after.as_millis());
-        if cluster.runs(dead) {
+        if cluster.is_running(dead) {
             cluster.kill(dead);
         }
         recordings.extend(listeners.remove(&dead).map(|listener| listener.finish(encoding)));
-        let lengths: Vec<_> = listeners.values().map(|listener| listener.len() + HEARD_BYTES).collect();
+        let lengths: Vec<_> = listeners.values().map(|listener| listener.len() + PROGRESS_BYTES).collect();
         cluster.testbed.script(&["heal", &dead.to_string()]);
         if death % 3 == 0 {
             // Slow the link, so that the restarted node needs seconds to fetch the mount log, as on a busy machine.
             cluster.testbed.script(&["slow", &dead.to_string(), "1"]);
         }
-        oldest_s = oldest_s.max(restart_and_hear_at_once(&mut cluster, dead, &made));
+        oldest_s = oldest_s.max(restart_and_measure_lag(&mut cluster, dead, &made));
         cluster.testbed.script(&["heal", &dead.to_string()]);
         let have_more = || listeners.values().zip(&lengths).all(|(listener, length)| listener.len() >= *length);
-        wait_until("the others' listeners hear it", LIMIT, || have_more().then_some(()));
+        wait_until("the others' listeners hear it", STEP_TIMEOUT, || have_more().then_some(()));
         assert!(listeners.values_mut().all(Recording::connected), "they stay connected");
         listeners.insert(dead, listen(&cluster, &format!("{death}at{dead}.mp3"), dead, "/live"));
-        wait_until("all are well", LIMIT, || (cluster.status(dead)["health"] == "healthy").then_some(()));
+        wait_until("all are well", STEP_TIMEOUT, || (cluster.status(dead)["health"] == "healthy").then_some(()));
     }
     recordings.extend(listeners.into_values().map(|listener| listener.finish(encoding)));
     for ((how, whose), mut took) in took {
@@ -128,8 +128,8 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
     }
     let hashes = |path: &Path| packets(path).into_iter().map(|packet| packet.hash).collect::<Vec<_>>();
     // The last packet may be incomplete.
-    by_hls.wait_for(hashes(&made).iter().nth_back(1).expect("it was made"), LIMIT);
-    let recordings: Vec<_> = recordings.iter().map(|path| hashes(path)).chain([by_hls.heard()]).collect();
+    by_hls.wait_for(hashes(&made).iter().nth_back(1).expect("it was made"), STEP_TIMEOUT);
+    let recordings: Vec<_> = recordings.iter().map(|path| hashes(path)).chain([by_hls.received()]).collect();
     let (all, lost, doubled) = count(&made, &recordings);
     println!("{deaths} deaths, {all} frames at {} listeners: {lost} lost, {doubled} doubled", recordings.len());
     assert_eq!((lost, doubled), (0, 0));
@@ -157,7 +157,7 @@ fn distant_origin_loses_power_and_no_frame_is_lost_or_repeated() {
     let encode_for = |seconds: usize| {
         let bytes = || std::fs::read(&made).expect("it is made").len();
         let target = bytes() + seconds * BYTES_PER_S;
-        wait_until("the encoder has made more", LIMIT, || (bytes() >= target).then_some(()));
+        wait_until("the encoder has made more", STEP_TIMEOUT, || (bytes() >= target).then_some(()));
     };
 
     let dead = origin(&cluster, LOG);
@@ -167,7 +167,7 @@ fn distant_origin_loses_power_and_no_frame_is_lost_or_repeated() {
 
     cluster.testbed.script(&["unplug", &dead.to_string()]);
     listeners.remove(&dead);
-    let (_, took) = wait_until("another origin", LIMIT, || Some(origin(&cluster, LOG)).filter(|n| *n != dead));
+    let (_, took) = wait_until("another origin", STEP_TIMEOUT, || Some(origin(&cluster, LOG)).filter(|n| *n != dead));
     println!("on air at another node after {took:?}");
     encode_for(4);
     let last = std::fs::read(&made).expect("it is made");
@@ -176,7 +176,7 @@ fn distant_origin_loses_power_and_no_frame_is_lost_or_repeated() {
     for n in listeners.keys() {
         let path = cluster.testbed.folder("recordings").join(format!("at{n}.mp3"));
         let is_heard = || std::fs::read(&path).ok()?.windows(last.len()).rposition(|part| part == last);
-        wait_until("the new origin is heard", LIMIT, is_heard);
+        wait_until("the new origin is heard", STEP_TIMEOUT, is_heard);
     }
     assert!(listeners.values_mut().all(Recording::connected), "the listeners stay connected");
     let recordings: Vec<_> = listeners.into_values().map(|listener| hashes(&listener.finish(encoding))).collect();
@@ -185,7 +185,7 @@ fn distant_origin_loses_power_and_no_frame_is_lost_or_repeated() {
 }
 
 /// Restarts a node, and returns how many seconds behind the source its first listener starts.
-fn restart_and_hear_at_once(cluster: &mut Cluster, n: usize, made: &Path) -> usize {
+fn restart_and_measure_lag(cluster: &mut Cluster, n: usize, made: &Path) -> usize {
     const BYTES: usize = 2_000;
     let first = made.with_file_name("first");
     let line = format!(
@@ -195,7 +195,7 @@ fn restart_and_hear_at_once(cluster: &mut Cluster, n: usize, made: &Path) -> usi
     let _asks = cluster.testbed.spawn(Host::Client, "first.log", &["sh", "-c", &line]);
     std::thread::scope(|scope| {
         scope.spawn(|| cluster.restart(n));
-        let (heard, _) = wait_until("the first listener", LIMIT, || std::fs::read(&first).ok());
+        let (heard, _) = wait_until("the first listener", STEP_TIMEOUT, || std::fs::read(&first).ok());
         let made = std::fs::read(made).expect("it is made");
         std::fs::remove_file(&first).expect("it was read");
         made.windows(heard.len()).rev().position(|part| part == heard).expect("it was made so") / BYTES_PER_S
@@ -218,7 +218,7 @@ fn make_each_format(studio: &Path, seconds: u32) {
 /// The headers and the audio that a node without failures would produce from a file.
 fn undisturbed(made: &Path) -> (Vec<u8>, Vec<u8>) {
     let bytes = std::fs::read(made).expect("it was made").into();
-    let Detected { content_type, mut parser, cuts } = Detector::new("").push(&bytes).expect("it is sound");
+    let Detection { content_type, mut parser, cuts } = Detector::new("").push(&bytes).expect("it is sound");
     let mut splicer = Splicer::new(1, &content_type, &MountLog::new(LogLimits::default()));
     let frames = cuts.into_iter().chain(parser.finish()).flat_map(|cut| splicer.push(cut));
     let (headers, sound): (Vec<_>, Vec<_>) = frames.partition(|frame| frame.kind == FrameKind::Header);
@@ -229,7 +229,7 @@ fn undisturbed(made: &Path) -> (Vec<u8>, Vec<u8>) {
 /// studio is offline.
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_origin_died() {
+fn every_format_is_lossless_after_a_studio_outage_and_origin_death() {
     let mut cluster = Cluster::up(3);
     let studio = cluster.testbed.folder("studio");
     make_each_format(&studio, 11);
@@ -249,21 +249,22 @@ fn every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_o
         origin(&cluster, log);
         listeners.push(Recording::start(&cluster.testbed, &format!("heard.{ending}"), Host::Node(3), mount));
     }
-    wait_until("all listen", LIMIT, || listeners.iter().all(|listener| !listener.is_empty()).then_some(()));
+    wait_until("all listen", STEP_TIMEOUT, || listeners.iter().all(|listener| !listener.is_empty()).then_some(()));
     cluster.testbed.script(&["unplug", "client"]);
     std::fs::write(studio.join("away"), "").expect("a file is written");
-    let is_behind = |log| said(&cluster, log)["problem"].as_str().is_some_and(|problem| !problem.is_empty());
-    wait_until("the senders notice", LIMIT, || streams.iter().all(|(.., log)| is_behind(log)).then_some(()));
+    let is_behind = |log| sender_status(&cluster, log)["problem"].as_str().is_some_and(|problem| !problem.is_empty());
+    wait_until("the senders notice", STEP_TIMEOUT, || streams.iter().all(|(.., log)| is_behind(log)).then_some(()));
     cluster.kill(1);
     cluster.testbed.script(&["heal", "client"]);
     for (_, ending, _, log) in &streams {
-        let is_sent = || Some(said(&cluster, log)).filter(|said| said["state"] == "idle" && said["sent_ms"] != 0);
-        let (said, _) = wait_until("all is sent", LIMIT, is_sent);
+        let is_sent =
+            || Some(sender_status(&cluster, log)).filter(|said| said["state"] == "idle" && said["sent_ms"] != 0);
+        let (said, _) = wait_until("all is sent", STEP_TIMEOUT, is_sent);
         assert!(said["left_out_ms"] == 0 && said["reconnects"] != 0, "{said}");
         let (headers, sound) = undisturbed(&studio.join(format!("made.{ending}")));
         let path = cluster.testbed.folder("recordings").join(format!("heard.{ending}"));
         let whole = || std::fs::read(&path).ok().filter(|heard| heard.ends_with(&sound[sound.len() - 100..]));
-        let (heard, _) = wait_until(&format!("the end of the {ending}"), LIMIT, whole);
+        let (heard, _) = wait_until(&format!("the end of the {ending}"), STEP_TIMEOUT, whole);
         assert!(heard.strip_prefix(&headers[..]).is_some_and(|heard| sound.ends_with(heard)), "{ending}");
         assert!(heard.len() > sound.len() / 2, "{ending}: {} of {} bytes", heard.len(), sound.len());
     }
@@ -272,7 +273,7 @@ fn every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_o
 /// The failing node has the sources, and is also the first address of the players' host name.
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_power() {
+fn hls_is_lossless_in_every_format_when_its_node_loses_power() {
     let cluster = Cluster::up(3);
     let studio = cluster.testbed.folder("studio");
     make_each_format(&studio, 50);
@@ -287,15 +288,16 @@ fn every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_pow
         HlsListener::start(&cluster.testbed, mount)
     };
     let listeners: Vec<_> = streams.iter().map(listen).collect();
-    wait_until("all hear", LIMIT, || listeners.iter().all(|listener| !listener.heard().is_empty()).then_some(()));
+    wait_until("all hear", STEP_TIMEOUT, || {
+        listeners.iter().all(|listener| !listener.received().is_empty()).then_some(())
+    });
     cluster.testbed.script(&["unplug", "1"]);
-    let had: Vec<_> = listeners.iter().map(|listener| listener.heard().len()).collect();
+    let had: Vec<_> = listeners.iter().map(|listener| listener.received().len()).collect();
     for ((listener, (.., made)), had) in listeners.iter().zip(&streams).zip(had) {
         // Continue well past the audio that the dead node had.
-        let (heard, _) = wait_until("twice as much", LIMIT, || Some(listener.heard()).filter(|it| it.len() > 2 * had));
+        let (heard, _) =
+            wait_until("twice as much", STEP_TIMEOUT, || Some(listener.received()).filter(|it| it.len() > 2 * had));
         let (_, lost, doubled) = count(made, &[heard]);
         assert_eq!((lost, doubled), (0, 0), "{}", made.display());
     }
 }
-
-//~ LIMIT>STEP_TIMEOUT HEARD_BYTES>PROGRESS_BYTES said#0>sender_status restart_and_hear_at_once>restart_and_measure_lag every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_origin_died>every_format_is_lossless_after_a_studio_outage_and_origin_death every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_power>hls_is_lossless_in_every_format_when_its_node_loses_power

@@ -8,11 +8,11 @@ use serde_json::Value;
 /// The address of the real etcd, on the client host.
 const ETCD: &str = "http://10.77.0.100:2379";
 
-struct Story {
+struct Migration {
     cluster: Cluster,
 }
 
-impl Story {
+impl Migration {
     /// Runs a program on the client host. It must succeed.
     fn run(&self, command: &[&str]) -> String {
         let output = self.cluster.testbed.exec(Host::Client, &[&["env", "ETCDCTL_API=3"], command].concat());
@@ -60,31 +60,31 @@ impl Story {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_real_etcd_takes_our_snapshot_and_we_take_its() {
-    let mut story = Story { cluster: Cluster::idle(2, &["--icecast", "off"]) };
-    story.cluster.found();
+fn snapshots_are_compatible_with_etcd_in_both_directions() {
+    let mut migration = Migration { cluster: Cluster::idle(2, &["--icecast", "off"]) };
+    migration.cluster.init();
     let ours = format!("http://{}:2379", Host::Node(1).ip());
-    let file = story.cluster.testbed.folder("snapshots").join("ours.db").display().to_string();
-    let (code, _, said) = story.cluster.radioctl(1, &["create-mount", "/live.mp3"]);
+    let file = migration.cluster.testbed.folder("snapshots").join("ours.db").display().to_string();
+    let (code, _, said) = migration.cluster.radioctl(1, &["create-mount", "/live.mp3"]);
     assert_eq!(code, 0, "{said}");
     for n in 0..300 {
-        story.etcdctl(&ours, &["put", &format!("key{}", n % 100), &"x".repeat(n * 40)]);
+        migration.etcdctl(&ours, &["put", &format!("key{}", n % 100), &"x".repeat(n * 40)]);
     }
-    story.etcdctl(&ours, &["del", "key7"]);
-    story.etcdctl(&ours, &["compaction", "50"]);
-    let status = story.etcdctl(&ours, &["snapshot", "save", &file]);
+    migration.etcdctl(&ours, &["del", "key7"]);
+    migration.etcdctl(&ours, &["compaction", "50"]);
+    let status = migration.etcdctl(&ours, &["snapshot", "save", &file]);
     assert!(status.contains("saved"), "{status}");
-    let status: Value =
-        serde_json::from_str(&story.run(&["etcdctl", "snapshot", "status", &file, "-w", "json"])).expect("it is JSON");
+    let status: Value = serde_json::from_str(&migration.run(&["etcdctl", "snapshot", "status", &file, "-w", "json"]))
+        .expect("it is JSON");
     println!("snapshot status: {status}");
-    let all = [&["", "--prefix"][..], &["autoradio/", "--prefix"]].map(|range| story.pairs(&ours, range));
+    let all = [&["", "--prefix"][..], &["autoradio/", "--prefix"]].map(|range| migration.pairs(&ours, range));
     let pairs: Vec<&Value> = all.iter().flat_map(|kvs| kvs.as_array().expect("there are some")).collect();
-    let settings = story.pairs(&ours, &["autoradio/cluster/", "--prefix"]).as_array().map_or(0, Vec::len);
+    let settings = migration.pairs(&ours, &["autoradio/cluster/", "--prefix"]).as_array().map_or(0, Vec::len);
     assert!(settings > 0, "what all nodes share is a part of it");
     assert_eq!(pairs.len(), 99 + 2 + settings, "all but the deleted one; the member and the mount; the settings");
 
-    let mut etcd = story.restored(&file);
-    let theirs = story.pairs(ETCD, &["", "--prefix"]);
+    let mut etcd = migration.restored(&file);
+    let theirs = migration.pairs(ETCD, &["", "--prefix"]);
     let theirs = theirs.as_array().expect("there are some");
     assert_eq!(theirs.len(), pairs.len());
     for pair in &pairs {
@@ -94,24 +94,22 @@ fn a_real_etcd_takes_our_snapshot_and_we_take_its() {
     assert!(status["revision"].as_i64() >= Some(before), "{status}");
     // The history is restored too.
     let old = ["key1", "--rev", "150"];
-    assert_eq!(story.pairs(ETCD, &old), story.pairs(&ours, &old));
+    assert_eq!(migration.pairs(ETCD, &old), migration.pairs(&ours, &old));
 
     // Write to the real etcd, then restore its snapshot into autoradio.
-    story.etcdctl(ETCD, &["put", "there", "written"]);
-    story.etcdctl(ETCD, &["del", "key1"]);
-    let back = story.cluster.testbed.folder("snapshots").join("theirs.db").display().to_string();
-    story.etcdctl(ETCD, &["snapshot", "save", &back]);
+    migration.etcdctl(ETCD, &["put", "there", "written"]);
+    migration.etcdctl(ETCD, &["del", "key1"]);
+    let back = migration.cluster.testbed.folder("snapshots").join("theirs.db").display().to_string();
+    migration.etcdctl(ETCD, &["snapshot", "save", &back]);
     etcd.terminate();
-    story.cluster.start(2, &["run"]);
+    migration.cluster.start(2, &["run"]);
     wait_until("host2 waits to be told", Duration::from_secs(30), || {
-        (story.cluster.radioctl(2, &["restore", &back]).0 == 0).then_some(())
+        (migration.cluster.radioctl(2, &["restore", &back]).0 == 0).then_some(())
     });
     let again = format!("http://{}:2379", Host::Node(2).ip());
-    assert_eq!(story.etcdctl(&again, &["get", "there", "--print-value-only"]), "written\n");
-    let count = story.pairs(&again, &["", "--prefix"]).as_array().map_or(0, Vec::len);
+    assert_eq!(migration.etcdctl(&again, &["get", "there", "--print-value-only"]), "written\n");
+    let count = migration.pairs(&again, &["", "--prefix"]).as_array().map_or(0, Vec::len);
     assert_eq!(count, 99, "one came, one went");
-    let (_, mounts, _) = story.cluster.radioctl(2, &["list-mounts"]);
+    let (_, mounts, _) = migration.cluster.radioctl(2, &["list-mounts"]);
     assert!(mounts.contains("/live.mp3"), "{mounts}");
 }
-
-//~ Story>Migration story>migration a_real_etcd_takes_our_snapshot_and_we_take_its>snapshots_are_compatible_with_etcd_in_both_directions

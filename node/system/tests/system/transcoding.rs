@@ -8,12 +8,13 @@ use std::{
 };
 
 use autoradio_system::{
-    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, decoder_complaints, go_first, record_time, wait_until,
+    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, decoder_complaints, raise_priority, record_time,
+    wait_until,
 };
 
 const KILLS: usize = 20;
 /// The goal for the time from a node's death until another node's transcoder is on air.
-const MOVE_LIMIT: Duration = Duration::from_secs(5);
+const MOVE_GOAL: Duration = Duration::from_secs(5);
 /// How long the transcoders are counted after each restart.
 const COUNTED: Duration = Duration::from_secs(4);
 
@@ -38,7 +39,7 @@ fn only_one(found: &[usize]) -> Option<usize> {
 #[test]
 #[ignore = "needs root, network namespaces and liquidsoap"]
 fn one_node_transcodes_and_another_after_its_death() {
-    go_first();
+    raise_priority();
     let mut cluster = Cluster::up_with(3, &["--icecast", "off", "--liquidsoap", "auto"]);
     let credentials = cluster.create_mount(1, "/live.ogg");
     let hosts = [Host::Node(1), Host::Node(2), Host::Node(3)];
@@ -49,7 +50,7 @@ fn one_node_transcodes_and_another_after_its_death() {
         nodes.iter().all(|node| node["encodes"].as_array().is_some_and(|all| !all.is_empty())).then_some(())
     });
     let create = ["create-transcoding-mount", "/low.mp3", "--source", "/live.ogg", "--codec", "mp3", "--bitrate", "64"];
-    assert!(cluster.radioctl_well(2, &create).contains("/low.mp3 is ready"));
+    assert!(cluster.radioctl_ok(2, &create).contains("/low.mp3 is ready"));
     wait_until("on air", TIMEOUT, || cluster.origin(1, "/low.mp3").filter(|node| !node.is_empty()));
 
     for kill in 1..=KILLS {
@@ -61,7 +62,7 @@ fn one_node_transcodes_and_another_after_its_death() {
         assert_ne!(next, holder);
         let is_heard = || (cluster.origin(witness, "/low.mp3")? == format!("host{next}")).then_some(());
         wait_until("on air there", TIMEOUT, is_heard);
-        record_time(&format!("kill {kill}: another transcoder is on air"), killed.elapsed(), MOVE_LIMIT);
+        record_time(&format!("kill {kill}: another transcoder is on air"), killed.elapsed(), MOVE_GOAL);
         cluster.restart(holder);
         let back = Instant::now();
         while back.elapsed() < COUNTED {
@@ -73,9 +74,7 @@ fn one_node_transcodes_and_another_after_its_death() {
     let listener = Recording::start(&cluster.testbed, "low.mp3", Host::Node(1), "/low.mp3");
     listener.wait_more(60_000, TIMEOUT);
     assert_eq!(decoder_complaints(&listener.finish(Encoding::Mp3)), "");
-    assert!(cluster.radioctl_well(1, &["delete-mount", "--yes", "/low.mp3"]).contains("deleted"));
+    assert!(cluster.radioctl_ok(1, &["delete-mount", "--yes", "/low.mp3"]).contains("deleted"));
     let ((), took) = wait_until("it ends with its mount", TIMEOUT, || transcoders(&cluster).is_empty().then_some(()));
-    record_time("the transcoder of a deleted mount ends", took, MOVE_LIMIT);
+    record_time("the transcoder of a deleted mount ends", took, MOVE_GOAL);
 }
-
-//~ MOVE_LIMIT>MOVE_GOAL

@@ -33,7 +33,7 @@ fn station(nodes: usize, outputs: &[&str]) -> (Cluster, FfmpegLoop) {
 
 fn create_output(cluster: &Cluster, mount: &str) {
     let create = ["create-transcoding-mount", mount, "--source", "/live.mp3", "--codec", "mp3", "--bitrate", "64"];
-    let _output = cluster.radioctl_well(1, &create);
+    let _output = cluster.radioctl_ok(1, &create);
 }
 
 fn wait_on_air(cluster: &Cluster, n: usize, mount: &str) {
@@ -52,9 +52,9 @@ fn creating_editing_and_deleting_an_output_does_not_interrupt_its_sibling() {
     wait_on_air(&cluster, 1, "/new.mp3");
 
     let mut listener = Recording::start(&cluster.testbed, "kept.mp3", Host::Node(1), "/kept.mp3");
-    let _output = cluster.radioctl_well(1, &["delete-mount", "--yes", "/deleted.mp3"]);
+    let _output = cluster.radioctl_ok(1, &["delete-mount", "--yes", "/deleted.mp3"]);
     let _output =
-        cluster.radioctl_well(1, &["edit-transcoding-mount", "/edited", "--source", "/live.mp3", "--codec", "aac"]);
+        cluster.radioctl_ok(1, &["edit-transcoding-mount", "/edited", "--source", "/live.mp3", "--codec", "aac"]);
     wait_until("the edited output in its new codec", TIMEOUT, || {
         cluster
             .exec(1, &["curl", "--silent", "--head", "http://127.0.0.1/edited"])
@@ -68,7 +68,7 @@ fn creating_editing_and_deleting_an_output_does_not_interrupt_its_sibling() {
     assert!(!cluster.log(1).contains("source refused"));
     assert_eq!(decoder_complaints(&listener.finish(Encoding::Mp3)), "");
 
-    let _output = cluster.radioctl_well(1, &["delete-mount", "--yes", "/kept.mp3"]);
+    let _output = cluster.radioctl_ok(1, &["delete-mount", "--yes", "/kept.mp3"]);
     wait_until("the process ends with its last output", TIMEOUT, || {
         (!liquidsoaps(&cluster, 1).contains(&shared[0])).then_some(())
     });

@@ -6,7 +6,7 @@ use autoradio_system::{Cluster, Host, NumberedListener, NumberedSource, TIMEOUT,
 
 use crate::{
     playout::wait_run,
-    programmes::{mount, wait_heard},
+    programmes::{mount, wait_playing},
 };
 
 /// The origin and its five children, and two nodes below those.
@@ -34,7 +34,7 @@ fn inner_node_loses_power_and_no_listener_loses_a_frame() {
     let cluster = Cluster::up(NODES);
     cluster.testbed.enter(Host::Client);
     let _source = NumberedSource::start(Host::Node(1), &mount(&cluster, "/live", &[]), LIVE);
-    wait_heard(&cluster, "/live", None);
+    wait_playing(&cluster, "/live", None);
     let mut listeners: BTreeMap<_, _> =
         (1..=NODES).map(|n| (n, NumberedListener::start(Host::Node(n), "/live"))).collect();
 

@@ -26,12 +26,13 @@ fn member_add(cluster: &Cluster, n: usize) -> Vec<String> {
 /// Three nodes without TLS, set up with etcd's variables and `etcdctl member add`.
 fn plain_cluster() -> Cluster {
     let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
-    cluster.run_by(1, ["env", "ETCD_INITIAL_CLUSTER=host1=http://10.77.0.1:2380"].map(str::to_owned).to_vec());
+    cluster
+        .set_command_prefix(1, ["env", "ETCD_INITIAL_CLUSTER=host1=http://10.77.0.1:2380"].map(str::to_owned).to_vec());
     cluster.restart(1);
     wait_until("a cluster of one", TIMEOUT, || (cluster.status(1)["quorum"] == true).then_some(()));
     for n in [2, 3] {
         let words = member_add(&cluster, n);
-        cluster.run_by(n, words);
+        cluster.set_command_prefix(n, words);
         cluster.restart(n);
         cluster.wait_voters(1, n);
     }
@@ -40,7 +41,7 @@ fn plain_cluster() -> Cluster {
 }
 
 /// Whether node `n`'s peer port accepts HTTP/2 without TLS.
-fn talks_plain(cluster: &Cluster, n: usize) -> bool {
+fn accepts_plaintext(cluster: &Cluster, n: usize) -> bool {
     let url = format!("http://{}:2380/", Host::Node(n).ip());
     let line = ["curl", "--silent", "--max-time", "3", "--http2-prior-knowledge", &url];
     at_client(cluster, &line).0 == 0
@@ -54,12 +55,12 @@ fn call_peer(cluster: &Cluster, method: &str, pair: Option<(&str, &str)>) -> (i3
     line.extend(["--header", "content-type: application/grpc", "--header", "te: trailers"]);
     let status = cluster.status(2);
     let id = |name: &str| cluster.member(2, name)["id"].as_str().unwrap_or_default().to_owned();
-    let says = [
+    let identity_headers = [
         format!("autoradio-cluster: {}", status["cluster_id"].as_str().unwrap_or_default()),
         format!("autoradio-target: {}", id("host1")),
         format!("autoradio-from: {}", id("host2")),
     ];
-    line.extend(says.iter().flat_map(|header| ["--header", header.as_str()]));
+    line.extend(identity_headers.iter().flat_map(|header| ["--header", header.as_str()]));
     if let Some((cert, key)) = pair {
         line.extend(["--cert", cert, "--key", key]);
     }
@@ -85,41 +86,41 @@ fn pair_of(cluster: &Cluster, n: usize) -> (String, String) {
 /// joining is allowed.
 fn strangers_are_refused(cluster: &Cluster) {
     let peer = format!("{}:2380", Host::Node(1).ip());
-    let (code, said) = at_client(cluster, &["timeout", "3", "openssl", "s_client", "-tls1_2", "-connect", &peer]);
-    assert!(code != 0 && said.contains("alert protocol version"), "{code} {said}");
+    let (code, message) = at_client(cluster, &["timeout", "3", "openssl", "s_client", "-tls1_2", "-connect", &peer]);
+    assert!(code != 0 && message.contains("alert protocol version"), "{code} {message}");
     let eve = OwnCa::make(&cluster.testbed.folder("eve"));
     eve.certify("eve", "DNS:host2");
-    let (code, said) = call_peer(cluster, "Peer/Raft", Some((&eve.path("eve.pem"), &eve.path("eve.key"))));
+    let (code, message) = call_peer(cluster, "Peer/Raft", Some((&eve.path("eve.pem"), &eve.path("eve.key"))));
     // curl may notice the rejection during the handshake, a write or a read.
-    assert!([35, 55, 56].contains(&code) && !said.contains("grpc-status"), "another CA's: {code} {said}");
-    let refused = |what: &str, said: &str| said.contains(what);
-    let (code, said) = call_peer(cluster, "Peer/Raft", None);
-    assert!(code == 0 && refused("grpc-status: 16", &said), "without a certificate: {code} {said}");
+    assert!([35, 55, 56].contains(&code) && !message.contains("grpc-status"), "another CA's: {code} {message}");
+    let refused = |what: &str, message: &str| message.contains(what);
+    let (code, message) = call_peer(cluster, "Peer/Raft", None);
+    assert!(code == 0 && refused("grpc-status: 16", &message), "without a certificate: {code} {message}");
     for (n, other) in [(3, true), (2, false)] {
         let (cert, key) = pair_of(cluster, n);
-        let (code, said) = call_peer(cluster, "Peer/Raft", Some((&cert, &key)));
-        assert!(code == 0 && refused("grpc-status: 7", &said) == other, "host{n}'s certificate: {code} {said}");
-        assert!(!refused("grpc-status: 16", &said), "{said}");
+        let (code, message) = call_peer(cluster, "Peer/Raft", Some((&cert, &key)));
+        assert!(code == 0 && refused("grpc-status: 7", &message) == other, "host{n}'s certificate: {code} {message}");
+        assert!(!refused("grpc-status: 16", &message), "{message}");
     }
-    let (code, said) = call_peer(cluster, "Join/Join", None);
-    assert!(code == 0 && !refused("grpc-status: 16", &said), "joining is asked without one: {code} {said}");
+    let (code, message) = call_peer(cluster, "Join/Join", None);
+    assert!(code == 0 && !refused("grpc-status: 16", &message), "joining is asked without one: {code} {message}");
     cluster.wait_log(1, "rejected a connection to the peer port");
     cluster.wait_log(1, "has the certificate of");
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_plain_cluster_changes_to_tls_while_clients_write_and_then_refuses_all_others() {
+fn plain_cluster_switches_to_tls_under_load_and_then_rejects_strangers() {
     let mut cluster = plain_cluster();
-    (1..=3).for_each(|n| assert!(talks_plain(&cluster, n), "as the administrator wanted it"));
-    let (code, _, said) = cluster.radioctl(1, &["token", "create"]);
-    assert!(code == 1 && said.contains("radioctl cluster secure"), "{code} {said}");
+    (1..=3).for_each(|n| assert!(accepts_plaintext(&cluster, n), "as the administrator wanted it"));
+    let (code, _, message) = cluster.radioctl(1, &["token", "create"]);
+    assert!(code == 1 && message.contains("radioctl cluster secure"), "{code} {message}");
     let writer = Writer::start(&cluster.testbed, &[1, 2, 3].map(Host::Node));
     let since = SystemTime::now();
-    let said = cluster.radioctl_well(2, &["cluster", "secure", "--yes"]);
-    assert!(said.contains("All 3 nodes now use TLS"), "{said}");
+    let message = cluster.radioctl_ok(2, &["cluster", "secure", "--yes"]);
+    assert!(message.contains("All 3 nodes now use TLS"), "{message}");
     for n in 1..=3 {
-        wait_until("plain connections are refused", TIMEOUT, || (!talks_plain(&cluster, n)).then_some(()));
+        wait_until("plain connections are refused", TIMEOUT, || (!accepts_plaintext(&cluster, n)).then_some(()));
     }
     writer.wait_more(40);
     record_time("writes pause during the change to TLS", writer.longest_gap(since), CHANGED_MAX);
@@ -130,7 +131,7 @@ fn a_plain_cluster_changes_to_tls_while_clients_write_and_then_refuses_all_other
     cluster.restart(1);
     wait_until("host1 is back", TIMEOUT, || (cluster.status(1)["health"] == "healthy").then_some(()));
     assert!(!cluster.log(1).contains("not encrypted"), "{}", cluster.log(1));
-    assert!(!talks_plain(&cluster, 1));
+    assert!(!accepts_plaintext(&cluster, 1));
     let _ = cluster.token_file(3, "after");
 }
 
@@ -155,7 +156,7 @@ fn serial_shown(cluster: &Cluster) -> String {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn certificates_of_ones_own_ca_in_etc_autoradio_are_demanded_shown_and_renewed() {
+fn private_ca_certificates_are_required_served_and_reloaded() {
     const REACHED_AT: &str = "DNS:localhost,DNS:host1,IP:127.0.0.1,IP:10.77.0.1";
     let mut cluster = Cluster::idle(1, &["--icecast", "off", "--listen-client-urls", "https://0.0.0.0:2379"]);
     let etc = cluster.testbed.folder("etc1");
@@ -166,25 +167,25 @@ fn certificates_of_ones_own_ca_in_etc_autoradio_are_demanded_shown_and_renewed()
     std::fs::copy(eve.path("eve.pem"), ca.path("eve.pem")).expect("a copy");
     std::fs::copy(eve.path("eve.key"), ca.path("eve.key")).expect("a copy");
     ca.install("host1", &etc);
-    cluster.run_by(1, own_etc(&etc, ""));
-    cluster.found();
+    cluster.set_command_prefix(1, own_etc(&etc, ""));
+    cluster.init();
 
-    let (code, said) = etcdctl_tls(&cluster, &ca, Some("anna"), &["put", "k", "v"]);
-    assert!(code == 0 && said.contains("OK"), "{code} {said}");
+    let (code, message) = etcdctl_tls(&cluster, &ca, Some("anna"), &["put", "k", "v"]);
+    assert!(code == 0 && message.contains("OK"), "{code} {message}");
     for stranger in [None, Some("eve")] {
-        let (code, said) = etcdctl_tls(&cluster, &ca, stranger, &["put", "k", "w"]);
-        assert!(code != 0 && !said.contains("OK"), "{stranger:?}: {code} {said}");
+        let (code, message) = etcdctl_tls(&cluster, &ca, stranger, &["put", "k", "w"]);
+        assert!(code != 0 && !message.contains("OK"), "{stranger:?}: {code} {message}");
     }
-    let (code, said) = at_client(&cluster, &["curl", "--silent", "--max-time", "3", "http://10.77.0.1:2379/health"]);
-    assert!(code == 0 && said.contains("an HTTP request to an HTTPS server"), "no plain client: {code} {said}");
+    let (code, message) = at_client(&cluster, &["curl", "--silent", "--max-time", "3", "http://10.77.0.1:2379/health"]);
+    assert!(code == 0 && message.contains("an HTTP request to an HTTPS server"), "no plain client: {code} {message}");
     // radioctl finds the same files by default. On the client host they are missing, so it has no certificate.
     let program = autoradio_system::program("radioctl").display().to_string();
     let line = [program.as_str(), "--server", "host1", "status"];
     let (code, out, err) = cluster.exec(1, &line);
     assert_eq!(code, 0, "{out}{err}");
     let cacert = ca.path("ca.pem");
-    let (code, said) = at_client(&cluster, &[&line[..], &["--cacert", &cacert]].concat());
-    assert!(code != 0, "radioctl without a certificate: {code} {said}");
+    let (code, message) = at_client(&cluster, &[&line[..], &["--cacert", &cacert]].concat());
+    assert!(code != 0, "radioctl without a certificate: {code} {message}");
 
     // New connections get a renewed certificate without a restart.
     let (before, pid) = (serial_shown(&cluster), cluster.pid(1));
@@ -197,22 +198,22 @@ fn certificates_of_ones_own_ca_in_etc_autoradio_are_demanded_shown_and_renewed()
     });
     println!("a certificate that was exchanged is shown after {took:?}");
     assert_eq!(cluster.pid(1), pid);
-    let (code, said) = etcdctl_tls(&cluster, &ca, Some("anna"), &["get", "k", "--print-value-only"]);
-    assert!(code == 0 && said.trim() == "v", "nobody else has written: {code} {said}");
+    let (code, message) = etcdctl_tls(&cluster, &ca, Some("anna"), &["get", "k", "--print-value-only"]);
+    assert!(code == 0 && message.trim() == "v", "nobody else has written: {code} {message}");
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended() {
+fn token_admits_one_node_and_none_after_expiry_or_revocation() {
     let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
-    cluster.found();
+    cluster.init();
     let token = cluster.token_file(1, "one");
     let join = ["join", "host1", "--token-file", token.to_str().expect("a plain path")];
     [2, 3].into_iter().for_each(|n| cluster.start(n, &join));
     let late = [2, 3].into_iter().find(|&n| {
         let settled = || {
-            let said = cluster.log(n);
-            if said.contains("joined in") { Some(false) } else { said.contains("token was used").then_some(true) }
+            let message = cluster.log(n);
+            if message.contains("joined in") { Some(false) } else { message.contains("token was used").then_some(true) }
         };
         wait_until("it is let in or not", TIMEOUT, settled).0
     });
@@ -226,9 +227,9 @@ fn a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended
     let revoked = cluster.token_file(1, "revoked");
     let tokens = cluster.json(1, &["token", "list"]);
     let id = tokens.pointer("/tokens/1/id").and_then(serde_json::Value::as_str).expect("its number").to_owned();
-    let _ = cluster.radioctl_well(1, &["token", "revoke", &id]);
+    let _ = cluster.radioctl_ok(1, &["token", "revoke", &id]);
     let short = cluster.testbed.folder("tokens").join("short");
-    std::fs::write(&short, cluster.radioctl_well(1, &["token", "create", "--ttl", "1ms"])).expect("a token's file");
+    std::fs::write(&short, cluster.radioctl_ok(1, &["token", "create", "--ttl", "1ms"])).expect("a token's file");
     // Tokens expire by the clock of most voters, which can shift by a few milliseconds when a voter joins.
     std::thread::sleep(Duration::from_secs(1));
     for (file, words) in [(revoked, "the join token was revoked"), (short, "the join token expired")] {
@@ -243,5 +244,3 @@ fn a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended
     cluster.join(late);
     cluster.wait_voters(1, 3);
 }
-
-//~ said>message says>identity_headers talks_plain>accepts_plaintext a_plain_cluster_changes_to_tls_while_clients_write_and_then_refuses_all_others>plain_cluster_switches_to_tls_under_load_and_then_rejects_strangers certificates_of_ones_own_ca_in_etc_autoradio_are_demanded_shown_and_renewed>private_ca_certificates_are_required_served_and_reloaded a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended>token_admits_one_node_and_none_after_expiry_or_revocation

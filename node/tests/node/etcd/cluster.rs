@@ -5,7 +5,7 @@ use autoradio_proto::etcd::etcdserverpb::{
 };
 use tonic::Code;
 
-use super::{kv, members, put, seen};
+use super::{error_of, kv, members, put};
 use crate::support::{Cluster, eventually};
 
 fn add(url: &str, is_learner: bool) -> MemberAddRequest {
@@ -13,7 +13,7 @@ fn add(url: &str, is_learner: bool) -> MemberAddRequest {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn members_are_announced_changed_and_removed_and_writes_go_on() {
+async fn members_are_added_updated_and_removed_while_writes_continue() {
     let cluster = Cluster::start(1).await;
     let mut client = members(&cluster, 0);
     let listed = client.member_list(MemberListRequest { linearizable: true }).await.unwrap().into_inner();
@@ -31,42 +31,42 @@ async fn members_are_announced_changed_and_removed_and_writes_go_on() {
         kv(&cluster, 0).put(put("still", url)).await.unwrap();
     }
     let taken = (Code::FailedPrecondition, "etcdserver: Peer URLs already exists".to_owned());
-    assert_eq!(seen(client.member_add(add(&own_url, false)).await), taken);
+    assert_eq!(error_of(client.member_add(add(&own_url, false)).await), taken);
     let update = |id, url: &str| MemberUpdateRequest { id, peer_ur_ls: vec![url.to_owned()] };
-    assert_eq!(seen(client.member_update(update(ids[0], &own_url)).await), taken);
+    assert_eq!(error_of(client.member_update(update(ids[0], &own_url)).await), taken);
     let bad = (Code::InvalidArgument, "etcdserver: given member URLs are invalid".to_owned());
-    assert_eq!(seen(client.member_add(add("nonsense", false)).await), bad);
+    assert_eq!(error_of(client.member_add(add("nonsense", false)).await), bad);
     let unknown = (Code::NotFound, "etcdserver: member not found".to_owned());
-    assert_eq!(seen(client.member_update(update(1, "http://127.0.0.1:3")).await), unknown);
-    assert_eq!(seen(client.member_remove(MemberRemoveRequest { id: 1 }).await), unknown);
+    assert_eq!(error_of(client.member_update(update(1, "http://127.0.0.1:3")).await), unknown);
+    assert_eq!(error_of(client.member_remove(MemberRemoveRequest { id: 1 }).await), unknown);
     let changed = client.member_update(update(ids[0], "http://127.0.0.1:3")).await.unwrap().into_inner();
     assert!(changed.members.iter().any(|member| member.id == ids[0] && member.peer_ur_ls == ["http://127.0.0.1:3"]));
     for id in ids {
         client.member_remove(MemberRemoveRequest { id }).await.unwrap();
-        assert_eq!(seen(client.member_remove(MemberRemoveRequest { id }).await), unknown);
+        assert_eq!(error_of(client.member_remove(MemberRemoveRequest { id }).await), unknown);
     }
     let own = MemberRemoveRequest { id: listed.members[0].id };
     let few = (Code::Unknown, "etcdserver: re-configuration failed due to not enough started members".to_owned());
-    assert_eq!(seen(client.member_remove(own).await), few);
+    assert_eq!(error_of(client.member_remove(own).await), few);
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn learners_are_few_and_promoted_only_when_they_are_in_sync() {
+async fn learners_are_limited_and_promoted_only_in_sync() {
     let cluster = Cluster::start(1).await;
     let mut client = members(&cluster, 0);
     let learner = client.member_add(add("http://127.0.0.1:1", true)).await.unwrap().into_inner().member.unwrap();
     assert!(learner.is_learner);
     let many = (Code::FailedPrecondition, "etcdserver: too many learner members in cluster".to_owned());
-    assert_eq!(seen(client.member_add(add("http://127.0.0.1:2", true)).await), many);
-    let early = seen(client.member_promote(MemberPromoteRequest { id: learner.id }).await);
+    assert_eq!(error_of(client.member_add(add("http://127.0.0.1:2", true)).await), many);
+    let early = error_of(client.member_promote(MemberPromoteRequest { id: learner.id }).await);
     let text = "etcdserver: can only promote a learner member which is in sync with leader";
     assert_eq!(early, (Code::FailedPrecondition, text.to_owned()));
     let voter = MemberPromoteRequest { id: cluster.context(0).raft.node_id() };
     let text = "etcdserver: can only promote a learner member";
-    assert_eq!(seen(client.member_promote(voter).await), (Code::FailedPrecondition, text.to_owned()));
+    assert_eq!(error_of(client.member_promote(voter).await), (Code::FailedPrecondition, text.to_owned()));
     let unknown = (Code::NotFound, "etcdserver: member not found".to_owned());
-    assert_eq!(seen(client.member_promote(MemberPromoteRequest { id: 1 }).await), unknown);
+    assert_eq!(error_of(client.member_promote(MemberPromoteRequest { id: 1 }).await), unknown);
     cluster.shutdown().await;
 }
 
@@ -85,7 +85,7 @@ async fn a_member_that_is_removed_stops_voting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leader_can_be_removed_and_one_too_many_cannot() {
+async fn leader_can_be_removed_but_not_the_last_live_voter() {
     let mut cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
     let id = cluster.context(leader).raft.node_id();
@@ -104,8 +104,6 @@ async fn the_leader_can_be_removed_and_one_too_many_cannot() {
     })
     .await;
     let unhealthy = (Code::Unavailable, "etcdserver: unhealthy cluster".to_owned());
-    assert_eq!(seen(members(&cluster, follower).member_remove(MemberRemoveRequest { id: own }).await), unhealthy);
+    assert_eq!(error_of(members(&cluster, follower).member_remove(MemberRemoveRequest { id: own }).await), unhealthy);
     cluster.shutdown().await;
 }
-
-//~ members_are_announced_changed_and_removed_and_writes_go_on>members_are_added_updated_and_removed_while_writes_continue learners_are_few_and_promoted_only_when_they_are_in_sync>learners_are_limited_and_promoted_only_in_sync the_leader_can_be_removed_and_one_too_many_cannot>leader_can_be_removed_but_not_the_last_live_voter

@@ -9,8 +9,8 @@ use autoradio_proto::etcd::{
 use tonic::Code;
 
 use super::{
-    auth::{DENIED, NOBODY, grant, guarded, owned, with},
-    kv, put, range, seen,
+    auth::{DENIED, NO_USER, cluster_with_auth, grant, owned, with},
+    error_of, kv, put, range,
 };
 use crate::support::Cluster;
 
@@ -32,7 +32,7 @@ const MANY: u64 = 20;
 /// Regression test: a 612 KB transaction of ranges and one put needed 6 GB on each node. All three crashed, and crashed
 /// again on replay.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_transaction_of_endless_ranges_is_refused_before_it_is_in_the_log() {
+async fn oversized_transaction_never_reaches_the_log() {
     let cluster = Cluster::start(1).await;
     let mut client = kv(&cluster, 0);
     let ranges = || (0..120).map(|_| op(Request::RequestRange(range("\0", "\0")))).collect();
@@ -42,21 +42,21 @@ async fn a_transaction_of_endless_ranges_is_refused_before_it_is_in_the_log() {
     let refused = (Code::InvalidArgument, "etcdserver: too many operations in txn request".to_owned());
     let before = last_entry(&cluster);
     for _ in 0..MANY {
-        assert_eq!(seen(client.txn(request.clone()).await), refused);
+        assert_eq!(error_of(client.txn(request.clone()).await), refused);
     }
     request.success.truncate(120);
-    assert_eq!(seen(client.txn(request).await), refused, "one that only reads is no better");
+    assert_eq!(error_of(client.txn(request).await), refused, "one that only reads is no better");
     assert!(last_entry(&cluster) < before + MANY);
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_nobody_may_do_is_not_in_the_log_and_what_somebody_may_is_done_at_every_node() {
-    let (cluster, root, user) = guarded(3, Duration::from_secs(300)).await;
+async fn denied_writes_skip_the_log_and_new_permissions_apply_everywhere() {
+    let (cluster, root, user) = cluster_with_auth(3, Duration::from_secs(300)).await;
     let before = last_entry(&cluster);
     for _ in 0..MANY {
-        assert_eq!(seen(kv(&cluster, 0).put(put("m", "1")).await), owned(NOBODY));
-        assert_eq!(seen(kv(&cluster, 1).put(with(&user, put("a", "1"))).await), owned(DENIED));
+        assert_eq!(error_of(kv(&cluster, 0).put(put("m", "1")).await), owned(NO_USER));
+        assert_eq!(error_of(kv(&cluster, 1).put(with(&user, put("a", "1"))).await), owned(DENIED));
     }
     assert!(last_entry(&cluster) < before + MANY);
     // A node that has not yet applied a new permission must not reject the write.
@@ -68,5 +68,3 @@ async fn what_nobody_may_do_is_not_in_the_log_and_what_somebody_may_is_done_at_e
     }
     cluster.shutdown().await;
 }
-
-//~ a_transaction_of_endless_ranges_is_refused_before_it_is_in_the_log>oversized_transaction_never_reaches_the_log what_nobody_may_do_is_not_in_the_log_and_what_somebody_may_is_done_at_every_node>denied_writes_skip_the_log_and_new_permissions_apply_everywhere

@@ -14,7 +14,7 @@ use autoradio_proto::etcd::etcdserverpb::{
 use tokio::task::JoinSet;
 use tonic::{Code, transport::Channel};
 
-use super::{KvClient, Watching, bytes, kv, maintenance, put, range, seen, watch};
+use super::{KvClient, WatchStream, bytes, error_of, kv, maintenance, put, range, watch};
 use crate::support::{Cluster, eventually};
 
 fn revision(header: Option<autoradio_proto::etcd::etcdserverpb::ResponseHeader>) -> i64 {
@@ -22,7 +22,7 @@ fn revision(header: Option<autoradio_proto::etcd::etcdserverpb::ResponseHeader>)
 }
 
 /// Retries a put until it succeeds, and returns its revision.
-async fn put_at_last(client: &mut KvClient<Channel>, key: &str, value: &str) -> i64 {
+async fn put_with_retries(client: &mut KvClient<Channel>, key: &str, value: &str) -> i64 {
     let mut client = client.clone();
     let taken = eventually("the write is taken", async || client.put(put(key, value)).await.ok()).await;
     revision(taken.into_inner().header)
@@ -94,7 +94,7 @@ async fn progress_is_never_ahead_of_events_under_load() {
     const EACH: usize = 40;
     let cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let mut watching = Watching::open(&cluster, follower).await;
+    let mut watching = WatchStream::open(&cluster, follower).await;
     watching.create(watch("p", "q", 0)).await;
     let mut writers = JoinSet::new();
     for writer in 0..WRITERS {
@@ -105,15 +105,15 @@ async fn progress_is_never_ahead_of_events_under_load() {
             }
         });
     }
-    let (mut progress, mut events, mut told) = (0, 0, 0);
-    watching.ask_progress().await;
+    let (mut progress, mut events, mut notifications) = (0, 0, 0);
+    watching.request_progress().await;
     while events < WRITERS * EACH {
         let answer = watching.next().await;
         let at = revision(answer.header);
         if answer.events.is_empty() {
             assert!(at >= progress, "progress went from {progress} to {at}");
-            (progress, told) = (at, told + 1);
-            watching.ask_progress().await;
+            (progress, notifications) = (at, notifications + 1);
+            watching.request_progress().await;
         }
         for event in &answer.events {
             let kv = event.kv.as_ref().unwrap();
@@ -121,14 +121,14 @@ async fn progress_is_never_ahead_of_events_under_load() {
         }
         events += answer.events.len();
     }
-    assert!(told > 2, "progress was told {told} times");
+    assert!(notifications > 2, "progress was told {notifications} times");
     writers.join_all().await;
     cluster.shutdown().await;
 }
 
 /// Reads up to revision `last`. Asserts that events are in order without duplicates, and that header revisions never
 /// decrease.
-async fn in_order(watching: &mut Watching, after: &mut (i64, i64), last: i64) {
+async fn in_order(watching: &mut WatchStream, after: &mut (i64, i64), last: i64) {
     while after.0 < last {
         let WatchResponse { header, events, canceled, .. } = watching.next().await;
         assert!(!canceled);
@@ -148,12 +148,12 @@ async fn in_order(watching: &mut Watching, after: &mut (i64, i64), last: i64) {
 async fn a_watch_never_travels_back() {
     let mut cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let mut watching = Watching::open(&cluster, follower).await;
+    let mut watching = WatchStream::open(&cluster, follower).await;
     watching.create(watch("l", "m", 0)).await;
     let (mut client, mut seen_until) = (kv(&cluster, follower), (0, 0));
     let mut last = 0;
     for number in 0..10 {
-        last = put_at_last(&mut client, "l", &number.to_string()).await;
+        last = put_with_retries(&mut client, "l", &number.to_string()).await;
         // Notify the watch hub as if a snapshot had been installed.
         let context = cluster.context(follower);
         context.raft.read(|machine| context.etcd.watch_hub.restored(machine, 0));
@@ -161,15 +161,15 @@ async fn a_watch_never_travels_back() {
     in_order(&mut watching, &mut seen_until, last).await;
     cluster.stop(leader).await;
     for number in 10..20 {
-        last = put_at_last(&mut client, "l", &number.to_string()).await;
+        last = put_with_retries(&mut client, "l", &number.to_string()).await;
     }
     in_order(&mut watching, &mut seen_until, last).await;
     // Resume the watch at a restarted node that has not caught up yet.
     cluster.restart(leader).await;
-    let mut elsewhere = Watching::open(&cluster, leader).await;
+    let mut elsewhere = WatchStream::open(&cluster, leader).await;
     elsewhere.create(watch("l", "m", seen_until.0 + 1)).await;
     let mut seen_there = (seen_until.0, 0);
-    last = put_at_last(&mut client, "l", "20").await;
+    last = put_with_retries(&mut client, "l", "20").await;
     in_order(&mut elsewhere, &mut seen_there, last).await;
     in_order(&mut watching, &mut seen_until, last).await;
     cluster.shutdown().await;
@@ -185,7 +185,7 @@ async fn events_of_a_transaction_come_once_and_together() {
     let cluster = Cluster::start(1).await;
     let mut client = kv(&cluster, 0);
     client.put(put("t/c", "0")).await.unwrap();
-    let mut live = Watching::open(&cluster, 0).await;
+    let mut live = WatchStream::open(&cluster, 0).await;
     live.create(watch("t/", "t0", 0)).await;
     let inner = TxnRequest { success: vec![op(Request::RequestPut(put("t/a", "1")))], ..TxnRequest::default() };
     let delete = super::DeleteRangeRequest { key: bytes("t/c"), ..super::DeleteRangeRequest::default() };
@@ -199,11 +199,11 @@ async fn events_of_a_transaction_come_once_and_together() {
     let last = revision(client.put(put("t/d", "1")).await.unwrap().into_inner().header);
     let expected = [(at, 0, "1".to_owned()), (at, 0, "1".into()), (at, 1, String::new()), (last, 0, "1".into())];
     assert_eq!(live.events(4).await, expected);
-    let mut replayed = Watching::open(&cluster, 0).await;
+    let mut replayed = WatchStream::open(&cluster, 0).await;
     replayed.create(watch("t/", "t0", at)).await;
     assert_eq!(replayed.events(4).await, expected);
     for watching in [&mut live, &mut replayed] {
-        watching.ask_progress().await;
+        watching.request_progress().await;
         assert!(watching.next().await.events.is_empty(), "and none is left over");
     }
     cluster.shutdown().await;
@@ -224,7 +224,7 @@ async fn a_delete_is_still_seen_when_its_own_revision_is_compacted() {
             cluster.stop(0).await;
             cluster.restart(0).await;
         }
-        let mut watching = Watching::open(&cluster, 0).await;
+        let mut watching = WatchStream::open(&cluster, 0).await;
         watching.create(watch("d", "", deleted)).await;
         assert_eq!(watching.events(1).await, [(deleted, 1, String::new())], "restarted: {restarted}");
     }
@@ -245,7 +245,7 @@ async fn no_transaction_reads_what_is_compacted() {
     let writes = vec![op(Request::RequestPut(put("y", "1"))), old(false)];
     for success in [writes, vec![old(false)], vec![old(true)]] {
         let done = client.txn(TxnRequest { success, ..TxnRequest::default() }).await;
-        assert_eq!(seen(done), refused);
+        assert_eq!(error_of(done), refused);
     }
     let found = client.range(range("y", "")).await.unwrap().into_inner();
     assert_eq!((found.count, revision(found.header)), (0, second), "nothing of it was done");
@@ -254,16 +254,16 @@ async fn no_transaction_reads_what_is_compacted() {
 
 /// etcd #20221: a watch on a future revision got an older progress notification, and then older events when it resumed.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_of_the_future_hears_of_nothing_older() {
+async fn watch_on_a_future_revision_gets_nothing_older() {
     let cluster = Cluster::start(3).await;
     let mut client = kv(&cluster, 0);
     let now = revision(client.put(put("f", "0")).await.unwrap().into_inner().header);
     let mut streams = Vec::new();
     for index in 0..3 {
-        let mut watching = Watching::open(&cluster, index).await;
+        let mut watching = WatchStream::open(&cluster, index).await;
         let request = WatchCreateRequest { progress_notify: true, ..watch("f", "", now + 10) };
         watching.create(request).await;
-        watching.ask_progress().await;
+        watching.request_progress().await;
         streams.push(watching);
     }
     let mut revisions = Vec::new();
@@ -278,5 +278,3 @@ async fn a_watch_of_the_future_hears_of_nothing_older() {
     }
     cluster.shutdown().await;
 }
-
-//~ put_at_last>put_with_retries told>notifications a_watch_of_the_future_hears_of_nothing_older>watch_on_a_future_revision_gets_nothing_older

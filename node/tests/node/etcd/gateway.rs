@@ -36,7 +36,7 @@ async fn pairs_are_written_and_read_in_json() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn errors_are_etcds() {
+async fn errors_match_etcd() {
     let cluster = Cluster::start(1).await;
     let at = cluster.configs[0].client_listen[0];
     let empty = call(at, "/v3/kv/range", "").await;
@@ -72,7 +72,7 @@ async fn errors_are_etcds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_are_lines() {
+async fn streams_are_json_lines() {
     let cluster = Cluster::start(1).await;
     let at = cluster.configs[0].client_listen[0];
     kv(&cluster, 0).put(put("a", "1")).await.unwrap();
@@ -112,7 +112,7 @@ async fn streams_are_lines() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn services_are_told_by_reflection() {
+async fn reflection_lists_the_client_services() {
     use tonic_reflection::pb::v1::{
         ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
         server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
@@ -136,5 +136,3 @@ async fn services_are_told_by_reflection() {
     assert!(matches!(found.message_response, Some(MessageResponse::FileDescriptorResponse(_))), "{found:?}");
     cluster.shutdown().await;
 }
-
-//~ errors_are_etcds>errors_match_etcd streams_are_lines>streams_are_json_lines services_are_told_by_reflection>reflection_lists_the_client_services

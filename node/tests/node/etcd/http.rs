@@ -8,17 +8,17 @@ use tokio::{
     time::timeout,
 };
 
-use crate::support::LIMIT;
+use crate::support::TIMEOUT;
 
 /// An HTTP response.
-pub(super) struct Answer {
+pub(super) struct HttpResponse {
     pub(super) code: u16,
     /// The status line and headers, in lower case.
     pub(super) head: String,
     pub(super) body: String,
 }
 
-impl Answer {
+impl HttpResponse {
     pub(super) fn json(&self) -> serde_json::Value {
         serde_json::from_str(&self.body).expect("the body is JSON")
     }
@@ -36,27 +36,27 @@ async fn send(at: SocketAddr, host: &str, method: &str, path: &str, headers: &st
 }
 
 /// Sends one request. Each line in `headers` must end with CRLF.
-pub(super) async fn request(at: SocketAddr, method: &str, path: &str, headers: &str, body: &str) -> Answer {
+pub(super) async fn request(at: SocketAddr, method: &str, path: &str, headers: &str, body: &str) -> HttpResponse {
     answer(send(at, "x", method, path, headers, body).await).await
 }
 
 /// Sends a GET with this `Host` header.
-pub(super) async fn get_of(at: SocketAddr, host: &str, path: &str, headers: &str) -> Answer {
+pub(super) async fn get_with_host(at: SocketAddr, host: &str, path: &str, headers: &str) -> HttpResponse {
     answer(send(at, host, "GET", path, headers, "").await).await
 }
 
-async fn answer(mut stream: TcpStream) -> Answer {
+async fn answer(mut stream: TcpStream) -> HttpResponse {
     let mut bytes = Vec::new();
     // The connection ends with a reset if the node did not read the whole request.
-    let _end = timeout(LIMIT, stream.read_to_end(&mut bytes)).await.expect("it ends in time");
+    let _end = timeout(TIMEOUT, stream.read_to_end(&mut bytes)).await.expect("it ends in time");
     let text = String::from_utf8(bytes).expect("answers are text");
     let (head, body) = text.split_once("\r\n\r\n").expect("an answer has a head");
     let code = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("an answer has a status");
-    Answer { code, head: head.to_lowercase(), body: body.to_owned() }
+    HttpResponse { code, head: head.to_lowercase(), body: body.to_owned() }
 }
 
 /// Calls the JSON gateway.
-pub(super) async fn call(at: SocketAddr, path: &str, body: &str) -> Answer {
+pub(super) async fn call(at: SocketAddr, path: &str, body: &str) -> HttpResponse {
     request(at, "POST", path, "", body).await
 }
 
@@ -74,7 +74,7 @@ impl Lines {
     pub(super) async fn next(&mut self) -> serde_json::Value {
         loop {
             let mut line = String::new();
-            let read = timeout(LIMIT, self.stream.read_line(&mut line)).await.expect("a line comes in time");
+            let read = timeout(TIMEOUT, self.stream.read_line(&mut line)).await.expect("a line comes in time");
             assert!(read.expect("it is text") > 0, "the answer ended");
             if line.starts_with('{') {
                 return serde_json::from_str(&line).expect("a line is JSON");
@@ -82,5 +82,3 @@ impl Lines {
         }
     }
 }
-
-//~ Answer>HttpResponse get_of>get_with_host

@@ -9,7 +9,7 @@ use autoradio_proto::etcd::etcdserverpb::{
 };
 use tonic::Code;
 
-use super::{bytes, kv, put, range, seen};
+use super::{bytes, error_of, kv, put, range};
 use crate::support::Cluster;
 
 fn op(request: Request) -> RequestOp {
@@ -69,38 +69,38 @@ async fn puts_ranges_and_deletes_on_any_node_carry_whole_headers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn refusals_have_etcds_codes_and_texts() {
+async fn errors_have_etcds_codes_and_messages() {
     let cluster = Cluster::start(1).await;
     let mut client = kv(&cluster, 0);
     client.put(put("a", "1")).await.unwrap();
     let invalid = |text: &str| (Code::InvalidArgument, text.to_owned());
-    assert_eq!(seen(client.range(range("", "")).await), invalid("etcdserver: key is not provided"));
-    assert_eq!(seen(client.put(put("", "x")).await), invalid("etcdserver: key is not provided"));
+    assert_eq!(error_of(client.range(range("", "")).await), invalid("etcdserver: key is not provided"));
+    assert_eq!(error_of(client.put(put("", "x")).await), invalid("etcdserver: key is not provided"));
     let keep = PutRequest { ignore_value: true, ..put("none", "") };
-    assert_eq!(seen(client.put(keep.clone()).await), invalid("etcdserver: key not found"));
+    assert_eq!(error_of(client.put(keep.clone()).await), invalid("etcdserver: key not found"));
     let both = PutRequest { value: bytes("x"), ..keep };
-    assert_eq!(seen(client.put(both).await), invalid("etcdserver: value is provided"));
+    assert_eq!(error_of(client.put(both).await), invalid("etcdserver: value is provided"));
     let both = PutRequest { ignore_lease: true, lease: 7, ..put("a", "1") };
-    assert_eq!(seen(client.put(both).await), invalid("etcdserver: lease is provided"));
+    assert_eq!(error_of(client.put(both).await), invalid("etcdserver: lease is provided"));
     let no_lease = (Code::NotFound, "etcdserver: requested lease not found".to_owned());
-    assert_eq!(seen(client.put(PutRequest { lease: 7, ..put("a", "1") }).await), no_lease);
+    assert_eq!(error_of(client.put(PutRequest { lease: 7, ..put("a", "1") }).await), no_lease);
     let future = (Code::OutOfRange, "etcdserver: mvcc: required revision is a future revision".to_owned());
-    assert_eq!(seen(client.range(RangeRequest { revision: 999, ..range("a", "") }).await), future);
+    assert_eq!(error_of(client.range(RangeRequest { revision: 999, ..range("a", "") }).await), future);
     let sorted = RangeRequest { sort_target: 9, ..range("a", "\0") };
-    assert_eq!(seen(client.range(sorted).await), invalid("etcdserver: invalid sort option"));
+    assert_eq!(error_of(client.range(sorted).await), invalid("etcdserver: invalid sort option"));
     let large = put("a", &"x".repeat(1_572_864));
-    assert_eq!(seen(client.put(large).await), invalid("etcdserver: request is too large"));
-    let foreign = seen(client.put(put("autoradio/members/x", "{}")).await);
+    assert_eq!(error_of(client.put(large).await), invalid("etcdserver: request is too large"));
+    let foreign = error_of(client.put(put("autoradio/members/x", "{}")).await);
     assert!(foreign.0 == Code::InvalidArgument && foreign.1.contains("radioctl"), "{foreign:?}");
     let many = TxnRequest { success: vec![op(Request::RequestPut(put("a", "1"))); 129], ..TxnRequest::default() };
-    assert_eq!(seen(client.txn(many).await), invalid("etcdserver: too many operations in txn request"));
+    assert_eq!(error_of(client.txn(many).await), invalid("etcdserver: too many operations in txn request"));
     let twice = TxnRequest { success: vec![op(Request::RequestPut(put("a", "1"))); 2], ..TxnRequest::default() };
-    assert_eq!(seen(client.txn(twice).await), invalid("etcdserver: duplicate key given in txn request"));
+    assert_eq!(error_of(client.txn(twice).await), invalid("etcdserver: duplicate key given in txn request"));
     let mut deep = TxnRequest::default();
     for _ in 0..20 {
         deep = TxnRequest { success: vec![op(Request::RequestTxn(deep))], ..TxnRequest::default() };
     }
-    assert_eq!(seen(client.txn(deep).await).0, Code::InvalidArgument);
+    assert_eq!(error_of(client.txn(deep).await).0, Code::InvalidArgument);
     cluster.shutdown().await;
 }
 
@@ -148,19 +148,17 @@ async fn transactions_compare_nest_and_answer_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn compaction_forgets_and_says_so() {
+async fn compacted_revisions_are_reported() {
     let cluster = Cluster::start(1).await;
     let mut client = kv(&cluster, 0);
     client.put(put("a", "1")).await.unwrap();
     let revision = client.put(put("a", "2")).await.unwrap().into_inner().header.unwrap().revision;
     client.compact(CompactionRequest { revision, physical: true }).await.unwrap();
     let gone = (Code::OutOfRange, "etcdserver: mvcc: required revision has been compacted".to_owned());
-    assert_eq!(seen(client.range(RangeRequest { revision: revision - 1, ..range("a", "") }).await), gone);
-    assert_eq!(seen(client.compact(CompactionRequest { revision, physical: false }).await), gone);
+    assert_eq!(error_of(client.range(RangeRequest { revision: revision - 1, ..range("a", "") }).await), gone);
+    assert_eq!(error_of(client.compact(CompactionRequest { revision, physical: false }).await), gone);
     let future = (Code::OutOfRange, "etcdserver: mvcc: required revision is a future revision".to_owned());
-    assert_eq!(seen(client.compact(CompactionRequest { revision: 9_999, physical: false }).await), future);
+    assert_eq!(error_of(client.compact(CompactionRequest { revision: 9_999, physical: false }).await), future);
     assert_eq!(client.range(RangeRequest { revision, ..range("a", "") }).await.unwrap().into_inner().count, 1);
     cluster.shutdown().await;
 }
-
-//~ refusals_have_etcds_codes_and_texts>errors_have_etcds_codes_and_messages compaction_forgets_and_says_so>compacted_revisions_are_reported

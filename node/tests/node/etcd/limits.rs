@@ -8,14 +8,14 @@ use bytes::Bytes;
 use tokio::task::JoinHandle;
 use tonic::Code;
 
-use super::{Watching, http::call, kv, put, range, seen, watch};
+use super::{WatchStream, error_of, http::call, kv, put, range, watch};
 use crate::support::{Cluster, eventually};
 
 /// etcd's `--max-request-bytes`.
 const REQUEST_MAX_BYTES: usize = 1_572_864;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_are_bounded_in_etcds_words() {
+async fn oversized_requests_get_etcds_errors() {
     let cluster = Cluster::start(1).await;
     let sized = |bytes: usize| {
         let mut request = put("a", "");
@@ -23,36 +23,36 @@ async fn requests_are_bounded_in_etcds_words() {
         request
     };
     kv(&cluster, 0).put(sized(REQUEST_MAX_BYTES - 1_000)).await.unwrap();
-    let large = seen(kv(&cluster, 0).put(sized(REQUEST_MAX_BYTES + 1)).await);
+    let large = error_of(kv(&cluster, 0).put(sized(REQUEST_MAX_BYTES + 1)).await);
     assert_eq!(large, (Code::InvalidArgument, "etcdserver: request is too large".into()));
-    let (code, text) = seen(kv(&cluster, 0).put(sized(3 << 20)).await);
+    let (code, text) = error_of(kv(&cluster, 0).put(sized(3 << 20)).await);
     assert_eq!(code, Code::ResourceExhausted, "{text}");
     assert!(
         text.starts_with("grpc: received message larger than max (31457") && text.ends_with(" vs. 2097152)"),
         "{text}"
     );
 
-    let mut watching = Watching::open(&cluster, 0).await;
+    let mut watching = WatchStream::open(&cluster, 0).await;
     let mut request = watch("a", "", 0);
     request.key = Bytes::from(vec![b'x'; 3 << 20]);
-    watching.ask(autoradio_proto::etcd::etcdserverpb::watch_request::RequestUnion::CreateRequest(request)).await;
-    let ended = tokio::time::timeout(crate::support::LIMIT, watching.answers.message()).await.unwrap();
-    assert_eq!(seen(ended).0, Code::ResourceExhausted);
+    watching.send(autoradio_proto::etcd::etcdserverpb::watch_request::RequestUnion::CreateRequest(request)).await;
+    let ended = tokio::time::timeout(crate::support::TIMEOUT, watching.responses.message()).await.unwrap();
+    assert_eq!(error_of(ended).0, Code::ResourceExhausted);
     cluster.shutdown().await;
 }
 
 /// Regression test: a thousand unread responses of one megabyte each, on one connection, used gigabytes of memory.
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_that_nobody_reads_are_bounded_together() {
+async fn unread_responses_share_a_memory_budget() {
     let cluster = Cluster::start(1).await;
     let mut client = kv(&cluster, 0);
     client.put(put("large", &"x".repeat(1_000_000))).await.unwrap();
     let window = endpoint(&cluster.configs[0].client_urls[0]).unwrap().initial_stream_window_size(1);
-    let deaf = KvClient::new(window.connect_lazy());
+    let stalled = KvClient::new(window.connect_lazy());
     let unread: Vec<JoinHandle<_>> = (0..400)
         .map(|_| {
-            let mut deaf = deaf.clone();
-            tokio::spawn(async move { deaf.range(range("large", "")).await.map(drop) })
+            let mut stalled = stalled.clone();
+            tokio::spawn(async move { stalled.range(range("large", "")).await.map(drop) })
         })
         .collect();
     // Larger than the space that the unread responses leave in the budget.
@@ -61,14 +61,14 @@ async fn answers_that_nobody_reads_are_bounded_together() {
     assert_eq!((refused.code(), refused.message()), (Code::Unavailable, "etcdserver: request timed out"));
     client.put(put("small", "")).await.expect("who asks for little is served");
     unread.iter().for_each(JoinHandle::abort);
-    drop(deaf);
+    drop(stalled);
     eventually("there is room again", async || kv(&cluster, 0).put(swap.clone()).await.ok()).await;
     cluster.shutdown().await;
 }
 
 /// Large reads are executed and encoded on a separate path. Clients must see no difference.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_takes_long_to_read_is_answered_as_what_does_not() {
+async fn large_reads_return_the_same_results_as_small_ones() {
     let cluster = Cluster::start(1).await;
     let mut client = kv(&cluster, 0);
     let op = |request| RequestOp { request: Some(request) };
@@ -89,7 +89,7 @@ async fn what_takes_long_to_read_is_answered_as_what_does_not() {
     let reads = TxnRequest { success: vec![op(Request::RequestRange(counted()))], ..TxnRequest::default() };
     assert!(client.txn(reads).await.unwrap().into_inner().succeeded);
     let refused = client.range(RangeRequest { revision: 99_999, ..range("k", "l") }).await;
-    assert_eq!(seen(refused).0, Code::OutOfRange);
+    assert_eq!(error_of(refused).0, Code::OutOfRange);
 
     // The JSON gateway has a lower limit, because JSON needs many times more memory.
     for some in 0..17 {
@@ -108,8 +108,8 @@ async fn what_takes_long_to_read_is_answered_as_what_does_not() {
 async fn watches_of_a_stream_are_bounded() {
     const MOST: usize = 10_000;
     let cluster = Cluster::start(1).await;
-    let mut watching = Watching::open(&cluster, 0).await;
-    let Watching { requests, .. } = &watching;
+    let mut watching = WatchStream::open(&cluster, 0).await;
+    let WatchStream { requests, .. } = &watching;
     let requests = requests.clone();
     let asking = tokio::spawn(async move {
         for _ in 0..=MOST {
@@ -129,5 +129,3 @@ async fn watches_of_a_stream_are_bounded() {
     asking.await.unwrap();
     cluster.shutdown().await;
 }
-
-//~ deaf>stalled requests_are_bounded_in_etcds_words>oversized_requests_get_etcds_errors answers_that_nobody_reads_are_bounded_together>unread_responses_share_a_memory_budget what_takes_long_to_read_is_answered_as_what_does_not>large_reads_return_the_same_results_as_small_ones

@@ -9,8 +9,8 @@ use autoradio_proto::etcd::{
 use tokio::{task::JoinHandle, time::timeout};
 use tonic::{Code, Response, Status, transport::Channel};
 
-use super::{bytes, channel, kv, lease, range, seen};
-use crate::support::{Cluster, LIMIT, eventually};
+use super::{bytes, channel, error_of, kv, lease, range};
+use crate::support::{Cluster, TIMEOUT, eventually};
 
 fn locks(cluster: &Cluster, index: usize) -> LockClient<Channel> {
     LockClient::new(channel(cluster, index))
@@ -51,13 +51,13 @@ async fn contenders_get_a_lock_in_turn_at_any_node() {
     tokio::time::sleep(Duration::from_millis(200)).await;
     assert!(!second.is_finished() && !third.is_finished());
     locks(&cluster, 2).unlock(UnlockRequest { key: held.key.clone() }).await.unwrap();
-    let second = timeout(LIMIT, second).await.unwrap().unwrap().unwrap().into_inner();
+    let second = timeout(TIMEOUT, second).await.unwrap().unwrap().unwrap().into_inner();
     assert_eq!(second.key, "l/a2");
     assert!(second.header.unwrap().revision > held.header.unwrap().revision);
     assert!(!third.is_finished());
     // The end of the holder's lease also passes the lock on.
     lease(&cluster, 0).lease_revoke(LeaseRevokeRequest { id: 0xa2 }).await.unwrap();
-    let third = timeout(LIMIT, third).await.unwrap().unwrap().unwrap().into_inner();
+    let third = timeout(TIMEOUT, third).await.unwrap().unwrap().unwrap().into_inner();
     assert_eq!(third.key, "l/a3");
     // Unlocking a missing key succeeds.
     locks(&cluster, 0).unlock(UnlockRequest { key: bytes("l/ff") }).await.unwrap();
@@ -65,7 +65,7 @@ async fn contenders_get_a_lock_in_turn_at_any_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_contender_that_goes_or_loses_its_lease_leaves_the_queue() {
+async fn contender_that_disconnects_or_loses_its_lease_leaves_the_queue() {
     let cluster = Cluster::start(1).await;
     for id in [1, 2, 3, 4] {
         grant(&cluster, id).await;
@@ -74,18 +74,18 @@ async fn a_contender_that_goes_or_loses_its_lease_leaves_the_queue() {
     let revoked = contend(&cluster, 0, 2).await;
     lease(&cluster, 0).lease_revoke(LeaseRevokeRequest { id: 2 }).await.unwrap();
     let expired = (Code::Unknown, "mutex: session is expired".to_owned());
-    assert_eq!(seen(timeout(LIMIT, revoked).await.unwrap().unwrap()), expired);
+    assert_eq!(error_of(timeout(TIMEOUT, revoked).await.unwrap().unwrap()), expired);
     let gone = contend(&cluster, 0, 3).await;
     let last = contend(&cluster, 0, 4).await;
     gone.abort();
     eventually("its key is deleted", async || (count(&cluster, "l/3").await == 0).then_some(())).await;
     assert!(!last.is_finished());
     locks(&cluster, 0).unlock(UnlockRequest { key: bytes("l/1") }).await.unwrap();
-    assert_eq!(timeout(LIMIT, last).await.unwrap().unwrap().unwrap().into_inner().key, "l/4");
+    assert_eq!(timeout(TIMEOUT, last).await.unwrap().unwrap().unwrap().into_inner().key, "l/4");
     let unknown = (Code::Unknown, "etcdserver: requested lease not found".to_owned());
-    assert_eq!(seen(locks(&cluster, 0).lock(lock("l", 99)).await), unknown);
+    assert_eq!(error_of(locks(&cluster, 0).lock(lock("l", 99)).await), unknown);
     let keyless = (Code::Unknown, "etcdserver: key is not provided".to_owned());
-    assert_eq!(seen(locks(&cluster, 0).unlock(UnlockRequest::default()).await), keyless);
+    assert_eq!(error_of(locks(&cluster, 0).unlock(UnlockRequest::default()).await), keyless);
     // A request that hits the client's deadline leaves the queue.
     let mut late = tonic::Request::new(lock("l", 3));
     late.set_timeout(Duration::from_millis(300));
@@ -95,22 +95,20 @@ async fn a_contender_that_goes_or_loses_its_lease_leaves_the_queue() {
     let own = locks(&cluster, 0).lock(lock("own", 0)).await.unwrap().into_inner().key;
     let id = std::str::from_utf8(&own).unwrap().strip_prefix("own/").unwrap();
     let ask = LeaseTimeToLiveRequest { id: i64::from_str_radix(id, 16).unwrap(), keys: true };
-    let told = lease(&cluster, 0).lease_time_to_live(ask).await.unwrap().into_inner();
-    assert_eq!((told.granted_ttl, told.keys), (60, vec![own]));
+    let remaining = lease(&cluster, 0).lease_time_to_live(ask).await.unwrap().into_inner();
+    assert_eq!((remaining.granted_ttl, remaining.keys), (60, vec![own]));
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_stops_ends_its_waits() {
+async fn shutdown_ends_pending_lock_requests() {
     let mut cluster = Cluster::start(2).await;
     grant(&cluster, 1).await;
     grant(&cluster, 2).await;
     locks(&cluster, 0).lock(lock("l", 1)).await.unwrap();
     let waiting = contend(&cluster, 1, 2).await;
-    timeout(LIMIT, cluster.stop(1)).await.expect("a wait does not hold the node up");
-    let (code, text) = seen(timeout(LIMIT, waiting).await.unwrap().unwrap());
+    timeout(TIMEOUT, cluster.stop(1)).await.expect("a wait does not hold the node up");
+    let (code, text) = error_of(timeout(TIMEOUT, waiting).await.unwrap().unwrap());
     assert_eq!(code, Code::Unavailable, "{text}");
     cluster.shutdown().await;
 }
-
-//~ told>remaining a_contender_that_goes_or_loses_its_lease_leaves_the_queue>contender_that_disconnects_or_loses_its_lease_leaves_the_queue a_node_that_stops_ends_its_waits>shutdown_ends_pending_lock_requests

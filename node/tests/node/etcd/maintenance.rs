@@ -13,7 +13,7 @@ use autoradio_proto::{
 };
 use tonic::Code;
 
-use super::{bytes, channel, kv, lease, maintenance, put, range, seen};
+use super::{bytes, channel, error_of, kv, lease, maintenance, put, range};
 use crate::support::{Cluster, eventually, http_get};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,17 +38,17 @@ async fn status_and_hashes_agree_on_all_members() {
     }
     assert!(hashes.iter().all(|hash| *hash == hashes[0]), "{hashes:?}");
     let future = (Code::OutOfRange, "etcdserver: mvcc: required revision is a future revision".to_owned());
-    assert_eq!(seen(maintenance(&cluster, 0).hash_kv(HashKvRequest { revision: 9_999 }).await), future);
+    assert_eq!(error_of(maintenance(&cluster, 0).hash_kv(HashKvRequest { revision: 9_999 }).await), future);
     let follower = cluster.follower().await;
     let moved = maintenance(&cluster, follower).move_leader(MoveLeaderRequest { target_id: 1 }).await;
-    assert_eq!(seen(moved), (Code::FailedPrecondition, "etcdserver: not leader".to_owned()));
+    assert_eq!(error_of(moved), (Code::FailedPrecondition, "etcdserver: not leader".to_owned()));
     let moved = maintenance(&cluster, cluster.leader().await).move_leader(MoveLeaderRequest { target_id: 1 }).await;
-    assert_eq!(seen(moved), (Code::FailedPrecondition, "etcdserver: bad leader transferee".to_owned()));
+    assert_eq!(error_of(moved), (Code::FailedPrecondition, "etcdserver: bad leader transferee".to_owned()));
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_comes_as_etcds_does_and_holds_everything() {
+async fn snapshot_is_streamed_in_etcds_format_and_is_complete() {
     let cluster = Cluster::start(1).await;
     kv(&cluster, 0).put(put("a", &"x".repeat(300_000))).await.unwrap();
     let mut stream = maintenance(&cluster, 0).snapshot(SnapshotRequest {}).await.unwrap().into_inner();
@@ -69,35 +69,35 @@ async fn a_snapshot_comes_as_etcds_does_and_holds_everything() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_not_there_says_so() {
+async fn disabled_auth_and_unknown_health_services_are_reported() {
     let cluster = Cluster::start(1).await;
     let mut auth = AuthClient::new(channel(&cluster, 0));
     assert!(!auth.auth_status(AuthStatusRequest {}).await.unwrap().into_inner().enabled);
     let rootless = (Code::FailedPrecondition, "etcdserver: root user does not exist".to_owned());
-    assert_eq!(seen(auth.auth_enable(AuthEnableRequest {}).await), rootless);
+    assert_eq!(error_of(auth.auth_enable(AuthEnableRequest {}).await), rootless);
     let disabled = (Code::FailedPrecondition, "etcdserver: authentication is not enabled".to_owned());
-    assert_eq!(seen(auth.authenticate(AuthenticateRequest::default()).await), disabled);
+    assert_eq!(error_of(auth.authenticate(AuthenticateRequest::default()).await), disabled);
     let mut health = HealthClient::new(channel(&cluster, 0));
     assert_eq!(health.check(HealthCheckRequest::default()).await.unwrap().into_inner().status, 1);
     let part = HealthCheckRequest { service: "part".into() };
-    assert_eq!(seen(health.check(part).await), (Code::NotFound, "unknown service".to_owned()));
+    assert_eq!(error_of(health.check(part).await), (Code::NotFound, "unknown service".to_owned()));
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_that_is_full_takes_deletes_compactions_and_the_clusters_own_keys() {
+async fn full_store_accepts_deletes_compactions_and_internal_keys() {
     let cluster = Cluster::start_with(2, |_, config| config.keeping.quota_bytes = 64 << 10).await;
     let no_space = (Code::ResourceExhausted, "etcdserver: mvcc: database space exceeded".to_owned());
     let value = "x".repeat(4_000);
     let full = eventually("the quota is reached", async || kv(&cluster, 0).put(put("fill", &value)).await.err()).await;
-    assert_eq!(seen::<()>(Err(full)), no_space);
+    assert_eq!(error_of::<()>(Err(full)), no_space);
     let member = cluster.context(0).raft.node_id();
     let raised = AlarmMember { member_id: member, alarm: AlarmType::Nospace.into() };
     let alarms = async |index, request| maintenance(&cluster, index).alarm(request).await.unwrap().into_inner().alarms;
     assert_eq!(alarms(1, AlarmRequest::default()).await, [raised]);
     // Every member rejects every request that adds data.
-    assert_eq!(seen(kv(&cluster, 1).put(put("b", "")).await), no_space);
-    assert_eq!(seen(lease(&cluster, 1).lease_grant(LeaseGrantRequest { ttl: 10, id: 0 }).await), no_space);
+    assert_eq!(error_of(kv(&cluster, 1).put(put("b", "")).await), no_space);
+    assert_eq!(error_of(lease(&cluster, 1).lease_grant(LeaseGrantRequest { ttl: 10, id: 0 }).await), no_space);
     let status = maintenance(&cluster, 1).status(StatusRequest {}).await.unwrap().into_inner();
     assert_eq!(status.errors, [format!("memberID:{member} alarm:NOSPACE ")]);
     assert!(
@@ -123,7 +123,7 @@ async fn a_store_that_is_full_takes_deletes_compactions_and_the_clusters_own_key
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn while_the_corrupt_alarm_stands_clients_change_nothing() {
+async fn corrupt_alarm_blocks_client_writes() {
     let cluster = Cluster::start(1).await;
     let set = async |action: AlarmAction| {
         let request = AlarmRequest { action: action.into(), member_id: 7, alarm: AlarmType::Corrupt.into() };
@@ -131,7 +131,7 @@ async fn while_the_corrupt_alarm_stands_clients_change_nothing() {
     };
     assert_eq!(set(AlarmAction::Activate).await, 1);
     let corrupt = (Code::DataLoss, "etcdserver: corrupt cluster".to_owned());
-    assert_eq!(seen(kv(&cluster, 0).put(put("a", "")).await), corrupt);
+    assert_eq!(error_of(kv(&cluster, 0).put(put("a", "")).await), corrupt);
     kv(&cluster, 0).range(range("a", "")).await.unwrap();
     assert_eq!(set(AlarmAction::Deactivate).await, 1);
     kv(&cluster, 0).put(put("a", "")).await.unwrap();
@@ -152,7 +152,7 @@ async fn leadership_moves_to_the_member_that_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn history_is_forgotten_by_itself() {
+async fn history_is_compacted_automatically() {
     let cluster =
         Cluster::start_with(1, |_, config| config.keeping.retention = Retention::Periodic { keep_ms: 500 }).await;
     let first = kv(&cluster, 0).put(put("a", "1")).await.unwrap().into_inner().header.unwrap().revision;
@@ -165,5 +165,3 @@ async fn history_is_forgotten_by_itself() {
     assert_eq!(kv(&cluster, 0).range(range("a", "")).await.unwrap().into_inner().kvs[0].value, bytes("2"));
     cluster.shutdown().await;
 }
-
-//~ a_snapshot_comes_as_etcds_does_and_holds_everything>snapshot_is_streamed_in_etcds_format_and_is_complete what_is_not_there_says_so>disabled_auth_and_unknown_health_services_are_reported a_store_that_is_full_takes_deletes_compactions_and_the_clusters_own_keys>full_store_accepts_deletes_compactions_and_internal_keys while_the_corrupt_alarm_stands_clients_change_nothing>corrupt_alarm_blocks_client_writes history_is_forgotten_by_itself>history_is_compacted_automatically

@@ -4,10 +4,10 @@ use super::{http::request, kv, put, watch};
 use crate::support::{Cluster, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn etcds_names_stand_beside_ours() {
+async fn etcd_metrics_are_served_with_our_own() {
     let cluster = Cluster::start(1).await;
     let at = cluster.configs[0].client_listen[0];
-    let mut watching = super::Watching::open(&cluster, 0).await;
+    let mut watching = super::WatchStream::open(&cluster, 0).await;
     watching.create(watch("w", "", 0)).await;
     kv(&cluster, 0).put(put("a", "1")).await.unwrap();
     let read = async |name: &str| {
@@ -44,7 +44,7 @@ async fn etcds_names_stand_beside_ours() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_take_get_and_head_and_nothing_else() {
+async fn pages_accept_only_get_and_head() {
     let cluster = Cluster::start(1).await;
     let at = cluster.configs[0].client_listen[0];
     for path in ["/health", "/version", "/metrics"] {
@@ -63,7 +63,7 @@ async fn pages_take_get_and_head_and_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_majority_a_node_is_not_healthy_and_says_that_it_lives() {
+async fn minority_is_unhealthy_but_passes_the_serializable_check() {
     let mut cluster = Cluster::start(3).await;
     for index in [1, 2] {
         cluster.stop(index).await;
@@ -79,5 +79,3 @@ async fn without_a_majority_a_node_is_not_healthy_and_says_that_it_lives() {
     assert_eq!(request(at, "GET", "/health?serializable=true", "", "").await.code, 200);
     cluster.shutdown().await;
 }
-
-//~ etcds_names_stand_beside_ours>etcd_metrics_are_served_with_our_own pages_take_get_and_head_and_nothing_else>pages_accept_only_get_and_head without_a_majority_a_node_is_not_healthy_and_says_that_it_lives>minority_is_unhealthy_but_passes_the_serializable_check

@@ -14,25 +14,25 @@ use tokio::time::timeout;
 use tonic::Code;
 
 use super::{
-    Watching,
-    auth::{add, auth, guarded, token, with},
-    bytes, channel, kv, maintenance, put, range, seen, watch,
+    WatchStream,
+    auth::{add, auth, cluster_with_auth, token, with},
+    bytes, channel, error_of, kv, maintenance, put, range, watch,
 };
-use crate::support::{Cluster, LIMIT, eventually};
+use crate::support::{Cluster, TIMEOUT, eventually};
 
 const LONG: Duration = Duration::from_secs(300);
 const GONE: &str = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
 const REFUSED: &str = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 
-async fn watching(cluster: &Cluster, index: usize, token: &str, key: &str, end: &str) -> Watching {
-    let mut watching = Watching::open_with(cluster, index, |requests| with(token, requests)).await;
+async fn watching(cluster: &Cluster, index: usize, token: &str, key: &str, end: &str) -> WatchStream {
+    let mut watching = WatchStream::open_with(cluster, index, |requests| with(token, requests)).await;
     watching.create(watch(key, end, 0)).await;
     watching
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_ends_when_its_user_may_not_have_it_any_more() {
-    let (cluster, root, user) = guarded(3, LONG).await;
+async fn watch_ends_when_its_user_loses_access() {
+    let (cluster, root, user) = cluster_with_auth(3, LONG).await;
     let mut both = watching(&cluster, 1, &user, "m", "").await;
     both.create(watch("r", "s", 0)).await;
     // A change to another user does not affect the watch.
@@ -54,7 +54,7 @@ async fn a_watch_ends_when_its_user_may_not_have_it_any_more() {
     kv(&cluster, 0).put(with(&root, put("r", "secret"))).await.unwrap();
     let ended = both.next().await;
     assert_eq!((ended.canceled, ended.cancel_reason.as_str(), ended.events.len()), (true, GONE, 0));
-    both.ask(RequestUnion::CreateRequest(watch("r", "", 0))).await;
+    both.send(RequestUnion::CreateRequest(watch("r", "", 0))).await;
     assert_eq!(both.next().await.cancel_reason, GONE, "nor is there another on the same stream");
     // Deleting a user ends that user's watches too.
     let user = token(&cluster, 0, "u", "new").await;
@@ -65,7 +65,7 @@ async fn a_watch_ends_when_its_user_may_not_have_it_any_more() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_of_nobodys_ends_when_auth_is_enabled() {
+async fn anonymous_watch_ends_when_auth_is_enabled() {
     let cluster = Cluster::start(1).await;
     let mut watching = watching(&cluster, 0, "", "a", "").await;
     let mut client = auth(&cluster, 0);
@@ -79,7 +79,7 @@ async fn a_watch_of_nobodys_ends_when_auth_is_enabled() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_keeps_its_users_token_in_use() {
-    let (cluster, root, user) = guarded(3, Duration::from_secs(2)).await;
+    let (cluster, root, user) = cluster_with_auth(3, Duration::from_secs(2)).await;
     let mut watching = watching(&cluster, cluster.follower().await, &user, "m", "").await;
     eventually("root's token has ended, which nobody used", async || {
         (cluster.context(0).raft.read(|machine| machine.auth_tokens().count()) == 1).then_some(())
@@ -96,8 +96,8 @@ async fn a_watch_keeps_its_users_token_in_use() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_waits_or_observes_is_told_that_he_may_not_any_more() {
-    let (cluster, root, user) = guarded(1, LONG).await;
+async fn waiting_and_observing_calls_end_when_access_is_revoked() {
+    let (cluster, root, user) = cluster_with_auth(1, LONG).await;
     let denied = (Code::Unknown, "etcdserver: permission denied".to_owned());
     let lock = |token: &str| with(token, LockRequest { name: bytes("m"), lease: 0 });
     LockClient::new(channel(&cluster, 0)).lock(lock(&root)).await.unwrap();
@@ -118,16 +118,16 @@ async fn who_waits_or_observes_is_told_that_he_may_not_any_more() {
     eventually("both are in their queues", async || (contenders().await == 4).then_some(())).await;
     let revoke = AuthUserRevokeRoleRequest { name: "u".into(), role: "mine".into() };
     auth(&cluster, 0).user_revoke_role(with(&root, revoke)).await.unwrap();
-    assert_eq!(seen(timeout(LIMIT, waits).await.unwrap().unwrap()), denied);
-    assert_eq!(seen(timeout(LIMIT, stands).await.unwrap().unwrap()), denied);
-    assert_eq!(seen(timeout(LIMIT, observed.message()).await.unwrap()), denied);
+    assert_eq!(error_of(timeout(TIMEOUT, waits).await.unwrap().unwrap()), denied);
+    assert_eq!(error_of(timeout(TIMEOUT, stands).await.unwrap().unwrap()), denied);
+    assert_eq!(error_of(timeout(TIMEOUT, observed.message()).await.unwrap()), denied);
     eventually("their keys are gone", async || (contenders().await == 2).then_some(())).await;
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_under_way_breaks_off() {
-    let (cluster, root, _) = guarded(1, LONG).await;
+async fn snapshot_transfer_ends_when_its_user_is_deleted() {
+    let (cluster, root, _) = cluster_with_auth(1, LONG).await;
     auth(&cluster, 0).user_add(with(&root, add("keeper", "pw"))).await.unwrap();
     let give = AuthUserGrantRoleRequest { user: "keeper".into(), role: "root".into() };
     auth(&cluster, 0).user_grant_role(with(&root, give)).await.unwrap();
@@ -142,13 +142,11 @@ async fn a_snapshot_under_way_breaks_off() {
     let delete = AuthUserDeleteRequest { name: "keeper".into() };
     auth(&cluster, 0).user_delete(with(&root, delete)).await.unwrap();
     let ended = loop {
-        match timeout(LIMIT, answers.message()).await.unwrap() {
+        match timeout(TIMEOUT, answers.message()).await.unwrap() {
             Ok(Some(_)) => {}
             ended => break ended,
         }
     };
-    assert_eq!(seen(ended), (Code::Unauthenticated, "etcdserver: invalid auth token".to_owned()));
+    assert_eq!(error_of(ended), (Code::Unauthenticated, "etcdserver: invalid auth token".to_owned()));
     cluster.shutdown().await;
 }
-
-//~ a_watch_ends_when_its_user_may_not_have_it_any_more>watch_ends_when_its_user_loses_access a_watch_of_nobodys_ends_when_auth_is_enabled>anonymous_watch_ends_when_auth_is_enabled who_waits_or_observes_is_told_that_he_may_not_any_more>waiting_and_observing_calls_end_when_access_is_revoked a_snapshot_under_way_breaks_off>snapshot_transfer_ends_when_its_user_is_deleted

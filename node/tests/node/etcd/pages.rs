@@ -2,7 +2,7 @@
 //! only the JSON gateway checked the origin and the gRPC paths accepted HTTP/1.1 with any content type.
 
 use super::{
-    http::{call, get_of, request},
+    http::{call, get_with_host, request},
     kv, range,
 };
 use crate::support::Cluster;
@@ -12,7 +12,7 @@ const PUT: &str = "\0\0\0\0\u{6}\n\u{1}a\u{12}\u{1}1";
 const PUT_JSON: &str = r#"{"key":"YQ==","value":"MQ=="}"#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_writes_nothing_by_any_path_or_type() {
+async fn web_page_cannot_write_through_any_path_or_content_type() {
     let cluster = Cluster::start(1).await;
     let at = cluster.configs[0].client_listen[0];
     for kind in ["text/plain", "application/grpc", "application/grpc-web-text", "application/x-www-form-urlencoded"] {
@@ -39,19 +39,17 @@ async fn a_page_writes_nothing_by_any_path_or_type() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_reads_nothing_though_its_name_leads_here() {
+async fn web_page_cannot_read_through_dns_rebinding() {
     let cluster = Cluster::start(1).await;
     let at = cluster.configs[0].client_listen[0];
     let browser = "User-Agent: Mozilla/5.0\r\nAccept-Language: en\r\n";
     for path in ["/health", "/metrics", "/v2/members", "/nothing"] {
-        assert_eq!(get_of(at, "evil.example:2379", path, browser).await.code, 421, "{path}");
+        assert_eq!(get_with_host(at, "evil.example:2379", path, browser).await.code, 421, "{path}");
         let image = "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Mode: no-cors\r\nSec-Fetch-Dest: image\r\n";
-        assert_eq!(get_of(at, "127.0.0.1:2379", path, image).await.code, 403, "{path}");
+        assert_eq!(get_with_host(at, "127.0.0.1:2379", path, image).await.code, 403, "{path}");
     }
     for (host, headers) in [("localhost:2379", browser), ("etcd.lan:2379", "User-Agent: Prometheus/3.1\r\n")] {
-        assert_eq!(get_of(at, host, "/metrics", headers).await.code, 200, "{host}");
+        assert_eq!(get_with_host(at, host, "/metrics", headers).await.code, 200, "{host}");
     }
     cluster.shutdown().await;
 }
-
-//~ a_page_writes_nothing_by_any_path_or_type>web_page_cannot_write_through_any_path_or_content_type a_page_reads_nothing_though_its_name_leads_here>web_page_cannot_read_through_dns_rebinding

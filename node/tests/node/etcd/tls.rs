@@ -34,10 +34,10 @@ use tokio_stream::StreamExt;
 use tonic::transport::{Channel, Endpoint};
 
 use super::{
-    auth::{BAD_TOKEN, DENIED, NOBODY, add, auth, grant, owned, token, with},
-    bytes, put, range, seen, watch,
+    auth::{BAD_TOKEN, DENIED, NO_USER, add, auth, grant, owned, token, with},
+    bytes, error_of, put, range, watch,
 };
-use crate::support::{Cluster, LIMIT, config, eventually, free_addr};
+use crate::support::{Cluster, TIMEOUT, config, eventually, free_addr};
 
 /// A test CA.
 struct Authority {
@@ -125,37 +125,37 @@ async fn served(files: TlsFiles) -> (Cluster, SocketAddr) {
     (cluster.await, at)
 }
 
-async fn shake(connector: &TlsConnector, at: SocketAddr) -> std::io::Result<TlsStream<TcpStream>> {
+async fn handshake(connector: &TlsConnector, at: SocketAddr) -> std::io::Result<TlsStream<TcpStream>> {
     let stream = TcpStream::connect(at).await?;
     connector.connect(ServerName::IpAddress(at.ip().into()), stream).await
 }
 
 async fn health(connector: &TlsConnector, at: SocketAddr) -> std::io::Result<String> {
-    speak(connector, at, "GET /health HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").await
+    http_request(connector, at, "GET /health HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").await
 }
 
 /// Sends an HTTP/1.1 request and returns the response. With TLS 1.3, a rejected client only finds out when it reads.
-async fn speak(connector: &TlsConnector, at: SocketAddr, request: &str) -> std::io::Result<String> {
+async fn http_request(connector: &TlsConnector, at: SocketAddr, request: &str) -> std::io::Result<String> {
     let asked = async {
-        let mut stream = shake(connector, at).await?;
+        let mut stream = handshake(connector, at).await?;
         stream.write_all(request.as_bytes()).await?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await?;
         Ok(answer)
     };
-    timeout(LIMIT, asked).await.expect("it ends in time")
+    timeout(TIMEOUT, asked).await.expect("it ends in time")
 }
 
 fn channel(connector: TlsConnector, at: SocketAddr) -> Channel {
     let dial = tower::service_fn(move |_: tonic::transport::Uri| {
         let connector = connector.clone();
-        async move { shake(&connector, at).await.map(TokioIo::new) }
+        async move { handshake(&connector, at).await.map(TokioIo::new) }
     });
     Endpoint::from_static("http://node").connect_with_connector_lazy(dial)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_who_presents_a_certificate_of_the_ca_is_let_in() {
+async fn only_clients_with_a_certificate_from_the_ca_are_accepted() {
     let (dir, ours, theirs) = (tempfile::tempdir().unwrap(), Authority::new("ours"), Authority::new("theirs"));
     ours.pair("server").write(dir.path());
     let (cluster, at) = served(files(dir.path(), Some(&ours))).await;
@@ -181,7 +181,7 @@ async fn only_who_presents_a_certificate_of_the_ca_is_let_in() {
     let mut plain = TcpStream::connect(at).await.unwrap();
     plain.write_all(b"GET /v2/members HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
     let mut answer = String::new();
-    timeout(LIMIT, plain.read_to_string(&mut answer)).await.unwrap().unwrap();
+    timeout(TIMEOUT, plain.read_to_string(&mut answer)).await.unwrap().unwrap();
     assert!(answer.starts_with("HTTP/1.0 400") && answer.contains("HTTP request to an HTTPS server"), "{answer}");
 
     // The plain listener is not affected.
@@ -190,8 +190,8 @@ async fn only_who_presents_a_certificate_of_the_ca_is_let_in() {
 }
 
 /// The certificate that the server presents on a new connection.
-async fn shown(connector: &TlsConnector, at: SocketAddr) -> Vec<u8> {
-    let stream = shake(connector, at).await.expect("it is let in");
+async fn server_certificate(connector: &TlsConnector, at: SocketAddr) -> Vec<u8> {
+    let stream = handshake(connector, at).await.expect("it is let in");
     stream.get_ref().1.peer_certificates().expect("a server shows one")[0].to_vec()
 }
 
@@ -201,7 +201,7 @@ async fn certificates_are_read_again() {
     ca.pair("first").write(dir.path());
     let (cluster, at) = served(files(dir.path(), None)).await;
     let client = ca.client(None);
-    let first = shown(&client, at).await;
+    let first = server_certificate(&client, at).await;
     let mut old = KvClient::new(channel(client.clone(), at));
     old.put(put("a", "1")).await.unwrap();
 
@@ -209,7 +209,10 @@ async fn certificates_are_read_again() {
     second.write(dir.path());
     let new = CertificateDer::from_pem_slice(second.cert.as_bytes()).unwrap().to_vec();
     assert_ne!(new, first);
-    eventually("new connections get the new one", async || (shown(&client, at).await == new).then_some(())).await;
+    eventually("new connections get the new one", async || {
+        (server_certificate(&client, at).await == new).then_some(())
+    })
+    .await;
     old.put(put("a", "2")).await.unwrap();
     cluster.shutdown().await;
 }
@@ -234,7 +237,7 @@ async fn a_node_does_not_start_with_files_that_cannot_be_used() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_files_it_is_the_clusters_ca() {
+async fn cluster_ca_is_used_without_certificate_files() {
     let (dir, at) = (tempfile::tempdir().unwrap(), free_addr());
     let mut config = config(dir.path(), "n0");
     config.peer_urls = vec![format!("https://{}", config.peer_listen[0])];
@@ -295,7 +298,7 @@ async fn a_learner_has_its_certificate_made_by_a_voter() {
 
 /// Creates the users `root` and `u` through the plain listener, and enables auth. `u` has no password and may write
 /// `m`.
-async fn guard(cluster: &Cluster) {
+async fn enable_auth(cluster: &Cluster) {
     let mut client = auth(cluster, 0);
     client.user_add(add("root", "rootpw")).await.expect("it is taken");
     let options = Some(UserAddOptions { no_password: true });
@@ -318,35 +321,39 @@ async fn the_common_name_of_a_certificate_is_the_user() {
     let (dir, ca) = (tempfile::tempdir().unwrap(), Authority::new("ours"));
     ca.pair("server").write(dir.path());
     let (cluster, at) = served(files(dir.path(), Some(&ca))).await;
-    guard(&cluster).await;
+    enable_auth(&cluster).await;
     let connector = |name: &str| ca.client(Some(&ca.pair(name)));
     let as_user = |name: &str| KvClient::new(channel(connector(name), at));
 
     as_user("u").put(put("m", "1")).await.unwrap();
     assert_eq!(as_user("u").range(range("m", "")).await.unwrap().into_inner().count, 1);
-    assert_eq!(seen(as_user("u").put(put("z", "1")).await), owned(DENIED));
+    assert_eq!(error_of(as_user("u").put(put("z", "1")).await), owned(DENIED));
     as_user("root").put(put("z", "1")).await.unwrap();
-    assert_eq!(seen(as_user("ghost").put(put("m", "1")).await), owned(DENIED));
-    assert_eq!(seen(super::kv(&cluster, 0).put(put("m", "1")).await), owned(NOBODY), "the plain listener has none");
+    assert_eq!(error_of(as_user("ghost").put(put("m", "1")).await), owned(DENIED));
+    assert_eq!(
+        error_of(super::kv(&cluster, 0).put(put("m", "1")).await),
+        owned(NO_USER),
+        "the plain listener has none"
+    );
     let mut watching = WatchClient::new(channel(connector("u"), at));
     let asked = |key: &str| WatchRequest { request_union: Some(RequestUnion::CreateRequest(watch(key, "", 0))) };
     let asked = tokio_stream::iter([asked("m"), asked("z")]).chain(tokio_stream::pending());
     let mut answers = watching.watch(asked).await.unwrap().into_inner();
     for denied in [false, true] {
-        let answer = timeout(LIMIT, answers.message()).await.unwrap().unwrap().unwrap();
+        let answer = timeout(TIMEOUT, answers.message()).await.unwrap().unwrap().unwrap();
         assert_eq!((answer.created, answer.canceled), (true, denied));
     }
 
     // A token overrides the certificate. An invalid token does not fall back to the certificate.
     let root = token(&cluster, 0, "root", "rootpw").await;
     as_user("u").put(with(&root, put("z", "2"))).await.unwrap();
-    assert_eq!(seen(as_user("root").put(with("made.up", put("z", "3"))).await), owned(BAD_TOKEN));
+    assert_eq!(error_of(as_user("root").put(with("made.up", put("z", "3"))).await), owned(BAD_TOKEN));
 
     let gateway = async |name: &str, headers: &str| {
         let body = r#"{"key":"bQ=="}"#;
         let head =
             format!("POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {}", body.len());
-        speak(&connector(name), at, &format!("{head}\r\n{headers}\r\n{body}")).await.unwrap()
+        http_request(&connector(name), at, &format!("{head}\r\n{headers}\r\n{body}")).await.unwrap()
     };
     for name in ["u", "root"] {
         let answer = gateway(name, "").await;
@@ -357,8 +364,6 @@ async fn the_common_name_of_a_certificate_is_the_user() {
 
     // A deleted user's certificate grants nothing.
     auth(&cluster, 0).user_delete(with(&root, AuthUserDeleteRequest { name: "u".into() })).await.unwrap();
-    assert_eq!(seen(as_user("u").put(put("m", "2")).await), owned(DENIED));
+    assert_eq!(error_of(as_user("u").put(put("m", "2")).await), owned(DENIED));
     cluster.shutdown().await;
 }
-
-//~ shake>handshake speak>http_request shown>server_certificate guard>enable_auth only_who_presents_a_certificate_of_the_ca_is_let_in>only_clients_with_a_certificate_from_the_ca_are_accepted without_files_it_is_the_clusters_ca>cluster_ca_is_used_without_certificate_files

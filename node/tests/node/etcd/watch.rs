@@ -9,7 +9,7 @@ use autoradio_proto::{
 };
 use axum::http::uri::PathAndQuery;
 
-use super::{Watching, bytes, kv, put, watch};
+use super::{WatchStream, bytes, kv, put, watch};
 use crate::support::{Cluster, eventually};
 
 async fn put_one(cluster: &Cluster, index: usize, key: &str, value: &str) -> i64 {
@@ -24,13 +24,13 @@ async fn delete(cluster: &Cluster, index: usize, key: &str) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn many_watches_on_a_stream_see_the_past_and_what_comes() {
+async fn watches_on_one_stream_get_past_and_new_events() {
     let cluster = Cluster::start(1).await;
     let first = put_one(&cluster, 0, "w/a", "1").await;
     // The cluster's own keys may be written in between.
     let second = put_one(&cluster, 0, "w/a", "2").await;
     let third = delete(&cluster, 0, "w/a").await;
-    let mut watching = Watching::open(&cluster, 0).await;
+    let mut watching = WatchStream::open(&cluster, 0).await;
     assert_eq!(watching.create(watch("w/", "w0", first)).await.watch_id, 0);
     let past = watching.events(3).await;
     assert_eq!(past, [(first, 0, "1".into()), (second, 0, "2".into()), (third, 1, String::new())]);
@@ -52,7 +52,7 @@ async fn many_watches_on_a_stream_see_the_past_and_what_comes() {
     let only = both.iter().find(|answer| answer.watch_id == 7).expect("the filter lets deletes through");
     assert_eq!(only.events[0].prev_kv.as_ref().unwrap().value, "3");
     assert!(both.iter().any(|answer| answer.watch_id == 0 && answer.events[0].prev_kv.is_none()));
-    watching.ask(RequestUnion::CancelRequest(WatchCancelRequest { watch_id: 0 })).await;
+    watching.send(RequestUnion::CancelRequest(WatchCancelRequest { watch_id: 0 })).await;
     let answer = watching.next().await;
     assert!(answer.canceled && answer.watch_id == 0);
     put_one(&cluster, 0, "w/b", "4").await;
@@ -64,11 +64,11 @@ async fn many_watches_on_a_stream_see_the_past_and_what_comes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn progress_comes_after_the_events_before_it() {
     let cluster = Cluster::start(1).await;
-    let mut watching = Watching::open(&cluster, 0).await;
+    let mut watching = WatchStream::open(&cluster, 0).await;
     watching.create(watch("p", "q", 0)).await;
     for round in 0..20 {
         let revision = put_one(&cluster, 0, "p", &round.to_string()).await;
-        watching.ask_progress().await;
+        watching.request_progress().await;
         assert_eq!(watching.events(1).await, [(revision, 0, round.to_string())]);
         let progress = watching.next().await;
         assert!(progress.watch_id == -1 && progress.events.is_empty());
@@ -83,7 +83,7 @@ async fn a_watch_from_compacted_history_is_created_and_canceled_with_the_revisio
     let first = put_one(&cluster, 0, "c", "1").await;
     let revision = put_one(&cluster, 0, "c", "2").await;
     kv(&cluster, 0).compact(CompactionRequest { revision, physical: false }).await.unwrap();
-    let mut watching = Watching::open(&cluster, 0).await;
+    let mut watching = WatchStream::open(&cluster, 0).await;
     assert!(!watching.create(watch("c", "", first)).await.canceled);
     let canceled = watching.next().await;
     assert_eq!((canceled.canceled, canceled.compact_revision, canceled.cancel_reason.as_str()), (true, revision, ""));
@@ -93,10 +93,10 @@ async fn a_watch_from_compacted_history_is_created_and_canceled_with_the_revisio
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_of_the_future_waits_for_it() {
+async fn watch_on_a_future_revision_waits_for_it() {
     let cluster = Cluster::start(1).await;
     let now = put_one(&cluster, 0, "f", "1").await;
-    let mut watching = Watching::open(&cluster, 0).await;
+    let mut watching = WatchStream::open(&cluster, 0).await;
     watching.create(watch("f", "", now + 2)).await;
     let mut future = None;
     for number in 2..=3 {
@@ -114,7 +114,7 @@ const MANY: usize = 1_500;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_reads_slowly_gets_every_event_once_and_in_order() {
     let cluster = Cluster::start(1).await;
-    let mut watching = Watching::open(&cluster, 0).await;
+    let mut watching = WatchStream::open(&cluster, 0).await;
     watching.create(watch("s", "t", 0)).await;
     let filler = "x".repeat(4_000);
     let mut writers = tokio::task::JoinSet::new();
@@ -132,7 +132,7 @@ async fn a_client_that_reads_slowly_gets_every_event_once_and_in_order() {
     let events = watching.events(MANY).await;
     assert_eq!(events.len(), MANY);
     assert!(events.windows(2).all(|pair| pair[0].0 < pair[1].0), "in order, and none twice");
-    watching.ask_progress().await;
+    watching.request_progress().await;
     assert!(watching.next().await.events.is_empty(), "and none left over");
     cluster.shutdown().await;
 }
@@ -141,7 +141,7 @@ async fn a_client_that_reads_slowly_gets_every_event_once_and_in_order() {
 async fn a_watch_on_a_follower_goes_on_when_the_leader_dies() {
     let mut cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let mut watching = Watching::open(&cluster, follower).await;
+    let mut watching = WatchStream::open(&cluster, follower).await;
     watching.create(watch("l", "m", 0)).await;
     let mut revisions = Vec::new();
     for number in 0..10 {
@@ -160,7 +160,7 @@ async fn a_watch_on_a_follower_goes_on_when_the_leader_dies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_asks_for_a_leader_is_told_when_there_is_none() {
+async fn hasleader_calls_fail_without_a_leader() {
     let mut cluster = Cluster::start(3).await;
     let last = cluster.follower().await;
     let (_requests, receiver) = tokio::sync::mpsc::channel(1);
@@ -171,11 +171,11 @@ async fn who_asks_for_a_leader_is_told_when_there_is_none() {
     for index in (0..3).filter(|index| *index != last) {
         cluster.stop(index).await;
     }
-    let ended = tokio::time::timeout(crate::support::LIMIT, answers.message()).await.expect("it ends in time");
-    assert_eq!(super::seen(ended), (tonic::Code::Unavailable, "etcdserver: no leader".to_owned()));
+    let ended = tokio::time::timeout(crate::support::TIMEOUT, answers.message()).await.expect("it ends in time");
+    assert_eq!(super::error_of(ended), (tonic::Code::Unavailable, "etcdserver: no leader".to_owned()));
     let mut request = tonic::Request::new(super::range("a", ""));
     request.metadata_mut().insert("hasleader", "true".parse().unwrap());
-    assert_eq!(super::seen(kv(&cluster, last).range(request).await).1, "etcdserver: no leader");
+    assert_eq!(super::error_of(kv(&cluster, last).range(request).await).1, "etcdserver: no leader");
     // Without `hasleader`, a client can still read the node's local state.
     let local = super::RangeRequest { serializable: true, ..super::range("a", "") };
     kv(&cluster, last).range(local).await.expect("serializable reads never leave the node");
@@ -186,11 +186,11 @@ async fn who_asks_for_a_leader_is_told_when_there_is_none() {
 const WATCHERS: (usize, usize) = (1_000, 50);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thousand_watches_all_hear_of_a_change() {
+async fn thousand_watches_all_get_an_event() {
     let cluster = Cluster::start(1).await;
     let mut streams = Vec::new();
     for _ in 0..WATCHERS.1 {
-        let mut watching = Watching::open(&cluster, 0).await;
+        let mut watching = WatchStream::open(&cluster, 0).await;
         for _ in 0..WATCHERS.0 / WATCHERS.1 {
             watching.create(watch("t", "", 0)).await;
         }
@@ -223,16 +223,16 @@ async fn compressed_requests_and_unknown_methods_are_refused() {
 
 /// A stream is not notified of unrelated keys, so an idle stream must not be treated as lagging behind the compaction.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_that_had_nothing_for_long_hears_the_next_event_whatever_was_compacted() {
+async fn idle_watch_gets_the_next_event_after_a_compaction() {
     let cluster = Cluster::start(1).await;
-    let mut watching = Watching::open(&cluster, 0).await;
+    let mut watching = WatchStream::open(&cluster, 0).await;
     watching.create(watch("quiet/", "quiet0", 0)).await;
     let mut last = 0;
     for number in 0..50 {
         last = put_one(&cluster, 0, "busy", &number.to_string()).await;
     }
     kv(&cluster, 0).compact(CompactionRequest { revision: last, physical: true }).await.expect("it is compacted");
-    watching.ask_progress().await;
+    watching.request_progress().await;
     let progress = watching.next().await;
     assert!(progress.events.is_empty() && progress.header.expect("a header").revision >= last);
     put_one(&cluster, 0, "busy", "again").await;
@@ -243,9 +243,9 @@ async fn a_watch_that_had_nothing_for_long_hears_the_next_event_whatever_was_com
 
 /// The cluster's own keys are only delivered to a watch that names their prefix.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_of_everything_does_not_tell_of_the_clusters_own_keys() {
+async fn watch_of_all_keys_omits_internal_keys() {
     let cluster = Cluster::start(1).await;
-    let (mut all, mut own) = (Watching::open(&cluster, 0).await, Watching::open(&cluster, 0).await);
+    let (mut all, mut own) = (WatchStream::open(&cluster, 0).await, WatchStream::open(&cluster, 0).await);
     all.create(watch("\0", "\0", 2)).await;
     own.create(watch("autoradio/", "autoradio0", 0)).await;
     let job = put_one(&cluster, 0, "autoradio/jobs/test", "1").await;
@@ -257,5 +257,3 @@ async fn a_watch_of_everything_does_not_tell_of_the_clusters_own_keys() {
     assert_eq!(deleted.deleted, 1);
     cluster.shutdown().await;
 }
-
-//~ many_watches_on_a_stream_see_the_past_and_what_comes>watches_on_one_stream_get_past_and_new_events a_watch_of_the_future_waits_for_it>watch_on_a_future_revision_waits_for_it who_asks_for_a_leader_is_told_when_there_is_none>hasleader_calls_fail_without_a_leader a_thousand_watches_all_hear_of_a_change>thousand_watches_all_get_an_event a_watch_that_had_nothing_for_long_hears_the_next_event_whatever_was_compacted>idle_watch_gets_the_next_event_after_a_compaction a_watch_of_everything_does_not_tell_of_the_clusters_own_keys>watch_of_all_keys_omits_internal_keys

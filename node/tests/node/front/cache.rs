@@ -20,8 +20,8 @@ async fn nginx(cluster: &Cluster, folder: &Path, address: SocketAddr) -> Child {
     let shown = manual.split_once("```nginx\n").and_then(|(_, rest)| rest.split_once("```")).expect("it is there").0;
     let mut site = shown.replace("listen 80;", &format!("listen {address};")).replace("/var/cache/nginx-hls", "cache");
     for index in 0..3 {
-        site =
-            site.replace(&format!("host{}.radio.example.org", index + 1), &front(cluster.context(index)).to_string());
+        site = site
+            .replace(&format!("host{}.radio.example.org", index + 1), &http_addr(cluster.context(index)).to_string());
     }
     let temporary =
         ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|it| format!("{it}_temp_path {it};")).concat();
@@ -45,7 +45,7 @@ async fn fetch(cache: SocketAddr, target: &str, player: usize) -> Vec<u8> {
         .await
         .expect("the request is sent");
     let mut response = Vec::new();
-    timeout(LIMIT, stream.read_to_end(&mut response)).await.expect("a response").expect("a whole one");
+    timeout(TIMEOUT, stream.read_to_end(&mut response)).await.expect("a response").expect("a whole one");
     assert!(response.starts_with(b"HTTP/1.1 200 "), "{target}: {:.400}", String::from_utf8_lossy(&response));
     let head = response.windows(4).position(|bytes| bytes == b"\r\n\r\n").expect("a head");
     response.split_off(head + 4)
@@ -110,6 +110,6 @@ async fn only_successful_responses_of_hls_are_cacheable() {
         assert!(head.contains("Access-Control-Allow-Origin: *") && !head.contains("Vary"), "{target}: {head}");
         assert_eq!(head.contains("Pragma"), caching.contains("no-store"), "{target}: {head}");
     }
-    assert!(ask_as(context, &mounted, "/live.m3u8").await.contains("Cache-Control: private, max-age=1\r\n"));
+    assert!(get_as(context, &mounted, "/live.m3u8").await.contains("Cache-Control: private, max-age=1\r\n"));
     cluster.shutdown().await;
 }

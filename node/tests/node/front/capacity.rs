@@ -1,11 +1,11 @@
 //! Admission by bandwidth. One Mbit/s carries seven listeners of the tests' 128 kbit/s.
 
-use autoradio_placement::fitness::fitness;
+use autoradio_placement::fitness::eligibility;
 use futures_util::future::join_all;
 
 use super::{
     hls::{first_listed, get},
-    sender::{frames, heard},
+    sender::{frames, read_numbers},
     *,
 };
 
@@ -31,12 +31,12 @@ async fn a_full_node_redirects_every_kind_of_new_listener_once_and_keeps_its_own
     let cluster = Cluster::start_with(2, |index, config| config.bwlimit_mbit_per_s = [100, 1][index]).await;
     let (large, small) = (cluster.context(0), cluster.context(1));
     let (_sender, segment) = on_air(large).await;
-    let is_eligible = async || fitness(&small.view.now(), large.raft.node_id()).ok();
+    let is_eligible = async || eligibility(&small.view.now(), large.raft.node_id()).ok();
     eventually("the small node knows the large one", is_eligible).await;
     assert!(get(small, &segment, "early").await.0.contains(" 200 "));
 
     let listeners = crowd(small).await;
-    let at_large = format!("Location: http://{}", front(large));
+    let at_large = format!("Location: http://{}", http_addr(large));
     assert_eq!([count(&listeners, " 200 "), count(&listeners, &format!("{at_large}/_stream/live\r\n"))], [6, 6]);
     for (target, redirected) in [
         ("/live.m3u8".to_owned(), "/live.m3u8?redirected=1".to_owned()),
@@ -49,7 +49,7 @@ async fn a_full_node_redirects_every_kind_of_new_listener_once_and_keeps_its_own
         assert!(head.contains(" 503 ") && body.contains("--bwlimit"), "{head}{body}");
     }
     assert!(get(small, "/_stream/live", "late").await.0.contains(" 503 "));
-    assert!(ask(small, "GET /live.m3u8 HTTP/1.0\r\nCDN-Loop: cdn\r\n\r\n").await.contains(" 503 "));
+    assert!(round_trip(small, "GET /live.m3u8 HTTP/1.0\r\nCDN-Loop: cdn\r\n\r\n").await.contains(" 503 "));
     assert!(get(small, "/live.m3u8", "early").await.0.contains(" 200 "));
     assert!(get(large, "/live.m3u8?redirected=1", "late").await.0.contains(" 200 "));
 
@@ -81,7 +81,7 @@ async fn a_crowd_on_a_slow_link_gets_short_bursts() {
     let _on_air = on_air(cluster.context(0)).await;
     let mut bursts = Vec::new();
     for (stream, _) in crowd(cluster.context(0)).await.iter_mut().filter(|(_, head)| head.contains(" 200 ")) {
-        bursts.push(heard(stream, 460).await.len());
+        bursts.push(read_numbers(stream, 460).await.len());
     }
     // Five seconds are 191 frames.
     assert!(bursts.iter().any(|frames| *frames > 150) && bursts.iter().any(|frames| *frames < 100), "{bursts:?}");

@@ -3,7 +3,7 @@
 use super::*;
 
 /// The HTTP server's connection limit.
-const PLACES: usize = 2_048 + LISTENERS as usize;
+const CONNECTIONS_MAX: usize = 2_048 + LISTENERS as usize;
 const LISTENERS: u32 = 4;
 
 async fn crowded() -> Cluster {
@@ -12,21 +12,21 @@ async fn crowded() -> Cluster {
 
 /// Regression test: 3,048 idle connections blocked port 80 for everyone.
 #[tokio::test(flavor = "multi_thread")]
-async fn silent_connections_are_in_nobodys_way() {
+async fn idle_connections_do_not_block_sources_or_listeners() {
     let cluster = crowded().await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
     let mut sender = source(context, &mounted, "/live", "").await;
     sender.write_all(b"one;").await.unwrap();
     let (mut first, _) = listener(context, "/live", "").await;
-    let mut silent = Vec::new();
-    for number in 0..PLACES + 100 {
-        let mut stream = TcpStream::connect(front(context)).await.expect("the front answers");
+    let mut idle = Vec::new();
+    for number in 0..CONNECTIONS_MAX + 100 {
+        let mut stream = TcpStream::connect(http_addr(context)).await.expect("the front answers");
         // Half of the connections send an incomplete request.
         if number % 2 == 0 {
             stream.write_all(b"GET /live HTTP/1.1\r\n").await.expect("it is taken");
         }
-        silent.push(stream);
+        idle.push(stream);
     }
     let began = std::time::Instant::now();
     let (mut second, _) = listener(context, "/live", "").await;
@@ -38,12 +38,12 @@ async fn silent_connections_are_in_nobodys_way() {
     assert_eq!(read_to(&mut second, ";").await, "one;");
     sender.write_all(b"two;").await.unwrap();
     assert_eq!(read_to(&mut first, ";").await, "two;");
-    drop(silent);
+    drop(idle);
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn as_many_listen_as_may_and_the_next_is_told_so() {
+async fn listener_over_the_limit_is_refused_with_the_reason() {
     let cluster = crowded().await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -55,7 +55,7 @@ async fn as_many_listen_as_may_and_the_next_is_told_so() {
         assert!(head.starts_with("HTTP/1.0 200 OK"), "{head}");
         listeners.push(stream);
     }
-    let refused = ask(context, "GET /live HTTP/1.0\r\n\r\n").await;
+    let refused = round_trip(context, "GET /live HTTP/1.0\r\n\r\n").await;
     assert!(refused.starts_with("HTTP/1.0 503 ") && refused.contains("reached its listener limit"), "{refused}");
     drop(listeners.pop());
     eventually("a place comes back", async || {
@@ -68,7 +68,7 @@ async fn as_many_listen_as_may_and_the_next_is_told_so() {
 
 /// This also holds after a listener has sent data, which gives it a task again for a moment.
 #[tokio::test(flavor = "multi_thread")]
-async fn plain_listeners_have_no_tasks_and_each_hears_every_byte_once() {
+async fn plain_listeners_need_no_tasks_and_get_every_byte_once() {
     const MANY: usize = 300;
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
@@ -93,5 +93,3 @@ async fn plain_listeners_have_no_tasks_and_each_hears_every_byte_once() {
     eventually("all have gone", async || (context.metrics.http.listeners.get() == 0).then_some(())).await;
     cluster.shutdown().await;
 }
-
-//~ PLACES>CONNECTIONS_MAX silent>idle silent_connections_are_in_nobodys_way>idle_connections_do_not_block_sources_or_listeners as_many_listen_as_may_and_the_next_is_told_so>listener_over_the_limit_is_refused_with_the_reason plain_listeners_have_no_tasks_and_each_hears_every_byte_once>plain_listeners_need_no_tasks_and_get_every_byte_once

@@ -6,9 +6,9 @@ const TITLE: &str = "/admin/metadata?mode=updinfo&mount=/live";
 const OPUS: &[u8] = include_bytes!("../../../src/demo/assets/loop.opus");
 
 /// Waits until the node's log has a frame that ends with `mark`, and the mount has this title.
-async fn is_titled(context: &Context, mark: &str, title: &str) {
+async fn wait_for_title(context: &Context, mark: &str, title: &str) {
     eventually(&format!("the title is {title:?}"), async || {
-        let live = context.http.on_air.all().into_iter().next()?;
+        let live = context.http.logs.all().into_iter().next()?;
         let has_come = live.with_log(|log| log.frames().any(|frame| frame.data.ends_with(mark.as_bytes())));
         (has_come && live.load().title.text() == title).then_some(())
     })
@@ -16,7 +16,7 @@ async fn is_titled(context: &Context, mark: &str, title: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_nobody_could_play_is_refused_with_the_reason() {
+async fn unplayable_format_is_refused_with_the_reason() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -24,39 +24,39 @@ async fn what_nobody_could_play_is_refused_with_the_reason() {
     sender.write_all(b"RIFF\0\0\0\0WAVEfmt ").await.unwrap();
     let answer = read_to(&mut sender, "never").await;
     assert!(answer.contains(" 415 ") && answer.contains("the source sends WAV"), "{answer}");
-    page_says(context, &mounted, "/status.json", r#""refused":"the source sends WAV"#).await;
-    page_says(context, &mounted, "/live", " 404 ").await;
+    wait_for_page(context, &mounted, "/status.json", r#""refused":"the source sends WAV"#).await;
+    wait_for_page(context, &mounted, "/live", " 404 ").await;
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn titles_within_the_sound_and_beside_it_are_read_in_the_mounts_charset() {
+async fn inline_and_admin_titles_use_the_mounts_charset() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted =
         create(context, "/live", MountSettings { charset: Some("CP1251".into()), ..Default::default() }).await;
     let mut sender = source(context, &mounted, "/live", "icy-metaint: 3\r\n").await;
     sender.write_all(b"abc\x01StreamTitle='\xdf';def\0g;").await.unwrap();
-    is_titled(context, "g;", "Я").await;
+    wait_for_title(context, "g;", "Я").await;
     let (mut stream, _) = listener(context, "/live", "").await;
     assert_eq!(read_to(&mut stream, ";").await, "abcdefg;");
-    ask_as(context, &mounted, &format!("{TITLE}&song=%c6")).await;
-    is_titled(context, "", "Ж").await;
+    get_as(context, &mounted, &format!("{TITLE}&song=%c6")).await;
+    wait_for_title(context, "", "Ж").await;
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_title_waits_for_its_show_at_any_node_and_ends_with_it() {
+async fn title_waits_for_its_source_and_is_cleared_for_another() {
     let cluster = Cluster::start(2).await;
     let (context, other) = (cluster.context(0), cluster.context(1));
     let mounted = create(context, "/live", MountSettings::default()).await;
     for update in ["song=Before", "song=First&url=http://a/b.jpg", "album=nothing"] {
-        assert!(ask_as(other, &mounted, &format!("{TITLE}&{update}")).await.contains("successful"));
+        assert!(get_as(other, &mounted, &format!("{TITLE}&{update}")).await.contains("successful"));
     }
     for (mark, program, title) in [("one", "butt", "First"), ("two", "butt", "First"), ("three", "Mixxx", "")] {
         let mut sender = source(context, &mounted, "/live", &format!("User-Agent: {program}\r\n")).await;
         sender.write_all(&mp3(mark).repeat(50)).await.unwrap();
-        is_titled(context, mark, title).await;
+        wait_for_title(context, mark, title).await;
         if mark == "one" {
             let (mut stream, _) = listener(context, "/live", "Icy-MetaData: 1\r\n").await;
             assert!(read_to(&mut stream, "jpg';").await.ends_with("StreamTitle='First';StreamUrl='http://a/b.jpg';"));
@@ -69,7 +69,7 @@ async fn a_title_waits_for_its_show_at_any_node_and_ends_with_it() {
 
 /// The listeners connect while the log has only headers. With lossless silence, that can last half a minute.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_title_reaches_players_of_ogg_and_browsers_get_one_stream() {
+async fn ogg_players_get_titles_and_browsers_get_one_chain() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -80,14 +80,14 @@ async fn a_title_reaches_players_of_ogg_and_browsers_get_one_stream() {
     assert!(head.contains("Content-Type: application/ogg"), "{head}");
     let (browser, _) = listener(context, "/live", "Sec-Fetch-Dest: audio\r\n").await;
     let (mplayer, _) = listener(context, "/live", "User-Agent: MPlayer 1.5\r\n").await;
-    ask_as(context, &mounted, &format!("{TITLE}&song=Fresh")).await;
-    is_titled(context, "", "Fresh").await;
+    get_as(context, &mounted, &format!("{TITLE}&song=Fresh")).await;
+    wait_for_title(context, "", "Fresh").await;
     sender.write_all(&OPUS[pages[2]..pages[4]]).await.unwrap();
     assert_eq!(read_to(&mut player, "TITLE=Fresh").await.matches("OpusHead").count(), 2);
     for mut stream in [browser, mplayer] {
         // The page after the title is split in two, which adds one page header.
         let mut heard = vec![0; pages[4] + 27];
-        timeout(LIMIT, stream.read_exact(&mut heard)).await.unwrap().unwrap();
+        timeout(TIMEOUT, stream.read_exact(&mut heard)).await.unwrap().unwrap();
         assert_eq!(String::from_utf8_lossy(&heard).matches("OpusHead").count(), 1);
         assert!(heard.ends_with(&OPUS[pages[4] - 10..pages[4]]));
     }
@@ -95,7 +95,7 @@ async fn a_title_reaches_players_of_ogg_and_browsers_get_one_stream() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mount_says_how_long_its_source_may_send_nothing_and_then_all_agree_that_it_is_gone() {
+async fn idle_source_times_out_and_all_pages_show_it() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let settings = MountSettings { source_timeout_ms: Some(2_000), hold_ms: Some(600_000), ..Default::default() };
@@ -104,17 +104,17 @@ async fn a_mount_says_how_long_its_source_may_send_nothing_and_then_all_agree_th
     sender.write_all(b"one;").await.unwrap();
     assert_eq!(read_to(&mut sender, "never").await, "");
     eventually("nobody says that it is on air", async || {
-        let is_listed = ask_as(context, &mounted, "/status-json.xsl").await.contains("listenurl");
-        (!is_listed && ask(context, "HEAD /live HTTP/1.0\r\n\r\n").await.contains(" 404 ")).then_some(())
+        let is_listed = get_as(context, &mounted, "/status-json.xsl").await.contains("listenurl");
+        (!is_listed && round_trip(context, "HEAD /live HTTP/1.0\r\n\r\n").await.contains(" 404 ")).then_some(())
     })
     .await;
-    assert!(ask_as(context, &mounted, "/live").await.contains(" 404 "));
-    page_says(context, &mounted, "/status.json", r#""state":"silent""#).await;
+    assert!(get_as(context, &mounted, "/live").await.contains(" 404 "));
+    wait_for_page(context, &mounted, "/status.json", r#""state":"silent""#).await;
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_cannot_follow_aac_at_another_rate_is_let_go_and_others_go_on() {
+async fn aac_rate_change_disconnects_only_players_that_cannot_follow() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -128,12 +128,10 @@ async fn who_cannot_follow_aac_at_another_rate_is_let_go_and_others_go_on() {
     sender.write_all(&aac(0x5c, b'b')).await.unwrap();
     assert!(read_to(&mut former, "bbb").await.ends_with("aaa"));
     let again = format!("GET /live HTTP/1.0\r\n{vlc_with_titles}\r\n");
-    assert!(ask(context, &again).await.contains(" 404 "), "it would go on with the decoder that it had");
+    assert!(round_trip(context, &again).await.contains(" 404 "), "it would go on with the decoder that it had");
     for anew in [vlc, vlc_with_titles] {
         assert!(listener(context, "/live", anew).await.1.contains(" 200 "));
     }
     assert!(read_to(&mut browser, "bbb").await.ends_with("aaa") && read_to(&mut ffmpeg, "bbb").await.ends_with("bbb"));
     cluster.shutdown().await;
 }
-
-//~ is_titled>wait_for_title what_nobody_could_play_is_refused_with_the_reason>unplayable_format_is_refused_with_the_reason titles_within_the_sound_and_beside_it_are_read_in_the_mounts_charset>inline_and_admin_titles_use_the_mounts_charset a_title_waits_for_its_show_at_any_node_and_ends_with_it>title_waits_for_its_source_and_is_cleared_for_another a_title_reaches_players_of_ogg_and_browsers_get_one_stream>ogg_players_get_titles_and_browsers_get_one_chain a_mount_says_how_long_its_source_may_send_nothing_and_then_all_agree_that_it_is_gone>idle_source_times_out_and_all_pages_show_it who_cannot_follow_aac_at_another_rate_is_let_go_and_others_go_on>aac_rate_change_disconnects_only_players_that_cannot_follow

@@ -9,7 +9,7 @@ fn numbers(body: &str) -> Vec<u32> {
 
 /// Sends a GET, and returns the response's head and body.
 pub(super) async fn get(context: &Context, target: &str, agent: &str) -> (String, String) {
-    let answer = ask(context, &format!("GET {target} HTTP/1.1\r\nHost: a\r\nUser-Agent: {agent}\r\n\r\n")).await;
+    let answer = round_trip(context, &format!("GET {target} HTTP/1.1\r\nHost: a\r\nUser-Agent: {agent}\r\n\r\n")).await;
     answer.split_once("\r\n\r\n").map(|(head, body)| (head.to_owned(), body.to_owned())).expect("a head")
 }
 
@@ -22,16 +22,16 @@ pub(super) async fn first_listed(context: &Context, mount: &str, agent: &str) ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn segments_are_the_same_everywhere_and_one_that_two_origins_made_is_waited_for() {
+async fn segments_are_identical_on_all_nodes_across_a_change_of_origin() {
     let mut cluster = Cluster::start(3).await;
     let mounted = create(cluster.context(0), "/a/live", MountSettings::default()).await;
     let origin = cluster.follower().await;
     let [one, other] = [(origin + 1) % 3, (origin + 2) % 3];
     let mut sender = source(cluster.context(origin), &mounted, "/a/live", "").await;
-    page_says(cluster.context(origin), &mounted, "/admin/metadata?mode=updinfo&mount=/a/live&song=Nina", "success")
+    wait_for_page(cluster.context(origin), &mounted, "/admin/metadata?mode=updinfo&mount=/a/live&song=Nina", "success")
         .await;
     sender.write_all(&frames(0..20)).await.unwrap();
-    page_says(cluster.context(origin), &mounted, "/currentsong", "Nina").await;
+    wait_for_page(cluster.context(origin), &mounted, "/currentsong", "Nina").await;
     sender.write_all(&frames(20..480)).await.unwrap();
     let first = first_listed(cluster.context(one), "/a/live", "a").await;
     let (mut page, _) = listener(cluster.context(one), "/a/live?after=now&packed=audio/mpeg", "").await;
@@ -72,7 +72,7 @@ async fn segments_are_the_same_everywhere_and_one_that_two_origins_made_is_waite
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_listener_counts_once_at_whichever_nodes_he_fetches_and_limits_and_kicks_hold_at_all() {
+async fn listener_counts_once_and_limits_and_kicks_apply_on_all_nodes() {
     let cluster = Cluster::start(3).await;
     let here = cluster.context(0);
     let mounted = create(here, "/live", MountSettings { max_listeners: Some(3), ..MountSettings::default() }).await;
@@ -84,18 +84,18 @@ async fn a_listener_counts_once_at_whichever_nodes_he_fetches_and_limits_and_kic
     for (node, n, agent) in [(0, 0, "one"), (1, 1, "one"), (0, 0, "twins"), (1, 0, "twins"), (1, 1, "twins")] {
         assert!(fetch(node, n, agent).await.contains(" 200 "));
     }
-    page_says(cluster.context(2), &mounted, "/admin/stats", "<listeners>3</listeners>").await;
-    let list = ask_as(here, &mounted, "/admin/listclients?mount=/live").await;
+    wait_for_page(cluster.context(2), &mounted, "/admin/stats", "<listeners>3</listeners>").await;
+    let list = get_as(here, &mounted, "/admin/listclients?mount=/live").await;
     assert_eq!([">one<", ">twins<", ">monitor<"].map(|agent| list.matches(agent).count()), [1, 2, 0], "{list}");
     assert!(fetch(2, 2, "late").await.contains(" 503 "));
     assert!(fetch(2, 2, "one").await.contains(" 200 "), "he listens already, though not here");
 
     let id = list.split(">one<").nth(1).and_then(|rest| rest.split("<ID>").nth(1)?.split('<').next()).expect(&list);
-    page_says(here, &mounted, &format!("/admin/killclient?mount=/live&id={id}"), "removed").await;
+    wait_for_page(here, &mounted, &format!("/admin/killclient?mount=/live&id={id}"), "removed").await;
     for node in 0..3 {
         assert!(fetch(node, 2, "one").await.contains(" 403 "));
     }
-    page_says(cluster.context(2), &mounted, "/admin/stats", "<listeners>2</listeners>").await;
+    wait_for_page(cluster.context(2), &mounted, "/admin/stats", "<listeners>2</listeners>").await;
     cluster.shutdown().await;
 }
 
@@ -117,7 +117,7 @@ async fn a_segment_url_with_another_checksum_is_not_found() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn variants_are_listed_and_a_sibling_in_aac_comes_and_goes_with_its_mount() {
+async fn variants_are_listed_and_the_aac_sibling_follows_its_mount() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let low = create(context, "/low", MountSettings::default()).await;
@@ -133,7 +133,8 @@ async fn variants_are_listed_and_a_sibling_in_aac_comes_and_goes_with_its_mount(
     create(context, "/b.ogg", MountSettings { hls_aac: Some(true), ..Default::default() }).await;
     let has_sibling = || context.raft.catalog().mounts.keys().any(|name| name.as_str() == "/b.ogg.aac");
     eventually("it is made", async || has_sibling().then_some(())).await;
-    let stranger = ask(context, &format!("PUT /b.ogg.aac HTTP/1.0\r\nAuthorization: {}\r\n\r\n", low.login)).await;
+    let stranger =
+        round_trip(context, &format!("PUT /b.ogg.aac HTTP/1.0\r\nAuthorization: {}\r\n\r\n", low.login)).await;
     assert!(stranger.contains(" 401 "), "{stranger}");
     admin(context).await.delete_mount(DeleteMountRequest { name: "/b.ogg".into() }).await.unwrap();
     eventually("it is deleted", async || (!has_sibling()).then_some(())).await;
@@ -141,7 +142,7 @@ async fn variants_are_listed_and_a_sibling_in_aac_comes_and_goes_with_its_mount(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_fetches_one_segment_again_and_again_is_no_more_listeners_than_there_are_places() {
+async fn repeated_segment_fetches_count_up_to_the_listener_limit() {
     let cluster = Cluster::start_with(1, |_, config| config.max_clients = 5).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -151,10 +152,8 @@ async fn who_fetches_one_segment_again_and_again_is_no_more_listeners_than_there
     for _ in 0..20 {
         assert!(get(context, &segment, "a").await.0.contains(" 200 "));
     }
-    page_says(context, &mounted, "/admin/stats", "<listeners>5</listeners>").await;
+    wait_for_page(context, &mounted, "/admin/stats", "<listeners>5</listeners>").await;
     assert!(get(context, &segment, "b").await.0.contains(" 503 "));
     assert_eq!(context.metrics.http.listeners.get(), 5);
     cluster.shutdown().await;
 }
-
-//~ segments_are_the_same_everywhere_and_one_that_two_origins_made_is_waited_for>segments_are_identical_on_all_nodes_across_a_change_of_origin a_listener_counts_once_at_whichever_nodes_he_fetches_and_limits_and_kicks_hold_at_all>listener_counts_once_and_limits_and_kicks_apply_on_all_nodes variants_are_listed_and_a_sibling_in_aac_comes_and_goes_with_its_mount>variants_are_listed_and_the_aac_sibling_follows_its_mount who_fetches_one_segment_again_and_again_is_no_more_listeners_than_there_are_places>repeated_segment_fetches_count_up_to_the_listener_limit

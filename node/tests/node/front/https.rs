@@ -22,11 +22,11 @@ use tokio::{
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use super::{
-    ask, create, listener,
-    sender::{Studio, frames, has_frames, heard},
+    create, listener, round_trip,
+    sender::{Studio, frames, read_numbers, wait_for_frames},
     source,
 };
-use crate::support::{Cluster, LIMIT, eventually, free_addr};
+use crate::support::{Cluster, TIMEOUT, eventually, free_addr};
 
 /// One node that serves HTTPS.
 struct Station {
@@ -92,18 +92,18 @@ impl Station {
 /// Reads the rest of the stream, which must end with a `close_notify`.
 async fn rest(mut stream: TlsStream<TcpStream>) -> String {
     let mut text = String::new();
-    timeout(LIMIT, stream.read_to_string(&mut text)).await.expect("an end").expect("in order");
+    timeout(TIMEOUT, stream.read_to_string(&mut text)).await.expect("an end").expect("in order");
     text
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_are_read_again_under_a_listener_and_broken_ones_are_told_of() {
+async fn certificate_reload_keeps_listeners_and_bad_files_are_reported() {
     let mut station = Station::start().await;
     std::fs::write(&station.files.key, "nothing").unwrap();
-    let is_told = || {
+    let is_reported = || {
         health(&station.context().view.now()).problems.concat().contains("cannot load the newest certificate for HTTPS")
     };
-    eventually("status tells", async || is_told().then_some(())).await;
+    eventually("status tells", async || is_reported().then_some(())).await;
     let mounted = create(station.context(), "/live", MountSettings::default()).await;
     let mut sender = source(station.context(), &mounted, "/live", "").await;
     sender.write_all(b"first;").await.unwrap();
@@ -118,21 +118,21 @@ async fn files_are_read_again_under_a_listener_and_broken_ones_are_told_of() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_comes_by_https_is_kept_there_and_nobody_else_is_sent_there() {
+async fn https_urls_and_hsts_are_only_sent_over_https() {
     let station = Station::start().await;
     let context = station.context();
     create(context, "/live", MountSettings::default()).await;
     let url = format!("https://n0.radio.test:{}/live", context.config.https.listen[0].port());
     eventually("it is named", async || rest(station.get("/live.m3u").await).await.contains(&url).then_some(())).await;
     assert!(rest(station.get("/").await).await.contains("strict-transport-security: max-age=86400\r\n"));
-    assert!(!ask(context, "GET /live.m3u HTTP/1.0\r\n\r\n").await.contains("https:"));
-    assert!(!ask(context, "GET / HTTP/1.0\r\n\r\n").await.contains("strict-transport-security"));
+    assert!(!round_trip(context, "GET /live.m3u HTTP/1.0\r\n\r\n").await.contains("https:"));
+    assert!(!round_trip(context, "GET / HTTP/1.0\r\n\r\n").await.contains("strict-transport-security"));
     station.connect_to(context.config.client_tls.listen[0], "h2").await;
     station.cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_connection_of_http2_carries_a_source_and_listeners_and_a_restart_ends_them_in_order() {
+async fn http2_connection_carries_source_and_listeners_and_a_restart_ends_them_cleanly() {
     let station = Station::start().await;
     let context = station.context();
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -161,25 +161,25 @@ async fn one_connection_of_http2_carries_a_source_and_listeners_and_a_restart_en
     sender.send_data(sent.clone(), false).unwrap();
     let mut heard = Vec::new();
     while !heard.ends_with(b";59999;") {
-        let data = timeout(LIMIT, body.data()).await.unwrap().unwrap().unwrap();
+        let data = timeout(TIMEOUT, body.data()).await.unwrap().unwrap().unwrap();
         body.flow_control().release_capacity(data.len()).unwrap();
         heard.extend(data);
     }
     assert!(heard == [b"first;", &sent[..]].concat());
     let mut other = station.get("/live").await;
     other.read_u8().await.unwrap();
-    let handed_over = context.http.handover.collect(context.http.on_air.clone(), || context.raft.catalog());
+    let handed_over = context.http.handover.collect(context.http.logs.clone(), || context.raft.catalog());
     let (saved, other) = tokio::join!(handed_over, rest(other));
     assert!(other.ends_with(";59999;"));
     assert_eq!(saved.map(|saved| (saved.sockets.len(), saved.listening.len())).unwrap(), (0, 2));
-    while let Some(data) = timeout(LIMIT, body.data()).await.unwrap() {
+    while let Some(data) = timeout(TIMEOUT, body.data()).await.unwrap() {
         assert!(data.unwrap().is_empty());
     }
     station.cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sender_comes_by_https() {
+async fn sender_connects_over_https() {
     let station = Station::start().await;
     let context = station.context();
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -187,27 +187,27 @@ async fn a_sender_comes_by_https() {
     let studio = Studio::start(&to, &mounted, vec![station.trusted.clone()]).await;
     let (mut encoder, _) = studio.ask("PUT /live", &mounted.login).await;
     encoder.write_all(&frames(0..10)).await.unwrap();
-    has_frames(context).await;
-    assert_eq!(heard(&mut listener(context, "/live", "").await.0, 8).await, Vec::from_iter(0..=8));
+    wait_for_frames(context).await;
+    assert_eq!(read_numbers(&mut listener(context, "/live", "").await.0, 8).await, Vec::from_iter(0..=8));
     studio.finish().await.unwrap();
     station.cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_connection_of_http2_ends_with_its_answer_for_hls() {
+async fn http2_connection_closes_after_an_hls_response() {
     let station = Station::start().await;
     let (mut client, connection) = h2::client::handshake(station.connect("h2").await).await.unwrap();
     let connection = tokio::spawn(connection);
     let request = Request::get("https://radio.test/live.m3u8").body(()).unwrap();
     assert_eq!(client.send_request(request, true).unwrap().0.await.unwrap().status(), 404);
     // The server closes the connection although the client keeps it. The client's last frame may hit a closed socket.
-    let ended = timeout(LIMIT, connection).await.unwrap().unwrap();
+    let ended = timeout(TIMEOUT, connection).await.unwrap().unwrap();
     assert!(ended.as_ref().err().is_none_or(h2::Error::is_io), "{ended:?}");
     station.cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_of_tls_13_that_began_at_one_node_goes_on_at_another() {
+async fn tls13_session_resumes_at_another_node() {
     let station = Station::start().await;
     let other = Cluster::start_with(1, |_, config| {
         (config.https.listen, config.https.files) = (vec![free_addr()], Some(station.files.clone()));
@@ -229,5 +229,3 @@ async fn a_session_of_tls_13_that_began_at_one_node_goes_on_at_another() {
     other.shutdown().await;
     station.cluster.shutdown().await;
 }
-
-//~ is_told>is_reported files_are_read_again_under_a_listener_and_broken_ones_are_told_of>certificate_reload_keeps_listeners_and_bad_files_are_reported who_comes_by_https_is_kept_there_and_nobody_else_is_sent_there>https_urls_and_hsts_are_only_sent_over_https one_connection_of_http2_carries_a_source_and_listeners_and_a_restart_ends_them_in_order>http2_connection_carries_source_and_listeners_and_a_restart_ends_them_cleanly a_sender_comes_by_https>sender_connects_over_https a_connection_of_http2_ends_with_its_answer_for_hls>http2_connection_closes_after_an_hls_response a_session_of_tls_13_that_began_at_one_node_goes_on_at_another>tls13_session_resumes_at_another_node

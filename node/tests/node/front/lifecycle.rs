@@ -1,14 +1,14 @@
 //! The life cycle of claims, mounts and drained nodes.
 
 use autoradio_machine::{Command, DeleteRequest, MountName, Origin, PutRequest, claim_origin};
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 
 use autoradio_proto::admin::SetDrainedRequest;
 
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_claim_that_no_source_stands_behind_is_given_back() {
+async fn claim_without_a_source_is_released() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     create(context, "/live", MountSettings::default()).await;
@@ -31,17 +31,17 @@ async fn a_claim_that_no_source_stands_behind_is_given_back() {
 /// Regression test: a DJ who reconnected after a brief outage was locked out by their own dead connection, on every
 /// node.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_back_gets_his_mount_though_his_dead_connection_still_has_it() {
+async fn reconnecting_source_replaces_its_own_dead_connection() {
     let cluster = Cluster::start(2).await;
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
     let mut connections = Vec::new();
-    for (index, said) in [(0, "one;"), (0, "two;"), (1, "three;")] {
+    for (index, payload) in [(0, "one;"), (0, "two;"), (1, "three;")] {
         let mut sender = source(cluster.context(index), &mounted, "/live", "User-Agent: butt 1.47\r\n").await;
-        sender.write_all(said.as_bytes()).await.unwrap();
+        sender.write_all(payload.as_bytes()).await.unwrap();
         eventually("it is on air", async || {
-            let live = cluster.context(index).http.on_air.all().into_iter().next()?;
+            let live = cluster.context(index).http.logs.all().into_iter().next()?;
             let newest = live.with_log(|log| log.frames().next_back().map(|frame| frame.data));
-            (newest? == said).then_some(())
+            (newest? == payload).then_some(())
         })
         .await;
         // Keep the old connection open, as if it had died without a reset.
@@ -62,7 +62,7 @@ async fn a_title_may_come_before_its_source() {
     sender.write_all(b"one;").await.unwrap();
     assert!(read_to(&mut title, "</iceresponse>\n").await.contains("Metadata update successful"));
     eventually("it is in force", async || {
-        let live = context.http.on_air.all().into_iter().next()?;
+        let live = context.http.logs.all().into_iter().next()?;
         (live.with_log(|log| log.title())?.text() == "First").then_some(())
     })
     .await;
@@ -71,7 +71,7 @@ async fn a_title_may_come_before_its_source() {
 
 /// Regression test: when a source uploaded a file at full speed, listeners only got its beginning and its end.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_comes_faster_than_it_plays_is_heard_whole() {
+async fn upload_faster_than_real_time_plays_without_gaps() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live.mp3", MountSettings::default()).await;
@@ -94,7 +94,7 @@ async fn what_comes_faster_than_it_plays_is_heard_whole() {
     let file: Vec<_> = (10..11_500).flat_map(frame).collect();
     let sending = tokio::spawn(async move { sender.write_all(&file).await });
     let mut heard = vec![0; 417 * 300];
-    timeout(LIMIT, stream.read_exact(&mut heard)).await.expect("it comes").expect("all of it");
+    timeout(TIMEOUT, stream.read_exact(&mut heard)).await.expect("it comes").expect("all of it");
     let numbers: Vec<_> = heard.chunks(417).map(|f| u32::from_be_bytes(f[413..].try_into().unwrap())).collect();
     assert!(numbers.windows(2).all(|pair| pair[1] == pair[0] + 1), "{numbers:?}");
     sending.abort();
@@ -102,7 +102,7 @@ async fn what_comes_faster_than_it_plays_is_heard_whole() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_drained_node_takes_a_source_only_where_no_other_node_would() {
+async fn drained_node_accepts_a_source_only_as_a_last_resort() {
     let cluster = Cluster::start(2).await;
     let (here, other) = (cluster.context(0), cluster.context(1));
     let mounted = create(here, "/live", MountSettings::default()).await;
@@ -120,7 +120,7 @@ async fn a_drained_node_takes_a_source_only_where_no_other_node_would() {
     };
     drain("n0").await;
     let put = format!("PUT /live HTTP/1.0\r\nAuthorization: {}\r\nContent-Type: audio/mpeg\r\n\r\n", mounted.login);
-    let refused = ask(here, &put).await;
+    let refused = round_trip(here, &put).await;
     assert!(refused.starts_with("HTTP/1.0 503 ") && refused.contains("this node is drained"), "{refused}");
     drop(source(other, &mounted, "/live", "").await);
     drain("n1").await;
@@ -130,7 +130,7 @@ async fn a_drained_node_takes_a_source_only_where_no_other_node_would() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mount_that_was_deleted_and_made_anew_is_heard_on_every_node() {
+async fn recreated_mount_plays_on_every_node() {
     let cluster = Cluster::start(2).await;
     let (here, other) = (cluster.context(0), cluster.context(1));
     for round in ["first;", "second;"] {
@@ -147,7 +147,7 @@ async fn a_mount_that_was_deleted_and_made_anew_is_heard_on_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mount_that_is_made_anew_at_once_keeps_nobody_of_the_one_before() {
+async fn recreating_a_mount_at_once_disconnects_its_old_clients() {
     let cluster = Cluster::start(2).await;
     let (here, other) = (cluster.context(0), cluster.context(1));
     let mounted = create(here, "/live", MountSettings::default()).await;
@@ -172,7 +172,7 @@ async fn a_mount_that_is_made_anew_at_once_keeps_nobody_of_the_one_before() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_listener_stays_while_the_source_does_without_a_hold_and_with_its_sending_side_closed() {
+async fn half_closed_listener_stays_until_the_source_leaves() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let settings = MountSettings { hold_ms: Some(0), ..MountSettings::default() };
@@ -192,5 +192,3 @@ async fn a_listener_stays_while_the_source_does_without_a_hold_and_with_its_send
     assert_eq!(read_to(&mut stream, "never").await, "", "let go with the source");
     cluster.shutdown().await;
 }
-
-//~ said>payload a_claim_that_no_source_stands_behind_is_given_back>claim_without_a_source_is_released who_is_back_gets_his_mount_though_his_dead_connection_still_has_it>reconnecting_source_replaces_its_own_dead_connection what_comes_faster_than_it_plays_is_heard_whole>upload_faster_than_real_time_plays_without_gaps a_drained_node_takes_a_source_only_where_no_other_node_would>drained_node_accepts_a_source_only_as_a_last_resort a_mount_that_was_deleted_and_made_anew_is_heard_on_every_node>recreated_mount_plays_on_every_node a_mount_that_is_made_anew_at_once_keeps_nobody_of_the_one_before>recreating_a_mount_at_once_disconnects_its_old_clients a_listener_stays_while_the_source_does_without_a_hold_and_with_its_sending_side_closed>half_closed_listener_stays_until_the_source_leaves

@@ -22,7 +22,7 @@ fn hash_of(context: &Context, name: &str) -> String {
 /// Regression test: a user with rights to one mount stored a hash that occupied a core forever, which locked out all
 /// sources.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hash_that_costs_too_much_is_not_written_and_where_it_is_harms_nobody() {
+async fn expensive_hash_is_rejected_and_a_stored_one_blocks_nothing() {
     const ENDLESS: &str =
         "$argon2id$v=19$m=65536,t=4294967295,p=1$c2FsdHNhbHRzYWx0$U6N4zi1ZdRFb4wC3QrUB+0ZfncoeTXGKW9dp1Z7lhLg";
     let cluster = Cluster::start(1).await;
@@ -36,7 +36,7 @@ async fn a_hash_that_costs_too_much_is_not_written_and_where_it_is_harms_nobody(
     context.raft.propose(Command::Put(put)).await.unwrap();
     for _ in 0..4 {
         let guess = "PUT /bad HTTP/1.0\r\nAuthorization: Basic c291cmNlOng=\r\nContent-Type: audio/mpeg\r\n\r\n";
-        assert!(ask(context, guess).await.starts_with("HTTP/1.0 401 "));
+        assert!(round_trip(context, guess).await.starts_with("HTTP/1.0 401 "));
     }
     let mounted = create(context, "/live", MountSettings::default()).await;
     source(context, &mounted, "/live", "").await;
@@ -44,7 +44,7 @@ async fn a_hash_that_costs_too_much_is_not_written_and_where_it_is_harms_nobody(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_hash_of_a_password_that_we_made_is_renewed_when_its_source_logs_in() {
+async fn old_hash_of_a_generated_password_is_upgraded_at_login() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let made = create(context, "/new", MountSettings::default()).await;
@@ -53,7 +53,7 @@ async fn an_old_hash_of_a_password_that_we_made_is_renewed_when_its_source_logs_
     let put = PutRequest { key: "autoradio/mounts/old".into(), value: mount(OLD).into(), ..PutRequest::default() };
     context.raft.propose(Command::Put(put)).await.unwrap();
     let login = base64::engine::general_purpose::STANDARD.encode(format!("source:{PASSWORD}"));
-    let mounted = Mounted { login: format!("Basic {login}") };
+    let mounted = MountLogin { login: format!("Basic {login}") };
     let mut sender = source(context, &mounted, "/old", "").await;
     eventually("it is renewed", async || hash_of(context, "/old").starts_with("$pbkdf2-sha256$").then_some(())).await;
     sender.write_all(b"one;").await.unwrap();
@@ -64,5 +64,3 @@ async fn an_old_hash_of_a_password_that_we_made_is_renewed_when_its_source_logs_
     source(context, &mounted, "/old", "").await;
     cluster.shutdown().await;
 }
-
-//~ a_hash_that_costs_too_much_is_not_written_and_where_it_is_harms_nobody>expensive_hash_is_rejected_and_a_stored_one_blocks_nothing an_old_hash_of_a_password_that_we_made_is_renewed_when_its_source_logs_in>old_hash_of_a_generated_password_is_upgraded_at_login

@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn probes_are_no_listeners_and_old_links_play() {
+async fn probes_do_not_count_as_listeners_and_old_links_play() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -21,7 +21,7 @@ async fn probes_are_no_listeners_and_old_links_play() {
         assert!(head.contains(line), "{line} in {head}");
     }
     let _person = listener(context, "/live", "Range: bytes=0-1073741822\r\n").await;
-    assert_eq!(context.http.on_air.all()[0].load().listeners, 1);
+    assert_eq!(context.http.logs.all()[0].load().listeners, 1);
     for link in ["/live;", "/live/", "/live/;stream.mp3", "/;stream.nsv"] {
         let head = head_of(&mut send(context, &format!("GET {link} HTTP/1.1\r\n\r\n")).await).await;
         assert!(head.contains("Content-Type: audio/mpeg"), "{link}: {head}");
@@ -30,10 +30,10 @@ async fn probes_are_no_listeners_and_old_links_play() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_player_that_pauses_hurts_nobody_and_goes_on_with_what_is_on_air() {
+async fn paused_player_affects_no_others_and_skips_ahead() {
     /// The total exceeds what the node and the kernel buffer for a listener. Each write fits into the mount log.
-    const PIECES: usize = 5;
-    const PIECE_BYTES: usize = 6 << 20;
+    const WRITES: usize = 5;
+    const WRITE_BYTES: usize = 6 << 20;
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
@@ -42,24 +42,24 @@ async fn a_player_that_pauses_hurts_nobody_and_goes_on_with_what_is_on_air() {
     let (mut paused, _) = listener(context, "/live", "").await;
     socket2::SockRef::from(&paused).set_recv_buffer_size(256 << 10).unwrap();
     let (mut quick, _) = listener(context, "/live", "").await;
-    let mut piece = vec![b'a'; PIECE_BYTES];
-    for _ in 0..PIECES {
+    let mut piece = vec![b'a'; WRITE_BYTES];
+    for _ in 0..WRITES {
         sender.write_all(&piece).await.unwrap();
-        timeout(LIMIT, quick.read_exact(&mut piece)).await.unwrap().unwrap();
+        timeout(TIMEOUT, quick.read_exact(&mut piece)).await.unwrap().unwrap();
     }
     sender.write_all(b"!").await.unwrap();
     assert_eq!(read_to(&mut quick, "!").await, "a!");
     let mut heard = Vec::new();
     while !heard.ends_with(b"!") {
-        assert!(timeout(LIMIT, paused.read_buf(&mut heard)).await.unwrap().unwrap() > 0, "it stays connected");
+        assert!(timeout(TIMEOUT, paused.read_buf(&mut heard)).await.unwrap().unwrap() > 0, "it stays connected");
     }
-    assert!(heard.len() < PIECE_BYTES, "{} bytes", heard.len());
+    assert!(heard.len() < WRITE_BYTES, "{} bytes", heard.len());
     assert_eq!(context.metrics.http.slow_listeners_total.get(), 1);
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn behind_a_trusted_proxy_addresses_and_urls_are_those_of_the_outside() {
+async fn forwarded_headers_are_honoured_only_from_trusted_proxies() {
     let proxies = ["127.0.0.1", "10.0.0.0/8"];
     let cluster =
         Cluster::start_with(2, |index, config| config.trusted_proxies = vec![proxies[index].parse().unwrap()]).await;
@@ -67,25 +67,25 @@ async fn behind_a_trusted_proxy_addresses_and_urls_are_those_of_the_outside() {
     let mounted = create(trusting, "/live", MountSettings::default()).await;
     let mut sender = source(trusting, &mounted, "/live", "").await;
     sender.write_all(b"one;").await.unwrap();
-    let said = "X-Forwarded-For: 192.0.2.1\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: radio.example\r\n";
+    let forwarded = "X-Forwarded-For: 192.0.2.1\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: radio.example\r\n";
     for page in ["/live.m3u", "/status-json.xsl"] {
         let is_outside = async |context| {
-            ask(context, &format!("GET {page} HTTP/1.0\r\n{said}\r\n")).await.contains("https://radio.example/live")
+            round_trip(context, &format!("GET {page} HTTP/1.0\r\n{forwarded}\r\n"))
+                .await
+                .contains("https://radio.example/live")
         };
         eventually(page, async || is_outside(trusting).await.then_some(())).await;
         assert!(!is_outside(other).await);
     }
-    let by_protocol = format!("PROXY TCP4 192.0.2.2 10.0.0.1 9 80\r\nGET /live HTTP/1.0\r\n{said}\r\n");
-    assert!(ask(other, &by_protocol).await.contains(" 400 "));
+    let by_protocol = format!("PROXY TCP4 192.0.2.2 10.0.0.1 9 80\r\nGET /live HTTP/1.0\r\n{forwarded}\r\n");
+    assert!(round_trip(other, &by_protocol).await.contains(" 400 "));
     let _all = (
-        listener(trusting, "/live", said).await,
+        listener(trusting, "/live", forwarded).await,
         send(trusting, &by_protocol).await,
-        listener(other, "/live", said).await,
+        listener(other, "/live", forwarded).await,
     );
     for ip in ["192.0.2.1", "192.0.2.2", "127.0.0.1"] {
-        page_says(trusting, &mounted, "/admin/listclients?mount=/live", &format!("<IP>{ip}</IP>")).await;
+        wait_for_page(trusting, &mounted, "/admin/listclients?mount=/live", &format!("<IP>{ip}</IP>")).await;
     }
     cluster.shutdown().await;
 }
-
-//~ PIECES>WRITES PIECE_BYTES>WRITE_BYTES said>forwarded probes_are_no_listeners_and_old_links_play>probes_do_not_count_as_listeners_and_old_links_play a_player_that_pauses_hurts_nobody_and_goes_on_with_what_is_on_air>paused_player_affects_no_others_and_skips_ahead behind_a_trusted_proxy_addresses_and_urls_are_those_of_the_outside>forwarded_headers_are_honoured_only_from_trusted_proxies

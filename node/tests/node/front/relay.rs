@@ -60,12 +60,12 @@ fn relay_of(urls: &[&String], on_demand: bool) -> MountSettings {
 /// Reads `count` frames from a listener's stream, and returns their numbers.
 async fn numbers(stream: &mut TcpStream, count: usize) -> Vec<u32> {
     let mut frames = vec![0; FRAME_BYTES * count];
-    timeout(LIMIT, stream.read_exact(&mut frames)).await.expect("sound comes").expect("the listener is kept");
+    timeout(TIMEOUT, stream.read_exact(&mut frames)).await.expect("sound comes").expect("the listener is kept");
     frames.chunks(FRAME_BYTES).map(|frame| u32::from_be_bytes(frame[4..8].try_into().expect("four bytes"))).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn neither_a_stations_server_nor_the_node_that_fetches_it_is_missed() {
+async fn relay_loses_no_frame_when_its_upstream_or_its_node_stops() {
     let mut cluster = Cluster::start(3).await;
     let began = Instant::now();
     let ((first, dies), (second, _lives)) = (server(began).await, server(began).await);
@@ -88,7 +88,7 @@ async fn neither_a_stations_server_nor_the_node_that_fetches_it_is_missed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_fetched_on_demand_is_there_for_who_comes() {
+async fn on_demand_relay_starts_for_the_first_listener() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let (url, _lives) = server(Instant::now()).await;
@@ -141,10 +141,8 @@ async fn a_relays_secrets_are_never_shown_and_survive_an_edit_with_the_shown_url
 
     let status = admin.status(StatusRequest {}).await.unwrap();
     let audit = PeopleClient::connect(port.clone()).await.unwrap().audit(AuditRequest { limit: 0 }).await.unwrap();
-    let page = ask(context, "GET /status.json HTTP/1.0\r\n\r\n").await;
+    let page = round_trip(context, "GET /status.json HTTP/1.0\r\n\r\n").await;
     let all = format!("{mount:?} {claim:?} {malformed:?} {status:?} {audit:?} {page}");
     assert!(!all.contains("SECRET") && !all.contains("anna"), "{all}");
     cluster.shutdown().await;
 }
-
-//~ neither_a_stations_server_nor_the_node_that_fetches_it_is_missed>relay_loses_no_frame_when_its_upstream_or_its_node_stops what_is_fetched_on_demand_is_there_for_who_comes>on_demand_relay_starts_for_the_first_listener

@@ -22,15 +22,15 @@ use crate::support::http_get;
 /// Starts a webhook receiver that fails its first request. Returns its URL and the received events.
 async fn receiver() -> (String, mpsc::Receiver<Value>) {
     static IS_UP: AtomicBool = AtomicBool::new(false);
-    let (tell, told) = mpsc::channel(64);
+    let (events_tx, events_rx) = mpsc::channel(64);
     let take = move |Json(event): Json<Value>| async move {
-        let is_taken = IS_UP.swap(true, Ordering::Relaxed) && tell.send(event).await.is_ok();
+        let is_taken = IS_UP.swap(true, Ordering::Relaxed) && events_tx.send(event).await.is_ok();
         if is_taken { StatusCode::NO_CONTENT } else { StatusCode::SERVICE_UNAVAILABLE }
     };
     let port = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let url = format!("http://{}/hook", port.local_addr().expect("it is bound"));
     tokio::spawn(axum::serve(port, Router::new().route("/hook", post(take))).into_future());
-    (url, told)
+    (url, events_rx)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -43,7 +43,7 @@ async fn each_event_is_posted_once_also_to_a_hook_that_fails_at_first() {
     let refused = ops.add_hook(HookInfo { id: 0, event: "title".into(), url: "file:///a".into() }).await;
     assert_eq!(refused.unwrap_err().code(), tonic::Code::InvalidArgument);
     let mut next = async |kind: &str, node: &str| {
-        let event = timeout(LIMIT, posted.recv()).await.expect(kind).unwrap();
+        let event = timeout(TIMEOUT, posted.recv()).await.expect(kind).unwrap();
         assert!(event["event"] == kind && event["node"] == node, "{kind} at {node}: {event}");
         event
     };
@@ -71,7 +71,7 @@ async fn the_access_log_has_icecasts_form_and_no_secret_and_follows_a_rotation()
     let cluster = Cluster::start_with(1, |_, config| config.reporting.access_log = Some(path.clone())).await;
     for (target, status) in [("/nothing", 404), ("/status.json", 200)] {
         let request = format!("GET {target}?pass=secret HTTP/1.0\r\nUser-Agent: a\"b\r\nReferer: /?secret\r\n\r\n");
-        ask(cluster.context(0), &request).await;
+        round_trip(cluster.context(0), &request).await;
         let line = eventually("a line", async || fs::read_to_string(&path).ok().filter(|it| it.ends_with('\n'))).await;
         assert!(line.starts_with("fd00::") && line.contains(" - - [") && line.contains(" \"/\" \"a.b\" "), "{line}");
         assert!(line.contains(&format!(" +0000] \"GET {target} HTTP/1.0\" {status} ")), "{line}");
@@ -87,7 +87,7 @@ async fn the_access_log_has_no_login_from_a_url_and_no_bidirectional_character()
     let cluster = Cluster::start_with(1, |_, config| config.reporting.access_log = Some(path.clone())).await;
     let headers = "User-Agent: a\u{202e}b\u{2028}c\r\nReferer: https://anna:secret@a.test/page#secret\r\n";
     let target = "http://anna:secret@b.test/a%E2%80%AEb;pass=secret";
-    ask(cluster.context(0), &format!("GET {target} HTTP/1.0\r\n{headers}\r\n")).await;
+    round_trip(cluster.context(0), &format!("GET {target} HTTP/1.0\r\n{headers}\r\n")).await;
     let line = eventually("a line", async || fs::read_to_string(&path).ok().filter(|it| it.ends_with('\n'))).await;
     assert!(line.contains("\"GET /a.b HTTP/1.0\"") && line.contains("\"https://a.test/page\" \"a.b.c\""), "{line}");
     cluster.shutdown().await;
@@ -100,7 +100,7 @@ async fn statsd_is_sent_counters_and_gauges() {
     let cluster = Cluster::start_with(1, |_, config| config.reporting.statsd = Statsd::At(address.clone())).await;
     let (mut text, mut datagram) = (String::new(), [0; 1_500]);
     while !(text.contains("autoradio.n0.listeners:0|g\n") && text.contains("autoradio.n0.sent_bytes:0|c\n")) {
-        let length = timeout(LIMIT, statsd.recv(&mut datagram)).await.expect(&text).unwrap();
+        let length = timeout(TIMEOUT, statsd.recv(&mut datagram)).await.expect(&text).unwrap();
         text += &String::from_utf8_lossy(&datagram[..length]);
     }
     cluster.shutdown().await;
@@ -126,7 +126,7 @@ async fn the_table_of_metrics_is_what_a_node_serves_and_has_all_that_monitoring_
     // Set up enough state that every label has a value.
     let cluster = Cluster::start(2).await;
     create(cluster.context(0), "/live", MountSettings::default()).await;
-    ask(cluster.context(0), "GET /nothing HTTP/1.0\r\n\r\n").await;
+    round_trip(cluster.context(0), "GET /nothing HTTP/1.0\r\n\r\n").await;
     let has_labels = |text: &String| text.contains("\"/live\"") && text.contains("node_round_trip_milliseconds{");
     let scrape = async || Some(http_get(&cluster, 0, "/metrics").await).filter(has_labels);
     let text = eventually("the mount is counted and the link is measured", scrape).await;
@@ -150,5 +150,3 @@ async fn the_table_of_metrics_is_what_a_node_serves_and_has_all_that_monitoring_
         }
     }
 }
-
-//~ tell>events_tx told>events_rx

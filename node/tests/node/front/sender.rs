@@ -5,7 +5,7 @@ use std::sync::Arc;
 use autoradio_node::context::Context;
 use autoradio_proto::admin::MountSettings;
 use autoradio_send::{Input, Options, SendError, State, Status, send};
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 use base64::Engine;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use rustls::pki_types::CertificateDer;
@@ -17,7 +17,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{Mounted, create, front, head_of, listener, mp3, page_says, read_to};
+use super::{MountLogin, create, head_of, http_addr, listener, mp3, read_to, wait_for_page};
 use crate::support::{Cluster, eventually};
 
 /// A sender that accepts encoders on a local port.
@@ -29,7 +29,7 @@ pub(super) struct Studio {
 }
 
 impl Studio {
-    pub(super) async fn start(to: &str, mounted: &Mounted, ca: Vec<CertificateDer<'static>>) -> Self {
+    pub(super) async fn start(to: &str, mounted: &MountLogin, ca: Vec<CertificateDer<'static>>) -> Self {
         let login = base64::engine::general_purpose::STANDARD.decode(&mounted.login["Basic ".len()..]);
         let login = String::from_utf8(login.expect("it is base64")).expect("it is text");
         let (user, password) = login.split_once(':').expect("it has both");
@@ -61,18 +61,18 @@ pub(super) fn frames(numbers: std::ops::Range<u32>) -> Vec<u8> {
 }
 
 /// Reads up to frame `last`, and returns the frame numbers.
-pub(super) async fn heard(stream: &mut TcpStream, last: u32) -> Vec<u32> {
+pub(super) async fn read_numbers(stream: &mut TcpStream, last: u32) -> Vec<u32> {
     let text = read_to(stream, &format!("<{last}>")).await;
     text.split('<').skip(1).filter_map(|rest| rest.split('>').next()?.parse().ok()).collect()
 }
 
-pub(super) async fn has_frames(context: &Context) {
-    let has = async || context.http.on_air.all().first()?.newest();
+pub(super) async fn wait_for_frames(context: &Context) {
+    let has = async || context.http.logs.all().first()?.newest();
     eventually("frames have come", has).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_lacks() {
+async fn sender_resumes_at_a_discovered_node_with_the_missing_frames() {
     let mut cluster = Cluster::start(3).await;
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
     // A proxy in front of the first node. Later it stops forwarding without closing the connection.
@@ -82,7 +82,7 @@ async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_la
     assert_eq!(studio.ask("PUT /other", &mounted.login).await.1, "404");
     let (mut encoder, _) = studio.ask("PUT /live", &mounted.login).await;
     encoder.write_all(&frames(0..10)).await.unwrap();
-    let (first, mut carried) = (front(cluster.context(0)), FuturesUnordered::new());
+    let (first, mut carried) = (http_addr(cluster.context(0)), FuturesUnordered::new());
     let carry = async |mut near: TcpStream| {
         tokio::io::copy_bidirectional(&mut near, &mut TcpStream::connect(first).await?).await
     };
@@ -95,10 +95,10 @@ async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_la
         }
     };
     let listens = async {
-        has_frames(cluster.context(2)).await;
+        wait_for_frames(cluster.context(2)).await;
         let (mut stream, head) = listener(cluster.context(2), "/live", "").await;
         assert!(head.contains("icy-name: Night"), "{head}");
-        assert_eq!(heard(&mut stream, 8).await, Vec::from_iter(0..=8));
+        assert_eq!(read_numbers(&mut stream, 8).await, Vec::from_iter(0..=8));
         stream
     };
     let mut stream = tokio::select! {
@@ -107,8 +107,8 @@ async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_la
     };
     encoder.write_all(&frames(10..20)).await.unwrap();
     assert_eq!(studio.ask("GET /admin/metadata?mode=updinfo&mount=/live&song=Moved", &mounted.login).await.1, "200");
-    assert_eq!(heard(&mut stream, 18).await, Vec::from_iter(9..=18));
-    page_says(cluster.context(2), &mounted, "/status-json.xsl", "Moved").await;
+    assert_eq!(read_numbers(&mut stream, 18).await, Vec::from_iter(9..=18));
+    wait_for_page(cluster.context(2), &mounted, "/status-json.xsl", "Moved").await;
 
     let status = studio.status.value();
     assert!(status.state == State::OnAir && status.reconnects > 0, "{status}");
@@ -116,29 +116,28 @@ async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_la
     cluster.stop(if status.node == "n0" { 0 } else { 1 }).await;
     encoder.write_all(&frames(20..30)).await.unwrap();
     drop(encoder);
-    assert_eq!(heard(&mut stream, 29).await, Vec::from_iter(19..=29));
+    assert_eq!(read_numbers(&mut stream, 29).await, Vec::from_iter(19..=29));
     let is_over = async || cluster.context(2).raft.catalog().origins.is_empty().then_some(());
     eventually("the mount is given back with the encoder's end", is_over).await;
     let (mut encoder, _) = studio.ask("SOURCE /live", &mounted.login).await;
     encoder.write_all(&frames(30..40)).await.unwrap();
-    assert_eq!(heard(&mut stream, 38).await, Vec::from_iter(30..=38));
+    assert_eq!(read_numbers(&mut stream, 38).await, Vec::from_iter(30..=38));
     assert_eq!(studio.status.value().left_out_ms, 0);
     studio.finish().await.unwrap();
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_another_try_would_not_change_ends_a_sender_before_any_encoder_comes() {
+async fn permanent_error_ends_the_sender_before_an_encoder_connects() {
     let cluster = Cluster::start(1).await;
-    let (to, wrong) = (front(cluster.context(0)).to_string(), Mounted { login: "Basic c291cmNlOndyb25n".into() });
+    let (to, wrong) =
+        (http_addr(cluster.context(0)).to_string(), MountLogin { login: "Basic c291cmNlOndyb25n".into() });
     let ended = async || {
         let studio = Studio::start(&to, &wrong, Vec::new()).await;
-        tokio::time::timeout(crate::support::LIMIT, studio.task).await.unwrap().unwrap()
+        tokio::time::timeout(crate::support::TIMEOUT, studio.task).await.unwrap().unwrap()
     };
     assert!(matches!(ended().await, Err(SendError::NoMount(_))));
     create(cluster.context(0), "/live", MountSettings::default()).await;
-    assert!(matches!(ended().await, Err(SendError::NotAllowed(_))));
+    assert!(matches!(ended().await, Err(SendError::Unauthorized(_))));
     cluster.shutdown().await;
 }
-
-//~ heard>read_numbers has_frames>wait_for_frames a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_lacks>sender_resumes_at_a_discovered_node_with_the_missing_frames what_another_try_would_not_change_ends_a_sender_before_any_encoder_comes>permanent_error_ends_the_sender_before_an_encoder_connects

@@ -6,7 +6,7 @@ use tokio::net::TcpListener;
 use super::{sender::frames, *};
 
 async fn get(context: &Context, target: &str) -> String {
-    ask(context, &format!("GET {target} HTTP/1.0\r\n\r\n")).await
+    round_trip(context, &format!("GET {target} HTTP/1.0\r\n\r\n")).await
 }
 
 async fn playing_when(context: &Context, mount: &str, is_wanted: impl Fn(&Playing) -> bool) -> Playing {
@@ -30,8 +30,8 @@ async fn every_node_shows_why_a_relay_fails_and_public_pages_hide_its_address() 
     for context in cluster.running() {
         let playing = playing_when(context, "/a", |playing| playing.detail.contains("404")).await;
         assert!(playing.impaired && playing.kind == "nothing" && !playing.detail.contains("secret"), "{playing:?}");
-        page_says(context, &mounted, "/status.json", "all relay URLs failed").await;
-        page_says(context, &mounted, "/metrics", "autoradio_relays_failing 1").await;
+        wait_for_page(context, &mounted, "/status.json", "all relay URLs failed").await;
+        wait_for_page(context, &mounted, "/metrics", "autoradio_relays_failing 1").await;
         assert!(!get(context, "/status.json").await.contains("upstream"));
     }
     station.abort();
@@ -51,17 +51,17 @@ async fn a_node_without_majority_and_audio_turns_listeners_away_until_either_ret
     cluster.stop(1).await;
 
     let survivor = cluster.context(0);
-    timeout(LIMIT, held.read_to_end(&mut Vec::new())).await.expect("the listener is released").unwrap();
+    timeout(TIMEOUT, held.read_to_end(&mut Vec::new())).await.expect("the listener is released").unwrap();
     for target in ["/live", "/live.m3u8", "/live.m3u", "/live?after=now", "/_stream/live"] {
         let answer = get(survivor, target).await;
         assert!(answer.contains(" 503 ") && answer.contains("no audio for /live"), "{target}: {answer}");
     }
     assert!(get(survivor, "/idle").await.contains(" 404 "));
-    page_says(survivor, &mounted, "/healthz", "no majority, and no audio for /live\n").await;
+    wait_for_page(survivor, &mounted, "/healthz", "no majority, and no audio for /live\n").await;
     assert!(playing_when(survivor, "/live", |playing| playing.kind == "nothing").await.since_ms.is_some());
 
     cluster.restart(1).await;
-    page_says(cluster.context(0), &mounted, "/healthz", " 200 ").await;
+    wait_for_page(cluster.context(0), &mounted, "/healthz", " 200 ").await;
     cluster.shutdown().await;
 }
 
@@ -72,8 +72,8 @@ async fn a_node_that_restarts_alone_becomes_ready() {
     cluster.stop(1).await;
     cluster.stop(0).await;
     cluster.restart(0).await;
-    page_says(cluster.context(0), &mounted, "/healthz", " 200 ").await;
-    page_says(cluster.context(0), &mounted, "/status.json", "configuration changes need both nodes").await;
+    wait_for_page(cluster.context(0), &mounted, "/healthz", " 200 ").await;
+    wait_for_page(cluster.context(0), &mounted, "/status.json", "configuration changes need both nodes").await;
     assert_eq!(playing_when(cluster.context(0), "/live", |_| true).await.reason, "no source is connected");
     cluster.shutdown().await;
 }

@@ -18,11 +18,11 @@ use crate::support::free_addr;
 
 /// A daemon under the test's supervision. Dropping it kills the process.
 pub(super) struct Service {
-    pub(super) front: SocketAddr,
+    pub(super) http: SocketAddr,
     pub(super) clients: SocketAddr,
     pub(super) stored: Option<OwnedFd>,
     /// All notifications that the daemon has sent.
-    pub(super) told: String,
+    pub(super) notifications: String,
     options: Vec<String>,
     notify: UnixDatagram,
     child: Option<Child>,
@@ -38,15 +38,16 @@ impl Service {
     }
 
     fn new(name: &str, peer_url: &str, all: &str) -> Self {
-        let (dir, front, clients) = (tempfile::tempdir().expect("a folder"), free_addr(), free_addr());
+        let (dir, http, clients) = (tempfile::tempdir().expect("a folder"), free_addr(), free_addr());
         let notify = UnixDatagram::bind(dir.path().join("notify")).expect("a socket");
         let options = format!(
-            "run --name={name} --icecast=off --liquidsoap=off --public-ip=127.0.0.1 --http-listen={front} \
+            "run --name={name} --icecast=off --liquidsoap=off --public-ip=127.0.0.1 --http-listen={http} \
              --dns-listen=127.0.0.1:0 --listen-client-urls=http://{clients} --listen-peer-urls={peer_url} \
              --initial-advertise-peer-urls={peer_url} --initial-cluster={all}"
         );
         let options = options.split(' ').map(str::to_owned).collect();
-        let mut service = Self { front, clients, stored: None, told: String::new(), options, notify, child: None, dir };
+        let mut service =
+            Self { http, clients, stored: None, notifications: String::new(), options, notify, child: None, dir };
         service.start();
         service
     }
@@ -78,18 +79,18 @@ impl Service {
     /// Reads pending notifications, and returns whether the process has exited. Panics if it exited with an error.
     pub(super) fn has_ended(&mut self) -> bool {
         let status = self.child.as_mut().and_then(|child| child.try_wait().expect("it is our child"));
-        while self.hear() {}
+        while self.read_notification() {}
         status.inspect(|status| assert!(status.success(), "{status}")).is_some()
     }
 
-    fn hear(&mut self) -> bool {
+    fn read_notification(&mut self) -> bool {
         let (mut text, mut space) = ([0; 4096], [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))]);
         let (mut control, flags) =
             (RecvAncillaryBuffer::new(&mut space), RecvFlags::DONTWAIT | RecvFlags::CMSG_CLOEXEC);
-        let Ok(heard) = recvmsg(&self.notify, &mut [IoSliceMut::new(&mut text)], &mut control, flags) else {
+        let Ok(received) = recvmsg(&self.notify, &mut [IoSliceMut::new(&mut text)], &mut control, flags) else {
             return false;
         };
-        let text = String::from_utf8_lossy(&text[..heard.bytes]);
+        let text = String::from_utf8_lossy(&text[..received.bytes]);
         match (&*text, control.drain().next()) {
             ("FDSTORE=1\nFDNAME=handover\nFDPOLL=0\n", Some(RecvAncillaryMessage::ScmRights(mut sent))) => {
                 self.stored = sent.next()
@@ -97,7 +98,7 @@ impl Service {
             ("FDSTOREREMOVE=1\nFDNAME=handover\n", _) => self.stored = None,
             _ => {}
         }
-        self.told.push_str(&text);
+        self.notifications.push_str(&text);
         true
     }
 }
@@ -109,5 +110,3 @@ impl Drop for Service {
         }
     }
 }
-
-//~ told>notifications hear>read_notification heard>received front>http

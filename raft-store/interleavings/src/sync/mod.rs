@@ -11,7 +11,7 @@ use std::sync::Arc;
 use real_tokio::sync::MutexGuard;
 pub use real_tokio::sync::OwnedMutexGuard;
 
-use crate::threads::turn;
+use crate::threads::scheduling_point;
 
 /// Wraps `tokio::sync::Mutex`.
 #[derive(Debug, Default)]
@@ -25,13 +25,13 @@ impl<T> Mutex<T> {
 
     /// Yields to the scheduler, then locks the mutex.
     pub async fn lock(&self) -> MutexGuard<'_, T> {
-        turn();
+        scheduling_point();
         self.0.lock().await
     }
 
     /// Yields to the scheduler, then locks the mutex and returns an owned guard.
     pub async fn lock_owned(self: Arc<Self>) -> OwnedMutexGuard<T> {
-        turn();
+        scheduling_point();
         self.0.clone().lock_owned().await
     }
 }

@@ -2,11 +2,11 @@
 
 use real_tokio::sync::mpsc;
 
-use crate::threads::turn;
+use crate::threads::scheduling_point;
 
 /// Creates a bounded channel.
-pub fn channel<T>(most: usize) -> (Sender<T>, Receiver<T>) {
-    let (sender, receiver) = mpsc::channel(most);
+pub fn channel<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
+    let (sender, receiver) = mpsc::channel(capacity);
     (Sender(sender), Receiver(receiver))
 }
 
@@ -26,7 +26,7 @@ impl<T> Sender<T> {
     /// # Errors
     /// The receiver was dropped.
     pub async fn send(&self, value: T) -> Result<(), mpsc::error::SendError<T>> {
-        turn();
+        scheduling_point();
         self.0.send(value).await
     }
 }
@@ -38,7 +38,7 @@ pub struct Receiver<T>(mpsc::Receiver<T>);
 impl<T> Receiver<T> {
     /// Yields to the scheduler, then waits for a value.
     pub async fn recv(&mut self) -> Option<T> {
-        turn();
+        scheduling_point();
         self.0.recv().await
     }
 
@@ -47,9 +47,7 @@ impl<T> Receiver<T> {
     /// # Errors
     /// The channel is empty or closed.
     pub fn try_recv(&mut self) -> Result<T, mpsc::error::TryRecvError> {
-        turn();
+        scheduling_point();
         self.0.try_recv()
     }
 }
-
-//~ most>capacity

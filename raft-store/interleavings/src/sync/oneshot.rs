@@ -7,7 +7,7 @@ use std::{
 
 use real_tokio::sync::oneshot;
 
-use crate::threads::turn;
+use crate::threads::scheduling_point;
 
 /// Creates a channel for a single value.
 pub fn channel<T>() -> (Sender<T>, Receiver<T>) {
@@ -25,13 +25,13 @@ impl<T> Sender<T> {
     /// # Errors
     /// The receiver was dropped.
     pub fn send(self, value: T) -> Result<(), T> {
-        turn();
+        scheduling_point();
         self.0.send(value)
     }
 
     /// Yields to the scheduler, then checks whether the receiver was dropped.
     pub fn is_closed(&self) -> bool {
-        turn();
+        scheduling_point();
         self.0.is_closed()
     }
 }

@@ -76,9 +76,9 @@ impl<T> Sender<T> {
     }
 }
 
-fn found<'a, T>(value: &'a RwLock<T>, is_it: &mut impl FnMut(&T) -> bool) -> Option<Ref<'a, T>> {
+fn read_if<'a, T>(value: &'a RwLock<T>, predicate: &mut impl FnMut(&T) -> bool) -> Option<Ref<'a, T>> {
     let found = value.read().expect(UNPOISONED);
-    is_it(&found).then_some(found)
+    predicate(&found).then_some(found)
 }
 
 /// Mirrors `tokio::sync::watch::Receiver`.
@@ -104,13 +104,13 @@ impl<T> Receiver<T> {
     ///
     /// # Errors
     /// All senders were dropped.
-    pub async fn wait_for(&mut self, mut is_it: impl FnMut(&T) -> bool) -> Result<Ref<'_, T>, error::RecvError> {
+    pub async fn wait_for(&mut self, mut predicate: impl FnMut(&T) -> bool) -> Result<Ref<'_, T>, error::RecvError> {
         let Self { value, changes } = self;
         let (value, mut closed) = (&*value, None);
         loop {
             // Mark the value as seen before checking it, so that no later change is missed.
             changes.mark_unchanged();
-            if let Some(found) = found(value, &mut is_it) {
+            if let Some(found) = read_if(value, &mut predicate) {
                 return Ok(found);
             }
             if let Some(closed) = closed {
@@ -120,5 +120,3 @@ impl<T> Receiver<T> {
         }
     }
 }
-
-//~ is_it>predicate found#0>read_if

@@ -4,16 +4,16 @@ use autoradio_text::redact;
 
 use super::{Audit, Change, difference::difference};
 use crate::{
-    Alarm, Asked, AuthCommand, Command, Event, EventKind, KeyValue, Level, Machine, Permission, PermissionKind,
-    Setting, TrustCommand,
-    alarm::is_own_key,
+    Alarm, AttributedCommand, AuthCommand, Command, Event, EventKind, KeyValue, Level, Machine, Permission,
+    PermissionKind, Setting, TrustCommand,
+    alarm::is_internal_key,
     auth::Auth,
-    schema::{self, Kind},
+    schema::{self, KeyKind},
 };
 
 /// The changes that produce no events, and so must be described before the command is applied.
 #[derive(Debug)]
-pub(crate) struct Before {
+pub(crate) struct PendingAudit {
     /// Selects the rule by which secrets are hidden.
     level: Level,
     changes: Vec<Change>,
@@ -21,9 +21,9 @@ pub(crate) struct Before {
 
 impl Machine {
     /// Captures what the audit log needs from the state before the command.
-    pub(crate) fn audit_before(&self, command: &Command) -> Before {
+    pub(crate) fn audit_before(&self, command: &Command) -> PendingAudit {
         let changes = match command {
-            Command::As(asked) => match &asked.command {
+            Command::As(attributed) => match &attributed.command {
                 Command::Auth(command) => auth_changes(&self.auth, command),
                 Command::Trust(command) => trust_change(command).into_iter().collect(),
                 Command::Alarm { alarm, active } => vec![alarm_change(*alarm, *active)],
@@ -31,19 +31,19 @@ impl Machine {
             },
             _ => Vec::new(),
         };
-        Before { level: self.level, changes }
+        PendingAudit { level: self.level, changes }
     }
 }
 
 impl Audit {
     /// Records the changes of a successful command.
-    pub(crate) fn carried_out(&mut self, asked: &Asked, before: Before, events: &[Event]) {
+    pub(crate) fn record_command(&mut self, attributed: &AttributedCommand, before: PendingAudit, events: &[Event]) {
         // Describe the changes lazily, because a command may change 100,000 keys.
-        let ours = events.iter().filter(|event| is_own_key(&event.kv.key));
-        let count = before.changes.len() + ours.clone().count();
+        let internal = events.iter().filter(|event| is_internal_key(&event.kv.key));
+        let count = before.changes.len() + internal.clone().count();
         self.record(
-            &asked.caller,
-            before.changes.into_iter().chain(ours.map(|event| key_change(before.level, event))),
+            &attributed.caller,
+            before.changes.into_iter().chain(internal.map(|event| key_change(before.level, event))),
             count,
         );
     }
@@ -73,13 +73,13 @@ fn key_change(level: Level, event: &Event) -> Change {
     let key = &event.kv.key;
     let plain = || String::from_utf8_lossy(key).into_owned();
     let (noun, target) = match schema::kind(key) {
-        Ok(Kind::Mount(name)) => ("mount", name.to_string()),
-        Ok(Kind::Origin(name)) => ("source lease", name.to_string()),
-        Ok(Kind::Member) => ("member", plain()),
-        Ok(Kind::Job(_)) => ("job", plain()),
+        Ok(KeyKind::Mount(name)) => ("mount", name.to_string()),
+        Ok(KeyKind::Origin(name)) => ("source lease", name.to_string()),
+        Ok(KeyKind::Member) => ("member", plain()),
+        Ok(KeyKind::Job(_)) => ("job", plain()),
         // Versions below that level do not know this setting, and all versions must write the same entry (invariant 6).
-        Ok(Kind::Setting(Some(Setting::SourcesNeedMajority))) if level < Level::FOURTH => ("key", plain()),
-        Ok(Kind::Setting(Some(setting))) => {
+        Ok(KeyKind::Setting(Some(Setting::SourcesNeedMajority))) if level < Level::FOURTH => ("key", plain()),
+        Ok(KeyKind::Setting(Some(setting))) => {
             let text = |kv: &KeyValue| {
                 let value = String::from_utf8_lossy(&kv.value);
                 if level >= Level::THIRD { redact::urls_in(&value) } else { value.into_owned() }
@@ -160,5 +160,3 @@ fn auth_change(auth: &Auth, command: &AuthCommand) -> Option<Change> {
         | AuthCommand::All(_) => None,
     }
 }
-
-//~ Before>PendingAudit carried_out>record_command asked>attributed ours>internal

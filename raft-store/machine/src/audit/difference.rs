@@ -46,7 +46,7 @@ fn object(bytes: &[u8]) -> Option<Map<String, Value>> {
     }
 }
 
-fn shown(level: Level, fields: Map<String, Value>) -> String {
+fn render(level: Level, fields: Map<String, Value>) -> String {
     let mut value = Value::Object(fields);
     hide_secrets(level, &mut value);
     value.to_string()
@@ -56,7 +56,7 @@ fn shown(level: Level, fields: Map<String, Value>) -> String {
 /// is shown.
 pub(super) fn difference(level: Level, old: Option<&[u8]>, new: Option<&[u8]>) -> (String, String) {
     let length = |bytes: &[u8]| format!("({} bytes)", bytes.len());
-    let one = |bytes: &[u8]| object(bytes).map_or_else(|| length(bytes), |fields| shown(level, fields));
+    let one = |bytes: &[u8]| object(bytes).map_or_else(|| length(bytes), |fields| render(level, fields));
     let (Some(old), Some(new)) = (old, new) else {
         return (old.map_or_else(String::new, one), new.map_or_else(String::new, one));
     };
@@ -78,7 +78,7 @@ pub(super) fn difference(level: Level, old: Option<&[u8]>, new: Option<&[u8]>) -
     if let Value::Object(fields) = &mut after {
         changed.into_iter().for_each(|name| drop(fields.insert(name, CHANGED.into())));
     }
-    (shown(level, before), after.to_string())
+    (render(level, before), after.to_string())
 }
 
 #[cfg(test)]
@@ -86,26 +86,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_differs_is_shown_and_never_a_secret() {
+    fn only_changed_fields_are_shown_without_secrets() {
         let old = br#"{"username":"source","password_hash":"$argon2id$a","title":null,"public":false}"#;
         let new = br#"{"username":"source","password_hash":"$argon2id$b","title":"One","public":false}"#;
-        let (before, after) = difference(Level::KNOWN, Some(old), Some(new));
+        let (before, after) = difference(Level::LATEST, Some(old), Some(new));
         assert_eq!(before, r#"{"password_hash":"(hidden)","title":null}"#);
         assert_eq!(after, r#"{"password_hash":"(hidden, changed)","title":"One"}"#);
-        let (before, after) = difference(Level::KNOWN, None, Some(new));
+        let (before, after) = difference(Level::LATEST, None, Some(new));
         assert!(before.is_empty() && after.contains("One") && !after.contains("argon2"), "{after}");
-        let (before, after) = difference(Level::KNOWN, Some(old), None);
+        let (before, after) = difference(Level::LATEST, Some(old), None);
         assert!(after.is_empty() && before.contains("source") && !before.contains("argon2"), "{before}");
     }
 
     #[test]
-    fn secrets_inside_are_hidden_and_what_is_no_json_is_not_shown() {
+    fn nested_secrets_and_non_json_values_are_hidden() {
         let nested = br#"{"relay":{"url":"http://x","secretKey":"s3cr3t"},"list":[{"token":"t0k3n"}]}"#;
-        let (_, after) = difference(Level::KNOWN, None, Some(nested));
+        let (_, after) = difference(Level::LATEST, None, Some(nested));
         assert!(after.contains("http://x") && !after.contains("s3cr3t") && !after.contains("t0k3n"), "{after}");
-        assert_eq!(difference(Level::KNOWN, None, Some(b"hunter2")), (String::new(), "(7 bytes)".into()));
-        assert_eq!(difference(Level::KNOWN, Some(b"1"), Some(b"22")), ("(1 bytes)".into(), "(2 bytes)".into()));
+        assert_eq!(difference(Level::LATEST, None, Some(b"hunter2")), (String::new(), "(7 bytes)".into()));
+        assert_eq!(difference(Level::LATEST, Some(b"1"), Some(b"22")), ("(1 bytes)".into(), "(2 bytes)".into()));
     }
 }
-
-//~ shown>render secrets_inside_are_hidden_and_what_is_no_json_is_not_shown>nested_secrets_and_non_json_values_are_hidden only_what_differs_is_shown_and_never_a_secret>only_changed_fields_are_shown_without_secrets

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 
-use super::{Allowed, Auth, AuthCommand, AuthRefusal, AuthToken, Permission, ROOT, Role, TokenHash, User};
+use super::{Auth, AuthCommand, AuthRefusal, AuthToken, Permission, ROOT, Role, RoleRanges, TokenHash, User};
 use crate::LogIndex;
 
 /// Maximum number of users, and of roles. etcd has no limit.
@@ -25,9 +25,9 @@ const TOKENS_MAX: usize = 10_000;
 /// Maximum number of changes in one [`AuthCommand::All`].
 const ALL_MAX: usize = 64;
 
-type Done = Result<(), AuthRefusal>;
+type AuthResult = Result<(), AuthRefusal>;
 
-fn check_name(name: &str, empty: AuthRefusal) -> Done {
+fn check_name(name: &str, empty: AuthRefusal) -> AuthResult {
     match name.len() {
         0 => Err(empty),
         1..=NAME_BYTES_MAX => Ok(()),
@@ -35,20 +35,20 @@ fn check_name(name: &str, empty: AuthRefusal) -> Done {
     }
 }
 
-fn check_room(what: &str, there: usize, max: usize) -> Done {
-    if there < max { Ok(()) } else { Err(AuthRefusal::Full { what: what.into(), max: max as u64 }) }
+fn check_capacity(what: &str, count: usize, max: usize) -> AuthResult {
+    if count < max { Ok(()) } else { Err(AuthRefusal::Full { what: what.into(), max: max as u64 }) }
 }
 
 impl Auth {
     /// Applies a change atomically.
-    pub(crate) fn change(&mut self, index: LogIndex, command: &AuthCommand) -> Done {
-        let AuthCommand::All(commands) = command else { return self.one(index, command) };
+    pub(crate) fn change(&mut self, index: LogIndex, command: &AuthCommand) -> AuthResult {
+        let AuthCommand::All(commands) = command else { return self.change_one(index, command) };
         if commands.len() > ALL_MAX || commands.iter().any(|command| matches!(command, AuthCommand::All(_))) {
             return Err(AuthRefusal::InvalidManagement);
         }
         let before = self.clone();
         for command in commands {
-            if let Err(refusal) = self.one(index, command) {
+            if let Err(refusal) = self.change_one(index, command) {
                 *self = before;
                 return Err(refusal);
             }
@@ -56,7 +56,7 @@ impl Auth {
         Ok(())
     }
 
-    fn one(&mut self, index: LogIndex, command: &AuthCommand) -> Done {
+    fn change_one(&mut self, index: LogIndex, command: &AuthCommand) -> AuthResult {
         match command {
             AuthCommand::Enable => self.enable(),
             AuthCommand::Disable => {
@@ -105,20 +105,20 @@ impl Auth {
 
     /// Increments the auth revision.
     #[allow(clippy::unnecessary_wraps, reason = "it is the tail call of fallible changes")]
-    fn changed(&mut self) -> Done {
+    fn bump_revision(&mut self) -> AuthResult {
         self.state.revision += 1;
         Ok(())
     }
 
-    fn change_role(&mut self, name: &str, change: impl FnOnce(&mut Role) -> Done) -> Done {
+    fn change_role(&mut self, name: &str, change: impl FnOnce(&mut Role) -> AuthResult) -> AuthResult {
         let role = Arc::make_mut(&mut self.state.roles).get_mut(name).ok_or(AuthRefusal::RoleNotFound)?;
         change(role)?;
-        Arc::make_mut(&mut self.by_role).insert(name.to_owned(), Allowed::by(role));
-        self.changed()
+        Arc::make_mut(&mut self.by_role).insert(name.to_owned(), RoleRanges::from_role(role));
+        self.bump_revision()
     }
 
     /// Does not increment the auth revision, as in etcd.
-    fn enable(&mut self) -> Done {
+    fn enable(&mut self) -> AuthResult {
         if self.state.enabled {
             return Ok(());
         }
@@ -134,79 +134,79 @@ impl Auth {
         Arc::make_mut(&mut self.state.users).get_mut(name).ok_or(AuthRefusal::UserNotFound)
     }
 
-    fn add_user(&mut self, name: &str, password_hash: Option<&String>) -> Done {
+    fn add_user(&mut self, name: &str, password_hash: Option<&String>) -> AuthResult {
         check_name(name, AuthRefusal::UserEmpty)?;
         if self.state.users.contains_key(name) {
             return Err(AuthRefusal::UserExists);
         }
-        check_room("users", self.state.users.len(), ENTRIES_MAX)?;
+        check_capacity("users", self.state.users.len(), ENTRIES_MAX)?;
         let user = User { password_hash: password_hash.cloned(), ..User::default() };
         Arc::make_mut(&mut self.state.users).insert(name.to_owned(), user);
-        self.changed()
+        self.bump_revision()
     }
 
-    fn delete_user(&mut self, name: &str) -> Done {
+    fn delete_user(&mut self, name: &str) -> AuthResult {
         if self.state.enabled && name == ROOT {
             return Err(AuthRefusal::InvalidManagement);
         }
         Arc::make_mut(&mut self.state.users).remove(name).ok_or(AuthRefusal::UserNotFound)?;
-        self.end_tokens_of(name);
-        self.changed()
+        self.revoke_tokens_of(name);
+        self.bump_revision()
     }
 
-    fn change_password(&mut self, name: &str, password_hash: &str) -> Done {
+    fn change_password(&mut self, name: &str, password_hash: &str) -> AuthResult {
         if let Some(hash) = &mut self.user_mut(name)?.password_hash {
             password_hash.clone_into(hash);
         }
-        self.end_tokens_of(name);
-        self.changed()
+        self.revoke_tokens_of(name);
+        self.bump_revision()
     }
 
-    fn end_tokens_of(&mut self, name: &str) {
+    fn revoke_tokens_of(&mut self, name: &str) {
         let of_name = |(hash, token): (&TokenHash, &AuthToken)| (token.user == name).then_some(*hash);
         for hash in self.state.tokens.iter().filter_map(of_name).collect::<Vec<_>>() {
             self.state.tokens.remove(&hash);
         }
     }
 
-    fn grant_role(&mut self, user: &str, role: &str) -> Done {
+    fn grant_role(&mut self, user: &str, role: &str) -> AuthResult {
         let roles_max = if self.rules.has_limits() { USER_ROLES_MAX } else { usize::MAX };
         // The root role can be granted without having been added.
-        let is_there = role == ROOT || self.state.roles.contains_key(role);
+        let role_exists = role == ROOT || self.state.roles.contains_key(role);
         let user = self.user_mut(user)?;
-        if !is_there {
+        if !role_exists {
             return Err(AuthRefusal::RoleNotFound);
         }
         if user.roles.contains(role) {
             return Ok(());
         }
-        check_room("roles of the user", user.roles.len(), roles_max)?;
+        check_capacity("roles of the user", user.roles.len(), roles_max)?;
         user.roles.insert(role.to_owned());
-        self.changed()
+        self.bump_revision()
     }
 
-    fn revoke_role(&mut self, user: &str, role: &str) -> Done {
+    fn revoke_role(&mut self, user: &str, role: &str) -> AuthResult {
         if self.state.enabled && user == ROOT && role == ROOT {
             return Err(AuthRefusal::InvalidManagement);
         }
         if !self.user_mut(user)?.roles.remove(role) {
             return Err(AuthRefusal::RoleNotGranted);
         }
-        self.changed()
+        self.bump_revision()
     }
 
-    fn add_role(&mut self, role: &str) -> Done {
+    fn add_role(&mut self, role: &str) -> AuthResult {
         check_name(role, AuthRefusal::RoleEmpty)?;
         if self.state.roles.contains_key(role) {
             return Err(AuthRefusal::RoleExists);
         }
-        check_room("roles", self.state.roles.len(), ENTRIES_MAX)?;
+        check_capacity("roles", self.state.roles.len(), ENTRIES_MAX)?;
         Arc::make_mut(&mut self.state.roles).insert(role.to_owned(), BTreeMap::new());
-        Arc::make_mut(&mut self.by_role).insert(role.to_owned(), Allowed::default());
-        self.changed()
+        Arc::make_mut(&mut self.by_role).insert(role.to_owned(), RoleRanges::default());
+        self.bump_revision()
     }
 
-    fn delete_role(&mut self, role: &str) -> Done {
+    fn delete_role(&mut self, role: &str) -> AuthResult {
         if self.state.enabled && role == ROOT {
             return Err(AuthRefusal::InvalidManagement);
         }
@@ -215,10 +215,10 @@ impl Auth {
         for user in Arc::make_mut(&mut self.state.users).values_mut() {
             user.roles.remove(role);
         }
-        self.changed()
+        self.bump_revision()
     }
 
-    fn grant(&mut self, role: &str, permission: &Permission) -> Done {
+    fn grant(&mut self, role: &str, permission: &Permission) -> AuthResult {
         let Permission { kind, key, range_end } = permission;
         let is_range = range_end.is_empty() || range_end[..] == [0] || key < range_end;
         if key.is_empty() || !is_range {
@@ -229,17 +229,17 @@ impl Auth {
         if self.rules.has_limits() && all.sum::<usize>() + of(key, range_end) > PERMISSION_BYTES_MAX {
             return Err(AuthRefusal::Full { what: "bytes of permissions".into(), max: PERMISSION_BYTES_MAX as u64 });
         }
-        let place = (key.clone(), range_end.clone());
+        let range_key = (key.clone(), range_end.clone());
         self.change_role(role, |permissions| {
-            if !permissions.contains_key(&place) {
-                check_room("permissions of the role", permissions.len(), PERMISSIONS_MAX)?;
+            if !permissions.contains_key(&range_key) {
+                check_capacity("permissions of the role", permissions.len(), PERMISSIONS_MAX)?;
             }
-            permissions.insert(place, *kind);
+            permissions.insert(range_key, *kind);
             Ok(())
         })
     }
 
-    fn authenticate(&mut self, index: LogIndex, user: &str, token: &TokenHash, checked_revision: u64) -> Done {
+    fn authenticate(&mut self, index: LogIndex, user: &str, token: &TokenHash, checked_revision: u64) -> AuthResult {
         if !self.state.enabled {
             return Err(AuthRefusal::NotEnabled);
         }
@@ -260,5 +260,3 @@ impl Auth {
         Ok(())
     }
 }
-
-//~ Done>AuthResult check_room>check_capacity there>count one>change_one changed>bump_revision end_tokens_of>revoke_tokens_of is_there>role_exists place>range_key

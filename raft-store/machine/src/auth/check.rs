@@ -1,7 +1,7 @@
 //! Permission checks (etcd's `auth/store.go` and `apply_auth.go`). They run in `apply`, so a write cannot use a
 //! permission that was revoked earlier in the log.
 
-use super::{Auth, AuthRefusal, Credentials, User, Who};
+use super::{Auth, AuthRefusal, CallerIdentity, Credentials, User};
 use crate::{
     Command, DeleteRequest, LeaseId, Machine, Op, PutRequest, Refusal, Rules, TxnRequest,
     ranges::{cover, cover_keys},
@@ -12,7 +12,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access<'a> {
     /// An operation that any authenticated user may perform.
-    Known,
+    Authenticated,
     /// An operation that requires the role `root`.
     Root,
     /// Read `[key, range_end)`; see [`crate::DeleteRequest::range_end`].
@@ -43,46 +43,46 @@ impl Auth {
     }
 
     /// Returns the user whose permissions apply, or `None` if the caller may do everything.
-    fn bound(&self, who: &Who) -> Result<Option<&User>, Refusal> {
+    fn restricted_user(&self, who: &CallerIdentity) -> Result<Option<&User>, Refusal> {
         let name = match who {
             _ if !self.state.enabled => return Ok(None),
-            Who::Trusted { .. } => return Ok(None),
-            Who::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
-            Who::User { auth_revision, .. } if *auth_revision < self.state.revision => {
+            CallerIdentity::Trusted { .. } => return Ok(None),
+            CallerIdentity::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
+            CallerIdentity::User { auth_revision, .. } if *auth_revision < self.state.revision => {
                 return Err(denied(AuthRefusal::OldRevision));
             }
-            Who::User { name, .. } => name,
+            CallerIdentity::User { name, .. } => name,
         };
         let user = self.user(name).ok_or(denied(AuthRefusal::Denied))?;
         Ok(Some(user).filter(|user| !user.is_root()))
     }
 
-    fn key_range(&self, who: &Who, key: &[u8], end: &[u8], write: bool) -> Result<(), Refusal> {
-        let Some(user) = self.bound(who)? else { return Ok(()) };
+    fn check_range(&self, who: &CallerIdentity, key: &[u8], end: &[u8], write: bool) -> Result<(), Refusal> {
+        let Some(user) = self.restricted_user(who)? else { return Ok(()) };
         let allowed = self.allowed(user, write);
         let is_covered = self.rules.spans(Span { start: key, end }).all(|span| cover(&allowed, span.start, span.end));
         if is_covered { Ok(()) } else { Err(denied(AuthRefusal::Denied)) }
     }
 
-    fn root(&self, who: &Who) -> Result<(), Refusal> {
+    fn check_root(&self, who: &CallerIdentity) -> Result<(), Refusal> {
         let name = match who {
             _ if !self.state.enabled => return Ok(()),
-            Who::Trusted { .. } => return Ok(()),
-            Who::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
-            Who::User { name, .. } => name,
+            CallerIdentity::Trusted { .. } => return Ok(()),
+            CallerIdentity::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
+            CallerIdentity::User { name, .. } => name,
         };
         let user = self.user(name).ok_or(denied(AuthRefusal::UserNotFound))?;
         if user.is_root() { Ok(()) } else { Err(denied(AuthRefusal::Denied)) }
     }
 
-    fn known(&self, who: &Who) -> Result<(), Refusal> {
+    fn check_authenticated(&self, who: &CallerIdentity) -> Result<(), Refusal> {
         match who {
             _ if !self.state.enabled => Ok(()),
-            Who::Trusted { .. } => Ok(()),
-            Who::Nobody => Err(denied(AuthRefusal::UserEmpty)),
+            CallerIdentity::Trusted { .. } => Ok(()),
+            CallerIdentity::Nobody => Err(denied(AuthRefusal::UserEmpty)),
             // A certificate's common name may not belong to any user.
-            Who::User { name, .. } if self.user(name).is_none() => Err(denied(AuthRefusal::Denied)),
-            Who::User { .. } => Ok(()),
+            CallerIdentity::User { name, .. } if self.user(name).is_none() => Err(denied(AuthRefusal::Denied)),
+            CallerIdentity::User { .. } => Ok(()),
         }
     }
 }
@@ -92,15 +92,15 @@ impl Machine {
     ///
     /// # Errors
     /// `InvalidToken`, if auth is enabled and the token is unknown.
-    pub fn identify(&self, credentials: &Credentials) -> Result<Who, Refusal> {
+    pub fn identify(&self, credentials: &Credentials) -> Result<CallerIdentity, Refusal> {
         let state = &self.auth.state;
-        let user = |name: &String| Who::User { name: name.clone(), auth_revision: state.revision };
+        let user = |name: &String| CallerIdentity::User { name: name.clone(), auth_revision: state.revision };
         match credentials {
-            Credentials::None => Ok(Who::Nobody),
-            Credentials::Trusted(name) => Ok(Who::Trusted { name: name.clone() }),
+            Credentials::None => Ok(CallerIdentity::Nobody),
+            Credentials::Trusted(name) => Ok(CallerIdentity::Trusted { name: name.clone() }),
             Credentials::CommonName(name) => Ok(user(name)),
             // As in etcd, tokens are ignored while auth is disabled.
-            Credentials::Token(_) if !state.enabled => Ok(Who::Nobody),
+            Credentials::Token(_) if !state.enabled => Ok(CallerIdentity::Nobody),
             Credentials::Token(hash) => {
                 let token = state.tokens.get(hash).ok_or(denied(AuthRefusal::InvalidToken))?;
                 Ok(user(&token.user))
@@ -112,31 +112,33 @@ impl Machine {
     ///
     /// # Errors
     /// [`AuthRefusal`].
-    pub fn permit(&self, who: &Who, access: Access<'_>) -> Result<(), Refusal> {
+    pub fn permit(&self, who: &CallerIdentity, access: Access<'_>) -> Result<(), Refusal> {
         let auth = &self.auth;
         match access {
-            Access::Known => auth.known(who),
-            Access::Root => auth.root(who),
-            Access::Read(key, end) => auth.key_range(who, key, end, false),
-            Access::Write(key, end) => auth.key_range(who, key, end, true),
+            Access::Authenticated => auth.check_authenticated(who),
+            Access::Root => auth.check_root(who),
+            Access::Read(key, end) => auth.check_range(who, key, end, false),
+            Access::Write(key, end) => auth.check_range(who, key, end, true),
             Access::LeaseKeys(id) => {
-                auth.known(who)?;
+                auth.check_authenticated(who)?;
                 self.permit_keys(who, id, false)
             }
             Access::LeaseChange(id) => {
-                auth.known(who)?;
+                auth.check_authenticated(who)?;
                 self.permit_keys(who, id, true)
             }
             Access::AllLeases => {
-                auth.known(who)?;
+                auth.check_authenticated(who)?;
                 self.leases.keys().try_for_each(|id| self.permit_keys(who, *id, false))
             }
-            Access::User(user) => match (auth.root(who), who) {
-                (Err(_), Who::User { name, .. }) if name == user => Ok(()),
+            Access::User(user) => match (auth.check_root(who), who) {
+                (Err(_), CallerIdentity::User { name, .. }) if name == user => Ok(()),
                 (root, _) => root,
             },
-            Access::Role(role) => match (auth.root(who), who) {
-                (Err(_), Who::User { name, .. }) if auth.user(name).is_some_and(|user| user.roles.contains(role)) => {
+            Access::Role(role) => match (auth.check_root(who), who) {
+                (Err(_), CallerIdentity::User { name, .. })
+                    if auth.user(name).is_some_and(|user| user.roles.contains(role)) =>
+                {
                     Ok(())
                 }
                 (root, _) => root,
@@ -149,7 +151,7 @@ impl Machine {
     ///
     /// # Errors
     /// [`AuthRefusal`].
-    pub fn permit_command(&self, who: &Who, command: &Command) -> Result<(), Refusal> {
+    pub fn permit_command(&self, who: &CallerIdentity, command: &Command) -> Result<(), Refusal> {
         if !self.auth.state.enabled {
             return Ok(());
         }
@@ -157,36 +159,36 @@ impl Machine {
             Command::Put(put) => self.permit_put(who, put),
             Command::Delete(delete) => self.permit_delete(who, delete),
             Command::Txn(txn) => self.permit_txn(who, txn),
-            Command::LeaseGrant { .. } => self.auth.known(who),
+            Command::LeaseGrant { .. } => self.auth.check_authenticated(who),
             Command::LeaseRevoke { id } => self.permit(who, Access::LeaseChange(*id)),
             // All other commands, including future ones, require root.
-            _ => self.auth.root(who),
+            _ => self.auth.check_root(who),
         }
     }
 
     /// A key may only be attached to a lease that its writer could revoke, so that it does not depend on another user's
     /// lease.
-    fn permit_put(&self, who: &Who, put: &PutRequest) -> Result<(), Refusal> {
-        self.auth.key_range(who, &put.key, b"", true)?;
+    fn permit_put(&self, who: &CallerIdentity, put: &PutRequest) -> Result<(), Refusal> {
+        self.auth.check_range(who, &put.key, b"", true)?;
         self.permit_keys(who, put.lease, true)?;
-        if put.prev_kv { self.auth.key_range(who, &put.key, b"", false) } else { Ok(()) }
+        if put.prev_kv { self.auth.check_range(who, &put.key, b"", false) } else { Ok(()) }
     }
 
-    fn permit_delete(&self, who: &Who, delete: &DeleteRequest) -> Result<(), Refusal> {
-        self.auth.key_range(who, &delete.key, &delete.range_end, true)?;
-        if delete.prev_kv { self.auth.key_range(who, &delete.key, &delete.range_end, false) } else { Ok(()) }
+    fn permit_delete(&self, who: &CallerIdentity, delete: &DeleteRequest) -> Result<(), Refusal> {
+        self.auth.check_range(who, &delete.key, &delete.range_end, true)?;
+        if delete.prev_kv { self.auth.check_range(who, &delete.key, &delete.range_end, false) } else { Ok(()) }
     }
 
     /// Checks both branches, at every depth.
-    fn permit_txn(&self, who: &Who, txn: &TxnRequest) -> Result<(), Refusal> {
+    fn permit_txn(&self, who: &CallerIdentity, txn: &TxnRequest) -> Result<(), Refusal> {
         if !self.auth.state.enabled {
             return Ok(());
         }
         for compare in &txn.compare {
-            self.auth.key_range(who, &compare.key, &compare.range_end, false)?;
+            self.auth.check_range(who, &compare.key, &compare.range_end, false)?;
         }
         txn.success.iter().chain(&txn.failure).try_for_each(|op| match op {
-            Op::Range(range) => self.auth.key_range(who, &range.key, &range.range_end, false),
+            Op::Range(range) => self.auth.check_range(who, &range.key, &range.range_end, false),
             Op::Put(put) => self.permit_put(who, put),
             Op::Delete(delete) => self.permit_delete(who, delete),
             Op::Txn(inner) => self.permit_txn(who, inner),
@@ -194,17 +196,15 @@ impl Machine {
     }
 
     /// Checks access to all keys of a lease. A lease that does not exist has no keys.
-    fn permit_keys(&self, who: &Who, id: LeaseId, write: bool) -> Result<(), Refusal> {
+    fn permit_keys(&self, who: &CallerIdentity, id: LeaseId, write: bool) -> Result<(), Refusal> {
         // The first release did not compare root's auth revision here.
-        if self.rules == Rules::FirstRelease && self.auth.root(who).is_ok() {
+        if self.rules == Rules::FirstRelease && self.auth.check_root(who).is_ok() {
             return Ok(());
         }
         let Some(lease) = self.leases.get(&id).filter(|lease| !lease.keys.is_empty()) else { return Ok(()) };
-        match self.auth.bound(who)? {
+        match self.auth.restricted_user(who)? {
             Some(user) if !cover_keys(&self.auth.allowed(user, write), &lease.keys) => Err(denied(AuthRefusal::Denied)),
             _ => Ok(()),
         }
     }
 }
-
-//~ Known>Authenticated bound>restricted_user key_range>check_range root#0>check_root known>check_authenticated

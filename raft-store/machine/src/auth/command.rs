@@ -27,7 +27,7 @@ pub enum Credentials {
 
 /// The caller's identity at the time the entry was proposed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Who {
+pub enum CallerIdentity {
     /// A caller without credentials.
     #[default]
     Nobody,
@@ -49,7 +49,7 @@ pub enum Who {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caller {
     /// The caller's identity.
-    pub who: Who,
+    pub who: CallerIdentity,
     /// The client's address or socket.
     pub from: String,
     /// Unix time in milliseconds, by the clock of the node that received the request. Used only for display.
@@ -58,7 +58,7 @@ pub struct Caller {
 
 /// A command together with its caller. It is applied only if the caller has permission.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Asked {
+pub struct AttributedCommand {
     /// The origin of the request.
     pub caller: Caller,
     /// The command to apply. It must not be another [`Command::As`].
@@ -186,5 +186,3 @@ pub enum AuthCommand {
     /// Apply several changes atomically. Cannot be nested.
     All(#[serde(deserialize_with = "crate::codec::nested")] Vec<AuthCommand>),
 }
-
-//~ Who>CallerIdentity Asked>AttributedCommand

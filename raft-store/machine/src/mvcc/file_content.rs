@@ -8,22 +8,22 @@ use bytes::Bytes;
 use super::Mvcc;
 use crate::{
     ContentStore, Revision,
-    file::{PIECES, is_file_piece},
+    file::{CHUNKS, is_file_chunk},
 };
 
 impl Mvcc {
     /// Erases the file content that the pending changes delete or overwrite. A rollback cannot bring it back, so call this
     /// only right before [`Mvcc::commit`].
     pub(crate) fn erase_replaced_content(&mut self) {
-        let pieces = self.pending.iter().filter(|key| is_file_piece(key));
-        let replaced = pieces.filter_map(|key| Some((key.clone(), self.before(key, Revision::MAX)?.mod_revision)));
+        let chunks = self.pending.iter().filter(|key| is_file_chunk(key));
+        let replaced = chunks.filter_map(|key| Some((key.clone(), self.before(key, Revision::MAX)?.mod_revision)));
         self.erase(replaced.collect());
     }
 
     /// Erases the content of every chunk that was deleted or overwritten earlier.
     pub(crate) fn erase_old_content(&mut self) {
-        let from = (Bytes::from_static(PIECES.as_bytes()), Revision::MIN);
-        let old = self.older.range(from..).map(|(place, _)| place).take_while(|(key, _)| is_file_piece(key));
+        let from = (Bytes::from_static(CHUNKS.as_bytes()), Revision::MIN);
+        let old = self.older.range(from..).map(|(place, _)| place).take_while(|(key, _)| is_file_chunk(key));
         self.erase(old.cloned().collect());
     }
 
@@ -35,9 +35,11 @@ impl Mvcc {
     }
 
     /// Whether any chunk exists, or was deleted since the last compaction.
-    pub(crate) fn has_pieces(&self) -> bool {
-        let first = Bytes::from_static(PIECES.as_bytes());
-        [&self.live, &self.gone].iter().any(|keys| keys.get_next(&first).is_some_and(|(key, _)| is_file_piece(key)))
+    pub(crate) fn has_chunks(&self) -> bool {
+        let first = Bytes::from_static(CHUNKS.as_bytes());
+        [&self.live, &self.tombstones]
+            .iter()
+            .any(|keys| keys.get_next(&first).is_some_and(|(key, _)| is_file_chunk(key)))
     }
 
     fn erase(&mut self, versions: Vec<(Bytes, Revision)>) {
@@ -48,5 +50,3 @@ impl Mvcc {
         }
     }
 }
-
-//~ has_pieces>has_chunks pieces>chunks

@@ -5,7 +5,7 @@ use std::io;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{KeyValue, LeaseId, Refusal, Revision, Value, budget::Budget, file::is_file_piece};
+use crate::{KeyValue, LeaseId, Refusal, Revision, Value, budget::Budget, file::is_file_chunk};
 
 static NO_VALUE: Bytes = Bytes::new();
 
@@ -44,7 +44,7 @@ impl<'a> Pair<'a> {
     pub(super) fn of(key: &'a Bytes, version: &'a Version) -> Option<Self> {
         let whole_value = version.value.as_ref()?;
         let value = match whole_value {
-            Value::Resident(bytes) if !is_file_piece(key) => bytes,
+            Value::Resident(bytes) if !is_file_chunk(key) => bytes,
             _ => &NO_VALUE,
         };
         Some(Self { key, version, value, whole_value })
@@ -56,9 +56,9 @@ impl<'a> Pair<'a> {
     }
 
     /// The pair with its whole value, charged to the budget of a response.
-    pub(crate) fn answer(self, budget: &mut Budget) -> Result<KeyValue, Refusal> {
+    pub(crate) fn to_response(self, budget: &mut Budget) -> Result<KeyValue, Refusal> {
         let value = self.whole_value.load()?;
-        budget.answer(self.key, &value)?;
+        budget.charge_response(self.key, &value)?;
         Ok(self.with_value(value))
     }
 
@@ -73,5 +73,3 @@ impl From<io::Error> for Refusal {
         Self::ContentUnreadable { reason: error.to_string() }
     }
 }
-
-//~ answer>to_response

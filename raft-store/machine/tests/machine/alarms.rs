@@ -1,7 +1,7 @@
 //! Size, quota and alarms.
 
 use autoradio_machine::{
-    Admission, Alarm, AlarmKind, Command, Machine, OWN_RESERVE_BYTES, Op, Refusal, Response, StoreSize, TxnRequest,
+    Admission, Alarm, AlarmKind, Command, INTERNAL_RESERVE_BYTES, Machine, Op, Refusal, Response, StoreSize, TxnRequest,
 };
 use proptest::prelude::*;
 
@@ -34,7 +34,7 @@ fn alarms_are_raised_once_listed_and_disarmed_and_are_in_snapshots() {
 }
 
 #[test]
-fn without_space_nothing_is_added_but_what_is_the_clusters_own() {
+fn nospace_alarm_allows_only_internal_writes() {
     let mut run = cluster();
     run.ok(Command::Put(put("a", "1")));
     set(&mut run, alarm(1, AlarmKind::NoSpace), true);
@@ -55,7 +55,7 @@ fn without_space_nothing_is_added_but_what_is_the_clusters_own() {
 }
 
 #[test]
-fn while_members_differ_clients_change_nothing_and_leases_run_out() {
+fn corrupt_alarm_blocks_client_writes_but_not_lease_expiry() {
     let mut run = cluster();
     let Response::Lease { id, .. } = run.ok(Command::LeaseGrant { id: 0, ttl_s: 10 }) else { panic!() };
     set(&mut run, alarm(2, AlarmKind::Corrupt), true);
@@ -96,13 +96,13 @@ fn the_first_command_beyond_the_quota_raises_the_alarm() {
     assert_eq!(run.machine.admit(&fill, quota), Admission::Refused, "the alarm is already active");
     assert_eq!(run.machine.admit(&Command::Delete(delete("a", "")), 0), Admission::Admitted);
     // The reserve is limited too.
-    let large = "x".repeat(usize::try_from(OWN_RESERVE_BYTES).unwrap());
+    let large = "x".repeat(usize::try_from(INTERNAL_RESERVE_BYTES).unwrap());
     assert_eq!(run.machine.admit(&Command::Put(put("autoradio/jobs/a", &large)), 0), Admission::Refused);
     assert_eq!(run.machine.admit(&Command::Put(put("b", "")), u64::MAX), Admission::Admitted, "no quota at all");
 }
 
 #[test]
-fn compaction_gives_space_back_and_what_lives_stays_counted() {
+fn compaction_frees_space_and_live_keys_stay_counted() {
     let mut run = Run::default();
     for value in ["1", "22", "333"] {
         run.ok(Command::Put(put("a", value)));
@@ -119,7 +119,7 @@ fn compaction_gives_space_back_and_what_lives_stays_counted() {
 proptest! {
     /// The running totals equal those recomputed from a snapshot, and rejected transactions do not affect them.
     #[test]
-    fn totals_are_kept_right(ops in prop::collection::vec((0..6u8, 0..4u8, 0..40usize), 1..60)) {
+    fn running_totals_match_a_recount(ops in prop::collection::vec((0..6u8, 0..4u8, 0..40usize), 1..60)) {
         let mut run = Run::default();
         for (what, key, length) in ops {
             let (key, value) = (key.to_string(), "x".repeat(length));
@@ -129,8 +129,8 @@ proptest! {
                 3 => run.apply(txn(vec![], vec![Op::Put(put(&key, &value)), Op::Delete(delete("5", "9"))], vec![])),
                 // Rejected after the first put has been made.
                 4 => {
-                    let hung = autoradio_machine::PutRequest { lease: 77, ..put("z", "") };
-                    run.apply(txn(vec![], vec![Op::Put(put(&key, &value)), Op::Put(hung)], vec![]))
+                    let leased = autoradio_machine::PutRequest { lease: 77, ..put("z", "") };
+                    run.apply(txn(vec![], vec![Op::Put(put(&key, &value)), Op::Put(leased)], vec![]))
                 }
                 _ => {
                     let revision = run.machine.revision() - 1;
@@ -142,5 +142,3 @@ proptest! {
         }
     }
 }
-
-//~ without_space_nothing_is_added_but_what_is_the_clusters_own>nospace_alarm_allows_only_internal_writes while_members_differ_clients_change_nothing_and_leases_run_out>corrupt_alarm_blocks_client_writes_but_not_lease_expiry compaction_gives_space_back_and_what_lives_stays_counted>compaction_frees_space_and_live_keys_stay_counted totals_are_kept_right>running_totals_match_a_recount hung>leased

@@ -5,8 +5,8 @@ use autoradio_machine::*;
 use crate::{Run, bytes, cluster, delete, put};
 
 fn by(name: &str, at_ms: u64, command: Command) -> Command {
-    let who = Who::Trusted { name: name.into() };
-    Command::As(Box::new(Asked { caller: Caller { who, from: "10.0.0.9:1".into(), at_ms }, command }))
+    let who = CallerIdentity::Trusted { name: name.into() };
+    Command::As(Box::new(AttributedCommand { caller: Caller { who, from: "10.0.0.9:1".into(), at_ms }, command }))
 }
 
 const MOUNT: &str = r#"{"username":"source","password_hash":"$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$aGFzaA"}"#;
@@ -16,7 +16,7 @@ fn newest(run: &Run) -> AuditEntry {
 }
 
 #[test]
-fn changes_are_written_down_with_who_where_and_when_and_no_secret() {
+fn changes_are_audited_with_caller_and_time_but_no_secrets() {
     let mut run = cluster();
     run.ok(by("anna", 5, Command::Put(put("autoradio/mounts/live", MOUNT))));
     let entry = newest(&run);
@@ -46,7 +46,7 @@ fn changes_are_written_down_with_who_where_and_when_and_no_secret() {
 }
 
 #[test]
-fn users_and_roles_are_written_down_without_hashes() {
+fn users_and_roles_are_audited_without_hashes() {
     let mut run = cluster();
     let permission = |kind| Permission { kind, key: bytes("a"), range_end: bytes("\0") };
     let all = [
@@ -77,7 +77,7 @@ fn users_and_roles_are_written_down_without_hashes() {
 }
 
 #[test]
-fn the_log_is_bounded_in_entries_and_in_each() {
+fn entry_count_and_entry_size_are_limited() {
     let mut run = cluster();
     let mount = |title: &str| MOUNT.replace('}', &format!(r#","title":"{title}"}}"#));
     for n in 0..1_200 {
@@ -100,7 +100,7 @@ fn the_log_is_bounded_in_entries_and_in_each() {
 
 /// A command from a node whose clock shows 2099 must not set the time of later entries.
 #[test]
-fn one_wrong_clock_dates_one_entry() {
+fn wrong_clock_affects_only_one_entry() {
     let mut run = cluster();
     let mut at = |at_ms| {
         run.ok(by(
@@ -154,5 +154,3 @@ fn a_setting_of_the_fourth_level_is_an_unknown_key_below_it() {
     };
     assert_eq!([Level::THIRD, Level::FOURTH].map(&mut action_at), ["key created", "setting changed"]);
 }
-
-//~ changes_are_written_down_with_who_where_and_when_and_no_secret>changes_are_audited_with_caller_and_time_but_no_secrets users_and_roles_are_written_down_without_hashes>users_and_roles_are_audited_without_hashes the_log_is_bounded_in_entries_and_in_each>entry_count_and_entry_size_are_limited one_wrong_clock_dates_one_entry>wrong_clock_affects_only_one_entry

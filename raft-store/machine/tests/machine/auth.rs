@@ -7,12 +7,12 @@ use crate::{Run, bytes, cluster, compare, delete, get, put, txn};
 
 /// Wraps a command as sent by `user` at the current auth revision.
 pub(crate) fn by(run: &Run, user: &str, command: Command) -> Command {
-    let who = Who::User { name: user.into(), auth_revision: run.machine.auth_revision() };
-    asked(who, command)
+    let who = CallerIdentity::User { name: user.into(), auth_revision: run.machine.auth_revision() };
+    as_caller(who, command)
 }
 
-fn asked(who: Who, command: Command) -> Command {
-    Command::As(Box::new(Asked { caller: Caller { who, from: "test".into(), at_ms: 1 }, command }))
+fn as_caller(who: CallerIdentity, command: Command) -> Command {
+    Command::As(Box::new(AttributedCommand { caller: Caller { who, from: "test".into(), at_ms: 1 }, command }))
 }
 
 pub(crate) fn grant(role: &str, kind: PermissionKind, key: &str, end: &str) -> AuthCommand {
@@ -24,7 +24,7 @@ pub(crate) fn add_user(name: &str) -> AuthCommand {
     AuthCommand::UserAdd { name: name.into(), password_hash: Some("$argon2id$".into()) }
 }
 
-pub(crate) fn give(user: &str, role: &str) -> AuthCommand {
+pub(crate) fn grant_role(user: &str, role: &str) -> AuthCommand {
     AuthCommand::UserGrant { user: user.into(), role: role.into() }
 }
 
@@ -33,14 +33,14 @@ pub(crate) fn role(role: &str) -> AuthCommand {
 }
 
 /// Enables auth. User `u` may read `[r, s)`, write `[w, x)`, and read and write the key `both`.
-fn guarded() -> Run {
+fn with_auth() -> Run {
     let mut run = Run::default();
     for command in [
         add_user("root"),
-        give("root", "root"),
+        grant_role("root", "root"),
         add_user("u"),
         role("mine"),
-        give("u", "mine"),
+        grant_role("u", "mine"),
         grant("mine", PermissionKind::Read, "r", "s"),
         grant("mine", PermissionKind::Write, "w", "x"),
         grant("mine", PermissionKind::ReadWrite, "both", ""),
@@ -61,14 +61,14 @@ fn refusal(run: &mut Run, command: Command) -> String {
 }
 
 #[test]
-fn refusals_are_etcds_word_for_word() {
+fn error_texts_match_etcd() {
     let mut run = Run::default();
     let mut refused = |command| refusal(&mut run, Command::Auth(command));
     assert_eq!(refused(AuthCommand::Enable), "root user does not exist");
     assert_eq!(refused(add_user("")), "user name is empty");
     assert_eq!(refused(role("")), "role name is empty");
     assert_eq!(refused(AuthCommand::UserDelete { name: "u".into() }), "user name not found");
-    assert_eq!(refused(give("u", "r")), "user name not found");
+    assert_eq!(refused(grant_role("u", "r")), "user name not found");
     assert_eq!(refused(grant("r", PermissionKind::Read, "a", "")), "role name not found");
     assert_eq!(refused(grant("r", PermissionKind::Read, "", "\0")), "invalid auth management");
     assert_eq!(refused(grant("r", PermissionKind::Read, "b", "a")), "invalid auth management");
@@ -78,7 +78,7 @@ fn refusals_are_etcds_word_for_word() {
     assert_eq!(refused(AuthCommand::Enable), "root user does not have root role");
     assert_eq!(refused(add_user("root")), "user name already exists");
     assert_eq!(refused(role("r")), "role name already exists");
-    assert_eq!(refused(give("root", "nope")), "role name not found");
+    assert_eq!(refused(grant_role("root", "nope")), "role name not found");
     let revoke = AuthCommand::UserRevoke { user: "root".into(), role: "r".into() };
     assert_eq!(refused(revoke), "role is not granted to the user");
     let revoke = AuthCommand::RoleRevoke { role: "r".into(), key: bytes("a"), range_end: bytes("") };
@@ -89,7 +89,7 @@ fn refusals_are_etcds_word_for_word() {
 
 #[test]
 fn the_root_user_and_its_role_stay_while_auth_is_enabled() {
-    let mut run = guarded();
+    let mut run = with_auth();
     run.ok(Command::Auth(role("root")));
     for command in [
         AuthCommand::UserDelete { name: "root".into() },
@@ -97,7 +97,7 @@ fn the_root_user_and_its_role_stay_while_auth_is_enabled() {
         AuthCommand::RoleDelete { role: "root".into() },
     ] {
         assert_eq!(refusal(&mut run, Command::Auth(command.clone())), "invalid auth management");
-        let mut off = guarded();
+        let mut off = with_auth();
         off.ok(Command::Auth(role("root")));
         off.ok(Command::Auth(AuthCommand::Disable));
         off.ok(Command::Auth(command));
@@ -105,12 +105,12 @@ fn the_root_user_and_its_role_stay_while_auth_is_enabled() {
 }
 
 #[test]
-fn the_auth_revision_moves_as_etcds_and_the_stores_does_not() {
+fn auth_changes_bump_the_auth_revision_only() {
     let mut run = Run::default();
     let moves = [
         (add_user("root"), 2),
-        (give("root", "root"), 3),
-        (give("root", "root"), 3),
+        (grant_role("root", "root"), 3),
+        (grant_role("root", "root"), 3),
         (role("r"), 4),
         (grant("r", PermissionKind::Read, "a", ""), 5),
         (grant("r", PermissionKind::Write, "a", ""), 6),
@@ -131,20 +131,21 @@ fn the_auth_revision_moves_as_etcds_and_the_stores_does_not() {
 
 #[test]
 fn a_role_that_is_deleted_is_taken_from_its_users_and_a_permission_is_replaced() {
-    let mut run = guarded();
+    let mut run = with_auth();
     run.ok(Command::Auth(grant("mine", PermissionKind::Read, "w", "x")));
     assert_eq!(run.machine.auth_role("mine").unwrap().len(), 3);
     let write = by(&run, "u", Command::Put(put("w", "")));
     assert_eq!(refusal(&mut run, write), "permission denied");
     run.ok(Command::Auth(AuthCommand::RoleDelete { role: "mine".into() }));
     assert!(run.machine.auth_user("u").unwrap().roles.is_empty());
-    let read = run.machine.permit(&Who::User { name: "u".into(), auth_revision: 99 }, Access::Read(b"r", b""));
+    let read =
+        run.machine.permit(&CallerIdentity::User { name: "u".into(), auth_revision: 99 }, Access::Read(b"r", b""));
     assert!(read.is_err());
 }
 
 #[test]
 fn keys_are_guarded_in_every_command() {
-    let mut run = guarded();
+    let mut run = with_auth();
     let denied = |run: &mut Run, command| {
         let command = by(run, "u", command);
         assert_eq!(refusal(run, command.clone()), "permission denied", "{command:?}");
@@ -168,7 +169,7 @@ fn keys_are_guarded_in_every_command() {
     denied(&mut run, txn(vec![holds("w1")], vec![], vec![]));
     // The branch that is not taken is checked too.
     denied(&mut run, txn(vec![], vec![Op::Put(put("w", ""))], vec![Op::Put(put("z", ""))]));
-    let nobody = asked(Who::Nobody, Command::Put(put("w1", "")));
+    let nobody = as_caller(CallerIdentity::Nobody, Command::Put(put("w1", "")));
     assert_eq!(refusal(&mut run, nobody), "user name is empty");
     let unknown = by(&run, "ghost", Command::Put(put("w1", "")));
     assert_eq!(refusal(&mut run, unknown), "permission denied");
@@ -180,7 +181,7 @@ fn keys_are_guarded_in_every_command() {
 /// CVE-2026-33343: etcd did not check the operations of nested transactions.
 #[test]
 fn cve_2026_33343_nested_transactions_are_guarded_at_every_depth() {
-    let mut run = guarded();
+    let mut run = with_auth();
     let mut inner = TxnRequest { success: vec![Op::Put(put("z", "stolen"))], ..TxnRequest::default() };
     for depth in 0..5 {
         let nested = by(&run, "u", Command::Txn(TxnRequest { success: vec![Op::Txn(inner.clone())], ..inner.clone() }));
@@ -189,15 +190,15 @@ fn cve_2026_33343_nested_transactions_are_guarded_at_every_depth() {
     }
     let spying = TxnRequest { success: vec![Op::Range(get("z", ""))], ..TxnRequest::default() };
     let outer = TxnRequest { success: vec![Op::Txn(spying)], ..TxnRequest::default() };
-    let user = Who::User { name: "u".into(), auth_revision: 99 };
+    let user = CallerIdentity::User { name: "u".into(), auth_revision: 99 };
     assert!(run.machine.permit(&user, Access::Txn(&outer)).is_err(), "reads are guarded, too");
 }
 
 /// CVE-2026-73499: etcd checked an unbounded range as a single key.
 #[test]
 fn cve_2026_73499_an_open_end_takes_an_open_permission() {
-    let run = guarded();
-    let user = Who::User { name: "u".into(), auth_revision: 99 };
+    let run = with_auth();
+    let user = CallerIdentity::User { name: "u".into(), auth_revision: 99 };
     assert!(run.machine.permit(&user, Access::Read(b"r", b"")).is_ok());
     assert!(run.machine.permit(&user, Access::Read(b"r", b"\0")).is_err());
     assert!(run.machine.permit(&user, Access::Read(b"r", b"s\0")).is_err());
@@ -207,7 +208,7 @@ fn cve_2026_73499_an_open_end_takes_an_open_permission() {
 /// and lease operations requires root.
 #[test]
 fn cve_2026_33413_all_other_commands_take_root() {
-    let mut run = guarded();
+    let mut run = with_auth();
     for command in [
         Command::Compact { revision: 1 },
         Command::MemberAdd(MemberAdd { peer_urls: vec!["http://x:1".into()], ..MemberAdd::default() }),
@@ -215,11 +216,11 @@ fn cve_2026_33413_all_other_commands_take_root() {
         Command::MemberRemove { id: 1 },
         Command::Auth(AuthCommand::Disable),
     ] {
-        let (denied, nobody) = (by(&run, "u", command.clone()), asked(Who::Nobody, command));
+        let (denied, nobody) = (by(&run, "u", command.clone()), as_caller(CallerIdentity::Nobody, command));
         assert_eq!(refusal(&mut run, denied), "permission denied");
         assert_eq!(refusal(&mut run, nobody), "user name is empty");
     }
-    let grant = asked(Who::Nobody, Command::LeaseGrant { id: 1, ttl_s: 60 });
+    let grant = as_caller(CallerIdentity::Nobody, Command::LeaseGrant { id: 1, ttl_s: 60 });
     assert_eq!(refusal(&mut run, grant), "user name is empty");
     let root = by(&run, "root", Command::Compact { revision: 1 });
     run.ok(root);
@@ -227,31 +228,31 @@ fn cve_2026_33413_all_other_commands_take_root() {
 
 /// A lease's keys reveal other users' activity (an etcd advisory of 2023), and revoking a lease deletes them.
 #[test]
-fn a_lease_is_guarded_by_the_keys_that_hang_on_it() {
-    let mut run = guarded();
+fn lease_access_requires_access_to_its_keys() {
+    let mut run = with_auth();
     let command = by(&run, "u", Command::LeaseGrant { id: 7, ttl_s: 60 });
     run.ok(command);
     let command = by(&run, "u", Command::Put(PutRequest { lease: 7, ..put("w1", "") }));
     run.ok(command);
-    let user = Who::User { name: "u".into(), auth_revision: 99 };
+    let user = CallerIdentity::User { name: "u".into(), auth_revision: 99 };
     assert!(run.machine.permit(&user, Access::LeaseChange(7)).is_ok());
     assert!(run.machine.permit(&user, Access::LeaseKeys(7)).is_err(), "the user may not read w1");
     assert!(run.machine.permit(&user, Access::AllLeases).is_err());
     run.ok(Command::Put(PutRequest { lease: 7, ..put("roots", "") }));
     let revoke = by(&run, "u", Command::LeaseRevoke { id: 7 });
     assert_eq!(refusal(&mut run, revoke), "permission denied");
-    let hang = by(&run, "u", Command::Put(PutRequest { lease: 7, ..put("w2", "") }));
-    assert_eq!(refusal(&mut run, hang), "permission denied");
+    let attach = by(&run, "u", Command::Put(PutRequest { lease: 7, ..put("w2", "") }));
+    assert_eq!(refusal(&mut run, attach), "permission denied");
     assert!(run.machine.permit(&user, Access::LeaseChange(7)).is_err());
     assert_eq!(
-        run.machine.permit(&Who::Nobody, Access::LeaseChange(1)).unwrap_err().to_string(),
+        run.machine.permit(&CallerIdentity::Nobody, Access::LeaseChange(1)).unwrap_err().to_string(),
         "etcdserver: user name is empty"
     );
 }
 
 #[test]
-fn what_was_judged_by_an_older_state_of_auth_is_refused() {
-    let mut run = guarded();
+fn stale_auth_revision_is_rejected() {
+    let mut run = with_auth();
     let write = by(&run, "u", Command::Put(put("w1", "")));
     run.ok(Command::Auth(role("other")));
     assert_eq!(refusal(&mut run, write), "revision of auth store is old");
@@ -260,8 +261,8 @@ fn what_was_judged_by_an_older_state_of_auth_is_refused() {
 }
 
 #[test]
-fn tokens_end_with_the_password_the_user_auth_and_time() {
-    let mut run = guarded();
+fn tokens_end_on_password_change_user_deletion_disable_and_expiry() {
+    let mut run = with_auth();
     let hash = |n: u8| [n; TOKEN_HASH_BYTES];
     let authenticate = |run: &mut Run, user: &str, n| {
         let checked_revision = run.machine.auth_revision();
@@ -290,13 +291,13 @@ fn tokens_end_with_the_password_the_user_auth_and_time() {
     assert_eq!(refused.to_string(), "etcdserver: invalid auth token");
     authenticate(&mut run, "root", 4);
     run.ok(Command::Auth(AuthCommand::Disable));
-    assert_eq!(run.machine.identify(&Credentials::Token(hash(4))), Ok(Who::Nobody));
+    assert_eq!(run.machine.identify(&Credentials::Token(hash(4))), Ok(CallerIdentity::Nobody));
     assert_eq!(run.machine.auth_tokens().count(), 0);
 }
 
 #[test]
-fn tokens_are_bounded_and_the_one_unused_for_longest_goes() {
-    let mut run = guarded();
+fn least_recently_used_token_is_evicted() {
+    let mut run = with_auth();
     let checked_revision = run.machine.auth_revision();
     let hash = |n: u32| {
         let mut hash = [0; 32];
@@ -317,8 +318,8 @@ fn tokens_are_bounded_and_the_one_unused_for_longest_goes() {
 
 #[test]
 fn several_changes_are_made_together_or_not_at_all() {
-    let mut run = guarded();
-    let all = vec![add_user("op"), role("operator"), give("op", "operator")];
+    let mut run = with_auth();
+    let all = vec![add_user("op"), role("operator"), grant_role("op", "operator")];
     run.ok(Command::Auth(AuthCommand::All(all.clone())));
     assert!(run.machine.auth_user("op").unwrap().roles.contains("operator"));
     let mut more = vec![add_user("other")];
@@ -329,9 +330,9 @@ fn several_changes_are_made_together_or_not_at_all() {
 }
 
 #[test]
-fn nobody_asks_in_anothers_name() {
-    let mut run = guarded();
-    let inner = asked(Who::Trusted { name: "root".into() }, Command::Put(put("z", "")));
+fn nested_impersonation_is_rejected() {
+    let mut run = with_auth();
+    let inner = as_caller(CallerIdentity::Trusted { name: "root".into() }, Command::Put(put("z", "")));
     let outer = by(&run, "u", inner);
     assert_eq!(refusal(&mut run, outer), "permission denied");
 }
@@ -368,7 +369,7 @@ fn commands() -> impl Strategy<Value = AuthCommand> {
 proptest! {
     /// After any changes, the state survives a snapshot, and the root user has the root role if auth is enabled.
     #[test]
-    fn any_changes_leave_a_root_and_a_whole_snapshot(all in prop::collection::vec(commands(), 1..60)) {
+    fn random_changes_keep_root_and_survive_a_snapshot(all in prop::collection::vec(commands(), 1..60)) {
         let mut run = cluster();
         let mut revision = run.machine.auth_revision();
         for command in all {
@@ -383,5 +384,3 @@ proptest! {
         prop_assert_eq!(again, run.machine);
     }
 }
-
-//~ asked>as_caller give>grant_role guarded>with_auth hang>attach the_auth_revision_moves_as_etcds_and_the_stores_does_not>auth_changes_bump_the_auth_revision_only a_lease_is_guarded_by_the_keys_that_hang_on_it>lease_access_requires_access_to_its_keys what_was_judged_by_an_older_state_of_auth_is_refused>stale_auth_revision_is_rejected tokens_end_with_the_password_the_user_auth_and_time>tokens_end_on_password_change_user_deletion_disable_and_expiry tokens_are_bounded_and_the_one_unused_for_longest_goes>least_recently_used_token_is_evicted nobody_asks_in_anothers_name>nested_impersonation_is_rejected any_changes_leave_a_root_and_a_whole_snapshot>random_changes_keep_root_and_survive_a_snapshot refusals_are_etcds_word_for_word>error_texts_match_etcd

@@ -24,7 +24,7 @@ fn origin(node: u64) -> Origin {
 }
 
 #[test]
-fn a_source_lease_is_claimed_once_overtaken_by_revision_and_given_back_by_epoch() {
+fn claims_are_taken_over_and_released_by_revision() {
     let mut run = cluster();
     run.ok(Command::Put(put("autoradio/mounts/live.ogg", MOUNT)));
     run.ok(Command::LeaseGrant { id: 5, ttl_s: 10 });
@@ -47,7 +47,7 @@ fn a_source_lease_is_claimed_once_overtaken_by_revision_and_given_back_by_epoch(
 
 /// Revoking the lease of a leased mount must not leave its claim behind.
 #[test]
-fn a_claim_goes_with_its_mount_whatever_that_goes_by() {
+fn claim_is_deleted_when_its_mounts_lease_is_revoked() {
     let mut run = cluster();
     run.ok(Command::LeaseGrant { id: 5, ttl_s: 10 });
     run.ok(Command::LeaseGrant { id: 6, ttl_s: 10 });
@@ -60,7 +60,7 @@ fn a_claim_goes_with_its_mount_whatever_that_goes_by() {
 }
 
 #[test]
-fn what_is_not_right_below_autoradio_is_refused() {
+fn invalid_internal_writes_are_rejected() {
     let mut run = cluster();
     run.ok(Command::LeaseGrant { id: 5, ttl_s: 10 });
     let leased = |key: &str, value: &str| PutRequest { lease: 5, ..put(key, value) };
@@ -96,7 +96,7 @@ fn what_is_not_right_below_autoradio_is_refused() {
 }
 
 #[test]
-fn a_deleted_mount_takes_its_source_lease_along() {
+fn deleting_a_mount_deletes_its_claim() {
     let mut run = cluster();
     run.ok(Command::Put(put("autoradio/mounts/live.ogg", MOUNT)));
     run.ok(Command::LeaseGrant { id: 5, ttl_s: 10 });
@@ -109,7 +109,7 @@ fn a_deleted_mount_takes_its_source_lease_along() {
 }
 
 #[test]
-fn members_come_change_and_go_and_no_id_comes_twice() {
+fn members_are_added_updated_and_removed_without_reusing_ids() {
     let mut run = cluster();
     let add = |n: u8| {
         Command::MemberAdd(MemberAdd {
@@ -151,7 +151,7 @@ fn members_come_change_and_go_and_no_id_comes_twice() {
 }
 
 #[test]
-fn a_cluster_is_made_once() {
+fn cluster_is_initialised_once() {
     let mut run = cluster();
     let again = |cluster_id| Command::Init(InitRequest { cluster_id, members: vec![member(1, "host1")] });
     assert_eq!(run.ok(again(7)), Response::Done);
@@ -159,7 +159,7 @@ fn a_cluster_is_made_once() {
 }
 
 #[test]
-fn a_mount_that_was_made_anew_is_told_from_the_one_before() {
+fn recreated_mount_has_a_new_create_revision() {
     let mut run = cluster();
     let mut created = |command| {
         run.ok(command);
@@ -173,7 +173,7 @@ fn a_mount_that_was_made_anew_is_told_from_the_one_before() {
 }
 
 #[test]
-fn a_catalog_from_a_snapshot_is_the_catalog() {
+fn catalog_survives_a_snapshot() {
     let mut run = cluster();
     run.ok(Command::Put(put("autoradio/mounts/live.ogg", MOUNT)));
     run.ok(Command::LeaseGrant { id: 5, ttl_s: 10 });
@@ -184,7 +184,7 @@ fn a_catalog_from_a_snapshot_is_the_catalog() {
 }
 
 #[test]
-fn settings_are_in_the_catalog_in_one_form_and_written_down() {
+fn settings_are_normalized_in_the_catalog() {
     let mut run = cluster();
     run.ok(Command::Put(put("autoradio/cluster/domain", "Radio.Example.")));
     run.ok(Command::Put(put("autoradio/cluster/hold", "")));
@@ -197,7 +197,7 @@ fn settings_are_in_the_catalog_in_one_form_and_written_down() {
 
 /// Several mounts are claimed atomically, and each can be released separately.
 #[test]
-fn transcoding_is_claimed_whole_and_ends_with_its_lease() {
+fn transcoding_claims_are_atomic_and_end_with_their_lease() {
     let mut run = cluster();
     run.ok(Command::LeaseGrant { id: 5, ttl_s: 10 });
     let (a, b) = (MountName::parse("/a.mp3").unwrap(), MountName::parse("/b.mp3").unwrap());
@@ -214,5 +214,3 @@ fn transcoding_is_claimed_whole_and_ends_with_its_lease() {
     run.ok(Command::LeaseRevoke { id: 5 });
     assert!(run.machine.catalog().transcoders.is_empty());
 }
-
-//~ a_source_lease_is_claimed_once_overtaken_by_revision_and_given_back_by_epoch>claims_are_taken_over_and_released_by_revision a_claim_goes_with_its_mount_whatever_that_goes_by>claim_is_deleted_when_its_mounts_lease_is_revoked what_is_not_right_below_autoradio_is_refused>invalid_internal_writes_are_rejected a_deleted_mount_takes_its_source_lease_along>deleting_a_mount_deletes_its_claim members_come_change_and_go_and_no_id_comes_twice>members_are_added_updated_and_removed_without_reusing_ids a_cluster_is_made_once>cluster_is_initialised_once a_mount_that_was_made_anew_is_told_from_the_one_before>recreated_mount_has_a_new_create_revision a_catalog_from_a_snapshot_is_the_catalog>catalog_survives_a_snapshot settings_are_in_the_catalog_in_one_form_and_written_down>settings_are_normalized_in_the_catalog transcoding_is_claimed_whole_and_ends_with_its_lease>transcoding_claims_are_atomic_and_end_with_their_lease

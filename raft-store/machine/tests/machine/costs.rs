@@ -33,7 +33,7 @@ fn operations_are_bounded_over_all_levels_together() {
 }
 
 #[test]
-fn what_a_transaction_looks_at_and_answers_is_bounded() {
+fn scanned_keys_and_response_size_are_limited() {
     let mut run = Run::default();
     for i in 0..1_000 {
         run.ok(Command::Put(put(&format!("k{i}"), &"x".repeat(100))));
@@ -65,7 +65,7 @@ fn what_a_transaction_looks_at_and_answers_is_bounded() {
 }
 
 #[test]
-fn pairs_from_before_are_answers_too() {
+fn previous_pairs_count_towards_the_response_size() {
     let mut run = Run::default();
     let large = "x".repeat(1 << 20);
     for key in ["a", "b", "c", "d"] {
@@ -79,15 +79,15 @@ fn pairs_from_before_are_answers_too() {
 }
 
 #[test]
-fn a_range_is_deleted_in_pieces_where_it_has_too_many_keys() {
+fn large_range_is_deleted_in_batches() {
     let mut run = Run::default();
     for key in ["a", "b", "c", "d", "e", "f"] {
         run.ok(Command::Put(put(key, "")));
     }
     let (mut rest, mut counts) = (delete("b", "\0"), Vec::new());
-    while let Some(piece) = run.machine.first_of(&rest, 2) {
-        rest.key = piece.range_end.clone();
-        counts.push(run.ok(Command::Delete(DeleteRequest { prev_kv: false, ..piece })));
+    while let Some(batch) = run.machine.first_delete_batch(&rest, 2) {
+        rest.key = batch.range_end.clone();
+        counts.push(run.ok(Command::Delete(DeleteRequest { prev_kv: false, ..batch })));
     }
     assert_eq!(counts, [2, 2].map(|deleted| Response::Delete { deleted, prev_kvs: vec![] }));
     assert_eq!((run.keys(&get("a", "\0")), &rest.key[..]), (vec!["a".to_owned(), "f".to_owned()], &b"f"[..]));
@@ -95,7 +95,7 @@ fn a_range_is_deleted_in_pieces_where_it_has_too_many_keys() {
 
 /// Decoding a megabyte of nested transactions would overflow the stack on every node, at every restart.
 #[test]
-fn an_entry_that_nests_without_end_cannot_be_read() {
+fn deeply_nested_entry_is_rejected() {
     // Each level is a transaction with no comparisons and one operation.
     let mut txns = vec![1, 3];
     txns.extend([0, 1, 3].repeat(300_000));
@@ -131,7 +131,7 @@ fn long_keys_are_compared_few_times() {
 /// Keys that did not exist at the requested revision must be charged too, or a transaction could scan the whole store
 /// 128 times.
 #[test]
-fn what_is_passed_on_the_way_to_the_past_counts() {
+fn historical_read_is_charged_for_keys_that_did_not_exist_yet() {
     let mut run = Run::default();
     (0..100).for_each(|i| drop(run.ok(Command::Put(put(&format!("k{i}"), "")))));
     let then = RangeRequest { revision: 2, ..get("k", "l") };
@@ -144,7 +144,7 @@ fn what_is_passed_on_the_way_to_the_past_counts() {
 
 /// Compacting a day of a busy application's history in one command would stall all nodes for seconds.
 #[test]
-fn history_is_forgotten_in_pieces() {
+fn history_is_compacted_in_batches() {
     let mut run = Run::default();
     for _ in 0..200 {
         run.ok(txn(vec![], (0..120).map(|i| Op::Put(put(&format!("k{i}"), ""))).collect(), vec![]));
@@ -152,21 +152,21 @@ fn history_is_forgotten_in_pieces() {
     let wanted = run.machine.revision() - 5;
     let mut whole = run.machine.clone();
     whole.apply(run.index + 1, &Command::Compact { revision: wanted }).result.unwrap();
-    let mut pieces = 0;
+    let mut batches = 0;
     while run.machine.compacted_revision() < wanted {
-        let revision = run.machine.compaction(wanted);
+        let revision = run.machine.compaction_step(wanted);
         run.ok(Command::Compact { revision });
-        pieces += 1;
+        batches += 1;
     }
-    assert!(pieces == 3 && run.machine == whole);
+    assert!(batches == 3 && run.machine == whole);
     // An invalid revision is passed through, so that the command reports the error.
-    assert_eq!([wanted, 0, 9_999].map(|revision| run.machine.compaction(revision)), [wanted, 0, 9_999]);
+    assert_eq!([wanted, 0, 9_999].map(|revision| run.machine.compaction_step(revision)), [wanted, 0, 9_999]);
 }
 
 /// A range delete can put tens of thousands of changes in one revision, so a window cannot be a fixed number of
 /// revisions.
 #[test]
-fn a_window_of_history_ends_where_much_changed() {
+fn history_window_ends_early_after_many_changes() {
     let mut run = Run::default();
     let first = run.machine.revision() + 1;
     for _ in 0..200 {
@@ -209,5 +209,3 @@ fn the_keys_of_permissions_are_bounded_together() {
     assert!((0..15).all(|number| auth(grant(number, 1 << 20)).is_ok()));
     assert!(auth(grant(15, 1 << 20)).is_err() && auth(grant(16, 100)).is_ok());
 }
-
-//~ what_a_transaction_looks_at_and_answers_is_bounded>scanned_keys_and_response_size_are_limited pairs_from_before_are_answers_too>previous_pairs_count_towards_the_response_size a_range_is_deleted_in_pieces_where_it_has_too_many_keys>large_range_is_deleted_in_batches an_entry_that_nests_without_end_cannot_be_read>deeply_nested_entry_is_rejected what_is_passed_on_the_way_to_the_past_counts>historical_read_is_charged_for_keys_that_did_not_exist_yet history_is_forgotten_in_pieces>history_is_compacted_in_batches a_window_of_history_ends_where_much_changed>history_window_ends_early_after_many_changes piece>batch pieces>batches

@@ -5,7 +5,7 @@ use autoradio_machine::*;
 
 use crate::{
     Run,
-    auth::{add_user, by, give, grant, role},
+    auth::{add_user, by, grant, grant_role, role},
     cluster, compare, delete, get, member, put, txn,
 };
 
@@ -15,7 +15,7 @@ fn replay(run: &mut Run, command: &Command) -> Result<Response, Refusal> {
     let marked = Command::mark_first_release(&command.encode().into());
     let (rules, command) = Command::decode_logged(&marked).unwrap();
     run.index += 1;
-    run.machine.apply_by(rules, run.index, &command).result
+    run.machine.apply_with_rules(rules, run.index, &command).result
 }
 
 /// Whether the first release accepted the command, and whether a later one does.
@@ -78,8 +78,8 @@ fn accepted_writes_stay_accepted() {
     for n in 0..=100 {
         run.ok(Command::Auth(role(&format!("r{n}"))));
     }
-    (0..100).for_each(|n| drop(run.ok(Command::Auth(give("u", &format!("r{n}"))))));
-    assert_eq!(outcomes(&run, Command::Auth(give("u", "r100"))), (true, false));
+    (0..100).for_each(|n| drop(run.ok(Command::Auth(grant_role("u", &format!("r{n}"))))));
+    assert_eq!(outcomes(&run, Command::Auth(grant_role("u", "r100"))), (true, false));
 }
 
 #[test]
@@ -91,7 +91,8 @@ fn ranges_and_permissions_included_the_clusters_own_keys() {
     assert!(matches!(run.ok(command), Response::Txn { succeeded: true, .. }));
 
     let everything = grant("all", PermissionKind::ReadWrite, "\0", "\0");
-    let users = [add_user("root"), give("root", "root"), add_user("u"), role("all"), give("u", "all"), everything];
+    let users =
+        [add_user("root"), grant_role("root", "root"), add_user("u"), role("all"), grant_role("u", "all"), everything];
     users.into_iter().chain([AuthCommand::Enable]).for_each(|command| drop(run.ok(Command::Auth(command))));
     assert_eq!(outcomes(&run, by(&run, "u", Command::Put(put("autoradio/mounts/a", MOUNT)))), (true, false));
 }

@@ -20,7 +20,7 @@ mod semantics;
 mod trust;
 
 use autoradio_machine::{
-    Applied, Command, Compare, CompareResult, CompareTarget, DeleteRequest, InitRequest, Machine, Member, Op,
+    ApplyResult, Command, Compare, CompareResult, CompareTarget, DeleteRequest, InitRequest, Machine, Member, Op,
     PutRequest, RangeRequest, Response, TxnRequest,
 };
 use bytes::Bytes;
@@ -57,7 +57,7 @@ struct Run {
 }
 
 impl Run {
-    fn apply(&mut self, command: Command) -> Applied {
+    fn apply(&mut self, command: Command) -> ApplyResult {
         self.index += 1;
         // Encode and decode the command, as the log does.
         let command = Command::decode(&command.encode()).expect("an encoded command decodes");

@@ -136,14 +136,14 @@ impl Model {
     }
 
     /// Applies a command. Also returns the events that watchers must see.
-    pub(crate) fn apply(&mut self, command: &Command, answered: Option<&Response>) -> (Expected, Vec<Event>) {
+    pub(crate) fn apply(&mut self, command: &Command, actual: Option<&Response>) -> (Expected, Vec<Event>) {
         let mut draft = Draft { model: self, state: self.newest(), before: self.newest(), changes: Vec::new() };
         let expected = match command {
             Command::Put(put) => draft.put(put).map_err(|refusal| vec![refusal]),
             Command::Delete(delete) => Ok(draft.delete(delete)),
             Command::Txn(txn) => draft.checked_txn(txn),
             Command::Compact { revision } => return (self.compact(*revision), Vec::new()),
-            Command::LeaseGrant { id, ttl_s } => return (self.grant(*id, *ttl_s, answered), Vec::new()),
+            Command::LeaseGrant { id, ttl_s } => return (self.grant(*id, *ttl_s, actual), Vec::new()),
             Command::LeaseRevoke { id } => return self.revoke(*id),
             other => unreachable!("the test does not make {other:?}"),
         };
@@ -171,14 +171,14 @@ impl Model {
         Ok(Response::Done)
     }
 
-    fn grant(&mut self, id: LeaseId, ttl_s: i64, answered: Option<&Response>) -> Expected {
+    fn grant(&mut self, id: LeaseId, ttl_s: i64, actual: Option<&Response>) -> Expected {
         if ttl_s > 9_000_000_000 {
             return Err(vec![Refusal::LeaseTtlTooLarge]);
         }
         if self.leases.contains_key(&id) {
             return Err(vec![Refusal::LeaseExists]);
         }
-        let id = match (id, answered) {
+        let id = match (id, actual) {
             // Any id that is not taken will do.
             (0, Some(Response::Lease { id, .. })) if *id > 0 && !self.leases.contains_key(id) => *id,
             (id, _) => id,
@@ -386,5 +386,3 @@ fn range_of(state: &State, r: &RangeRequest) -> RangeResponse {
     }
     RangeResponse { kvs, more: cut.is_some(), count }
 }
-
-//~ answered>actual

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{
     Run,
-    auth::{add_user, by, give, grant, role},
+    auth::{add_user, by, grant, grant_role, role},
     cluster, put, txn,
 };
 
@@ -20,14 +20,14 @@ fn mount(mut settings: Value) -> String {
 /// `dj` operates the mounts below `/dj/`, and `all` operates every mount.
 fn station() -> Run {
     let mut run = cluster();
-    let mut commands = vec![add_user("root"), give("root", "root")];
+    let mut commands = vec![add_user("root"), grant_role("root", "root")];
     for (name, key, end) in
         [("dj", "autoradio/mounts/dj/", "autoradio/mounts/dj0"), ("all", "autoradio/mounts/", "autoradio/mounts0")]
     {
         commands.extend([
             add_user(name),
             role(name),
-            give(name, name),
+            grant_role(name, name),
             grant(name, PermissionKind::ReadWrite, key, end),
         ]);
     }
@@ -113,7 +113,7 @@ fn an_edit_keeps_unknown_fields_at_every_depth() {
     for typed in [json!({"recrod": {"days": 7}}), json!({"record": 8})] {
         assert!(run.machine.check_values(&Command::Put(put(OWN, &mount(typed)))).is_err());
     }
-    let restored = run.machine.reborn(8, &crate::member(9, "host9"));
+    let restored = run.machine.into_new_cluster(8, &crate::member(9, "host9"));
     assert_eq!(restored.catalog().mounts.len(), 1, "a restore keeps such a mount");
 }
 

@@ -1,8 +1,8 @@
 //! A range over all keys covers clients' keys, but not the internal keys below `autoradio/`.
 
 use autoradio_machine::{
-    Access, AuthCommand, Command, CompareResult, CompareTarget, EventKind, Op, Permission, PermissionKind, PutRequest,
-    RangeRequest, Refusal, Response, Who,
+    Access, AuthCommand, CallerIdentity, Command, CompareResult, CompareTarget, EventKind, Op, Permission,
+    PermissionKind, PutRequest, RangeRequest, Refusal, Response,
 };
 
 use crate::{Run, bytes, cluster, compare, delete, get, put, txn};
@@ -19,10 +19,10 @@ fn filled() -> Run {
     run
 }
 
-const OWN: [&str; 3] = ["autoradio/members/host1", "autoradio/members/host2", "autoradio/mounts/live"];
+const INTERNAL: [&str; 3] = ["autoradio/members/host1", "autoradio/members/host2", "autoradio/mounts/live"];
 
 #[test]
-fn a_range_over_everything_shows_clients_keys_and_one_of_the_clusters_own_shows_these() {
+fn full_range_returns_client_keys_and_internal_range_returns_internal_keys() {
     let run = filled();
     let theirs = ["a", "autoradio", "autoradio0", "b"];
     for (key, end) in [("\0", "\0"), ("a", "c"), ("a", "\0")] {
@@ -30,9 +30,9 @@ fn a_range_over_everything_shows_clients_keys_and_one_of_the_clusters_own_shows_
         let counted = RangeRequest { count_only: true, ..get(key, end) };
         assert_eq!(run.machine.range(&counted).unwrap().count, 4);
     }
-    assert_eq!(run.keys(&get("autoradio/", "autoradio0")), OWN);
-    assert_eq!(run.keys(&get("autoradio/mounts/live", "")), [OWN[2]]);
-    assert_eq!(run.keys(&get("autoradio/mounts/", "\0")), [OWN[2], "autoradio0", "b"]);
+    assert_eq!(run.keys(&get("autoradio/", "autoradio0")), INTERNAL);
+    assert_eq!(run.keys(&get("autoradio/mounts/live", "")), [INTERNAL[2]]);
+    assert_eq!(run.keys(&get("autoradio/mounts/", "\0")), [INTERNAL[2], "autoradio0", "b"]);
     let seen = run.machine.history(b"\0", b"\0", 2, 0).unwrap();
     assert_eq!(seen.len(), 4, "a watch of everything sees the same");
     assert_eq!(run.machine.history(b"autoradio/", b"autoradio0", 2, 0).unwrap().len(), 3);
@@ -40,13 +40,13 @@ fn a_range_over_everything_shows_clients_keys_and_one_of_the_clusters_own_shows_
 
 /// `etcdctl del "" --prefix` is a common teardown command, and must succeed.
 #[test]
-fn a_delete_of_everything_deletes_what_clients_have() {
+fn full_delete_removes_only_client_keys() {
     let mut run = filled();
     let applied = run.apply(Command::Delete(delete("\0", "\0")));
     let Ok(Response::Delete { deleted: 4, prev_kvs }) = applied.result else { panic!("{applied:?}") };
     assert!(prev_kvs.iter().all(|kv| &kv.value[..] == b"theirs"));
     assert!(applied.events.len() == 4 && applied.events.iter().all(|event| event.kind == EventKind::Delete));
-    assert_eq!(run.keys(&get("autoradio/", "\0")), OWN);
+    assert_eq!(run.keys(&get("autoradio/", "\0")), INTERNAL);
     assert_eq!(run.machine.catalog().mounts.len(), 1);
     // When internal keys are addressed explicitly, mounts can be deleted but members cannot.
     let refused = run.apply(Command::Delete(delete("autoradio/", "autoradio0"))).result;
@@ -56,7 +56,7 @@ fn a_delete_of_everything_deletes_what_clients_have() {
 }
 
 #[test]
-fn the_same_holds_in_transactions_and_for_what_they_compare() {
+fn transactions_and_comparisons_skip_internal_keys() {
     let mut run = filled();
     // All client keys have this value, and the mount does not.
     let all = autoradio_machine::Compare {
@@ -79,7 +79,7 @@ fn the_same_holds_in_transactions_and_for_what_they_compare() {
 }
 
 #[test]
-fn who_may_have_all_keys_may_have_those_of_clients() {
+fn full_permission_covers_only_client_keys() {
     let mut run = filled();
     let permission = |key, end| Permission { kind: PermissionKind::ReadWrite, key: bytes(key), range_end: bytes(end) };
     let auth = AuthCommand::All(vec![
@@ -92,14 +92,14 @@ fn who_may_have_all_keys_may_have_those_of_clients() {
         AuthCommand::Enable,
     ]);
     run.ok(Command::Auth(auth));
-    let who = Who::User { name: "app".into(), auth_revision: run.machine.auth_revision() };
+    let who = CallerIdentity::User { name: "app".into(), auth_revision: run.machine.auth_revision() };
     let may = |run: &Run, access| run.machine.permit(&who, access).is_ok();
     assert!(may(&run, Access::Write(b"\0", b"\0")) && may(&run, Access::Read(b"a", b"c")));
     assert!(!may(&run, Access::Read(b"autoradio/mounts/live", b"")), "a mount holds a password hash");
     assert!(!may(&run, Access::Write(b"autoradio/", b"\0")));
     let own = AuthCommand::RoleGrant { role: "app".into(), permission: permission("autoradio/", "autoradio0") };
     run.ok(Command::Auth(own));
-    let who = Who::User { name: "app".into(), auth_revision: run.machine.auth_revision() };
+    let who = CallerIdentity::User { name: "app".into(), auth_revision: run.machine.auth_revision() };
     assert!(run.machine.permit(&who, Access::Write(b"autoradio/", b"\0")).is_ok());
 }
 
@@ -114,5 +114,3 @@ fn a_lease_from_a_snapshot_has_all_its_keys() {
     run.machine = autoradio_machine::Machine::from_snapshot(&run.machine.to_snapshot()).unwrap();
     assert_eq!(run.machine.lease_keys(5).unwrap().len(), 2);
 }
-
-//~ OWN>INTERNAL a_range_over_everything_shows_clients_keys_and_one_of_the_clusters_own_shows_these>full_range_returns_client_keys_and_internal_range_returns_internal_keys a_delete_of_everything_deletes_what_clients_have>full_delete_removes_only_client_keys the_same_holds_in_transactions_and_for_what_they_compare>transactions_and_comparisons_skip_internal_keys who_may_have_all_keys_may_have_those_of_clients>full_permission_covers_only_client_keys

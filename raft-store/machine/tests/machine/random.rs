@@ -17,7 +17,7 @@ const DEPTH: u32 = 3;
 
 /// One action on the machine.
 #[derive(Clone, Debug)]
-enum Act {
+enum Action {
     Command(Command),
     /// Compacts up to this many revisions ago.
     Compact(Revision),
@@ -28,7 +28,7 @@ enum Act {
 /// An action, and the reads that follow it.
 #[derive(Clone, Debug)]
 struct Step {
-    act: Act,
+    act: Action,
     read: RangeRequest,
     watch: (RangeRequest, Revision, Revision),
 }
@@ -129,17 +129,17 @@ fn txn() -> impl Strategy<Value = TxnRequest> {
     })
 }
 
-fn act() -> impl Strategy<Value = Act> {
+fn act() -> impl Strategy<Value = Action> {
     let grant = (0..=2i64, select(vec![0, 2, 60, 9_000_000_001])).prop_map(|(id, ttl_s)| (id, ttl_s));
     prop_oneof![
-        6 => put().prop_map(|request| Act::Command(Command::Put(request))),
-        3 => delete().prop_map(|request| Act::Command(Command::Delete(request))),
-        6 => txn().prop_map(|request| Act::Command(Command::Txn(request))),
-        1 => revision().prop_map(|revision| Act::Command(Command::Compact { revision })),
-        2 => (0..3i64).prop_map(Act::Compact),
-        2 => grant.prop_map(|(id, ttl_s)| Act::Command(Command::LeaseGrant { id, ttl_s })),
-        1 => (1..=2i64).prop_map(|id| Act::Command(Command::LeaseRevoke { id })),
-        1 => Just(Act::Restart),
+        6 => put().prop_map(|request| Action::Command(Command::Put(request))),
+        3 => delete().prop_map(|request| Action::Command(Command::Delete(request))),
+        6 => txn().prop_map(|request| Action::Command(Command::Txn(request))),
+        1 => revision().prop_map(|revision| Action::Command(Command::Compact { revision })),
+        2 => (0..3i64).prop_map(Action::Compact),
+        2 => grant.prop_map(|(id, ttl_s)| Action::Command(Command::LeaseGrant { id, ttl_s })),
+        1 => (1..=2i64).prop_map(|id| Action::Command(Command::LeaseRevoke { id })),
+        1 => Just(Action::Restart),
     ]
 }
 
@@ -151,7 +151,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 /// Applies a command to the machine and the model, and compares the results.
-fn both(run: &mut Run, model: &mut Model, command: &Command) -> Result<Vec<Event>, TestCaseError> {
+fn apply_to_both(run: &mut Run, model: &mut Model, command: &Command) -> Result<Vec<Event>, TestCaseError> {
     let applied = run.apply(command.clone());
     let (expected, events) = model.apply(command, applied.result.as_ref().ok());
     match (&applied.result, &expected) {
@@ -167,7 +167,7 @@ fn both(run: &mut Run, model: &mut Model, command: &Command) -> Result<Vec<Event
 }
 
 /// Compares reads from the machine and the model.
-fn same(run: &Run, model: &Model, step: &Step) -> Result<(), TestCaseError> {
+fn compare_reads(run: &Run, model: &Model, step: &Step) -> Result<(), TestCaseError> {
     prop_assert_eq!(run.machine.revision(), model.current());
     prop_assert_eq!(run.machine.compacted_revision(), model.compacted);
     prop_assert_eq!(run.machine.range(&step.read), model.range(&step.read));
@@ -184,17 +184,17 @@ fn same(run: &Run, model: &Model, step: &Step) -> Result<(), TestCaseError> {
 
 proptest! {
     #[test]
-    fn the_machine_is_as_the_model(steps in steps()) {
+    fn machine_matches_the_model(steps in steps()) {
         let (mut run, mut model) = (Run::default(), Model::default());
         let mut seen = Vec::new();
         for step in &steps {
             match &step.act {
-                Act::Command(command) => seen.extend(both(&mut run, &mut model, command)?),
-                Act::Compact(ago) => {
+                Action::Command(command) => seen.extend(apply_to_both(&mut run, &mut model, command)?),
+                Action::Compact(ago) => {
                     let compact = Command::Compact { revision: model.current() - ago };
-                    both(&mut run, &mut model, &compact)?;
+                    apply_to_both(&mut run, &mut model, &compact)?;
                 }
-                Act::Restart => {
+                Action::Restart => {
                     let again = Machine::from_snapshot(&run.machine.to_snapshot()).unwrap();
                     // Before the first write, the catalog has no revision yet.
                     if model.current() > 1 {
@@ -206,7 +206,7 @@ proptest! {
                     run.machine = again;
                 }
             }
-            same(&run, &model, step)?;
+            compare_reads(&run, &model, step)?;
         }
         // Every uncompacted revision can be read.
         for revision in model.compacted.max(1)..=model.current() {
@@ -222,7 +222,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_it_panic(bytes in vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_cause_no_panic(bytes in vec(any::<u8>(), 0..200)) {
         let _ = Machine::from_snapshot(&bytes);
         if let Ok(command) = Command::decode(&bytes) {
             let _ = Run::default().apply(command);
@@ -231,5 +231,3 @@ proptest! {
         let _ = Mount::from_json(&bytes);
     }
 }
-
-//~ Act>Action both>apply_to_both same>compare_reads the_machine_is_as_the_model>machine_matches_the_model no_bytes_make_it_panic>arbitrary_bytes_cause_no_panic

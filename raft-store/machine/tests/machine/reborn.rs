@@ -1,7 +1,7 @@
 //! Starting a new cluster from an existing state.
 
 use autoradio_machine::{
-    Command, EventKind, Foreign, KeyValue, Machine, PutRequest, RangeRequest, Record, Refusal, Response, User,
+    Command, EtcdState, EventKind, KeyValue, Machine, PutRequest, RangeRequest, Record, Refusal, Response, User,
 };
 
 use crate::{Run, bytes, cluster, get, member, put};
@@ -9,7 +9,7 @@ use crate::{Run, bytes, cluster, get, member, put};
 const MOUNT: &str = r#"{"username":"source","password_hash":"$argon2id$v=19$x"}"#;
 
 #[test]
-fn mounts_and_clients_keys_live_on_and_members_and_source_leases_do_not() {
+fn mounts_and_client_keys_are_kept_but_members_and_claims_are_not() {
     let mut run = cluster();
     run.ok(Command::Put(put("autoradio/mounts/live.mp3", MOUNT)));
     let lease = |run: &mut Run, command| {
@@ -23,7 +23,7 @@ fn mounts_and_clients_keys_live_on_and_members_and_source_leases_do_not() {
     let (before, digest) = (run.machine.revision(), run.machine.to_snapshot());
 
     let first = member(9, "host1");
-    let machine = Machine::from_snapshot(&digest).unwrap().reborn(0xbeef, &first);
+    let machine = Machine::from_snapshot(&digest).unwrap().into_new_cluster(0xbeef, &first);
     assert_eq!(machine.cluster_id(), Some(0xbeef));
     let catalog = machine.catalog();
     assert_eq!(catalog.members.keys().copied().collect::<Vec<_>>(), [9]);
@@ -43,12 +43,12 @@ fn mounts_and_clients_keys_live_on_and_members_and_source_leases_do_not() {
 
 #[test]
 fn an_empty_state_can_begin_a_cluster_too() {
-    let machine = Machine::default().reborn(7, &member(1, "host1"));
+    let machine = Machine::default().into_new_cluster(7, &member(1, "host1"));
     assert_eq!(machine.catalog().members.len(), 1);
 }
 
 #[test]
-fn what_a_real_etcd_had_can_begin_a_cluster_too() {
+fn etcd_data_can_start_a_cluster() {
     let record = |kind, (mod_revision, sub), key: &str, value: &str, lease| {
         let kv = KeyValue { key: bytes(key), value: bytes(value), create_revision: 2, mod_revision, version: 1, lease };
         Record { kind, sub, kv }
@@ -69,8 +69,8 @@ fn what_a_real_etcd_had_can_begin_a_cluster_too() {
         record(put, (7, 2), "autoradio/mounts/live", MOUNT, 0),
     ];
     let users = [("root".to_owned(), User::default())].into();
-    let foreign = Foreign { records, compacted: -1, leases: vec![(7, 1)], users, ..Foreign::default() };
-    let machine = Machine::from_etcd(foreign).reborn(0xbeef, &member(9, "host1"));
+    let foreign = EtcdState { records, compacted: -1, leases: vec![(7, 1)], users, ..EtcdState::default() };
+    let machine = Machine::from_etcd(foreign).into_new_cluster(0xbeef, &member(9, "host1"));
     let mut run = Run { machine, index: 1 };
     assert_eq!(run.keys(&get("\0", "\0")), ["a", "lock"]);
     assert_eq!(&run.machine.range(&get("a", "")).unwrap().kvs[0].value[..], b"new");
@@ -81,5 +81,3 @@ fn what_a_real_etcd_had_can_begin_a_cluster_too() {
     assert_eq!(run.keys(&get("\0", "\0")), ["a"]);
     assert_eq!(Machine::from_snapshot(&run.machine.to_snapshot()).unwrap(), run.machine);
 }
-
-//~ mounts_and_clients_keys_live_on_and_members_and_source_leases_do_not>mounts_and_client_keys_are_kept_but_members_and_claims_are_not what_a_real_etcd_had_can_begin_a_cluster_too>etcd_data_can_start_a_cluster

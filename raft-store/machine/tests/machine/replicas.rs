@@ -37,8 +37,8 @@ fn kind(command: &Command) -> &'static str {
 }
 
 fn user(command: Command, at_ms: u64) -> Command {
-    let caller = Caller { who: Who::Trusted { name: "admin".into() }, from: "192.0.2.1".into(), at_ms };
-    Command::As(Box::new(Asked { caller, command }))
+    let caller = Caller { who: CallerIdentity::Trusted { name: "admin".into() }, from: "192.0.2.1".into(), at_ms };
+    Command::As(Box::new(AttributedCommand { caller, command }))
 }
 
 /// At least one sample of each command. Rejected commands are included, because nodes must agree on errors too.

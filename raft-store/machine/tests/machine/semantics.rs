@@ -56,8 +56,8 @@ fn puts_that_keep_value_or_lease() {
     run.ok(Command::Put(PutRequest { lease: 9, ..put("a", "1") }));
     run.ok(Command::Put(PutRequest { ignore_lease: true, ..put("a", "2") }));
     assert_eq!(run.machine.range(&get("a", "")).unwrap().kvs[0].lease, 9);
-    let answer = run.ok(Command::Put(PutRequest { prev_kv: true, ..keep }));
-    assert!(matches!(answer, Response::Put { prev_kv: Some(kv) } if &kv.value[..] == b"2"));
+    let response = run.ok(Command::Put(PutRequest { prev_kv: true, ..keep }));
+    assert!(matches!(response, Response::Put { prev_kv: Some(kv) } if &kv.value[..] == b"2"));
     assert_eq!(run.machine.lease_keys(9), Some(vec![]), "a put without a lease detaches the key");
     let both = PutRequest { ignore_value: true, ..put("a", "x") };
     assert_eq!(run.apply(Command::Put(both)).result, Err(Refusal::ValueProvided));
@@ -67,17 +67,17 @@ fn puts_that_keep_value_or_lease() {
 fn transactions_compare_branch_and_see_their_own_writes() {
     let mut run = Run::default();
     run.ok(Command::Put(put("a", "1")));
-    let answer = run.ok(txn(
+    let response = run.ok(txn(
         vec![compare("a", R::Equal, T::Value(bytes("1"))), compare("b", R::Equal, T::Create(0))],
         vec![Op::Put(put("b", "2")), Op::Range(get("a", "z")), Op::Delete(delete("a", ""))],
         vec![],
     ));
-    let Response::Txn { succeeded: true, responses } = answer else { panic!("{answer:?}") };
+    let Response::Txn { succeeded: true, responses } = response else { panic!("{response:?}") };
     assert!(matches!(&responses[1], Response::Range(r) if r.count == 2));
     assert_eq!((run.machine.revision(), run.keys(&get("a", "z"))), (3, vec!["b".to_owned()]));
     // A missing key never compares by value.
-    let answer = run.ok(txn(vec![compare("zz", R::NotEqual, T::Value(bytes("1")))], vec![], vec![]));
-    assert_eq!(answer, Response::Txn { succeeded: false, responses: vec![] });
+    let response = run.ok(txn(vec![compare("zz", R::NotEqual, T::Value(bytes("1")))], vec![], vec![]));
+    assert_eq!(response, Response::Txn { succeeded: false, responses: vec![] });
     // All keys of a range must match.
     run.ok(Command::Put(put("c", "9")));
     let all = Compare { range_end: bytes("z"), ..compare("a", R::Greater, T::Value(bytes("1"))) };
@@ -136,7 +136,7 @@ fn a_refused_transaction_changes_nothing() {
 }
 
 #[test]
-fn leases_take_their_keys_with_them_in_one_revision() {
+fn revoking_a_lease_deletes_its_keys_in_one_revision() {
     let mut run = Run::default();
     let Response::Lease { id, ttl_s } = run.ok(Command::LeaseGrant { id: 0, ttl_s: 0 }) else { panic!() };
     assert!(id > 0 && ttl_s == 2);
@@ -187,7 +187,7 @@ fn a_transaction_that_only_reads_needs_no_entry() {
 }
 
 #[test]
-fn history_in_windows_is_history_whole() {
+fn history_windows_add_up_to_the_full_history() {
     let mut run = Run::default();
     for n in 0..10 {
         run.ok(Command::Put(put(if n % 2 == 0 { "a" } else { "b" }, &n.to_string())));
@@ -221,7 +221,7 @@ fn one_learner_at_a_time_and_the_last_started_member_stays() {
 }
 
 #[test]
-fn a_member_added_anew_by_the_same_entry_is_another() {
+fn member_readded_in_the_same_entry_gets_a_new_id() {
     let mut run = crate::cluster();
     let add = MemberAdd { name: String::new(), peer_urls: vec!["http://x:2380".into()], learner: false };
     let mut at_once = |command: Command| run.machine.apply(99, &command).result;
@@ -230,5 +230,3 @@ fn a_member_added_anew_by_the_same_entry_is_another() {
     let Ok(Response::Member(second)) = at_once(Command::MemberAdd(add)) else { panic!() };
     assert_ne!(first.id, second.id);
 }
-
-//~ history_in_windows_is_history_whole>history_windows_add_up_to_the_full_history a_member_added_anew_by_the_same_entry_is_another>member_readded_in_the_same_entry_gets_a_new_id leases_take_their_keys_with_them_in_one_revision>revoking_a_lease_deletes_its_keys_in_one_revision answer>response

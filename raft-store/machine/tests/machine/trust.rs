@@ -45,7 +45,7 @@ fn a_token_works_once_and_the_same_node_gets_the_same_answer() {
 }
 
 #[test]
-fn who_cannot_be_added_does_not_use_the_token_up() {
+fn failed_join_does_not_consume_the_token() {
     let mut run = cluster();
     run.ok(create(5, 0, 60_000));
     assert!(matches!(run.apply(join(5, "host1", 1, 1)).result, Err(Refusal::MemberNameExists { .. })));
@@ -53,7 +53,7 @@ fn who_cannot_be_added_does_not_use_the_token_up() {
 }
 
 #[test]
-fn late_and_revoked_tokens_are_told_apart() {
+fn expired_and_revoked_tokens_have_different_errors() {
     let mut run = cluster();
     run.ok(create(5, 0, 60_000));
     run.ok(create(6, 0, 60_000));
@@ -68,7 +68,7 @@ fn late_and_revoked_tokens_are_told_apart() {
 
 /// A token created while a clock showed 2099 must not stay valid until then.
 #[test]
-fn a_token_of_the_future_lets_nobody_in() {
+fn future_dated_token_is_rejected() {
     let mut run = cluster();
     let (now_ms, year_2099, hour_ms) = (1_790_000_000_000, 4_070_908_800_000, 3_600_000);
     run.ok(create(5, year_2099, hour_ms));
@@ -90,7 +90,7 @@ fn a_tokens_role_and_an_announced_members_id_are_kept() {
 }
 
 #[test]
-fn tokens_are_bounded_and_ended_ones_make_room() {
+fn tokens_are_limited_and_expired_ones_are_evicted() {
     let mut run = cluster();
     for id in 100..228 {
         run.ok(create(id, 0, 60_000));
@@ -115,7 +115,7 @@ fn the_change_to_tls_ends_with_the_ca_that_it_began_with() {
 }
 
 #[test]
-fn snapshots_keep_it_and_clients_do_not_see_it() {
+fn tokens_survive_a_snapshot_and_are_hidden_from_clients() {
     let mut run = cluster();
     run.ok(create(5, 0, 60_000));
     let copy = Machine::from_snapshot(&run.machine.to_snapshot()).unwrap();
@@ -124,5 +124,3 @@ fn snapshots_keep_it_and_clients_do_not_see_it() {
     assert_eq!(run.keys(&get("\0", "\0")), [] as [String; 0]);
     assert_eq!(run.keys(&get("autoradio/", "\0")), ["autoradio/members/host1", "autoradio/members/host2"]);
 }
-
-//~ who_cannot_be_added_does_not_use_the_token_up>failed_join_does_not_consume_the_token late_and_revoked_tokens_are_told_apart>expired_and_revoked_tokens_have_different_errors a_token_of_the_future_lets_nobody_in>future_dated_token_is_rejected tokens_are_bounded_and_ended_ones_make_room>tokens_are_limited_and_expired_ones_are_evicted snapshots_keep_it_and_clients_do_not_see_it>tokens_survive_a_snapshot_and_are_hidden_from_clients

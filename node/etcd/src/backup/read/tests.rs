@@ -7,7 +7,7 @@ use super::*;
 use crate::backup::{Backup, Position};
 
 fn file(machine: &Machine) -> Vec<u8> {
-    Backup::new(machine, Position { index: 9, term: 2 }).flat_map(|piece| piece.unwrap().data).collect()
+    Backup::new(machine, Position { index: 9, term: 2 }).flat_map(|chunk| chunk.unwrap().data).collect()
 }
 
 /// A state with members, leases, users, roles, deletions and a compaction.
@@ -44,15 +44,15 @@ fn machine() -> Machine {
 }
 
 #[test]
-fn ours_comes_back_whole_in_bounded_pieces_that_count_down() {
+fn backup_round_trips_in_bounded_chunks() {
     let machine = machine();
-    let pieces: Vec<_> = Backup::new(&machine, Position::default()).map(Result::unwrap).collect();
-    assert!(pieces.iter().all(|piece| piece.data.len() <= 32 << 10));
-    let [.., last, digest] = &pieces[..] else { panic!("a file has at least two chunks") };
+    let chunks: Vec<_> = Backup::new(&machine, Position::default()).map(Result::unwrap).collect();
+    assert!(chunks.iter().all(|chunk| chunk.data.len() <= 32 << 10));
+    let [.., last, digest] = &chunks[..] else { panic!("a file has at least two chunks") };
     assert_eq!((last.remaining_bytes, digest.remaining_bytes, digest.data.len()), (0, 0, DIGEST_BYTES));
-    let after_first: usize = pieces[1..pieces.len() - 1].iter().map(|piece| piece.data.len()).sum();
-    assert_eq!(pieces[0].remaining_bytes, after_first as u64);
-    let file = pieces.into_iter().flat_map(|piece| piece.data).collect::<Vec<_>>();
+    let after_first: usize = chunks[1..chunks.len() - 1].iter().map(|chunk| chunk.data.len()).sum();
+    assert_eq!(chunks[0].remaining_bytes, after_first as u64);
+    let file = chunks.into_iter().flat_map(|chunk| chunk.data).collect::<Vec<_>>();
     assert_eq!(file.len() % 512, DIGEST_BYTES, "etcdctl detects the checksum by this remainder");
     assert!(read(&file).unwrap() == machine);
     assert_eq!(read(&self::file(&Machine::default())).unwrap().revision(), 1);
@@ -60,11 +60,11 @@ fn ours_comes_back_whole_in_bounded_pieces_that_count_down() {
 
 /// If the autoradio bucket is missing or stale, etcd's buckets still hold all the state that etcd can represent.
 #[test]
-fn etcds_buckets_say_what_etcd_can_know() {
+fn etcd_buckets_hold_the_etcd_state() {
     let machine = machine();
     let file = file(&machine);
     let reader = Reader::new(&file).unwrap();
-    let read = foreign(&reader, all(&reader, "key", record).unwrap()).unwrap();
+    let read = read_etcd_buckets(&reader, read_bucket(&reader, "key", record).unwrap()).unwrap();
     assert_eq!(read.records(), machine.records());
     assert_eq!((read.revision(), read.compacted_revision()), (machine.revision(), 100));
     assert_eq!((read.leases(), read.lease_keys(5)), (machine.leases(), machine.lease_keys(5)));
@@ -75,11 +75,11 @@ fn etcds_buckets_say_what_etcd_can_know() {
 }
 
 /// A snapshot from etcd 3.4.23, after puts, deletes, a compaction up to revision 4, a lease and `auth enable`.
-const REAL: &[u8] = include_bytes!("etcd-3.4.snapshot");
+const ETCD_SNAPSHOT: &[u8] = include_bytes!("etcd-3.4.snapshot");
 
 #[test]
-fn a_real_etcds_is_read_with_its_history_leases_and_users() {
-    let machine = read(REAL).unwrap();
+fn etcd_snapshot_is_read_with_history_leases_and_users() {
+    let machine = read(ETCD_SNAPSHOT).unwrap();
     assert_eq!((machine.revision(), machine.compacted_revision()), (10, 4));
     let get = |key: &'static str, revision| {
         let range = RangeRequest { key: key.into(), revision, ..RangeRequest::default() };
@@ -101,18 +101,18 @@ fn a_real_etcds_is_read_with_its_history_leases_and_users() {
 }
 
 #[test]
-fn what_is_wrong_is_said() {
+fn errors_name_the_problem() {
     let whole = file(&machine());
-    let said = |bytes: &[u8]| read(bytes).unwrap_err().to_string();
-    assert!(said(&whole[..whole.len() - 1]).contains("cut off"));
-    assert!(said(&whole[..whole.len() - 40]).contains("cut off"));
-    assert!(said(&whole[..whole.len() - DIGEST_BYTES]).contains("etcdctl snapshot save"), "a copy of a database");
+    let error_text = |bytes: &[u8]| read(bytes).unwrap_err().to_string();
+    assert!(error_text(&whole[..whole.len() - 1]).contains("cut off"));
+    assert!(error_text(&whole[..whole.len() - 40]).contains("cut off"));
+    assert!(error_text(&whole[..whole.len() - DIGEST_BYTES]).contains("etcdctl snapshot save"), "a copy of a database");
     for bad in [&b""[..], &[0; 9_000], b"autoradio snapshot 1, not an etcd database"] {
-        assert!(said(bad).contains("not a snapshot"));
+        assert!(error_text(bad).contains("not a snapshot"));
     }
     let mut bad = whole;
     bad[20_000] ^= 1;
-    assert!(said(&bad).contains("SHA-256 is wrong"));
+    assert!(error_text(&bad).contains("SHA-256 is wrong"));
 }
 
 proptest! {
@@ -133,5 +133,3 @@ proptest! {
         let _any = read(&file);
     }
 }
-
-//~ pieces>chunks piece>chunk said>error_text REAL>ETCD_SNAPSHOT ours_comes_back_whole_in_bounded_pieces_that_count_down>backup_round_trips_in_bounded_chunks etcds_buckets_say_what_etcd_can_know>etcd_buckets_hold_the_etcd_state a_real_etcds_is_read_with_its_history_leases_and_users>etcd_snapshot_is_read_with_history_leases_and_users what_is_wrong_is_said>errors_name_the_problem

@@ -1,9 +1,8 @@
 //! Identifies HLS listeners. A listener's requests may go to different nodes, and carry no listener id.
 //!
 //! Players with the same address and user agent form a *client group*. Each player fetches each segment once, so the
-//! number of fetches
-//! of a segment is the group's number of listeners. One node counts each group, and the other nodes report their
-//! fetches to it.
+//! number of fetches of a segment is the group's number of listeners. One node counts each group, and the other nodes
+//! report their fetches to it.
 
 use std::{collections::VecDeque, net::IpAddr};
 
@@ -17,20 +16,20 @@ use autoradio_placement::{
 /// A listener's id combines its client group with its index in the group, and fits a JavaScript number exactly.
 /// The index has enough bits for all listeners of a node.
 const ID_BITS: u32 = 52;
-const SEAT_BITS: u32 = 15;
+const INDEX_BITS: u32 = 15;
 /// Number of recent segments whose fetches are counted. This is more than a playlist lists.
 const SEGMENTS_MAX: usize = 12;
 
 /// The client group id for this address and user agent. Apple's players also send a `session` id.
 #[must_use]
-pub fn household(ip: IpAddr, user_agent: &str, session: &str) -> u64 {
-    household_of(hash(&format!("{} {user_agent}\n{session}", ip.to_canonical())) >> (u64::BITS - ID_BITS))
+pub fn client_group(ip: IpAddr, user_agent: &str, session: &str) -> u64 {
+    client_group_of(hash(&format!("{} {user_agent}\n{session}", ip.to_canonical())) >> (u64::BITS - ID_BITS))
 }
 
 /// The client group of the listener with this id. A group's id equals that of its first listener.
 #[must_use]
-pub fn household_of(id: u64) -> u64 {
-    id >> SEAT_BITS << SEAT_BITS
+pub fn client_group_of(id: u64) -> u64 {
+    id >> INDEX_BITS << INDEX_BITS
 }
 
 /// The nodes that count client groups, each with its weight.
@@ -45,7 +44,7 @@ impl CountingNodes {
     /// is the weight.
     #[must_use]
     pub fn of(view: &ClusterView) -> Self {
-        let load = |id: &NodeId| view.loads.get(id).map(|heard| &heard.load);
+        let load = |id: &NodeId| view.loads.get(id).map(|report| &report.load);
         let counts = |id: &NodeId| *id == view.me || (is_alive(view, *id) && load(id).is_some_and(|it| it.counts_hls));
         let members = view.catalog.members.iter().filter(|(id, _)| counts(id));
         let mut nodes: Vec<_> = members.map(|(id, member)| (*id, member.public.max_clients.max(1))).collect();
@@ -59,9 +58,9 @@ impl CountingNodes {
     /// The node that counts a client group. Weighted rendezvous hashing ensures that a node failure moves only that
     /// node's groups.
     #[must_use]
-    pub fn node_for(&self, household: u64) -> NodeId {
+    pub fn node_for(&self, group: u64) -> NodeId {
         let rank = |(id, weight): &(NodeId, u32)| {
-            let uniform = mix(household ^ mix(*id)) as f64 / u64::MAX as f64;
+            let uniform = mix(group ^ mix(*id)) as f64 / u64::MAX as f64;
             (uniform.ln() / f64::from(*weight), *id)
         };
         self.nodes.iter().map(rank).max_by(|a, b| a.0.total_cmp(&b.0)).map_or(self.me, |(_, id)| id)
@@ -70,14 +69,14 @@ impl CountingNodes {
 
 /// How often a client group has fetched each recent segment.
 #[derive(Clone, Debug, Default)]
-pub struct Seats(VecDeque<(u64, u64)>);
+pub struct FetchCounts(VecDeque<(u64, u64)>);
 
-impl Seats {
+impl FetchCounts {
     /// Records a fetch and returns the zero-based index of the listener that made it.
-    pub fn take(&mut self, segment: u64) -> u64 {
-        if let Some((_, seat)) = self.0.iter_mut().find(|(known, _)| *known == segment) {
-            *seat = (*seat + 1).min((1 << SEAT_BITS) - 1);
-            return *seat;
+    pub fn record(&mut self, segment: u64) -> u64 {
+        if let Some((_, index)) = self.0.iter_mut().find(|(known, _)| *known == segment) {
+            *index = (*index + 1).min((1 << INDEX_BITS) - 1);
+            return *index;
         }
         if self.0.len() == SEGMENTS_MAX {
             self.0.pop_front();
@@ -86,5 +85,3 @@ impl Seats {
         0
     }
 }
-
-//~ SEAT_BITS>INDEX_BITS household#0>client_group household#1>group household_of>client_group_of Seats>FetchCounts take>record seat>index heard>report

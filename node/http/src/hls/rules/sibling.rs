@@ -19,12 +19,12 @@ pub fn is_sibling(mount: &Mount) -> bool {
 }
 
 fn is_aac_of(other: &Mount, mount: &MountName) -> bool {
-    other.transcode.as_ref().is_some_and(|made| made.source == *mount && made.codec == Codec::Aac)
+    other.transcode.as_ref().is_some_and(|transcode| transcode.source == *mount && transcode.codec == Codec::Aac)
 }
 
 /// The mount whose segments appear in `mount`'s playlist: its AAC sibling if it has one, else the mount itself.
 #[must_use]
-pub fn sound_of(catalog: &Catalog, mount: &MountName) -> MountName {
+pub fn segment_source(catalog: &Catalog, mount: &MountName) -> MountName {
     let wanted = catalog.mounts.get(mount).filter(|mount| mount.hls_aac);
     let sibling = wanted.and_then(|_| sibling_name(mount).ok());
     sibling
@@ -78,17 +78,15 @@ pub enum SiblingChange {
 pub fn sibling_changes(catalog: &Catalog) -> Vec<SiblingChange> {
     let change = |(name, mount): (&MountName, &std::sync::Arc<Mount>)| {
         if is_sibling(mount) {
-            let source = mount.transcode.as_ref().and_then(|made| catalog.mounts.get(&made.source));
+            let source = mount.transcode.as_ref().and_then(|transcode| catalog.mounts.get(&transcode.source));
             return source.is_none_or(|source| !source.hls_aac).then(|| SiblingChange::Delete(name.clone()));
         }
         let sibling = mount.hls_aac.then(|| sibling_name(name).ok())?.filter(|it| !catalog.mounts.contains_key(it))?;
         let transcode =
             Some(Transcode { bitrate_kbit_per_s: Some(KBIT_PER_S), ..Transcode::new(name.clone(), Codec::Aac) });
-        let made =
+        let settings =
             Mount { username: "source".into(), password_hash: NO_PASSWORD.into(), transcode, ..Mount::default() };
-        Some(SiblingChange::Create(sibling, made.into()))
+        Some(SiblingChange::Create(sibling, settings.into()))
     };
     catalog.mounts.iter().filter_map(change).collect()
 }
-
-//~ sound_of>segment_source made#0>transcode made#3>transcode made#5>settings

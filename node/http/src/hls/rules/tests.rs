@@ -9,7 +9,7 @@ use autoradio_placement::{
 use super::*;
 
 #[test]
-fn paths_and_the_uris_between_them() {
+fn paths_are_parsed_and_relative_uris_built() {
     for (path, found) in [
         ("/a/live.mp3.m3u8", Some(Resource::Playlist)),
         ("/a/live.mp3.hls/variants.m3u8", Some(Resource::Variants)),
@@ -26,7 +26,7 @@ fn paths_and_the_uris_between_them() {
 }
 
 #[test]
-fn a_segment_waits_for_the_others_but_not_for_the_dead_nor_long_for_the_slow() {
+fn segment_waits_for_replicas_unless_they_are_dead_or_overdue() {
     let mut it = Example::nodes(3);
     it.view.me = 1;
     let listed =
@@ -37,53 +37,53 @@ fn a_segment_waits_for_the_others_but_not_for_the_dead_nor_long_for_the_slow() {
     assert_eq!(listed(&it), [false, false]);
     it.log("/a", 2, 8, 0);
     assert_eq!(listed(&it), [false, true]);
-    it.heard(3).age_ms = 2_000;
+    it.report(3).age_ms = 2_000;
     assert_eq!(listed(&it), [true, true]);
 }
 
 #[test]
-fn all_nodes_agree_on_who_counts_and_twins_are_two() {
+fn nodes_agree_on_the_counting_node_and_identical_players_count_twice() {
     let mut it = Example::nodes(5);
     (1..=5).for_each(|node| it.load(node).counts_hls = true);
-    let households: Vec<_> = (0..100).map(|n| household([192, 0, 2, n].into(), "mpv", "")).collect();
+    let groups: Vec<_> = (0..100).map(|n| client_group([192, 0, 2, n].into(), "mpv", "")).collect();
     let counting = |it: &Example, me| {
         let view = ClusterView { me, ..it.view.clone() };
-        households.iter().map(|household| CountingNodes::of(&view).node_for(*household)).collect::<Vec<_>>()
+        groups.iter().map(|group| CountingNodes::of(&view).node_for(*group)).collect::<Vec<_>>()
     };
     let before = counting(&it, 1);
     assert!(before == counting(&it, 2) && (1..=5).all(|node| before.contains(&node)));
-    it.heard(3).age_ms = 60_000;
+    it.report(3).age_ms = 60_000;
     assert!(before.iter().zip(counting(&it, 1)).all(|(before, after)| (*before == 3) == (*before != after)));
-    let mut seats = Seats::default();
-    assert_eq!([5, 6, 5, 7, 6, 7].map(|segment| seats.take(segment)), [0, 0, 1, 0, 1, 1]);
+    let mut seats = FetchCounts::default();
+    assert_eq!([5, 6, 5, 7, 6, 7].map(|segment| seats.record(segment)), [0, 0, 1, 0, 1, 1]);
 }
 
 #[test]
-fn a_small_node_counts_few_households_once_all_nodes_use_weights() {
+fn small_node_counts_few_groups_once_all_nodes_use_weights() {
     let mut it = Example::nodes(3);
     for (id, max_clients) in [(1, 1_000), (2, 1_000), (3, 100)] {
         it.member(id).public.max_clients = max_clients;
         (it.load(id).counts_hls, it.load(id).needed_bytes_per_s) = (true, Some(0));
     }
     let nodes = CountingNodes::of(&it.view);
-    assert!((70..130).contains(&(0..2_100).filter(|household| nodes.node_for(*household) == 3).count()));
+    assert!((70..130).contains(&(0..2_100).filter(|group| nodes.node_for(*group) == 3).count()));
     it.load(2).needed_bytes_per_s = None;
     let (nodes, mix) = (CountingNodes::of(&it.view), autoradio_placement::seeded_hash::mix);
-    let of_earlier_version = |household: u64| (1..=3).max_by_key(|id| mix(household ^ mix(*id)));
-    assert!((0..2_100).all(|household| Some(nodes.node_for(household)) == of_earlier_version(household)));
+    let of_earlier_version = |group: u64| (1..=3).max_by_key(|id| mix(group ^ mix(*id)));
+    assert!((0..2_100).all(|group| Some(nodes.node_for(group)) == of_earlier_version(group)));
 }
 
 #[test]
-fn a_sibling_comes_and_goes_with_the_wish_for_it() {
+fn sibling_is_created_and_deleted_with_hls_aac() {
     let (mut catalog, live) = (Catalog::default(), name("/live.ogg"));
     let wants = Mount { hls_aac: true, ..Mount::default() };
     catalog.mounts.insert(live.clone(), wants.clone().into());
     let [SiblingChange::Create(sibling, made)] = &sibling_changes(&catalog)[..] else {
         panic!("no sibling is created")
     };
-    assert_eq!((made.check(), sound_of(&catalog, &live)), (Ok(()), live.clone()));
+    assert_eq!((made.check(), segment_source(&catalog, &live)), (Ok(()), live.clone()));
     catalog.mounts.insert(sibling.clone(), Mount::clone(made).into());
-    assert_eq!((sibling_changes(&catalog), sound_of(&catalog, &live)), (vec![], name("/live.ogg.aac")));
+    assert_eq!((sibling_changes(&catalog), segment_source(&catalog, &live)), (vec![], name("/live.ogg.aac")));
     catalog.mounts.remove(&live);
     assert_eq!(sibling_changes(&catalog), [SiblingChange::Delete(sibling.clone())]);
     catalog.mounts.insert(sibling.clone(), Mount::default().into());
@@ -91,11 +91,9 @@ fn a_sibling_comes_and_goes_with_the_wish_for_it() {
 }
 
 #[test]
-fn a_variant_has_to_be_there_when_it_is_named_and_no_longer() {
+fn variant_must_exist_only_when_it_is_added() {
     let (mut catalog, high) = (Catalog::default(), Mount { variants: vec![name("/low")], ..Mount::default() });
     assert!(check(&catalog, &name("/high"), &high).is_err());
     catalog.mounts.insert(name("/high"), high.clone().into());
     assert_eq!(check(&catalog, &name("/high"), &high), Ok(()));
 }
-
-//~ households>groups household>group paths_and_the_uris_between_them>paths_are_parsed_and_relative_uris_built a_segment_waits_for_the_others_but_not_for_the_dead_nor_long_for_the_slow>segment_waits_for_replicas_unless_they_are_dead_or_overdue all_nodes_agree_on_who_counts_and_twins_are_two>nodes_agree_on_the_counting_node_and_identical_players_count_twice a_small_node_counts_few_households_once_all_nodes_use_weights>small_node_counts_few_groups_once_all_nodes_use_weights a_sibling_comes_and_goes_with_the_wish_for_it>sibling_is_created_and_deleted_with_hls_aac a_variant_has_to_be_there_when_it_is_named_and_no_longer>variant_must_exist_only_when_it_is_added

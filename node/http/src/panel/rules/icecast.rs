@@ -52,22 +52,22 @@ pub fn stats(server: &Server<'_>, stations: &[Station<'_>]) -> String {
 
 fn source_stats(xml: &mut Xml, server: &Server<'_>, station: &Station<'_>) {
     let mount = station.mount;
-    xml.text("audio_info", station.said("audio-info", &None));
+    xml.text("audio_info", station.stream_info("audio-info", &None));
     xml.text("bitrate", station.bitrate_kbit_per_s());
-    if let Some((samplerate, channels)) = station.sound() {
+    if let Some((samplerate, channels)) = station.sample_rate_and_channels() {
         xml.text("channels", channels);
         xml.text("samplerate", samplerate);
     }
-    xml.text("genre", station.said("genre", &mount.genre));
+    xml.text("genre", station.stream_info("genre", &mount.genre));
     xml.text("listener_peak", station.peak);
     xml.text("listeners", station.status.listeners);
     xml.text("listenurl", format!("{}://{}{}", server.scheme, server.host, url_path(station.name)));
     xml.text("max_listeners", mount.max_listeners.map_or("unlimited".into(), |most| most.to_string()));
     xml.text("public", u8::from(mount.public));
-    xml.text("server_description", station.said("description", &mount.description));
-    xml.text("server_name", station.said("name", &mount.title));
+    xml.text("server_description", station.stream_info("description", &mount.description));
+    xml.text("server_name", station.stream_info("name", &mount.title));
     xml.text("server_type", station.content_type());
-    xml.text("server_url", station.said("url", &mount.url));
+    xml.text("server_url", station.stream_info("url", &mount.url));
     xml.text("title", station.title());
     playing(xml, station);
     let Some(origin) = station.origin else { return };

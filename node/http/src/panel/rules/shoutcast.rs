@@ -14,21 +14,21 @@ type Fields = Vec<(&'static str, Value)>;
 /// request.
 fn fields(station: &Station<'_>, listeners: Option<&[Listener]>) -> Fields {
     let (mount, current, playing) = (station.mount, station.status.listeners, &station.status.playing);
-    let twice = listeners.map_or(0, |all| all.len() - all.iter().map(|it| &it.ip).collect::<BTreeSet<_>>().len());
+    let duplicates = listeners.map_or(0, |all| all.len() - all.iter().map(|it| &it.ip).collect::<BTreeSet<_>>().len());
     vec![
         ("currentlisteners", current.into()),
         ("peaklisteners", station.peak.into()),
         ("maxlisteners", station.capacity.into()),
-        ("uniquelisteners", current.saturating_sub(twice as u64).into()),
-        ("servergenre", station.said("genre", &mount.genre).into()),
-        ("serverurl", station.said("url", &mount.url).into()),
-        ("servertitle", station.said("name", &mount.title).into()),
+        ("uniquelisteners", current.saturating_sub(duplicates as u64).into()),
+        ("servergenre", station.stream_info("genre", &mount.genre).into()),
+        ("serverurl", station.stream_info("url", &mount.url).into()),
+        ("servertitle", station.stream_info("name", &mount.title).into()),
         ("songtitle", station.title().into()),
         ("streamstatus", u8::from(station.origin.is_some()).into()),
         ("streampath", station.name.as_str().into()),
         ("streamuptime", station.connected_s.into()),
         ("bitrate", station.bitrate_kbit_per_s().into()),
-        ("samplerate", station.sound().map_or(0, |(rate, _)| rate).into()),
+        ("samplerate", station.sample_rate_and_channels().map_or(0, |(rate, _)| rate).into()),
         ("content", station.content_type().into()),
         ("version", SERVER_ID.into()),
         // SHOUTcast does not have these.
@@ -82,12 +82,10 @@ pub fn json(station: &Station<'_>, listeners: Option<&[Listener]>) -> Value {
 
 /// Renders `/7.html`: current listeners, on-air flag, peak, maximum, unique listeners, bit rate and title.
 #[must_use]
-pub fn seven(station: &Station<'_>) -> String {
+pub fn seven_html(station: &Station<'_>) -> String {
     let (current, status) = (station.status.listeners, u8::from(station.origin.is_some()));
     let (Station { peak, capacity, .. }, bitrate) = (station, station.bitrate_kbit_per_s());
     // `&` stays unescaped, because clients of this page would display `&amp;` literally.
     let title = station.title().replace('<', "&lt;");
     format!("<html><body>{current},{status},{peak},{capacity},{current},{bitrate},{title}</body></html>")
 }
-
-//~ twice>duplicates seven>seven_html

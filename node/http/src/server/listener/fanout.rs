@@ -15,16 +15,16 @@ use tokio::{
     time::{MissedTickBehavior, interval},
 };
 
-use super::{ASK_EVERY, Delivery, Listener, row::Row, table::Table};
+use super::{Delivery, LIVENESS_INTERVAL, Listener, row::Row, table::Table};
 use crate::{context::Context, server::socket::Socket};
 
 /// More loops would not fill a network card any better, and each uses a descriptor.
 const LOOPS_MAX: usize = 16;
 /// Listeners that can queue for a busy loop; a surge brings a few thousand during one pass. Any others keep their task
 /// for another chunk.
-const WAITING_MAX: usize = 8_192;
+const QUEUE_MAX: usize = 8_192;
 /// How often to check for players that have disconnected.
-const HEAR_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The channels to the loops.
 #[derive(Default)]
@@ -34,7 +34,7 @@ pub(crate) struct Fanout {
 }
 
 /// A reserved slot in a loop's channel.
-pub(crate) struct Entry<'a>(mpsc::Permit<'a, Row>);
+pub(crate) struct LoopSlot<'a>(mpsc::Permit<'a, Row>);
 
 impl Fanout {
     /// Starts the loops, once. They run until the node stops.
@@ -44,9 +44,9 @@ impl Fanout {
             let table = table.inspect_err(
                 |error| tracing::warn!(%error, "cannot start a listener loop; listeners will use more CPU"),
             );
-            let (sender, waiting) = mpsc::channel(WAITING_MAX);
+            let (sender, waiting) = mpsc::channel(QUEUE_MAX);
             let own = (delivery.clone(), table.ok()?, waiting);
-            delivery.context().lasting.keep("listener loop", own, |(delivery, table, waiting), stop| {
+            delivery.context().supervisor.supervise("listener loop", own, |(delivery, table, waiting), stop| {
                 Box::pin(async move {
                     stop.run_until_cancelled(run(delivery.context(), table, waiting)).await;
                 })
@@ -58,14 +58,14 @@ impl Fanout {
     }
 
     /// Reserves a slot at the next loop, round-robin. `None` if that loop's channel is full.
-    pub(crate) fn entry(&self) -> Option<Entry<'_>> {
+    pub(crate) fn reserve(&self) -> Option<LoopSlot<'_>> {
         let loops = self.loops.get()?;
         let turn = self.turn.fetch_add(1, Ordering::Relaxed).checked_rem(loops.len())?;
-        loops[turn].try_reserve().ok().map(Entry)
+        loops[turn].try_reserve().ok().map(LoopSlot)
     }
 }
 
-impl Entry<'_> {
+impl LoopSlot<'_> {
     /// Passes the listener to the loop, as a row.
     pub(super) fn enter(self, ctx: &Context, socket: Socket, listener: Box<Listener>) -> io::Result<()> {
         self.0.send(Row { socket: socket.into_std()?, listener, request: ctx.handover.request() });
@@ -75,8 +75,8 @@ impl Entry<'_> {
 
 /// Runs one loop.
 async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>) {
-    let (mut sealed, mut orders) = (ctx.on_air.watch_sealed(), ctx.on_air.audience().watch_orders());
-    let [mut hear, mut ask] = [HEAR_EVERY, ASK_EVERY].map(|period| {
+    let (mut sealed, mut orders) = (ctx.logs.watch_sealed(), ctx.logs.audience().watch_commands());
+    let [mut poll_ticks, mut liveness_ticks] = [POLL_INTERVAL, LIVENESS_INTERVAL].map(|period| {
         let mut ticks = interval(period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         ticks
@@ -86,11 +86,11 @@ async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>
         tokio::select! {
             Ok(()) = sealed.changed() => table.send_due().await,
             Some(row) = waiting.recv() => table.insert(row),
-            _ = hear.tick(), if !table.is_empty() => if let Err(error) = table.hear().await {
+            _ = poll_ticks.tick(), if !table.is_empty() => if let Err(error) = table.poll_sockets().await {
                 return tracing::error!(%error, "a listener loop cannot poll its sockets");
             },
             Ok(()) = orders.changed() => table.keep_all_where(|row| !row.has_order()).await,
-            _ = ask.tick() => table.ask_after().await,
+            _ = liveness_ticks.tick() => table.drop_dead_rows().await,
             () = ctx.handover.frozen.cancelled(), if !is_frozen => {
                 is_frozen = true;
                 table.keep_all_where(|_| false).await;
@@ -98,5 +98,3 @@ async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>
         }
     }
 }
-
-//~ HEAR_EVERY>POLL_INTERVAL WAITING_MAX>QUEUE_MAX hear>poll_ticks ask>liveness_ticks Entry>LoopSlot entry>reserve

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_icy::response_heads::Refuse;
+use autoradio_icy::response_heads::RefusalReason;
 use autoradio_machine::{Mount, MountName};
 use autoradio_placement::fallback;
 use autoradio_stream::{logs::LiveMount, origin::source_timeout};
@@ -12,18 +12,20 @@ use crate::context::Context;
 
 /// New listeners are still admitted for this long after a source has left, because the source may be reconnecting to
 /// another node.
-pub(crate) const RETURN_LIMIT: Duration = Duration::from_secs(3);
+pub(crate) const RECONNECT_GRACE: Duration = Duration::from_secs(3);
 /// Icecast's timeout for a source that sends nothing.
-const HANGS_AFTER: Duration = Duration::from_secs(10);
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait before trusting a log that gets no frames from a remote source. By then the other nodes have
 /// reported their positions.
-const DOUBT_LIMIT: Duration = Duration::from_secs(2);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const LAG_CHECK_DELAY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Rejects the listeners of a mount that is starved here.
-pub(crate) fn check_audio(ctx: &Context, mount: &MountName) -> Result<(), Refuse> {
-    if ctx.on_air.isolation().is_starved(mount) {
-        return Err(Refuse::Busy(format!("this node has no majority, and no audio for {mount}; try another node")));
+pub(crate) fn check_audio(ctx: &Context, mount: &MountName) -> Result<(), RefusalReason> {
+    if ctx.logs.isolation().is_starved(mount) {
+        return Err(RefusalReason::Busy(format!(
+            "this node has no majority, and no audio for {mount}; try another node"
+        )));
     }
     Ok(())
 }
@@ -34,34 +36,34 @@ fn has_source(ctx: &Context, mount: &MountName) -> bool {
 }
 
 /// Whether the mount has audio, or will have audio shortly.
-pub(crate) async fn is_heard(ctx: &Context, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
-    let there = || {
-        (has_source(ctx, mount) && !hangs(ctx, mount, settings))
+pub(crate) async fn is_on_air(ctx: &Context, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
+    let has_audio = || {
+        (has_source(ctx, mount) && !is_stalled(ctx, mount, settings))
             || !settings.fallback.is_empty()
             // The relay starts on demand, or is about to start.
             || settings.relay.is_some()
-            || ctx.on_air.get(mount).and_then(|live| live.silent_for()).is_some_and(|silent| silent < hold)
+            || ctx.logs.get(mount).and_then(|live| live.idle_for()).is_some_and(|silent| silent < hold)
     };
     // A claim by this node without a local source dates from before a restart, so the catalog may be stale too.
     let is_ours =
         ctx.raft.with_catalog(|catalog| Some(catalog.origins.get(mount)?.origin.node)) == Some(ctx.raft.node_id());
-    if !there() || (is_ours && ctx.on_air.get(mount).is_none_or(|live| live.source().is_none())) {
+    if !has_audio() || (is_ours && ctx.logs.get(mount).is_none_or(|live| live.source().is_none())) {
         ctx.claims.context().catch_up().await;
-        return there();
+        return has_audio();
     }
     true
 }
 
 /// Whether the origin reports a stalled source and no frame has arrived here for long. A new listener would hear old
 /// audio, then nothing, and would not try its next URL. FLAC is exempt, because its silence looks the same.
-fn hangs(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
+fn is_stalled(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
     let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
     let at_origin = catalog.origins.get(mount).and_then(|claim| {
         view.loads.get(&claim.origin.node)?.load.mounts.get(mount).filter(|log| log.epoch == claim.epoch)
     });
     settings.source_timeout_ms.is_none()
         && at_origin.is_some_and(|log| !log.live && !log.codec.contains("flac"))
-        && ctx.on_air.get(mount).and_then(|live| live.silent_for()).is_some_and(|silent| silent >= HANGS_AFTER)
+        && ctx.logs.get(mount).and_then(|live| live.idle_for()).is_some_and(|silent| silent >= STALL_TIMEOUT)
 }
 
 /// Waits until the log has reached the live position. The caller must apply a timeout.
@@ -69,7 +71,7 @@ pub(crate) async fn until_current(ctx: &Context, live: &LiveMount) {
     let (began, mut appends) = (Instant::now(), live.appends());
     while !is_current(ctx, live, began.elapsed()) {
         // Poll as well, because a change of the view can also end the wait.
-        let _nothing_came = timeout(LOOK_EVERY, appends.changed()).await;
+        let _timed_out = timeout(POLL_INTERVAL, appends.changed()).await;
     }
 }
 
@@ -86,20 +88,20 @@ pub(crate) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> b
     let claimed = ctx.raft.with_catalog(|catalog| catalog.origins.get(live.name()).map(|claim| claim.epoch));
     match claimed {
         Some(epoch) if live.newest().is_some_and(|newest| newest.epoch >= epoch) => {
-            live.source().is_some() || waited >= DOUBT_LIMIT
+            live.source().is_some() || waited >= LAG_CHECK_DELAY
         }
         // A source, a relay or a fallback is about to begin.
-        Some(_) => !live.is_past() && waited >= DOUBT_LIMIT,
-        None => !live.is_past(),
+        Some(_) => !live.is_stale() && waited >= LAG_CHECK_DELAY,
+        None => !live.is_stale(),
     }
 }
 
 /// Whether a show has ended and the mount's fallback has not started yet. New listeners then wait for the fallback.
 pub(crate) fn awaits_fallback(ctx: &Context, settings: &Mount, live: &LiveMount) -> bool {
     !settings.fallback.is_empty()
-        && !ctx.on_air.isolation().is_starved(live.name())
-        && live.is_past()
-        && live.silent_for() < Some(hold_of(ctx, live.name()))
+        && !ctx.logs.isolation().is_starved(live.name())
+        && live.is_stale()
+        && live.idle_for() < Some(hold_of(ctx, live.name()))
 }
 
 /// Whether the mount still has a source after `silent` without frames. The source timeout bounds this, because an
@@ -110,7 +112,7 @@ fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool
 
 /// Whether listeners stay connected after `silent` without audio.
 pub(crate) fn is_held(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
-    !ctx.on_air.isolation().is_starved(mount) && (silent < hold_of(ctx, mount) || has_silent_source(ctx, mount, silent))
+    !ctx.logs.isolation().is_starved(mount) && (silent < hold_of(ctx, mount) || has_silent_source(ctx, mount, silent))
 }
 
 /// How long this mount's listeners currently wait for a source.
@@ -119,5 +121,3 @@ pub(crate) fn hold_of(ctx: &Context, mount: &MountName) -> Duration {
     let view = ctx.view.now();
     fallback::hold(&view, mount).unwrap_or(view.settings.hold)
 }
-
-//~ RETURN_LIMIT>RECONNECT_GRACE HANGS_AFTER>STALL_TIMEOUT DOUBT_LIMIT>LAG_CHECK_DELAY LOOK_EVERY>POLL_INTERVAL is_heard>is_on_air there>has_audio hangs>is_stalled _nothing_came>_timed_out

@@ -2,9 +2,9 @@
 
 use std::{io::IoSlice, sync::Arc};
 
-use autoradio_events::Visit;
+use autoradio_events::RequestRecord;
 use autoradio_media::{Chain, Container, icy::IcyInserter};
-use autoradio_stream::logs::{Chunk, Joined, Session, Way};
+use autoradio_stream::logs::{Chunk, Delivery, ListenerStart, Session};
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,7 @@ use crate::server::player::Player;
 pub(crate) struct Progress {
     pub(crate) session: Arc<Session>,
     pub(crate) player: Player,
-    pub(crate) way: Way,
+    pub(crate) way: Delivery,
     pub(crate) content_type: Arc<str>,
     icy: Option<Box<IcyInserter>>,
     /// The unsent part of the response head.
@@ -28,11 +28,18 @@ pub(crate) struct Progress {
     pub(crate) chain: Chain,
     /// The listener continues at the live position instead of the next chunk.
     pub(crate) rejoins: bool,
-    pub(crate) visit: Visit,
+    pub(crate) visit: RequestRecord,
 }
 
 impl Progress {
-    pub(crate) fn new(session: Session, player: Player, way: Way, head: Head, joined: &Joined, visit: Visit) -> Self {
+    pub(crate) fn new(
+        session: Session,
+        player: Player,
+        way: Delivery,
+        head: Head,
+        joined: &ListenerStart,
+        visit: RequestRecord,
+    ) -> Self {
         let mut progress = Self {
             session: session.into(),
             player,
@@ -46,7 +53,7 @@ impl Progress {
             rejoins: false,
             visit,
         };
-        progress.begin(joined.number, &joined.burst);
+        progress.queue(joined.number, &joined.burst);
         progress
     }
 
@@ -58,12 +65,12 @@ impl Progress {
     }
 
     /// Queues the next chunk.
-    pub(crate) fn go_on(&mut self, chunk: &Chunk) {
-        self.begin(self.number + 1, chunk);
+    pub(crate) fn queue_next(&mut self, chunk: &Chunk) {
+        self.queue(self.number + 1, chunk);
     }
 
     /// Queues `chunk` as chunk `number`. No audio is copied.
-    pub(crate) fn begin(&mut self, number: u64, chunk: &Chunk) {
+    pub(crate) fn queue(&mut self, number: u64, chunk: &Chunk) {
         (self.number, self.chain) = (number, chunk.chain);
         self.unsent = match &mut self.icy {
             Some(icy) => icy.insert(&chunk.bytes, chunk.title.as_ref()).into(),
@@ -95,8 +102,6 @@ impl Buf for Progress {
             self.head.advance(of_head);
         }
         self.unsent.advance(count - of_head);
-        self.visit.sent(count as u64);
+        self.visit.record_sent(count as u64);
     }
 }
-
-//~ go_on>queue_next begin>queue

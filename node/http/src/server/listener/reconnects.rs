@@ -10,21 +10,21 @@ use autoradio_machine::MountName;
 use tokio::time::Instant;
 
 /// VLC notices the disconnect after playing its buffer, which holds a burst of at most 30 s.
-const KNOWN_FOR: Duration = Duration::from_secs(40);
+const ENTRY_TTL: Duration = Duration::from_secs(40);
 /// Five times the number of listeners that a node is designed for.
 const ENTRIES_MAX: usize = 100_000;
 
 /// The addresses at which a VLC was recently disconnected.
 #[derive(Default)]
 pub(crate) struct Reconnects {
-    known: HashMap<(MountName, IpAddr), LetGo>,
+    known: HashMap<(MountName, IpAddr), Disconnect>,
     swept_at: Option<Instant>,
 }
 
-struct LetGo {
+struct Disconnect {
     at: Instant,
     /// The number of VLCs at this address that have started afresh and not yet sent their second request.
-    begun_anew: u32,
+    fresh_starts: u32,
 }
 
 fn is_vlc(user_agent: &str) -> bool {
@@ -33,10 +33,13 @@ fn is_vlc(user_agent: &str) -> bool {
 
 impl Reconnects {
     /// Records that a listener was disconnected because the format changed.
-    pub(crate) fn let_go(&mut self, mount: &MountName, ip: IpAddr, user_agent: &str, now: Instant) {
-        self.forget(now);
+    pub(crate) fn record_disconnect(&mut self, mount: &MountName, ip: IpAddr, user_agent: &str, now: Instant) {
+        self.expire(now);
         if is_vlc(user_agent) && self.known.len() < ENTRIES_MAX {
-            self.known.entry((mount.clone(), ip.to_canonical())).or_insert(LetGo { at: now, begun_anew: 0 }).at = now;
+            self.known
+                .entry((mount.clone(), ip.to_canonical()))
+                .or_insert(Disconnect { at: now, fresh_starts: 0 })
+                .at = now;
             self.swept_at.get_or_insert(now);
         }
     }
@@ -50,17 +53,17 @@ impl Reconnects {
         wants_titles: bool,
         now: Instant,
     ) -> bool {
-        self.forget(now);
+        self.expire(now);
         let known = is_vlc(user_agent).then(|| self.known.get_mut(&(mount.clone(), ip.to_canonical()))).flatten();
-        let Some(it) = known.filter(|it| now < it.at + KNOWN_FOR) else { return false };
-        let is_stale = wants_titles && it.begun_anew == 0;
-        it.begun_anew = it.begun_anew.saturating_add_signed(if wants_titles { -1 } else { 1 });
+        let Some(entry) = known.filter(|it| now < it.at + ENTRY_TTL) else { return false };
+        let is_stale = wants_titles && entry.fresh_starts == 0;
+        entry.fresh_starts = entry.fresh_starts.saturating_add_signed(if wants_titles { -1 } else { 1 });
         is_stale
     }
 
-    fn forget(&mut self, now: Instant) {
-        if self.swept_at.is_some_and(|at| now >= at + KNOWN_FOR) {
-            self.known.retain(|_, it| now < it.at + KNOWN_FOR);
+    fn expire(&mut self, now: Instant) {
+        if self.swept_at.is_some_and(|at| now >= at + ENTRY_TTL) {
+            self.known.retain(|_, it| now < it.at + ENTRY_TTL);
             self.known.shrink_to_fit();
             self.swept_at = Some(now).filter(|_| !self.known.is_empty());
         }
@@ -72,12 +75,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_request_of_a_vlc_that_goes_on_by_itself_is_refused() {
+    fn only_automatic_vlc_reconnects_are_rejected() {
         const VLC: &str = "VLC/3.0.24 LibVLC/3.0.24";
-        let (mut it, began, mount) = (Reconnects::default(), Instant::now(), MountName::parse("/a").unwrap());
+        let (mut reconnects, began, mount) = (Reconnects::default(), Instant::now(), MountName::parse("/a").unwrap());
         let [home, other] = [1, 2].map(|n| IpAddr::from([192, 0, 2, n]));
-        it.let_go(&mount, home, VLC, began);
-        it.let_go(&mount, other, "Mozilla/5.0", began);
+        reconnects.record_disconnect(&mount, home, VLC, began);
+        reconnects.record_disconnect(&mount, other, "Mozilla/5.0", began);
         for (what, after_s, ip, agent, wants_titles, is_stale) in [
             ("automatic reconnect", 5, home, VLC, true, true),
             ("another player", 5, home, "mpv", true, false),
@@ -91,10 +94,8 @@ mod tests {
             ("reconnect after the entry has expired", 40, home, VLC, true, false),
         ] {
             let now = began + Duration::from_secs(after_s);
-            assert_eq!(it.is_stale(&mount, ip, agent, wants_titles, now), is_stale, "{what}");
+            assert_eq!(reconnects.is_stale(&mount, ip, agent, wants_titles, now), is_stale, "{what}");
         }
-        assert!(it.known.is_empty());
+        assert!(reconnects.known.is_empty());
     }
 }
-
-//~ KNOWN_FOR>ENTRY_TTL LetGo>Disconnect let_go>record_disconnect begun_anew>fresh_starts forget>expire it#0>entry it#8>reconnects only_the_request_of_a_vlc_that_goes_on_by_itself_is_refused>only_automatic_vlc_reconnects_are_rejected

@@ -4,54 +4,58 @@ use std::time::Duration;
 
 use autoradio_machine::MountName;
 use autoradio_media::{Change, Container};
-use autoradio_stream::logs::{Burst, Joined, Listening};
+use autoradio_stream::logs::{Burst, ListenerHandle, ListenerStart};
 use bytes::Buf;
 use tokio::time::Instant;
 
-use super::{Ended, Listener, Progress, hold::is_held, join_now};
+use super::{DisconnectReason, Listener, Progress, hold::is_held, join_now};
 use crate::context::Context;
 
 impl Listener {
     /// Switches the listener to another mount once its current chunk is written.
     pub(crate) fn move_to(&mut self, ctx: &Context, mount: MountName) {
-        self.listening = ctx.on_air.listen(&mount, &ctx.raft.catalog()).with_one_chain(self.progress.player.one_chain);
+        self.listening = ctx.logs.listen(&mount, &ctx.raft.catalog()).with_one_chain(self.progress.player.one_chain);
         if let Some(permit) = &mut self.permit {
-            (permit.bandwidth, _) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), &mount);
+            (permit.bandwidth, _) = ctx.bandwidth.reserve(&ctx.logs, &ctx.view.now(), &mount);
         }
         self.progress.rejoins = true;
-        self.progress.visit.moves_to(&mount);
-        self.attendance = Some(ctx.on_air.audience().attend(&mount, self.progress.session.clone()));
+        self.progress.visit.move_to(&mount);
+        self.attendance = Some(ctx.logs.audience().register(&mount, self.progress.session.clone()));
         (self.mount, self.joined_at) = (mount, Instant::now());
     }
 }
 
 impl Progress {
     /// Continues at a frame boundary at the live position. There is no burst, because the player's buffer is full.
-    pub(super) async fn rejoin(&mut self, ctx: &Context, listening: &mut Listening) -> Result<(), Ended> {
+    pub(super) async fn rejoin(
+        &mut self,
+        ctx: &Context,
+        listening: &mut ListenerHandle,
+    ) -> Result<(), DisconnectReason> {
         let began = Instant::now();
-        let Joined { mut burst, start: (chain, header_bytes), number } = loop {
-            match join_now(ctx, listening, Burst::Of(Duration::ZERO)).await {
-                Ok(joined) => break joined.ok_or(Ended::Deleted)?,
+        let ListenerStart { mut burst, start: (chain, header_bytes), number } = loop {
+            match join_now(ctx, listening, Burst::Fixed(Duration::ZERO)).await {
+                Ok(joined) => break joined.ok_or(DisconnectReason::Deleted)?,
                 // Wait as long as listeners that have not paused.
                 Err(_) if is_held(ctx, listening.live().name(), began.elapsed()) => {}
-                Err(_) => return Err(Ended::NoSource),
+                Err(_) => return Err(DisconnectReason::NoSource),
             }
         };
         let follows = chain.format.is_some() && chain.format == self.chain.format && self.player.follows(Change::Setup);
         if (chain.setup != self.chain.setup && !follows)
             || !Container::same_stream(&burst.content_type, &self.content_type)
         {
-            return Err(Ended::Other);
+            return Err(DisconnectReason::FormatChanged);
         }
         match (chain == self.chain, Container::of_mime(&self.content_type)) {
             (true, _) | (_, Container::Flac) => burst.bytes.advance(header_bytes),
             (_, Container::Ogg) if !self.player.one_chain => {}
-            _ => return Err(Ended::Other),
+            _ => return Err(DisconnectReason::FormatChanged),
         }
         // Without a title, the player would keep showing the previous mount's title.
         burst.title.get_or_insert_default();
-        (self.way, self.rejoins) = (listening.way(), false);
-        self.begin(number, &burst);
+        (self.way, self.rejoins) = (listening.delivery(), false);
+        self.queue(number, &burst);
         Ok(())
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{io::IoSlice, net::TcpStream};
 
-use autoradio_stream::logs::{Attendance, Chunk};
+use autoradio_stream::logs::{Chunk, ListenerRegistration};
 use bytes::Buf;
 use socket2::SockRef;
 use tokio_util::task::task_tracker::TaskTrackerToken;
@@ -11,7 +11,7 @@ use super::{Delivery, Listener, task};
 use crate::server::{socket::Socket, transport::Transport};
 
 /// Slices per write. The largest chunk, with a title every 16,000 bytes, needs eleven.
-const PIECES_MAX: usize = 12;
+const SLICES_MAX: usize = 12;
 
 /// A listener with no partly written chunk.
 pub(crate) struct Row {
@@ -33,11 +33,11 @@ impl Row {
         if progress.number + 1 != number || !progress.can_follow(chunk) {
             return false;
         }
-        progress.go_on(chunk);
-        let mut pieces = [IoSlice::new(&[]); PIECES_MAX];
-        let count = progress.chunks_vectored(&mut pieces);
+        progress.queue_next(chunk);
+        let mut slices = [IoSlice::new(&[]); SLICES_MAX];
+        let count = progress.chunks_vectored(&mut slices);
         // A broken socket fails again in the task, which logs the error.
-        let Ok(sent) = SockRef::from(&self.socket).send_vectored_with_flags(&pieces[..count], libc::MSG_NOSIGNAL)
+        let Ok(sent) = SockRef::from(&self.socket).send_vectored_with_flags(&slices[..count], libc::MSG_NOSIGNAL)
         else {
             return false;
         };
@@ -47,7 +47,7 @@ impl Row {
 
     /// Whether an operator's command is pending for this listener.
     pub(crate) fn has_order(&self) -> bool {
-        self.listener.attendance.as_ref().is_some_and(Attendance::has_order)
+        self.listener.attendance.as_ref().is_some_and(ListenerRegistration::has_command)
     }
 
     /// Moves the listener to a task, which detects and handles the cause.
@@ -66,5 +66,3 @@ impl Row {
         });
     }
 }
-
-//~ PIECES_MAX>SLICES_MAX pieces>slices

@@ -7,21 +7,21 @@ use std::{
     time::Duration,
 };
 
-use autoradio_stream::logs::{Chunk, Cursor, LineId, Next};
+use autoradio_stream::logs::{Chunk, ChunkFeedId, Cursor, Next};
 use mio::{Events, Interest, Poll, Token, unix::SourceFd};
 use slab::Slab;
 use tokio::task::yield_now;
 
-use super::{Delivery, Ended, hold::is_held, row::Row};
+use super::{Delivery, DisconnectReason, hold::is_held, row::Row};
 use crate::server::liveness;
 
 /// Rows to process before yielding to other tasks: about a millisecond of work.
-const ROWS_AT_ONCE: usize = 128;
+const ROWS_PER_YIELD: usize = 128;
 /// Rows move to tasks this long before their hold ends, because they are checked only once a second.
 const HOLD_MARGIN: Duration = Duration::from_millis(1_500);
 
 /// The rows that receive the same chunks. No row is behind the cursor.
-struct Line {
+struct Group {
     cursor: Cursor,
     keys: BTreeSet<usize>,
 }
@@ -30,17 +30,17 @@ struct Line {
 pub(crate) struct Table {
     delivery: Delivery,
     rows: Slab<Row>,
-    lines: BTreeMap<LineId, Line>,
+    groups: BTreeMap<ChunkFeedId, Group>,
     /// Reports readable sockets by row key. Players send nothing, so a readable socket is usually a closed one.
     sockets: Poll,
     /// Rows processed since the last yield, across all groups, so that many small groups block no longer than one large
     /// group.
-    turns: usize,
+    rows_since_yield: usize,
 }
 
 impl Table {
     pub(crate) fn new(delivery: Delivery) -> io::Result<Self> {
-        Ok(Self { delivery, rows: Slab::new(), lines: BTreeMap::new(), sockets: Poll::new()?, turns: 0 })
+        Ok(Self { delivery, rows: Slab::new(), groups: BTreeMap::new(), sockets: Poll::new()?, rows_since_yield: 0 })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -49,7 +49,7 @@ impl Table {
 
     /// Sends all newly sealed chunks to the rows.
     pub(crate) async fn send_due(&mut self) {
-        for id in self.lines.keys().copied().collect::<Vec<_>>() {
+        for id in self.groups.keys().copied().collect::<Vec<_>>() {
             while let Some((number, chunk)) = self.next_chunk(id).await {
                 self.keep_where(self.keys_of(id), |row| row.send(number, &chunk)).await;
             }
@@ -58,12 +58,12 @@ impl Table {
 
     /// A group's next chunk and its number. If no more chunks will come, or the hold is about to end, the group's rows
     /// move to tasks.
-    async fn next_chunk(&mut self, id: LineId) -> Option<(u64, Chunk)> {
-        let cursor = &mut self.lines.get_mut(&id)?.cursor;
+    async fn next_chunk(&mut self, id: ChunkFeedId) -> Option<(u64, Chunk)> {
+        let cursor = &mut self.groups.get_mut(&id)?.cursor;
         let stays = match cursor.advance() {
             Next::Chunk(chunk) => return Some((cursor.number(), chunk)),
-            Next::Nothing => {
-                let silent = cursor.live().silent_for().unwrap_or_default();
+            Next::Pending => {
+                let silent = cursor.live().idle_for().unwrap_or_default();
                 is_held(self.delivery.context(), cursor.live().name(), silent + HOLD_MARGIN)
             }
             Next::Lost => false,
@@ -80,8 +80,8 @@ impl Table {
             if !is_usual(&mut self.rows[key]) {
                 self.remove(key).into_task(&self.delivery);
             }
-            self.turns = (self.turns + 1) % ROWS_AT_ONCE;
-            if self.turns == 0 {
+            self.rows_since_yield = (self.rows_since_yield + 1) % ROWS_PER_YIELD;
+            if self.rows_since_yield == 0 {
                 yield_now().await;
             }
         }
@@ -93,8 +93,8 @@ impl Table {
     }
 
     /// Moves rows with readable sockets to tasks.
-    pub(crate) async fn hear(&mut self) -> io::Result<()> {
-        let mut events = Events::with_capacity(ROWS_AT_ONCE);
+    pub(crate) async fn poll_sockets(&mut self) -> io::Result<()> {
+        let mut events = Events::with_capacity(ROWS_PER_YIELD);
         loop {
             self.sockets.poll(&mut events, Some(Duration::ZERO))?;
             if events.is_empty() {
@@ -108,14 +108,14 @@ impl Table {
     }
 
     /// Disconnects the rows whose hosts have stopped responding.
-    pub(crate) async fn ask_after(&mut self) {
+    pub(crate) async fn drop_dead_rows(&mut self) {
         for key in 0..self.rows.capacity() {
-            if key % ROWS_AT_ONCE == 0 {
+            if key % ROWS_PER_YIELD == 0 {
                 yield_now().await;
             }
             if self.rows.get(key).is_some_and(|row| liveness::is_gone(&row.socket)) {
                 let row = self.remove(key);
-                Ended::Gone.tell(self.delivery.context(), &row.listener.mount);
+                DisconnectReason::Closed.log(self.delivery.context(), &row.listener.mount);
             }
         }
     }
@@ -123,7 +123,7 @@ impl Table {
     /// Adds a row, or returns it to a task if it missed a chunk or a command while it was queued.
     pub(crate) fn insert(&mut self, row: Row) {
         let (listening, number) = (&row.listener.listening, row.listener.progress.number);
-        let (id, key) = (listening.line_id(), self.rows.vacant_key());
+        let (id, key) = (listening.feed_id(), self.rows.vacant_key());
         let has_missed = !listening.is_newest(number) || row.has_order();
         if has_missed || self.delivery.context().handover.frozen.is_cancelled() {
             return row.into_task(&self.delivery);
@@ -133,25 +133,23 @@ impl Table {
             tracing::debug!(%error, "cannot register a listener's socket; the listener keeps its task");
             return row.into_task(&self.delivery);
         }
-        let line = || Line { cursor: listening.cursor(number), keys: BTreeSet::new() };
-        self.lines.entry(id).or_insert_with(line).keys.insert(key);
+        let line = || Group { cursor: listening.cursor(number), keys: BTreeSet::new() };
+        self.groups.entry(id).or_insert_with(line).keys.insert(key);
         self.rows.insert(row);
     }
 
     fn remove(&mut self, key: usize) -> Row {
         let row = self.rows.remove(key);
-        let id = row.listener.listening.line_id();
-        if self.lines.get_mut(&id).is_some_and(|line| line.keys.remove(&key) && line.keys.is_empty()) {
-            self.lines.remove(&id);
+        let id = row.listener.listening.feed_id();
+        if self.groups.get_mut(&id).is_some_and(|line| line.keys.remove(&key) && line.keys.is_empty()) {
+            self.groups.remove(&id);
         }
         let registry = self.sockets.registry();
         registry.deregister(&mut SourceFd(&row.socket.as_raw_fd())).expect("each row's socket is registered, and open");
         row
     }
 
-    fn keys_of(&self, id: LineId) -> Vec<usize> {
-        self.lines.get(&id).map(|line| line.keys.iter().copied().collect()).unwrap_or_default()
+    fn keys_of(&self, id: ChunkFeedId) -> Vec<usize> {
+        self.groups.get(&id).map(|line| line.keys.iter().copied().collect()).unwrap_or_default()
     }
 }
-
-//~ ROWS_AT_ONCE>ROWS_PER_YIELD Line>Group lines>groups hear>poll_sockets ask_after>drop_dead_rows turns>rows_since_yield

@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Unsent(VecDeque<Bytes>);
 
 impl From<Vec<Bytes>> for Unsent {
-    fn from(mut pieces: Vec<Bytes>) -> Self {
-        pieces.retain(|piece| !piece.is_empty());
-        Self(pieces.into())
+    fn from(mut slices: Vec<Bytes>) -> Self {
+        slices.retain(|piece| !piece.is_empty());
+        Self(slices.into())
     }
 }
 
@@ -62,7 +62,7 @@ mod tests {
     use crate::handover::{decode, encode};
 
     #[test]
-    fn what_is_left_after_any_write_is_saved_as_earlier_versions_saved_it() {
+    fn unsent_bytes_keep_their_saved_format() {
         for written in 0..=6 {
             let mut unsent = Unsent::from(["abc", "", "d", "ef"].map(Bytes::from).to_vec());
             unsent.advance(written);
@@ -75,5 +75,3 @@ mod tests {
         }
     }
 }
-
-//~ pieces>slices what_is_left_after_any_write_is_saved_as_earlier_versions_saved_it>unsent_bytes_keep_their_saved_format

@@ -18,10 +18,10 @@ pub(crate) struct Http2Stream {
     /// `None` for a request without a body. Its client is connected until it resets the stream, so reads must not
     /// report the end of the input before then.
     body: Option<RecvStream>,
-    answer: Answer,
+    response: ResponseState,
 }
 
-enum Answer {
+enum ResponseState {
     /// The response's head has not been sent yet.
     Head(SendResponse<Bytes>),
     Body(SendStream<Bytes>),
@@ -33,22 +33,22 @@ impl Http2Stream {
     pub(crate) fn new(request: Request<RecvStream>, respond: SendResponse<Bytes>) -> (Box<Self>, Box<Parts>) {
         let (parts, body) = request.into_parts();
         let body = (!parts.method.is_safe()).then_some(body);
-        (Box::new(Self { unread: Bytes::new(), body, answer: Answer::Head(respond) }), Box::new(parts))
+        (Box::new(Self { unread: Bytes::new(), body, response: ResponseState::Head(respond) }), Box::new(parts))
     }
 
     /// Sends the response's head. Call this once, before the first write.
     pub(crate) fn send_head(&mut self, head: Response<()>) -> io::Result<()> {
-        let Answer::Head(respond) = &mut self.answer else {
+        let ResponseState::Head(respond) = &mut self.response else {
             return Err(io::Error::other("the response's head was already sent"));
         };
-        self.answer = Answer::Body(respond.send_response(head, false).map_err(io::Error::other)?);
+        self.response = ResponseState::Body(respond.send_response(head, false).map_err(io::Error::other)?);
         Ok(())
     }
 
     fn end(&mut self) -> io::Result<()> {
-        match std::mem::replace(&mut self.answer, Answer::Ended) {
-            Answer::Body(mut body) => body.send_data(Bytes::new(), true).map_err(io::Error::other),
-            Answer::Head(..) | Answer::Ended => Ok(()),
+        match std::mem::replace(&mut self.response, ResponseState::Ended) {
+            ResponseState::Body(mut body) => body.send_data(Bytes::new(), true).map_err(io::Error::other),
+            ResponseState::Head(..) | ResponseState::Ended => Ok(()),
         }
     }
 }
@@ -65,11 +65,11 @@ impl AsyncRead for Http2Stream {
         let this = self.get_mut();
         while this.unread.is_empty() {
             let reset = |_| Err(io::ErrorKind::ConnectionReset.into());
-            let body = match (&mut this.body, &mut this.answer) {
-                (_, Answer::Ended) => return Poll::Ready(Ok(())),
+            let body = match (&mut this.body, &mut this.response) {
+                (_, ResponseState::Ended) => return Poll::Ready(Ok(())),
                 (Some(body), _) => body,
-                (None, Answer::Head(respond)) => return respond.poll_reset(cx).map(reset),
-                (None, Answer::Body(answer)) => return answer.poll_reset(cx).map(reset),
+                (None, ResponseState::Head(respond)) => return respond.poll_reset(cx).map(reset),
+                (None, ResponseState::Body(response)) => return response.poll_reset(cx).map(reset),
             };
             let Some(data) = ready!(body.poll_data(cx)) else { return Poll::Ready(Ok(())) };
             this.unread = data.map_err(io::Error::other)?;
@@ -82,10 +82,10 @@ impl AsyncRead for Http2Stream {
 
 impl AsyncWrite for Http2Stream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        match &mut self.answer {
+        match &mut self.response {
             _ if bytes.is_empty() => Poll::Ready(Ok(0)),
-            Answer::Head(_) => Poll::Ready(Err(io::Error::other("the response's head was not sent"))),
-            Answer::Body(body) => {
+            ResponseState::Head(_) => Poll::Ready(Err(io::Error::other("the response's head was not sent"))),
+            ResponseState::Body(body) => {
                 body.reserve_capacity(bytes.len());
                 while body.capacity() == 0 {
                     let granted = ready!(body.poll_capacity(cx)).ok_or(io::ErrorKind::BrokenPipe)?;
@@ -95,7 +95,7 @@ impl AsyncWrite for Http2Stream {
                 body.send_data(Bytes::copy_from_slice(taken), false).map_err(io::Error::other)?;
                 Poll::Ready(Ok(taken.len()))
             }
-            Answer::Ended => Poll::Ready(Err(io::ErrorKind::BrokenPipe.into())),
+            ResponseState::Ended => Poll::Ready(Err(io::ErrorKind::BrokenPipe.into())),
         }
     }
 
@@ -108,5 +108,3 @@ impl AsyncWrite for Http2Stream {
         Poll::Ready(self.end())
     }
 }
-
-//~ Answer>ResponseState answer>response

@@ -42,7 +42,7 @@ const NOT_PUBLIC_V6: [(Ipv6Addr, u32, &str); 4] = [
 ///
 /// # Errors
 /// The host or address is forbidden. The message gives the reason and the fix.
-pub fn check_place(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<(), String> {
+pub fn check_destination(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<(), String> {
     check_address(catalog, ip)?;
     check_host(catalog, host)
 }
@@ -134,7 +134,7 @@ mod tests {
     use autoradio_placement::example::Example;
 
     #[test]
-    fn only_public_addresses_that_are_not_ours() {
+    fn only_public_addresses_outside_the_cluster_are_allowed() {
         let mut it = Example::nodes(2);
         it.member(2).public.ips = vec!["9.9.9.9".parse().unwrap(), "2620:fe::9".parse().unwrap()];
         it.member(1).peer_urls = vec!["https://[2a00::1]:2380".into()];
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_nodes_are_known() {
+    fn node_names_are_rejected() {
         let mut it = Example::nodes(2);
         it.member(1).peer_urls = vec!["https://inner.radio.test:2380".into()];
         it.view.catalog.settings = Arc::new([(Setting::Domain, "radio.test".to_owned())].into());
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_url_says_itself_is_refused_at_once() {
+    fn forbidden_url_is_rejected_without_a_lookup() {
         let it = Example::nodes(2);
         let check = |url: &str, allow_private| {
             let relay = autoradio_machine::Relay {
@@ -205,5 +205,3 @@ mod tests {
         }
     }
 }
-
-//~ check_place>check_destination what_a_url_says_itself_is_refused_at_once>forbidden_url_is_rejected_without_a_lookup names_of_nodes_are_known>node_names_are_rejected only_public_addresses_that_are_not_ours>only_public_addresses_outside_the_cluster_are_allowed

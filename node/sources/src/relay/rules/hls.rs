@@ -9,7 +9,7 @@ use super::playlist::join;
 const FROM_END: usize = 3;
 /// A takeover starts this many segments before the end, because the playlist may have advanced by one. Audio that was
 /// already played is dropped.
-const FROM_END_AGAIN: usize = 4;
+const FROM_END_RESUMING: usize = 4;
 /// The maximum number of segments kept from a playlist. Some playlists list a whole day.
 const SEGMENTS_MAX: usize = 64;
 /// The range to which a playlist's target duration is clamped, in seconds.
@@ -54,8 +54,8 @@ fn attribute<'a>(line: &'a str, name: &str) -> Option<&'a str> {
 /// The URLs in a master playlist: audio-only renditions first, then variants by descending bandwidth.
 pub(super) fn variants(text: &str, base: &Url) -> Vec<Url> {
     let lines: Vec<&str> = text.lines().map(str::trim).collect();
-    let is_sound = |line: &&&str| line.starts_with("#EXT-X-MEDIA:") && attribute(line, "TYPE") == Some("AUDIO");
-    let sound = lines.iter().filter(is_sound).filter_map(|line| attribute(line, "URI"));
+    let is_audio = |line: &&&str| line.starts_with("#EXT-X-MEDIA:") && attribute(line, "TYPE") == Some("AUDIO");
+    let audio = lines.iter().filter(is_audio).filter_map(|line| attribute(line, "URI"));
     let mut variants = Vec::new();
     for (at, line) in lines.iter().enumerate().filter(|(_, line)| line.starts_with("#EXT-X-STREAM-INF")) {
         let bandwidth: u64 = attribute(line, "BANDWIDTH").and_then(|rate| rate.parse().ok()).unwrap_or(0);
@@ -63,7 +63,7 @@ pub(super) fn variants(text: &str, base: &Url) -> Vec<Url> {
         variants.extend(next.map(|url| (bandwidth, *url)));
     }
     variants.sort_by_key(|(bandwidth, _)| std::cmp::Reverse(*bandwidth));
-    sound.chain(variants.into_iter().map(|(_, url)| url)).filter_map(|url| join(base, url)).collect()
+    audio.chain(variants.into_iter().map(|(_, url)| url)).filter_map(|url| join(base, url)).collect()
 }
 
 impl MediaPlaylist {
@@ -104,8 +104,8 @@ impl MediaPlaylist {
 
     /// The segment to start with. `resumes` means that the stream was playing a moment ago.
     #[must_use]
-    pub fn first(&self, goes_on: bool) -> Option<&Segment> {
-        self.segments.iter().rev().take(if goes_on { FROM_END_AGAIN } else { FROM_END }).next_back()
+    pub fn first(&self, resumes: bool) -> Option<&Segment> {
+        self.segments.iter().rev().take(if resumes { FROM_END_RESUMING } else { FROM_END }).next_back()
     }
 
     /// The segment after number `played`. If the numbering has restarted, returns a segment near the end.
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_one_after_the_other() {
+    fn segments_follow_in_sequence() {
         let list = parse(
             "#EXTM3U\n#EXT-X-TARGETDURATION:6\n#EXT-X-MEDIA-SEQUENCE:40\n#EXTINF:6,\na.ts\n#EXTINF:6,\nb.ts\n#EXTINF:6,\nc.ts\n\
              #EXT-X-KEY:METHOD=NONE\n#EXTINF:5.9,\nhttps://b.example/d.ts?x\n",
@@ -142,11 +142,11 @@ mod tests {
         assert_eq!([41, 42, 43].map(after), [Some(42), Some(43), None]);
         assert_eq!(after(10), Some(40), "the relay fell far behind");
         assert_eq!((after(45), after(9_000)), (None, Some(41)), "a stale copy, and restarted numbering");
-        assert_eq!([false, true].map(|goes_on| list.first(goes_on).unwrap().sequence), [41, 40]);
+        assert_eq!([false, true].map(|resumes| list.first(resumes).unwrap().sequence), [41, 40]);
     }
 
     #[test]
-    fn what_cannot_be_played_is_said() {
+    fn unsupported_features_are_reported() {
         for (text, why) in [
             ("#EXT-X-KEY:METHOD=AES-128,URI=\"k\"\na.ts", "encrypted"),
             ("#EXT-X-MAP:URI=\"init.mp4\"\na.m4s", "MP4"),
@@ -156,5 +156,3 @@ mod tests {
         }
     }
 }
-
-//~ FROM_END_AGAIN>FROM_END_RESUMING goes_on>resumes is_sound>is_audio sound>audio pieces_one_after_the_other>segments_follow_in_sequence what_cannot_be_played_is_said>unsupported_features_are_reported

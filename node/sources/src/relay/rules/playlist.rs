@@ -11,7 +11,7 @@ const URLS_MAX: usize = 8;
 
 /// The contents of a playlist.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Listed {
+pub enum PlaylistContents {
     /// URLs of streams or of other playlists, the best first.
     Urls(Vec<Url>),
     /// The segments of an HLS stream.
@@ -34,29 +34,29 @@ const TYPES: [&str; 12] = [
     "application/xspf+xml",
 ];
 /// File extensions that identify a playlist when the server sends a generic content type.
-const ENDINGS: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
+const EXTENSIONS: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
 
 /// Whether a response with this content type and path is a playlist.
 #[must_use]
 pub fn is_playlist(content_type: &str, path: &str) -> bool {
     let path = path.to_ascii_lowercase();
-    let says_nothing = content_type.is_empty()
+    let is_generic = content_type.is_empty()
         || content_type.starts_with("text/")
         || ["application/octet-stream", "binary/octet-stream", "application/xml"].contains(&content_type);
-    TYPES.contains(&content_type) || (says_nothing && ENDINGS.iter().any(|ending| path.ends_with(ending)))
+    TYPES.contains(&content_type) || (is_generic && EXTENSIONS.iter().any(|extension| path.ends_with(extension)))
 }
 
 /// Parses a playlist that was fetched from `base`. The format (M3U, HLS, PLS or XSPF) is detected from the text.
 ///
 /// # Errors
 /// The playlist has nothing playable.
-pub fn read_playlist(text: &str, base: &Url) -> Result<Listed, String> {
+pub fn read_playlist(text: &str, base: &Url) -> Result<PlaylistContents, String> {
     let text = text.trim_start_matches('\u{feff}').trim_start();
     if text.contains("#EXT-X-STREAM-INF") || text.contains("#EXT-X-MEDIA:") {
         return listed(hls::variants(text, base));
     }
     if text.contains("#EXT-X-") {
-        return MediaPlaylist::parse(text, base).map(Listed::Media);
+        return MediaPlaylist::parse(text, base).map(PlaylistContents::Media);
     }
     let lines = text.lines().map(str::trim);
     let urls: Vec<String> = if text.starts_with('<') {
@@ -71,9 +71,9 @@ pub fn read_playlist(text: &str, base: &Url) -> Result<Listed, String> {
     listed(urls.iter().filter_map(|url| join(base, url)).collect())
 }
 
-fn listed(mut urls: Vec<Url>) -> Result<Listed, String> {
+fn listed(mut urls: Vec<Url>) -> Result<PlaylistContents, String> {
     urls.truncate(URLS_MAX);
-    if urls.is_empty() { Err("the playlist lists no stream".into()) } else { Ok(Listed::Urls(urls)) }
+    if urls.is_empty() { Err("the playlist lists no stream".into()) } else { Ok(PlaylistContents::Urls(urls)) }
 }
 
 /// Resolves a playlist entry against `base`. `None` unless the result is an HTTP or HTTPS URL.
@@ -116,13 +116,13 @@ mod tests {
 
     fn urls(text: &str) -> Vec<String> {
         match read_playlist(text, &Url::parse("http://radio.example/lists/a.m3u").unwrap()) {
-            Ok(Listed::Urls(urls)) => urls.iter().map(Url::to_string).collect(),
+            Ok(PlaylistContents::Urls(urls)) => urls.iter().map(Url::to_string).collect(),
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn each_form() {
+    fn each_format_is_parsed() {
         let two = ["http://one.example:8000/live.mp3", "http://radio.example/two.mp3?a=1&b=2"];
         for text in [
             "#EXTM3U\r\n#EXTINF:-1,One\r\nhttp://one.example:8000/live.mp3\r\n\r\n/two.mp3?a=1&b=2\r\n",
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_master_playlist_names_sound_first_then_the_best() {
+    fn master_playlist_orders_audio_first_then_by_bandwidth() {
         let text = "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=64000,CODECS=\"mp4a.40.2\"\nlow.m3u8\n\
                     #EXT-X-STREAM-INF:AVERAGE-BANDWIDTH=1,BANDWIDTH=128000\nhigh.m3u8\n";
         assert_eq!(urls(text), ["http://radio.example/lists/high.m3u8", "http://radio.example/lists/low.m3u8"]);
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_a_playlist() {
+    fn playlists_are_detected_by_type_or_extension() {
         for (content_type, path, is) in [
             ("audio/x-scpls", "/listen", true),
             ("audio/mpeg", "/live.m3u", false),
@@ -159,5 +159,3 @@ mod tests {
         }
     }
 }
-
-//~ Listed>PlaylistContents ENDINGS>EXTENSIONS ending>extension says_nothing>is_generic each_form>each_format_is_parsed a_master_playlist_names_sound_first_then_the_best>master_playlist_orders_audio_first_then_by_bandwidth what_is_a_playlist>playlists_are_detected_by_type_or_extension

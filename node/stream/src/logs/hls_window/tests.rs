@@ -8,13 +8,13 @@ const FRAMES_PER_S: u64 = 42;
 /// A node's log and window, and every playlist that it has served.
 struct Node {
     log: MountLog,
-    made: Made,
+    cache: SegmentCache,
     playlists: Vec<Vec<Segment>>,
 }
 
 impl Node {
     fn new() -> Self {
-        Self { log: MountLog::new(LogLimits::default()), made: Made::default(), playlists: Vec::new() }
+        Self { log: MountLog::new(LogLimits::default()), cache: SegmentCache::default(), playlists: Vec::new() }
     }
 
     /// Plays an epoch whose origin has a timeline of its own. The first `skipped` frames are on the other side of a partition.
@@ -34,20 +34,20 @@ impl Node {
             for mut mark in marks {
                 mark.discontinuity = discontinuity;
                 self.log.push_mark(mark);
-                self.made.follow(&self.log, Instant::now());
-                self.made.list(Instant::now(), false, |_, _| true);
-                self.playlists.extend(Some(self.made.listed.segments.clone()).filter(|listed| !listed.is_empty()));
+                self.cache.follow(&self.log, Instant::now());
+                self.cache.list(Instant::now(), false, |_, _| true);
+                self.playlists.extend(Some(self.cache.listed.segments.clone()).filter(|listed| !listed.is_empty()));
             }
         }
     }
 
     fn listed(&self) -> Vec<u64> {
-        self.made.listed.segments.iter().map(|segment| segment.mark.number).collect()
+        self.cache.listed.segments.iter().map(|segment| segment.mark.number).collect()
     }
 }
 
 #[test]
-fn a_log_has_what_is_listed_what_waits_to_be_and_what_is_open() {
+fn log_is_long_enough_for_listed_pending_and_open_segments() {
     assert!((LISTED_MAX as u64 + 2) * SEGMENT_S * 1_000_000 <= LogLimits::default().duration_us_max);
 }
 
@@ -57,12 +57,12 @@ fn playlist_stays_valid_when_a_partition_heals() {
     for other in (102..=105).flat_map(|number| [0, 3, 4, 9].map(|discontinuity| (number, discontinuity))) {
         let mut node = Node::new();
         node.play(1, (100, 3), 0, 29);
-        let served = node.made.listed.segments.clone();
+        let served = node.cache.listed.segments.clone();
         assert_eq!(node.listed(), [100, 101, 102, 103]);
         node.play(2, other, FRAMES_PER_S, 13);
         let old = served.last().unwrap();
-        assert_eq!(node.made.segment(103, Some(old.checksum)), Some(old), "{other:?}");
-        assert_eq!(node.made.segment(103, Some(!old.checksum)), None);
+        assert_eq!(node.cache.segment(103, Some(old.checksum)), Some(old), "{other:?}");
+        assert_eq!(node.cache.segment(103, Some(!old.checksum)), None);
         node.play(3, (other.0 + 2, other.1), 2 * FRAMES_PER_S, 30);
         assert_eq!(node.listed(), [3, 4, 5, 6].map(|n| other.0 + n), "{other:?}");
 
@@ -75,7 +75,7 @@ fn playlist_stays_valid_when_a_partition_heals() {
             );
         }
         for playlist in &node.playlists {
-            assert!(playlist.windows(2).all(|pair| leads_to(&pair[0], &pair[1])));
+            assert!(playlist.windows(2).all(|pair| is_followed_by(&pair[0], &pair[1])));
             assert!(playlist::media("a", playlist).contains("#EXT-X-TARGETDURATION:6\n"), "{other:?}");
         }
         assert!(node.playlists.iter().map(|playlist| playlist[0].mark.number).is_sorted(), "{other:?}");
@@ -90,5 +90,3 @@ fn playlist_starts_again_if_the_other_side_is_far_behind() {
     node.play(2, (50, 0), FRAMES_PER_S, 19);
     assert_eq!(node.listed(), [51, 52]);
 }
-
-//~ made>cache a_log_has_what_is_listed_what_waits_to_be_and_what_is_open>log_is_long_enough_for_listed_pending_and_open_segments

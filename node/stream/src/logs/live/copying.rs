@@ -10,7 +10,7 @@ use std::{
 };
 
 use autoradio_media::{MountLog, Position};
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::{sync::watch, time::timeout};
 
 use super::{LiveMount, UNPOISONED};
@@ -19,7 +19,7 @@ use super::{LiveMount, UNPOISONED};
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
-pub(super) struct Copying {
+pub(super) struct CopyStatus {
     history: watch::Sender<History>,
     subscribers: AtomicU32,
     is_leftover: AtomicBool,
@@ -124,5 +124,3 @@ impl LiveMount {
         let _open = self.copying.history.subscribe().until(|history| holds(*history)).await;
     }
 }
-
-//~ Copying>CopyStatus

@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use autoradio_watched::Watched;
+use autoradio_watched::WatchExt;
 
-use super::{LiveMount, UNPOISONED, Way};
+use super::{Delivery, LiveMount, UNPOISONED};
 use crate::logs::Chunk;
 
 /// Identifies one sequence of chunks: a mount and a delivery mode. A mount that is deleted and created again gets a new
 /// id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct LineId(usize, Way);
+pub struct ChunkFeedId(usize, Delivery);
 
-impl LineId {
+impl ChunkFeedId {
     /// Uses the mount's memory address, which is unique for as long as the `Arc` is alive.
-    pub(super) fn of(live: &Arc<LiveMount>, way: Way) -> Self {
-        Self(Arc::as_ptr(live).addr(), way)
+    pub(super) fn of(live: &Arc<LiveMount>, delivery: Delivery) -> Self {
+        Self(Arc::as_ptr(live).addr(), delivery)
     }
 }
 
@@ -24,7 +24,7 @@ pub enum Next {
     /// The next chunk. The cursor has moved past it.
     Chunk(Chunk),
     /// No new chunk has been sealed yet.
-    Nothing,
+    Pending,
     /// The mount has ended, or the next chunk has already been dropped.
     Lost,
 }
@@ -33,7 +33,7 @@ pub enum Next {
 #[derive(Debug)]
 pub struct Cursor {
     pub(super) live: Arc<LiveMount>,
-    pub(super) way: Way,
+    pub(super) delivery: Delivery,
     pub(super) number: u64,
 }
 
@@ -50,20 +50,18 @@ impl Cursor {
 
     /// Advances by one chunk, if there is one.
     pub fn advance(&mut self) -> Next {
-        let line = self.live.line(self.way);
-        if line.sealed.look(|sealed| sealed.ended) {
+        let feed = self.live.feed(self.delivery);
+        if feed.sealed.with_value(|sealed| sealed.ended) {
             return Next::Lost;
         }
-        let after = line.chunks.lock().expect(UNPOISONED).after(self.number);
+        let after = feed.chunks.lock().expect(UNPOISONED).after(self.number);
         match after {
             Ok(Some(chunk)) => {
                 self.number += 1;
                 Next::Chunk(chunk)
             }
-            Ok(None) => Next::Nothing,
+            Ok(None) => Next::Pending,
             Err(_missed) => Next::Lost,
         }
     }
 }
-
-//~ LineId>ChunkFeedId Nothing>Pending way>delivery line>feed

@@ -6,10 +6,10 @@ use std::time::Duration;
 use autoradio_media::Position;
 use autoradio_placement::{ClusterView, lag};
 
-use super::{LiveMount, PAST_AFTER, UNPOISONED};
+use super::{LiveMount, STALE_AFTER, UNPOISONED};
 
 /// A remote end expires if no node reports it for this long, because the only node that had those frames is gone.
-const KNOWN_FOR: Duration = Duration::from_secs(5);
+const KNOWN_END_TTL: Duration = Duration::from_secs(5);
 
 /// The reported end of another node's log. It outlives the subscription that reported it, because the upstream may
 /// change.
@@ -17,12 +17,12 @@ const KNOWN_FOR: Duration = Duration::from_secs(5);
 pub(super) struct KnownEnd {
     position: Position,
     /// A reading of the mount's awake clock.
-    told_at: Duration,
+    reported_at: Duration,
 }
 
 impl KnownEnd {
     fn at(self, now: Duration) -> Option<Position> {
-        (now < self.told_at + KNOWN_FOR).then_some(self.position)
+        (now < self.reported_at + KNOWN_END_TTL).then_some(self.position)
     }
 }
 
@@ -32,15 +32,15 @@ impl LiveMount {
     pub fn catch_up(&self, upto: Option<Position>) {
         let Some(upto) = upto.filter(|upto| Some(*upto) > self.newest()) else { return };
         let now = self.clock.now();
-        let mut end = self.end_elsewhere.lock().expect(UNPOISONED);
+        let mut end = self.remote_end.lock().expect(UNPOISONED);
         let position = end.and_then(|end| end.at(now)).map_or(upto, |known| known.max(upto));
-        *end = Some(KnownEnd { position, told_at: now });
+        *end = Some(KnownEnd { position, reported_at: now });
     }
 
     /// The newest position known on this node or any other.
     #[must_use]
     pub fn known_end(&self) -> Option<Position> {
-        let elsewhere = *self.end_elsewhere.lock().expect(UNPOISONED);
+        let elsewhere = *self.remote_end.lock().expect(UNPOISONED);
         elsewhere.and_then(|end| end.at(self.clock.now())).max(self.newest())
     }
 
@@ -68,8 +68,8 @@ impl LiveMount {
 
     /// Whether the last frame is too old to count as part of the current programme, unless the same source resumes.
     #[must_use]
-    pub fn is_past(&self) -> bool {
-        self.silent_for().is_some_and(|silent| silent >= PAST_AFTER)
+    pub fn is_stale(&self) -> bool {
+        self.idle_for().is_some_and(|silent| silent >= STALE_AFTER)
     }
 }
 
@@ -78,10 +78,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_end_that_nobody_tells_of_any_more_is_forgotten() {
-        let end = KnownEnd { position: Position { epoch: 1, seq: 30 }, told_at: Duration::from_secs(60) };
+    fn known_end_expires_without_new_reports() {
+        let end = KnownEnd { position: Position { epoch: 1, seq: 30 }, reported_at: Duration::from_secs(60) };
         assert_eq!([64, 65].map(|now_s| end.at(Duration::from_secs(now_s))), [Some(end.position), None]);
     }
 }
-
-//~ KNOWN_FOR>KNOWN_END_TTL told_at>reported_at is_past>is_stale an_end_that_nobody_tells_of_any_more_is_forgotten>known_end_expires_without_new_reports

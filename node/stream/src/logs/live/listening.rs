@@ -6,32 +6,32 @@ use std::{
 };
 
 use autoradio_media::MountLog;
-use autoradio_watched::{News, Watched};
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 
-use super::{Cursor, LineId, LiveMount, Sealed, UNPOISONED, Way};
+use super::{ChunkFeedId, Cursor, Delivery, LiveMount, SealState, UNPOISONED};
 use crate::logs::{
     Burst,
-    chunks::{Chunk, Joined, Missed},
+    chunks::{Chunk, Lagged, ListenerStart},
 };
 
 /// Reads a mount's burst and chunks. Counts as a listener until it is dropped.
 #[derive(Debug)]
-pub struct Listening {
+pub struct ListenerHandle {
     live: Arc<LiveMount>,
     /// Whether the player stops after the first chain of a chained Ogg stream.
     one_chain: bool,
     is_probe: bool,
-    way: Way,
-    sealed: watch::Receiver<Sealed>,
+    delivery: Delivery,
+    sealed: watch::Receiver<SealState>,
 }
 
-impl Listening {
+impl ListenerHandle {
     pub(super) fn new(live: Arc<LiveMount>) -> Self {
-        let way = Way::AsSent;
-        live.line(way).listeners.fetch_add(1, Ordering::Relaxed);
-        let sealed = live.line(way).sealed.subscribe();
-        Self { live, one_chain: false, is_probe: false, way, sealed }
+        let delivery = Delivery::AsSent;
+        live.feed(delivery).listeners.fetch_add(1, Ordering::Relaxed);
+        let sealed = live.feed(delivery).sealed.subscribe();
+        Self { live, one_chain: false, is_probe: false, delivery, sealed }
     }
 
     /// Sets whether the player needs Ogg rewritten as a single chain, because it stops after the first one.
@@ -52,44 +52,45 @@ impl Listening {
     }
 
     /// Chooses the delivery mode for the stream's current container.
-    fn choose(&mut self) {
-        self.set_way(self.live.way_for(self.one_chain));
+    fn choose_delivery(&mut self) {
+        self.set_delivery(self.live.delivery_for(self.one_chain));
     }
 
     /// The delivery mode whose chunks this listener receives.
-    pub fn way(&self) -> Way {
-        self.way
+    pub fn delivery(&self) -> Delivery {
+        self.delivery
     }
 
     /// Switches the listener to the chunks of another delivery mode.
-    pub fn set_way(&mut self, way: Way) {
-        if way != self.way {
-            self.live.line(way).listeners.fetch_add(1, Ordering::Relaxed);
-            self.live.line(self.way).listeners.fetch_sub(1, Ordering::Relaxed);
-            (self.way, self.sealed) = (way, self.live.line(way).sealed.subscribe());
+    pub fn set_delivery(&mut self, delivery: Delivery) {
+        if delivery != self.delivery {
+            self.live.feed(delivery).listeners.fetch_add(1, Ordering::Relaxed);
+            self.live.feed(self.delivery).listeners.fetch_sub(1, Ordering::Relaxed);
+            (self.delivery, self.sealed) = (delivery, self.live.feed(delivery).sealed.subscribe());
         }
     }
 
     /// Waits until the log has a join point and has caught up, then returns the headers and burst. Returns `None` if
     /// the mount ends first.
-    pub async fn join(&mut self, burst: Burst) -> Option<Joined> {
+    pub async fn join(&mut self, burst: Burst) -> Option<ListenerStart> {
         let live = self.live.clone();
-        let least = |log: &MountLog| {
-            let usual = burst.least(log.newest().and_then(|newest| log.container(newest.epoch)));
-            live.corrected_burst(usual, log.frames().next_back().map_or(0, |frame| frame.duration_us))
+        let minimum = |log: &MountLog| {
+            let uncorrected = burst.minimum(log.newest().and_then(|newest| log.container(newest.epoch)));
+            live.corrected_burst(uncorrected, log.frames().next_back().map_or(0, |frame| frame.duration_us))
         };
         let mut appends = self.live.appends();
         loop {
             appends.mark_unchanged();
-            self.choose();
+            self.choose_delivery();
             // The order of these checks matters: the remote end is recorded before the frames are appended.
             if self.live.newest().is_some()
                 && !self.live.catching_up()
-                && let Some(joined) = self.live.with_chunks(self.way, |chunks, log| chunks.join_at(log, least(log)))
+                && let Some(joined) =
+                    self.live.with_chunks(self.delivery, |chunks, log| chunks.join_at(log, minimum(log)))
             {
                 return Some(joined);
             }
-            if self.sealed.look(|sealed| sealed.ended) || appends.changed().await.is_err() {
+            if self.sealed.with_value(|sealed| sealed.ended) || appends.changed().await.is_err() {
                 return None;
             }
         }
@@ -104,12 +105,12 @@ impl Listening {
     ///
     /// # Errors
     /// The listener was too slow.
-    pub async fn chunk_after(&mut self, number: u64) -> Result<Option<Chunk>, Missed> {
+    pub async fn chunk_after(&mut self, number: u64) -> Result<Option<Chunk>, Lagged> {
         loop {
             if self.sealed.latest().ended {
                 return Ok(None);
             }
-            if let Some(chunk) = self.live.line(self.way).chunks.lock().expect(UNPOISONED).after(number)? {
+            if let Some(chunk) = self.live.feed(self.delivery).chunks.lock().expect(UNPOISONED).after(number)? {
                 return Ok(Some(chunk));
             }
             if self.sealed.changed().await.is_err() {
@@ -120,34 +121,32 @@ impl Listening {
 
     /// Whether `number` is the newest chunk and the mount has not ended.
     pub fn is_newest(&self, number: u64) -> bool {
-        !self.sealed.look(|sealed| sealed.ended)
-            && matches!(self.live.line(self.way).chunks.lock().expect(UNPOISONED).after(number), Ok(None))
+        !self.sealed.with_value(|sealed| sealed.ended)
+            && matches!(self.live.feed(self.delivery).chunks.lock().expect(UNPOISONED).after(number), Ok(None))
     }
 
     /// An id that is equal for all listeners that receive the same chunks.
-    pub fn line_id(&self) -> LineId {
-        LineId::of(&self.live, self.way)
+    pub fn feed_id(&self) -> ChunkFeedId {
+        ChunkFeedId::of(&self.live, self.delivery)
     }
 
     /// A cursor over this listener's chunks, positioned after `number`.
     pub fn cursor(&self, number: u64) -> Cursor {
-        Cursor { live: self.live.clone(), way: self.way, number }
+        Cursor { live: self.live.clone(), delivery: self.delivery, number }
     }
 
     /// Time since the mount's last frame, or zero if it has had none.
     #[must_use]
-    pub fn silent_for(&self) -> Duration {
-        self.live.silent_for().unwrap_or_default()
+    pub fn idle_for(&self) -> Duration {
+        self.live.idle_for().unwrap_or_default()
     }
 }
 
-impl Drop for Listening {
+impl Drop for ListenerHandle {
     fn drop(&mut self) {
-        self.live.line(self.way).listeners.fetch_sub(1, Ordering::Relaxed);
+        self.live.feed(self.delivery).listeners.fetch_sub(1, Ordering::Relaxed);
         if self.is_probe {
             self.live.probes.fetch_sub(1, Ordering::Relaxed);
         }
     }
 }
-
-//~ Listening>ListenerHandle way>delivery set_way>set_delivery choose>choose_delivery line_id>feed_id silent_for>idle_for least>minimum usual>uncorrected

@@ -1,11 +1,11 @@
-//! A mount's playout clock on this node (`docs/continuity.md`).
+//! A mount's playout clock on this node (`docs/architecture/continuity.md`).
 
 use std::time::Duration;
 
 use autoradio_machine::Mount;
 use autoradio_media::playout::{ForkOffset, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
 
-use super::{LiveMount, UNPOISONED, Way};
+use super::{Delivery, LiveMount, UNPOISONED};
 use crate::logs::Burst;
 
 /// Minimum burst for a new listener, regardless of the deficit, in microseconds.
@@ -33,15 +33,17 @@ pub(super) struct Playout {
 }
 
 fn burst_of(settings: Option<&Mount>) -> Burst {
-    settings.and_then(|mount| mount.burst_ms).map_or(Burst::Usual, |ms| Burst::Of(Duration::from_millis(ms.into())))
+    settings
+        .and_then(|mount| mount.burst_ms)
+        .map_or(Burst::Default, |ms| Burst::Fixed(Duration::from_millis(ms.into())))
 }
 
 fn buffer_of((burst_us, burst_bytes): (u64, usize), bits_per_s: u64, frame_us: u32) -> PlayerBuffer {
     let bytes_us = if bits_per_s < BITS_PER_S_MIN { 0 } else { burst_bytes as u64 * 8_000_000 / bits_per_s };
     let [least, most, frame] = [burst_us, burst_us.max(bytes_us), frame_us.into()].map(Duration::from_micros);
-    let buffer = PlayerBuffer { least, most, frame };
+    let buffer = PlayerBuffer { min: least, max: most, frame };
     // With a very short burst, a stall that is tolerated must still be repaid.
-    PlayerBuffer { most: most.max(buffer.stall_limit()), ..buffer }
+    PlayerBuffer { max: most.max(buffer.stall_limit()), ..buffer }
 }
 
 impl LiveMount {
@@ -102,7 +104,7 @@ impl LiveMount {
     pub(crate) fn expect_backlog(&self, settings: Option<&Mount>, frame: Duration) {
         // The deficit is checked first, because this runs for every batch.
         let deficit = self.deficit().filter(|deficit| *deficit > DRY_MARGIN && self.listeners() > 0);
-        if deficit.is_some_and(|deficit| deficit > self.player_buffer(settings).most + DRY_MARGIN + frame) {
+        if deficit.is_some_and(|deficit| deficit > self.player_buffer(settings).max + DRY_MARGIN + frame) {
             let now = self.playout_time();
             self.with_playout(|playout| playout.backlog_since = playout.backlog_since.or(Some(now)));
         }
@@ -122,9 +124,12 @@ impl LiveMount {
         if has_arrived || self.playout_time() >= since + BACKLOG_TIMEOUT {
             // If the upstream has nothing more, the deficit is the source's own, and no backlog will fill the buffer.
             let to_come = if has_arrived || self.catching_up() { deficit } else { Duration::ZERO };
-            let keep_us = micros(buffer.most.saturating_sub(to_come)).unsigned_abs();
-            for way in [Way::AsSent, Way::OneChain].into_iter().filter(|way| self.line(*way).listeners() > 0) {
-                self.with_chunks(way, |chunks, log| chunks.skip_to_last(log, keep_us));
+            let keep_us = micros(buffer.max.saturating_sub(to_come)).unsigned_abs();
+            for delivery in [Delivery::AsSent, Delivery::OneChain]
+                .into_iter()
+                .filter(|delivery| self.feed(*delivery).listeners() > 0)
+            {
+                self.with_chunks(delivery, |chunks, log| chunks.skip_to_last(log, keep_us));
             }
             self.with_playout(|playout| playout.backlog_since = None);
         }
@@ -156,19 +161,19 @@ impl LiveMount {
     /// The audio that this mount's players have buffered while the lead is zero.
     pub fn player_buffer(&self, settings: Option<&Mount>) -> PlayerBuffer {
         self.with_log(|log| {
-            let burst = burst_of(settings).least(log.newest().and_then(|newest| log.container(newest.epoch)));
+            let burst = burst_of(settings).minimum(log.newest().and_then(|newest| log.container(newest.epoch)));
             buffer_of(burst, log.bitrate_bits_per_s(), log.frames().next_back().map_or(0, |frame| frame.duration_us))
         })
     }
 
     /// [`LiveMount::player_buffer`] of a mount without a log.
-    pub fn usual_buffer(settings: &Mount) -> PlayerBuffer {
-        buffer_of(burst_of(Some(settings)).least(None), 0, 0)
+    pub fn default_buffer(settings: &Mount) -> PlayerBuffer {
+        buffer_of(burst_of(Some(settings)).minimum(None), 0, 0)
     }
 
     /// Caps the deficit at the players' buffer. Players have already underrun for the rest, so it is not made up.
     pub fn limit_deficit(&self, settings: Option<&Mount>) {
-        let most = self.player_buffer(settings).most;
+        let most = self.player_buffer(settings).max;
         self.with_playout_clock(|clock, now| clock.limit_deficit(now, most));
     }
 
@@ -186,5 +191,3 @@ impl LiveMount {
         (u64::try_from(corrected.as_micros()).unwrap_or(burst_us), if lead_us < 0 { 0 } else { bytes })
     }
 }
-
-//~ usual_buffer>default_buffer way>delivery

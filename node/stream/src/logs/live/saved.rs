@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use autoradio_media::{
-    MountLog, OneChain,
+    MountLog, UnchainedLog,
     playout::{TOLERANCE_US, micros},
 };
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ pub struct SavedMount {
     created: u64,
     as_sent: Chunks,
     one_chain: Chunks,
-    one: OneChain,
+    one: UnchainedLog,
     log: MountLog,
     /// The wall-clock time at which the playout lead is zero, in microseconds since 1970.
     #[serde(default)]
@@ -39,7 +39,7 @@ impl LiveMount {
         // ahead of those logs.
         let as_sent = self.as_sent.chunks.lock().expect(UNPOISONED).clone();
         let one_chain = self.one_chain.chunks.lock().expect(UNPOISONED).clone();
-        let one = self.one.lock().expect(UNPOISONED).clone();
+        let one = self.unchained.lock().expect(UNPOISONED).clone();
         let (log, lead_us) = self.with_log(|log| (log.clone(), self.lead_us()));
         let playout_end_us = lead_us.map(|lead| wall_clock_us().saturating_add(lead));
         let ends_with_fallback = self.ends_with_fallback();
@@ -58,7 +58,7 @@ impl LiveMount {
         }
         self.set_ends_with_fallback(saved.ends_with_fallback);
         *self.log.write().expect(UNPOISONED) = saved.log;
-        *self.one.lock().expect(UNPOISONED) = saved.one;
+        *self.unchained.lock().expect(UNPOISONED) = saved.one;
         *self.as_sent.chunks.lock().expect(UNPOISONED) = saved.as_sent;
         *self.one_chain.chunks.lock().expect(UNPOISONED) = saved.one_chain;
         // The handover does not count as idle time.

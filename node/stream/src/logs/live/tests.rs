@@ -25,10 +25,10 @@ fn append(live: &LiveMount, seqs: std::ops::RangeInclusive<u8>) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_starts_in_the_past_of_a_log_that_is_being_copied() {
+async fn listener_waits_until_the_log_has_caught_up() {
     let live = mount();
     let mut listening = live.listen();
-    let (joined, ()) = tokio::join!(listening.join(Burst::Of(Duration::from_secs(2))), async {
+    let (joined, ()) = tokio::join!(listening.join(Burst::Fixed(Duration::from_secs(2))), async {
         for (end, seqs) in [(30, 0..=10), (20, 11..=20), (30, 21..=30)] {
             // The frames arrive slowly, and one upstream reports an earlier end.
             tokio::time::sleep(Duration::from_secs(3)).await;
@@ -41,7 +41,7 @@ async fn nobody_starts_in_the_past_of_a_log_that_is_being_copied() {
 }
 
 #[test]
-fn an_end_that_nobody_has_any_more_is_made_up_for_by_the_next_epoch() {
+fn new_epoch_ends_the_wait_for_lost_frames() {
     let live = mount();
     live.catch_up(Some(Position { epoch: 1, seq: 30 }));
     append(&live, 0..=10);
@@ -54,7 +54,7 @@ fn an_end_that_nobody_has_any_more_is_made_up_for_by_the_next_epoch() {
 }
 
 #[test]
-fn frames_of_a_mount_that_was_deleted_are_no_frames_of_the_next() {
+fn frames_of_a_deleted_mount_are_rejected_by_its_successor() {
     let live = LiveMount::new(MountName::parse("/live").unwrap(), 7, AwakeClock::default());
     let frame = |epoch| Frame {
         position: Position { epoch, seq: 0 },
@@ -68,5 +68,3 @@ fn frames_of_a_mount_that_was_deleted_are_no_frames_of_the_next() {
     assert!(matches!(live.append(vec![frame(6)], None), Err(LogError::StaleEpoch { epoch: 6, .. })));
     live.append(vec![frame(8)], None).unwrap();
 }
-
-//~ nobody_starts_in_the_past_of_a_log_that_is_being_copied>listener_waits_until_the_log_has_caught_up an_end_that_nobody_has_any_more_is_made_up_for_by_the_next_epoch>new_epoch_ends_the_wait_for_lost_frames frames_of_a_mount_that_was_deleted_are_no_frames_of_the_next>frames_of_a_deleted_mount_are_rejected_by_its_successor

@@ -1,22 +1,22 @@
 //! The reasons for which a source ends.
 
-use autoradio_media::Unplayable;
+use autoradio_media::UnplayableError;
 
 use crate::origin::BodyError;
 
 /// Why a source ended.
 #[derive(Debug)]
-pub enum Ended {
+pub enum EndReason {
     /// The source closed its connection.
-    Source,
+    Closed,
     /// A sender announced the end of its stream. Without that announcement it is expected to reconnect.
-    Done,
+    Finished,
     /// The connection broke, or the body is invalid.
-    Broke(BodyError),
+    ReadFailed(BodyError),
     /// The source sent no data for longer than its timeout.
-    Silent,
+    TimedOut,
     /// The source sent data that no player can decode.
-    Unplayable(Unplayable),
+    Unplayable(UnplayableError),
     /// An operator kicked the source, a new source replaced it after a stall, or the node is stopping.
     Stopped,
     /// The mount was deleted.
@@ -26,24 +26,22 @@ pub enum Ended {
     /// Another source holds the mount.
     Overtaken,
     /// The claim was lost and could not be renewed, for the given reason.
-    LeaseLost(String),
+    ClaimLost(String),
 }
 
-impl std::fmt::Display for Ended {
+impl std::fmt::Display for EndReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Source => f.write_str("the source ended"),
-            Self::Done => f.write_str("the source finished its stream"),
-            Self::Broke(error) => write!(f, "{error}"),
-            Self::Silent => f.write_str("the source sent nothing for too long"),
+            Self::Closed => f.write_str("the source ended"),
+            Self::Finished => f.write_str("the source finished its stream"),
+            Self::ReadFailed(error) => write!(f, "{error}"),
+            Self::TimedOut => f.write_str("the source sent nothing for too long"),
             Self::Unplayable(why) => write!(f, "the source was refused: {why}"),
             Self::Stopped => f.write_str("the node disconnected the source"),
             Self::Deleted => f.write_str("the mount was deleted"),
             Self::Revoked => f.write_str("the source is no longer authorized"),
             Self::Overtaken => f.write_str("another source holds the mount"),
-            Self::LeaseLost(why) => write!(f, "the claim was lost and could not be renewed: {why}"),
+            Self::ClaimLost(why) => write!(f, "the claim was lost and could not be renewed: {why}"),
         }
     }
 }
-
-//~ Ended>EndReason Source>Closed Done>Finished Broke>ReadFailed Silent>TimedOut LeaseLost>ClaimLost

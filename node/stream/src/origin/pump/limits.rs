@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{Mount, RELAY_PRIORITY, TRANSCODER_PRIORITY};
-use autoradio_media::{Parser, Unplayable};
+use autoradio_media::{Parser, UnplayableError};
 
 use super::Pump;
 
@@ -17,9 +17,9 @@ const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// later.
 const TRANSCODER_TIMEOUT: Duration = Duration::from_secs(90);
 /// How long a source may send bytes without a valid frame at the start of its stream.
-const JUNK_AT_START_MAX: Duration = Duration::from_secs(4);
+const JUNK_AT_START_TIMEOUT: Duration = Duration::from_secs(4);
 /// The same limit later in the stream, where such bytes may be a damaged part of a file or its cover art.
-const JUNK_MAX: Duration = Duration::from_secs(10);
+const JUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The idle timeout for the sources of this mount.
 pub fn source_timeout(mount: &Mount) -> Duration {
@@ -28,13 +28,13 @@ pub fn source_timeout(mount: &Mount) -> Duration {
 
 /// Tracks the bytes that the parser has skipped since the last valid frame.
 #[derive(Debug, Default)]
-pub(super) struct Junk {
+pub(super) struct JunkTracker {
     /// The parser's total of skipped bytes at the last check.
     skipped_bytes: u64,
     since: Option<Duration>,
 }
 
-impl Junk {
+impl JunkTracker {
     /// Starts tracking from the parser's current total.
     pub(super) fn after(skipped_bytes: u64) -> Self {
         Self { skipped_bytes, since: None }
@@ -49,7 +49,7 @@ impl Junk {
 
 impl Pump {
     /// How long this source may send no data.
-    pub(super) fn silence_max(&self) -> Duration {
+    pub(super) fn idle_timeout(&self) -> Duration {
         // Read the catalog, because the view may lack a mount that was just created and nothing would trigger a second
         // read.
         let catalog = self.claims.context().raft.catalog();
@@ -67,18 +67,16 @@ impl Pump {
     }
 
     /// Returns the reason if the source sends data that cannot be played.
-    pub(super) fn unplayable(&mut self) -> Option<Unplayable> {
-        let (sure, limit) = match &self.parser {
-            None => (self.detector.unplayable(), JUNK_AT_START_MAX),
+    pub(super) fn unplayable(&mut self) -> Option<UnplayableError> {
+        let (certain, limit) = match &self.parser {
+            None => (self.detector.unplayable(), JUNK_AT_START_TIMEOUT),
             Some(parser) if parser.is_in_tag() => {
-                self.junk = Junk::after(parser.skipped_bytes());
+                self.junk = JunkTracker::after(parser.skipped_bytes());
                 return None;
             }
-            Some(_) => (None, JUNK_MAX),
+            Some(_) => (None, JUNK_TIMEOUT),
         };
         let (skipped_bytes, now) = (self.skipped_bytes(), self.now());
-        sure.or_else(|| (self.junk.grown_for(skipped_bytes, now)? >= limit).then_some(Unplayable::NoFrames))
+        certain.or_else(|| (self.junk.grown_for(skipped_bytes, now)? >= limit).then_some(UnplayableError::NoFrames))
     }
 }
-
-//~ silence_max>idle_timeout JUNK_AT_START_MAX>JUNK_AT_START_TIMEOUT JUNK_MAX>JUNK_TIMEOUT Junk>JunkTracker sure>certain

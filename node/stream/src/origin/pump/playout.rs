@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_media::{
-    Numbered, Piece,
+    NumberedItem, StreamItem,
     playout::{PlayerBuffer, Step},
 };
 
@@ -16,10 +16,10 @@ impl Pump {
     }
 
     /// Passes received frames and titles to the regulator.
-    pub(super) fn enqueue(&mut self, pieces: impl IntoIterator<Item = Piece>) {
+    pub(super) fn enqueue(&mut self, pieces: impl IntoIterator<Item = StreamItem>) {
         let (now, next) = (self.live.playout_time(), self.numbering.as_ref().map_or(0, |numbering| numbering.received));
         for piece in pieces {
-            self.regulator.push(now, Numbered { next, piece }, self.last_buffer);
+            self.regulator.push(now, NumberedItem { next, item: piece }, self.last_buffer);
         }
     }
 
@@ -50,7 +50,7 @@ impl Pump {
     fn perform(&mut self, step: Step) {
         match step {
             Step::Play(pieces) => {
-                self.has_played |= pieces.iter().any(|it| it.piece.duration_us() > 0);
+                self.has_played |= pieces.iter().any(|it| it.item.duration_us() > 0);
                 self.write(pieces);
             }
             Step::Splice(preamble) => {
@@ -64,7 +64,7 @@ impl Pump {
     /// Inserts other audio for a gap.
     async fn fill(&mut self, gap: Duration) {
         let Some(writer) = &mut self.writer else { return };
-        let (claims, gap) = (&self.claims, gap.min(self.last_buffer.most));
+        let (claims, gap) = (&self.claims, gap.min(self.last_buffer.max));
         let cuts = if writer.continues_stream() { claims.gap_filler().fill(&self.live, gap).await } else { Vec::new() };
         if cuts.is_empty() {
             // At the start, the source's own burst may still repay the deficit.
@@ -75,30 +75,30 @@ impl Pump {
         }
         tracing::info!(mount = %self.live.name(), epoch = writer.epoch(), gap_ms = gap.as_millis(), "filling a gap in the source");
         if let Some(numbering) = &self.numbering {
-            writer.count(numbering.count_to(numbering.written));
+            writer.set_progress(numbering.progress_to(numbering.written));
         }
         writer.restart_splice();
         writer.push(cuts);
         self.regulator.require_join_point();
     }
 
-    fn write(&mut self, pieces: Vec<Numbered>) {
+    fn write(&mut self, pieces: Vec<NumberedItem>) {
         let Some(writer) = &mut self.writer else { return };
         // Frames without numbers are appended together, so that they are replicated together.
         let mut cuts = Vec::new();
-        for Numbered { next, piece } in pieces {
+        for NumberedItem { next, item: piece } in pieces {
             if let Some(numbering) = &mut self.numbering {
                 writer.push(cuts.drain(..));
-                writer.count(numbering.count_to(next));
+                writer.set_progress(numbering.progress_to(next));
                 numbering.written = next;
             }
             match piece {
-                Piece::Cut(cut) => cuts.push(cut),
-                Piece::Title(title) => {
+                StreamItem::Cut(cut) => cuts.push(cut),
+                StreamItem::Title(title) => {
                     writer.push(cuts.drain(..));
                     writer.title(&title);
                 }
-                Piece::End => {}
+                StreamItem::End => {}
             }
         }
         writer.push(cuts);

@@ -11,7 +11,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use super::{Body, Ended, Pump};
+use super::{Body, EndReason, Pump};
 use crate::origin::error::BodyError;
 
 /// Pairs of a minimum number of sources and the read interval. The longest interval is well below the playout clock's
@@ -43,18 +43,18 @@ pub(super) async fn read_at(
 impl Pump {
     /// Processes one read. If reads are batched, also processes all other data that has arrived. Returns the time of
     /// the next read, or the end reason.
-    pub(super) async fn take_arrived(
+    pub(super) async fn process_reads(
         &mut self,
         mut read: Result<Option<bytes::Bytes>, BodyError>,
         body: &mut Body,
         stream: &mut (impl AsyncRead + Unpin),
-    ) -> Result<Option<Instant>, Ended> {
-        let due = next_read(self.claims.context().on_air.running_sources(), Instant::now());
+    ) -> Result<Option<Instant>, EndReason> {
+        let due = next_read(self.claims.context().logs.running_sources(), Instant::now());
         for reads in 1.. {
             match read {
-                Ok(Some(data)) => self.take_read(&data).map_or(Ok(()), Err)?,
-                Ok(None) => return Err(self.finish(Ended::Source).await),
-                Err(error) => return Err(self.finish(Ended::Broke(error)).await),
+                Ok(Some(data)) => self.push_bytes(&data).map_or(Ok(()), Err)?,
+                Ok(None) => return Err(self.finish(EndReason::Closed).await),
+                Err(error) => return Err(self.finish(EndReason::ReadFailed(error)).await),
             }
             if due.is_none() || reads == READS_MAX || !self.pause().is_zero() {
                 break;
@@ -71,12 +71,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sources_of_a_busy_node_share_their_moments() {
+    fn busy_node_reads_its_sources_at_the_same_instants() {
         assert_eq!(next_read(15, Instant::now()), None);
         let first = next_read(64, Instant::now() + Duration::from_secs(1)).unwrap();
         let next = |ms| next_read(500, first + Duration::from_millis(ms)).unwrap() - first;
         assert_eq!([0, 1, 249, 250].map(|ms| next(ms).as_millis()), [250, 250, 250, 500]);
     }
 }
-
-//~ take_arrived>process_reads sources_of_a_busy_node_share_their_moments>busy_node_reads_its_sources_at_the_same_instants

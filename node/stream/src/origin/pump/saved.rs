@@ -15,15 +15,15 @@ use tokio::time::{Instant, sleep};
 
 use super::{Login, Pump};
 use crate::{
-    logs::{LiveMount, Seat},
+    logs::{LiveMount, SourceControl},
     origin::{ClaimError, Claims, Urgency, Writer, seize},
 };
 
 /// How long the new process tries to claim the mount before it reads the source. The kernel buffers about this much
 /// audio. After the timeout the source is read again and waits like a displaced one.
-const CLAIM_LIMIT: Duration = Duration::from_secs(15);
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(15);
 /// The initial and the maximum delay between attempts.
-const CLAIM_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+const CLAIM_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 
 /// The state of a [`Pump`] that is passed to the next process. Other releases read its serialized form.
 #[derive(Serialize, Deserialize)]
@@ -54,7 +54,7 @@ impl Pump {
     }
 
     /// Restores a saved pump. It continues with the next byte of the stream, under a new epoch.
-    pub async fn resume(claims: Claims, live: Arc<LiveMount>, seat: Seat, saved: SavedPump) -> Self {
+    pub async fn resume(claims: Claims, live: Arc<LiveMount>, seat: SourceControl, saved: SavedPump) -> Self {
         let SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, icy, codec } =
             saved;
         let fresh = Self::start(claims, live, seat, (origin, login), None, SourceKind::Live).await;
@@ -66,23 +66,23 @@ impl Pump {
         if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch == epoch) {
             pump.seat.stop.cancel();
         } else if is_on_air && let Some(writer) = pump.claim_after_handover().await {
-            pump.go_on_with(writer, splicer, joins);
+            pump.resume_with(writer, splicer, joins);
         } else if pump.parser.is_some() {
             pump.regulator.cover();
         }
-        pump.junk = super::Junk::after(pump.skipped_bytes());
-        pump.received();
+        pump.junk = super::JunkTracker::after(pump.skipped_bytes());
+        pump.note_received();
         pump
     }
 
     async fn claim_after_handover(&self) -> Option<Writer> {
-        let (deadline, mut backoff) = (Instant::now() + CLAIM_LIMIT, Backoff::new(CLAIM_EVERY.0, CLAIM_EVERY.1));
+        let (deadline, mut backoff) = (Instant::now() + CLAIM_TIMEOUT, Backoff::new(CLAIM_BACKOFF.0, CLAIM_BACKOFF.1));
         loop {
-            match seize(&self.claims, &self.live, (&self.origin, &self.seat), Urgency::Usual).await {
+            match seize(&self.claims, &self.live, (&self.origin, &self.seat), Urgency::Normal).await {
                 Ok((handle, held)) => {
                     return Some(Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await);
                 }
-                Err(ClaimError::NotRecorded(_)) if Instant::now() < deadline => sleep(backoff.step()).await,
+                Err(ClaimError::NotRecorded(_)) if Instant::now() < deadline => sleep(backoff.next_delay()).await,
                 Err(error) => {
                     tracing::warn!(mount = %self.live.name(), "cannot claim the mount after the handover: {error}");
                     return None;
@@ -91,11 +91,11 @@ impl Pump {
         }
     }
 
-    fn go_on_with(&mut self, mut writer: Writer, splicer: Option<Splicer>, joins: bool) {
-        let nobody_between = self.live.newest().is_none_or(|newest| newest.epoch <= self.epoch);
+    fn resume_with(&mut self, mut writer: Writer, splicer: Option<Splicer>, joins: bool) {
+        let is_uninterrupted = self.live.newest().is_none_or(|newest| newest.epoch <= self.epoch);
         match splicer {
-            Some(splicer) if nobody_between && !joins => {
-                writer.go_on(splicer);
+            Some(splicer) if is_uninterrupted && !joins => {
+                writer.resume(splicer);
                 self.regulator.resume();
             }
             Some(_) => {
@@ -112,5 +112,3 @@ impl Pump {
         (self.epoch, self.writer, self.waiting) = (writer.epoch(), Some(writer), None);
     }
 }
-
-//~ CLAIM_LIMIT>CLAIM_TIMEOUT CLAIM_EVERY>CLAIM_BACKOFF go_on_with>resume_with nobody_between>is_uninterrupted

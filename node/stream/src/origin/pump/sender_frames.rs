@@ -1,15 +1,15 @@
 //! Handles a sender (`radioctl send`), which numbers its frames so that it can resume where the log ends.
 
 use autoradio_icy::sender_messages::Report;
-use autoradio_media::{Cut, Numbered, Parser, Piece, playout::SourceKind};
+use autoradio_media::{Cut, NumberedItem, Parser, StreamItem, playout::SourceKind};
 use bytes::{Bytes, BytesMut};
 use tokio::{sync::watch, time::Instant};
 
-use super::{Ended, Junk, Pump};
-use crate::origin::{BodyError, Writer, writer::Count};
+use super::{EndReason, JunkTracker, Pump};
+use crate::origin::{BodyError, Writer, writer::SenderProgress};
 
 /// The pump's state for a sender.
-pub(super) struct Numbering {
+pub(super) struct SenderState {
     sender: u64,
     /// Received bytes that do not form a complete message yet.
     read: BytesMut,
@@ -20,24 +20,25 @@ pub(super) struct Numbering {
     reports: watch::Sender<Report>,
 }
 
-impl Numbering {
+impl SenderState {
     /// The sender's progress before and after the piece that precedes `next`.
-    pub(super) fn count_to(&self, next: u64) -> Count {
-        Count { sender: self.sender, before: self.written.max(next.saturating_sub(1)).min(next), after: next }
+    pub(super) fn progress_to(&self, next: u64) -> SenderProgress {
+        SenderProgress { sender: self.sender, before: self.written.max(next.saturating_sub(1)).min(next), after: next }
     }
 }
 
 impl Pump {
     /// If the source is a sender, switches to numbered frames and returns the progress reports to send back.
     /// `is_resumed` means that the stream was on air through an earlier connection.
-    pub fn number(&mut self, is_resumed: bool) -> Option<watch::Receiver<Report>> {
+    pub fn enable_numbering(&mut self, is_resumed: bool) -> Option<watch::Receiver<Report>> {
         let sender = self.origin.sender?.id;
         let (own, newest) = self.live.with_log(|log| (log.progress_of(sender), log.newest()));
         let waits = !self.is_on_air();
         let report = Report { next: own.filter(|_| !waits).map(|own| own.next), waits, ..Report::default() };
-        let (reports, told) = watch::channel(report.clone());
+        let (reports, receiver) = watch::channel(report.clone());
         let written = report.next.unwrap_or(0);
-        self.numbering = Some(Numbering { sender, read: BytesMut::new(), received: written, written, report, reports });
+        self.numbering =
+            Some(SenderState { sender, read: BytesMut::new(), received: written, written, report, reports });
         if is_resumed
             || own.is_some_and(|own| Some(own.position) == newest && self.regulator.kind() == SourceKind::File)
         {
@@ -52,8 +53,8 @@ impl Pump {
         }
         // The sender's backlog from the outage arrives at once. Throttling it would leave the sender no buffer space
         // for the next outage.
-        self.pace.make_up();
-        Some(told)
+        self.pace.allow_catch_up();
+        Some(receiver)
     }
 
     /// Whether the sender must continue at another node, whose log is longer than this one.
@@ -71,7 +72,7 @@ impl Pump {
     /// resend them.
     pub(super) fn report_progress(&mut self) {
         let waits = !self.is_on_air();
-        let Some(Numbering { report, reports, received, written, .. }) = &mut self.numbering else { return };
+        let Some(SenderState { report, reports, received, written, .. }) = &mut self.numbering else { return };
         if waits {
             (report.passed, *written) = (*received, *received);
         }
@@ -81,37 +82,37 @@ impl Pump {
     }
 
     /// Processes received bytes from any kind of source. Returns the end reason if they end the stream or are invalid.
-    pub(super) fn take_read(&mut self, data: &Bytes) -> Option<Ended> {
+    pub(super) fn push_bytes(&mut self, data: &Bytes) -> Option<EndReason> {
         let Some(numbering) = &mut self.numbering else {
-            self.take_with_titles(data);
+            self.push_with_titles(data);
             return None;
         };
         let mut read = std::mem::take(&mut numbering.read);
         read.extend_from_slice(data);
-        self.received();
+        self.note_received();
         self.claims.context().metrics.received_bytes_total.inc_by(data.len() as u64);
         let mut durations_us = Vec::new();
         let ended = loop {
-            match Numbered::decode(&mut read) {
+            match NumberedItem::decode(&mut read) {
                 Ok(None) => break None,
-                Ok(Some(Numbered { piece: Piece::End, .. })) => break Some(Ended::Done),
+                Ok(Some(NumberedItem { item: StreamItem::End, .. })) => break Some(EndReason::Finished),
                 Ok(Some(message)) => {
-                    durations_us.push(message.piece.duration_us());
-                    self.take_numbered(message);
+                    durations_us.push(message.item.duration_us());
+                    self.push_numbered(message);
                 }
-                Err(error) => break Some(Ended::Broke(BodyError::Numbered(error))),
+                Err(error) => break Some(EndReason::ReadFailed(BodyError::Numbered(error))),
             }
         };
         let now = Instant::now();
-        self.resume = now + self.pace.take(now.into_std(), durations_us.into_iter());
+        self.resume_at = now + self.pace.record(now.into_std(), durations_us.into_iter());
         self.numbering.iter_mut().for_each(|numbering| numbering.read = std::mem::take(&mut read));
-        if matches!(ended, Some(Ended::Done)) {
+        if matches!(ended, Some(EndReason::Finished)) {
             self.flush();
         }
         ended
     }
 
-    fn take_numbered(&mut self, Numbered { next, piece }: Numbered) {
+    fn push_numbered(&mut self, NumberedItem { next, item: piece }: NumberedItem) {
         if self.parser.is_none() {
             // A title that this node adds comes before the sender's first piece.
             self.numbering.iter_mut().for_each(|it| it.received = it.written.max(next.saturating_sub(1)));
@@ -119,22 +120,22 @@ impl Pump {
         }
         self.numbering.iter_mut().for_each(|numbering| numbering.received = next);
         match piece {
-            Piece::Cut(cut) => {
-                self.look_at(&cut);
+            StreamItem::Cut(cut) => {
+                self.inspect_frame(&cut);
                 self.append(vec![cut]);
             }
-            Piece::Title(title) => self.title(&title),
-            Piece::End => {}
+            StreamItem::Title(title) => self.set_title(&title),
+            StreamItem::End => {}
         }
     }
 
-    fn begin_numbered(&mut self, first: &Piece) {
+    fn begin_numbered(&mut self, first: &StreamItem) {
         self.parser = Some(Parser::new(&self.origin.content_type));
         if self.is_on_air()
-            && !matches!(first, Piece::Title(_))
+            && !matches!(first, StreamItem::Title(_))
             && let Some(title) = self.first_title()
         {
-            self.title(&title);
+            self.set_title(&title);
         }
         if let Some(writer) = &mut self.writer {
             writer.begin(&self.origin.content_type);
@@ -143,13 +144,11 @@ impl Pump {
 
     /// Passes a frame to the parser, only to identify the codec and to check that it is audio. The log keeps the
     /// sender's frame boundaries, so that all nodes cut the stream identically.
-    fn look_at(&mut self, cut: &Cut) {
+    fn inspect_frame(&mut self, cut: &Cut) {
         let Some(parser) = &mut self.parser else { return };
         if !parser.push(&cut.data).is_empty() {
-            self.junk = Junk::after(parser.skipped_bytes());
+            self.junk = JunkTracker::after(parser.skipped_bytes());
         }
         let _is_sent_as_a_piece = parser.take_title();
     }
 }
-
-//~ Numbering>SenderState number>enable_numbering told>receiver take_read>push_bytes take_numbered>push_numbered look_at>inspect_frame count_to>progress_to

@@ -1,8 +1,8 @@
 //! A source's titles: those set by request, those embedded in the audio, and the initial title.
 
-use autoradio_icy::response::title_of;
+use autoradio_icy::response::parse_title;
 use autoradio_media::{
-    Piece,
+    StreamItem,
     icy::{IcyExtractor, Part},
 };
 use autoradio_text::Title;
@@ -17,35 +17,33 @@ impl Pump {
         Self { icy: bytes.map(IcyExtractor::new), ..self }
     }
 
-    pub(super) fn take_with_titles(&mut self, data: &Bytes) {
-        let Some(icy) = &mut self.icy else { return self.take(data) };
+    pub(super) fn push_with_titles(&mut self, data: &Bytes) {
+        let Some(icy) = &mut self.icy else { return self.push_audio(data) };
         for part in icy.push(data) {
             match part {
-                Part::Sound(sound) => self.take(&sound),
+                Part::Audio(sound) => self.push_audio(&sound),
                 Part::Block(block) => {
                     let catalog = self.claims.context().raft.catalog();
                     let charset = catalog.mounts.get(self.live.name()).and_then(|mount| mount.charset.as_deref());
-                    let said = title_of(&block, charset);
-                    if let Some(said) = said.filter(|said| self.title.as_ref() != Some(said)) {
-                        self.title(&said);
+                    let embedded = parse_title(&block, charset);
+                    if let Some(embedded) = embedded.filter(|embedded| self.title.as_ref() != Some(embedded)) {
+                        self.set_title(&embedded);
                     }
                 }
             }
         }
     }
 
-    pub(super) fn title(&mut self, title: &Title) {
+    pub(super) fn set_title(&mut self, title: &Title) {
         self.title = Some(title.clone());
-        self.enqueue([Piece::Title(title.clone())]);
+        self.enqueue([StreamItem::Title(title.clone())]);
     }
 
     /// The title to show until this source sends one, if the log's current title belongs to another source.
     pub(super) fn first_title(&self) -> Option<Title> {
-        let (shows, mount) = (self.claims.context().on_air.shows(), self.live.name());
-        shows.claimed(mount, self.epoch, &self.origin);
+        let (shows, mount) = (self.claims.context().logs.shows(), self.live.name());
+        shows.record_claim(mount, self.epoch, &self.origin);
         let (newest, logged) = self.live.with_log(|log| log.newest().zip(log.title()))?;
         shows.first_title(mount, newest.epoch).filter(|title| title.text() != logged.text())
     }
 }
-
-//~ take_with_titles>push_with_titles said>embedded title#2>set_title

@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use autoradio_machine::{Catalog, Origin};
-use autoradio_media::Piece;
+use autoradio_media::StreamItem;
 use autoradio_placement::{claims::may_contest, fallback::is_holder_suspect, takeover::may_return};
 use tokio_util::sync::CancellationToken;
 
-use super::{Ended, Login, Pump};
+use super::{EndReason, Login, Pump};
 use crate::{
     logs::WaitingSource,
     origin::{Urgency, Writer, seize},
 };
 
 /// A displaced source waits this long before it tries to return, so that its successor can make its claim.
-const GIVE_WAY_FOR: Duration = Duration::from_secs(1);
+const DISPLACED_DELAY: Duration = Duration::from_secs(1);
 /// The time between two attempts to return.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 /// A waiting source replaces a stalled source this much earlier than the fallback would.
@@ -32,17 +32,17 @@ impl Pump {
     }
 
     /// Takes the source off the air in favour of another programme, and keeps its connection.
-    pub(super) fn give_way(&mut self, why: &str) {
-        self.seat.aside = CancellationToken::new();
+    pub(super) fn step_aside(&mut self, why: &str) {
+        self.seat.displace = CancellationToken::new();
         if self.writer.take().is_some() {
             tracing::info!(mount = %self.live.name(), epoch = self.epoch, "the source waits: {why}");
         }
         self.regulator.cover();
-        (self.waiting, self.next_attempt) = (Some(WaitingSource::new(&self.live)), self.now() + GIVE_WAY_FOR);
+        (self.waiting, self.next_attempt) = (Some(WaitingSource::new(&self.live)), self.now() + DISPLACED_DELAY);
     }
 
     /// Reacts to a claim with a higher epoch. Returns the end reason if the source must end.
-    pub(super) async fn overtaken_by(&mut self, rival: &Origin) -> Option<Ended> {
+    pub(super) async fn overtaken_by(&mut self, rival: &Origin) -> Option<EndReason> {
         let is_fenced = self.live.with_log(|log| log.fenced_below()) > self.epoch;
         let is_recent = self.live.deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + self.buffer().frame);
         let contests = may_contest(&self.origin, rival, is_fenced, is_recent && !self.health.is_dead_air());
@@ -54,11 +54,11 @@ impl Pump {
             }
         }
         // A working encoder that loses after a partition stays connected: the winner's password may turn out to be revoked.
-        let stays = contests && self.login != Login::own();
+        let stays = contests && self.login != Login::internal();
         if (rival.priority == self.origin.priority && !stays) || self.reconnects_by_itself() {
-            return Some(Ended::Overtaken);
+            return Some(EndReason::Overtaken);
         }
-        self.give_way("another source took the mount over");
+        self.step_aside("another source took the mount over");
         None
     }
 
@@ -91,7 +91,7 @@ impl Pump {
         });
         let is_low = self.live.deficit().is_none_or(|deficit| deficit >= limit) && !self.live.is_behind(&view);
         if is_low || may_return(&view, name, present, &self.origin) {
-            let urgency = if is_low && self.live.deficit().is_some() { Urgency::BuffersLow } else { Urgency::Usual };
+            let urgency = if is_low && self.live.deficit().is_some() { Urgency::BuffersLow } else { Urgency::Normal };
             match seize(&self.claims, &self.live, (&self.origin, &self.seat), urgency).await {
                 Ok((handle, held)) => {
                     let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
@@ -109,18 +109,16 @@ impl Pump {
         self.epoch = writer.epoch();
         writer.begin(&self.origin.content_type);
         writer.handle().set_codec(self.codec.clone());
-        let kept = self.live.take_title(&self.origin.dj);
-        self.title = kept.clone().or(self.title.take()).or_else(|| self.first_title());
+        let stored_title = self.live.take_title(&self.origin.dj);
+        self.title = stored_title.clone().or(self.title.take()).or_else(|| self.first_title());
         if let Some(title) = &self.title {
             writer.title(title);
         }
         // The stored title is newer than the titles in the queue.
-        self.enqueue(kept.map(Piece::Title));
+        self.enqueue(stored_title.map(StreamItem::Title));
         let what = if self.origin.is_relay() { "fetched from another station" } else { "the waiting source is on air" };
         tracing::info!(mount = %self.live.name(), epoch = self.epoch, "{what}");
         self.regulator.go_on_air();
         (self.writer, self.waiting, self.has_played) = (Some(writer), None, false);
     }
 }
-
-//~ GIVE_WAY_FOR>DISPLACED_DELAY give_way>step_aside kept>stored_title

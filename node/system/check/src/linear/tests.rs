@@ -24,7 +24,7 @@ fn swap(client: u32, called: u64, ended: u64, from: u64, to: u64, outcome: Outco
     op(client, called, ended, Action::Swap { from: Some(from), to }, outcome)
 }
 
-fn holds(history: &[Op]) -> bool {
+fn is_linearizable(history: &[Op]) -> bool {
     match linearizable(history, STEPS) {
         Verdict::Holds { .. } => true,
         Verdict::Violated(_) => false,
@@ -33,80 +33,80 @@ fn holds(history: &[Op]) -> bool {
 }
 
 #[test]
-fn what_overlaps_may_be_in_either_order() {
-    assert!(holds(&[write(1, 0, 10, 1), write(2, 5, 15, 2), read(3, 20, 30, 1), read(3, 40, 50, 1)]));
-    assert!(holds(&[write(1, 0, 10, 1), write(2, 5, 15, 2), read(3, 20, 30, 2)]));
-    assert!(holds(&[write(1, 0, 10, 1), read(2, 5, 6, 1), read(3, 10, 11, 1)]));
-    assert!(holds(&[op(1, 0, 1, Action::Read, Outcome::Saw(None)), write(1, 2, 3, 1)]));
+fn concurrent_operations_may_take_either_order() {
+    assert!(is_linearizable(&[write(1, 0, 10, 1), write(2, 5, 15, 2), read(3, 20, 30, 1), read(3, 40, 50, 1)]));
+    assert!(is_linearizable(&[write(1, 0, 10, 1), write(2, 5, 15, 2), read(3, 20, 30, 2)]));
+    assert!(is_linearizable(&[write(1, 0, 10, 1), read(2, 5, 6, 1), read(3, 10, 11, 1)]));
+    assert!(is_linearizable(&[op(1, 0, 1, Action::Read, Outcome::Saw(None)), write(1, 2, 3, 1)]));
 }
 
 #[test]
 fn a_stale_read_is_caught() {
-    assert!(!holds(&[write(1, 0, 10, 1), write(1, 20, 30, 2), read(2, 40, 50, 1)]));
+    assert!(!is_linearizable(&[write(1, 0, 10, 1), write(1, 20, 30, 2), read(2, 40, 50, 1)]));
     // The second read starts after the first read has returned the newer value.
-    assert!(!holds(&[write(1, 0, 10, 1), write(1, 20, 90, 2), read(2, 30, 40, 2), read(3, 50, 60, 1)]));
+    assert!(!is_linearizable(&[write(1, 0, 10, 1), write(1, 20, 90, 2), read(2, 30, 40, 2), read(3, 50, 60, 1)]));
 }
 
 #[test]
 fn a_lost_write_is_caught() {
     let gone = op(2, 40, 50, Action::Read, Outcome::Saw(None));
-    assert!(!holds(&[write(1, 0, 10, 1), gone.clone()]));
-    assert!(holds(&[write(1, 0, 10, 1), op(1, 20, 30, Action::Write(None), Outcome::Done), gone]));
+    assert!(!is_linearizable(&[write(1, 0, 10, 1), gone.clone()]));
+    assert!(is_linearizable(&[write(1, 0, 10, 1), op(1, 20, 30, Action::Write(None), Outcome::Done), gone]));
 }
 
 #[test]
 fn a_swap_that_two_clients_won_is_caught() {
     let won = |client, to| swap(client, 20, 30, 1, to, Outcome::Done);
-    assert!(!holds(&[write(1, 0, 10, 1), won(2, 2), won(3, 3)]));
+    assert!(!is_linearizable(&[write(1, 0, 10, 1), won(2, 2), won(3, 3)]));
     let not = swap(3, 20, 30, 1, 3, Outcome::NotSwapped(Some(2)));
-    assert!(holds(&[write(1, 0, 10, 1), won(2, 2), not.clone()]));
-    assert!(!holds(&[write(1, 0, 10, 1), not]));
+    assert!(is_linearizable(&[write(1, 0, 10, 1), won(2, 2), not.clone()]));
+    assert!(!is_linearizable(&[write(1, 0, 10, 1), not]));
     // A swap must not fail when it finds the expected value.
-    assert!(!holds(&[write(1, 0, 10, 1), swap(3, 20, 30, 1, 3, Outcome::NotSwapped(Some(1)))]));
+    assert!(!is_linearizable(&[write(1, 0, 10, 1), swap(3, 20, 30, 1, 3, Outcome::NotSwapped(Some(1)))]));
 }
 
 #[test]
-fn an_unknown_write_may_have_been_made_late_or_never() {
+fn unknown_write_may_apply_late_or_never() {
     let unknown = lost(write(1, 0, 10, 1));
     let nothing = |called, ended| op(2, called, ended, Action::Read, Outcome::Saw(None));
-    assert!(holds(&[unknown.clone(), nothing(20, 30)]));
-    assert!(holds(&[unknown.clone(), nothing(20, 30), read(2, 40, 50, 1)]));
-    assert!(!holds(&[unknown.clone(), read(2, 40, 50, 1), nothing(60, 70)]));
+    assert!(is_linearizable(&[unknown.clone(), nothing(20, 30)]));
+    assert!(is_linearizable(&[unknown.clone(), nothing(20, 30), read(2, 40, 50, 1)]));
+    assert!(!is_linearizable(&[unknown.clone(), read(2, 40, 50, 1), nothing(60, 70)]));
     // A write cannot take effect before it is called.
-    assert!(!holds(&[lost(write(1, 60, 70, 1)), read(2, 40, 50, 1)]));
+    assert!(!is_linearizable(&[lost(write(1, 60, 70, 1)), read(2, 40, 50, 1)]));
     // A later successful swap proves that the swap with the unknown outcome was applied.
     let swapped = swap(2, 20, 30, 1, 2, Outcome::Unknown);
-    assert!(holds(&[write(1, 0, 10, 1), swapped.clone(), swap(3, 50, 60, 2, 3, Outcome::Done)]));
-    assert!(!holds(&[write(1, 0, 10, 9), swapped, swap(3, 50, 60, 2, 3, Outcome::Done)]));
+    assert!(is_linearizable(&[write(1, 0, 10, 1), swapped.clone(), swap(3, 50, 60, 2, 3, Outcome::Done)]));
+    assert!(!is_linearizable(&[write(1, 0, 10, 9), swapped, swap(3, 50, 60, 2, 3, Outcome::Done)]));
 }
 
 #[test]
-fn a_chain_of_unknown_swaps_whose_end_was_seen_was_made() {
+fn chain_of_unknown_swaps_is_applied_if_its_result_is_read() {
     let chain =
         [lost(write(1, 0, 10, 1)), swap(2, 20, 30, 1, 2, Outcome::Unknown), swap(3, 40, 50, 2, 3, Outcome::Unknown)];
     let seen = |value| [&chain[..], &[read(4, 60, 70, value)]].concat();
-    assert!(holds(&seen(3)));
-    assert!(holds(&seen(1)), "neither swap has to be applied");
-    assert!(!holds(&seen(4)));
+    assert!(is_linearizable(&seen(3)));
+    assert!(is_linearizable(&seen(1)), "neither swap has to be applied");
+    assert!(!is_linearizable(&seen(4)));
 }
 
 #[test]
 fn an_unknown_deletion_stays_open() {
     let deletion = op(1, 20, 30, Action::Write(None), Outcome::Unknown);
     let gone = op(2, 80, 90, Action::Read, Outcome::Saw(None));
-    assert!(holds(&[write(1, 0, 10, 1), deletion.clone(), read(2, 60, 70, 1), gone.clone()]));
-    assert!(!holds(&[write(1, 0, 10, 1), deletion, gone, read(2, 100, 110, 1)]));
+    assert!(is_linearizable(&[write(1, 0, 10, 1), deletion.clone(), read(2, 60, 70, 1), gone.clone()]));
+    assert!(!is_linearizable(&[write(1, 0, 10, 1), deletion, gone, read(2, 100, 110, 1)]));
 }
 
 #[test]
-fn a_refused_write_that_was_made_is_caught() {
+fn applied_refused_write_is_caught() {
     let refused = Op { outcome: Outcome::Refused, ..write(1, 0, 10, 1) };
-    assert!(!holds(&[refused.clone(), read(2, 20, 30, 1)]));
-    assert!(holds(&[refused]));
+    assert!(!is_linearizable(&[refused.clone(), read(2, 20, 30, 1)]));
+    assert!(is_linearizable(&[refused]));
 }
 
 #[test]
-fn keys_are_checked_one_by_one_and_the_violation_names_what_was_stuck() {
+fn violation_names_the_key_and_the_stuck_operation() {
     let other = Op { key: "other".into(), ..read(2, 20, 30, 7) };
     let Verdict::Violated(violation) = linearizable(&[write(1, 0, 10, 1), other], STEPS) else {
         panic!("no violation")
@@ -116,7 +116,7 @@ fn keys_are_checked_one_by_one_and_the_violation_names_what_was_stuck() {
 }
 
 #[test]
-fn what_needs_more_work_than_allowed_is_undecided() {
+fn exhausted_step_limit_is_undecided() {
     // Twelve concurrent writes and an impossible read force the search through many orders.
     let mut history: Vec<_> = (1..=12).map(|v| write(v, 0, 1_000, u64::from(v))).collect();
     history.push(read(20, 2_000, 2_001, 99));
@@ -134,15 +134,15 @@ fn long_histories_with_many_unknowns_are_decided() {
             history.push(lost(write(3, n * 10 + 1, n * 10 + 2, 1_000_000 + n)));
         }
     }
-    assert!(holds(&history));
+    assert!(is_linearizable(&history));
     history.push(read(4, 40_000, 40_001, 17));
-    assert!(!holds(&history));
+    assert!(!is_linearizable(&history));
 }
 
 /// The history of a correct register. Each input is (call time, delay until it takes effect, delay until it returns,
 /// kind, whether the response arrives).
-fn of_a_register(asked: Vec<(u64, u64, u64, u8, bool)>) -> Vec<Op> {
-    let mut order: Vec<_> = asked.into_iter().enumerate().collect();
+fn correct_history(requests: Vec<(u64, u64, u64, u8, bool)>) -> Vec<Op> {
+    let mut order: Vec<_> = requests.into_iter().enumerate().collect();
     order.sort_by_key(|(n, (called, wait, ..))| (called + wait, *n));
     let (mut held, mut history) = (None, Vec::new());
     for (n, (called, wait, after, what, answered)) in order {
@@ -155,7 +155,7 @@ fn of_a_register(asked: Vec<(u64, u64, u64, u8, bool)>) -> Vec<Op> {
             _ => (Action::Swap { from: Some(1), to: value }, Outcome::NotSwapped(held)),
         };
         let mut done = op(n as u32, called, called + wait + after, action, outcome);
-        held = done.writes().unwrap_or(held);
+        held = done.written_value().unwrap_or(held);
         if !answered {
             done.outcome = Outcome::Unknown;
         }
@@ -167,25 +167,23 @@ fn of_a_register(asked: Vec<(u64, u64, u64, u8, bool)>) -> Vec<Op> {
 // A history with many unknown outcomes may exhaust the steps. These tests accept an undecided verdict.
 proptest::proptest! {
     #[test]
-    fn what_a_real_register_answers_is_never_called_wrong(
-        asked in proptest::collection::vec((0..200u64, 0..30u64, 0..30u64, 0..8u8, proptest::bool::weighted(0.8)), 1..60)
+    fn correct_history_is_never_a_violation(
+        requests in proptest::collection::vec((0..200u64, 0..30u64, 0..30u64, 0..8u8, proptest::bool::weighted(0.8)), 1..60)
     ) {
-        let violated = matches!(linearizable(&of_a_register(asked), STEPS), Verdict::Violated(_));
+        let violated = matches!(linearizable(&correct_history(requests), STEPS), Verdict::Violated(_));
         proptest::prop_assert!(!violated);
     }
 
     #[test]
-    fn an_answer_from_before_all_that_is_running_is_caught(
-        asked in proptest::collection::vec((0..200u64, 0..30u64, 0..30u64, 1..3u8, proptest::strategy::Just(true)), 2..40)
+    fn read_of_overwritten_value_is_caught(
+        requests in proptest::collection::vec((0..200u64, 0..30u64, 0..30u64, 1..3u8, proptest::strategy::Just(true)), 2..40)
     ) {
-        let mut history = of_a_register(asked);
+        let mut history = correct_history(requests);
         let (first, last) = (history[0].clone(), history[history.len() - 1].clone());
         proptest::prop_assume!(first.ended_us < last.called_us);
-        let old = first.writes().unwrap();
+        let old = first.written_value().unwrap();
         history.push(op(99, 1_000, 1_001, Action::Read, Outcome::Saw(old)));
         let holds = matches!(linearizable(&history, STEPS), Verdict::Holds { .. });
         proptest::prop_assert!(!holds);
     }
 }
-
-//~ what_overlaps_may_be_in_either_order>concurrent_operations_may_take_either_order an_unknown_write_may_have_been_made_late_or_never>unknown_write_may_apply_late_or_never a_chain_of_unknown_swaps_whose_end_was_seen_was_made>chain_of_unknown_swaps_is_applied_if_its_result_is_read a_refused_write_that_was_made_is_caught>applied_refused_write_is_caught what_needs_more_work_than_allowed_is_undecided>exhausted_step_limit_is_undecided of_a_register>correct_history asked>requests what_a_real_register_answers_is_never_called_wrong>correct_history_is_never_a_violation an_answer_from_before_all_that_is_running_is_caught>read_of_overwritten_value_is_caught holds#0>is_linearizable keys_are_checked_one_by_one_and_the_violation_names_what_was_stuck>violation_names_the_key_and_the_stuck_operation

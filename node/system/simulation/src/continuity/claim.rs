@@ -7,7 +7,7 @@ use autoradio_media::Position;
 use autoradio_placement::{
     epoch,
     fitness::is_alive,
-    takeover::{Decision, HolderAnswer, by_priority, by_turn, by_urgency, decide, is_mute, may_be_back},
+    takeover::{Decision, HolderResponse, by_priority, by_turn, by_urgency, decide, is_idle_since, may_be_reconnect},
 };
 
 use super::{
@@ -113,7 +113,7 @@ impl Node {
         }
     }
 
-    pub(super) fn take_answer(&mut self, from: usize, answer: HolderAnswer, env: &mut Env) {
+    pub(super) fn take_answer(&mut self, from: usize, answer: HolderResponse, env: &mut Env) {
         let is_awaited = |attempt: &mut Attempt| {
             !attempt.is_decided() && attempt.present.as_ref().is_some_and(|it| it.origin.node == env.plan.ids[from])
         };
@@ -122,7 +122,7 @@ impl Node {
         }
     }
 
-    fn ask(&mut self, mut attempt: Attempt, answer: Option<HolderAnswer>, env: &mut Env) -> Option<Attempt> {
+    fn ask(&mut self, mut attempt: Attempt, answer: Option<HolderResponse>, env: &mut Env) -> Option<Attempt> {
         if self.claim != attempt.present {
             // The reason for the attempt is checked again at the next tick.
             return None;
@@ -135,7 +135,7 @@ impl Node {
                 self.refused(&attempt, env);
                 return None;
             }
-            Decision::AskAgain => {
+            Decision::Retry => {
                 let holder = attempt.present.as_ref().map(|claim| env.index_of(claim.origin.node));
                 if let Some(holder) = holder.filter(|holder| *holder != self.index && attempt.is_request_due(env.now)) {
                     self.send(holder, Message::Ask, env);
@@ -145,7 +145,7 @@ impl Node {
         Some(attempt)
     }
 
-    fn decision(&self, attempt: &Attempt, answer: Option<HolderAnswer>, env: &Env) -> Decision {
+    fn decision(&self, attempt: &Attempt, answer: Option<HolderResponse>, env: &Env) -> Decision {
         let (Some(present), false) = (&attempt.present, matches!(attempt.purpose, Purpose::Merge(_))) else {
             return Decision::Free;
         };
@@ -157,14 +157,14 @@ impl Node {
         let answer = match answer {
             None if attempt.purpose == Purpose::Replace && is_local => return Decision::Free,
             None if is_local => self.holder_answer(env.now),
-            None => HolderAnswer::NoAnswer { asked_ms },
+            None => HolderResponse::NoResponse { waited_ms: asked_ms },
             Some(answer) => answer,
         };
         let urgent = by_urgency(present, &attempt.origin, answer).filter(|_| attempt.purpose == Purpose::Replace);
-        let is_back = may_be_back(&present.origin, &attempt.origin)
-            && is_mute(answer, asked_ms.saturating_sub(env.net.round_trip_ms()));
+        let is_back = may_be_reconnect(&present.origin, &attempt.origin)
+            && is_idle_since(answer, asked_ms.saturating_sub(env.net.round_trip_ms()));
         match urgent.unwrap_or_else(|| decide(Some(present), self.view.me, self.report_age_ms(holder), answer)) {
-            Decision::Busy if is_back => Decision::AskAgain,
+            Decision::Busy if is_back => Decision::Retry,
             decision => decision,
         }
     }

@@ -8,7 +8,7 @@ use super::{
     origin::{Connection, Programme, Resume},
     plan::{EncoderKind, EncoderPlan},
 };
-use crate::dice::Dice;
+use crate::dice::Rng;
 
 #[derive(Clone, Copy)]
 pub(super) struct Link {
@@ -26,13 +26,13 @@ pub(super) struct Encoder {
     /// It neither sends nor connects before this time.
     pub(super) idle_until_ms: u64,
     next: u64,
-    dice: Dice,
+    rng: Rng,
 }
 
 impl Encoder {
-    pub(super) fn new(index: usize, plan: EncoderPlan, dice: Dice) -> Self {
+    pub(super) fn new(index: usize, plan: EncoderPlan, rng: Rng) -> Self {
         // The studio connects first.
-        Self { index: index as u8, plan, link: None, idle_until_ms: 500 + 1_500 * index as u64, next: 0, dice }
+        Self { index: index as u8, plan, link: None, idle_until_ms: 500 + 1_500 * index as u64, next: 0, rng }
     }
 
     pub(super) fn pause(&mut self, until_ms: u64) {
@@ -50,7 +50,7 @@ impl Encoder {
         let Some(link) = &mut self.link else { return self.connect(nodes, env) };
         let Some(connection) = nodes[link.node].connection_mut(Programme::Source(link.id)) else {
             let retry_ms = if self.plan.kind == EncoderKind::Sender { 700..=1_500 } else { 1_000..=4_000 };
-            (self.link, self.idle_until_ms) = (None, now + self.dice.within(retry_ms));
+            (self.link, self.idle_until_ms) = (None, now + self.rng.within(retry_ms));
             return;
         };
         if !link.may_send {
@@ -70,7 +70,7 @@ impl Encoder {
 
     fn connect(&mut self, nodes: &mut [Node], env: &mut Env) {
         let running: Vec<_> = (0..nodes.len()).filter(|node| env.net.is_up[*node]).collect();
-        let Some(node) = self.dice.pick(&running) else { return };
+        let Some(node) = self.rng.pick(&running) else { return };
         let (id, is_sender) = (env.unique_id(), self.plan.kind == EncoderKind::Sender);
         let origin = Origin {
             node: env.plan.ids[node],
@@ -85,5 +85,3 @@ impl Encoder {
         (self.link, self.next) = (Some(Link { node, id, since_ms: env.now, may_send: !is_sender }), env.now / FRAME_MS);
     }
 }
-
-//~ dice>rng

@@ -1,4 +1,4 @@
-//! Simulates one mount on 2, 3 or 5 nodes, to check the design in `docs/continuity.md` (invariants 2, 3, 5 and 13).
+//! Simulates one mount on 2, 3 or 5 nodes, to check the design in `docs/architecture/continuity.md` (invariants 2, 3, 5 and 13).
 //!
 //! Epochs, claims, takeover rules, the choice of upstreams, the playout clock, the regulator, mount logs and the state machine are the
 //! product's code. The consensus, the network and the daemon's tasks are models that advance in steps of 50 ms. Start at [`simulate`].
@@ -29,7 +29,7 @@ const FRAME_MS: u64 = 100;
 const FRAME_US: u32 = 100_000;
 /// The default burst.
 const BURST: Duration = Duration::from_secs(5);
-const BUFFER: PlayerBuffer = PlayerBuffer { least: BURST, most: BURST, frame: Duration::from_millis(FRAME_MS) };
+const BUFFER: PlayerBuffer = PlayerBuffer { min: BURST, max: BURST, frame: Duration::from_millis(FRAME_MS) };
 
 /// One run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

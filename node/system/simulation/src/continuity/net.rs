@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use autoradio_media::{EpochStart, Frame, Position, Progress};
-use autoradio_placement::{Load, takeover::HolderAnswer};
+use autoradio_placement::{Load, takeover::HolderResponse};
 
 /// Frames of a log, with what its copy needs to append them.
 pub(super) struct Batch {
@@ -25,7 +25,7 @@ pub(super) enum Message {
     Report(Arc<Load>),
     /// Asks the holder about its source.
     Ask,
-    Answer(HolderAnswer),
+    Answer(HolderResponse),
     /// Fences older epochs, and requests the end of the log.
     Head {
         epoch: u64,

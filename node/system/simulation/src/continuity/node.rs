@@ -8,8 +8,8 @@ use autoradio_media::{
     playout::{ForkOffset, PlayoutClock},
 };
 use autoradio_placement::{
-    ClusterView, Heard, Load, MountLoad,
-    claims::{ClaimReport, EXPIRY_MS, Reported},
+    ClusterView, Load, LoadReport, MountLoad,
+    claims::{ClaimInputs, ClaimReport, EXPIRY_MS},
 };
 
 use super::{
@@ -78,7 +78,7 @@ pub(super) struct Node {
     leader_seen_ms: Option<u64>,
     next_report_ms: u64,
     pub(super) own: ClaimReport,
-    reported: Reported,
+    reported: ClaimInputs,
     is_catalog_stale: bool,
     pub(super) view: ClusterView,
     /// The claim in force, from the view.
@@ -107,7 +107,7 @@ impl Node {
             leader_seen_ms: None,
             next_report_ms: env.now,
             own: ClaimReport { created: disk.stored.catalog.created(&env.mount), ..ClaimReport::default() },
-            reported: Reported::default(),
+            reported: ClaimInputs::default(),
             is_catalog_stale: true,
             view: ClusterView { me: env.plan.ids[index], ..ClusterView::default() },
             claim: None,
@@ -215,7 +215,7 @@ impl Node {
     fn take_report(&mut self, from: NodeId, load: Arc<Load>, env: &Env) {
         let before = self.reported.reports.insert(from, load.claims.clone());
         self.is_catalog_stale |= before.as_ref() != Some(&load.claims);
-        self.view.loads.insert(from, Heard { age_ms: 0, load });
+        self.view.loads.insert(from, LoadReport { age_ms: 0, load });
         self.expire_reports(env);
         self.refresh_catalog(env);
     }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use autoradio_machine::Origin;
 use autoradio_media::{
-    Cut, EpochStart, Frame, Numbered, Piece, Position, Progress,
+    Cut, EpochStart, Frame, NumberedItem, Position, Progress, StreamItem,
     playout::{Regulator, SourceKind, Step, duration, micros},
 };
-use autoradio_placement::{claims::may_contest, fallback, takeover::HolderAnswer};
+use autoradio_placement::{claims::may_contest, fallback, takeover::HolderResponse};
 
 use super::{
     BUFFER, FRAME_MS, FRAME_US, Planted, at,
@@ -64,8 +64,8 @@ impl Connection {
     }
 
     pub(super) fn push(&mut self, now: u64, encoder: u8, number: u64) {
-        let piece = Piece::Cut(Audio::Source { encoder, number }.cut());
-        self.regulator.push(at(now), Numbered { next: number + 1, piece }, BUFFER);
+        let piece = StreamItem::Cut(Audio::Source { encoder, number }.cut());
+        self.regulator.push(at(now), NumberedItem { next: number + 1, item: piece }, BUFFER);
         self.received_ms = now;
     }
 
@@ -99,11 +99,11 @@ impl Node {
         self.connections.iter().any(|it| it.state == ConnectionState::Waiting)
     }
 
-    pub(super) fn holder_answer(&self, now: u64) -> HolderAnswer {
+    pub(super) fn holder_answer(&self, now: u64) -> HolderResponse {
         let claiming = self.attempt.as_ref().filter(|attempt| attempt.is_decided()).map(|attempt| attempt.programme);
         let programme = claiming.or(self.writer.as_ref().map(|writer| writer.programme));
         let source_idle_ms = programme.and_then(|it| self.connection(it)).map_or(0, |it| now - it.received_ms);
-        HolderAnswer::Answered { has_source: programme.is_some(), source_idle_ms, epoch: self.own.highest() }
+        HolderResponse::Responded { has_source: programme.is_some(), source_idle_ms, epoch: self.own.highest() }
     }
 
     /// Plays what the source has queued, and ends its connection.
@@ -206,7 +206,7 @@ impl Node {
             connection.regulator.go_on_air();
         }
         if programme == Programme::Fallback {
-            self.clock.limit_deficit(at(env.now), BUFFER.most);
+            self.clock.limit_deficit(at(env.now), BUFFER.max);
         }
         if env.has(Planted::NoClock) {
             self.clock.set_lead(at(env.now), 0);
@@ -222,7 +222,7 @@ impl Node {
         let Programme::Source(id) = writer.programme else {
             // The first fallback of an empty log writes a whole burst.
             let room_us =
-                self.clock.lead_us(now).map_or(micros(BUFFER.least), |lead_us| env.plan.fallback_lead_us - lead_us);
+                self.clock.lead_us(now).map_or(micros(BUFFER.min), |lead_us| env.plan.fallback_lead_us - lead_us);
             if self.clock.lead_us(now).is_none() {
                 self.clock.set_lead(now, -room_us);
             }
@@ -240,8 +240,8 @@ impl Node {
     fn perform(&mut self, step: Step, env: &mut Env) {
         match step {
             Step::Play(pieces) | Step::Splice(pieces) => {
-                for Numbered { next, piece } in pieces {
-                    if let Piece::Cut(cut) = piece {
+                for NumberedItem { next, item: piece } in pieces {
+                    if let StreamItem::Cut(cut) = piece {
                         self.write_frame(cut, Some(next), env);
                     }
                 }

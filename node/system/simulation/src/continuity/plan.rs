@@ -3,7 +3,7 @@
 use autoradio_machine::NodeId;
 use autoradio_media::playout::TOLERANCE_US;
 
-use crate::dice::Dice;
+use crate::dice::Rng;
 
 /// Players have started by this time.
 pub(super) const FAULTS_FROM_MS: u64 = 9_000;
@@ -71,48 +71,48 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn of_seed(seed: u64) -> Self {
-        let dice = &mut Dice::of(seed, "continuity plan", 0);
+        let rng = &mut Rng::of(seed, "continuity plan", 0);
         let nodes = [2, 3, 5][(seed % 3) as usize];
-        let skew_ms = dice.pick(&[0, 200, 30_000, 7_200_000]).unwrap_or(0);
+        let skew_ms = rng.pick(&[0, 200, 30_000, 7_200_000]).unwrap_or(0);
         let mut plan = Self {
-            ids: (0..nodes).map(|_| dice.roll() | 1).collect(),
-            skews_ms: (0..nodes).map(|_| dice.within(0..=skew_ms)).collect(),
-            latency_ms: dice.pick(&[0, 0, 50, 100]).unwrap_or(0),
-            has_fallback: dice.chance(800),
-            fallback_lead_us: dice.pick(&[0, TOLERANCE_US]).unwrap_or(0),
-            encoders: vec![encoder(dice, 0)],
+            ids: (0..nodes).map(|_| rng.next_u64() | 1).collect(),
+            skews_ms: (0..nodes).map(|_| rng.within(0..=skew_ms)).collect(),
+            latency_ms: rng.pick(&[0, 0, 50, 100]).unwrap_or(0),
+            has_fallback: rng.chance(800),
+            fallback_lead_us: rng.pick(&[0, TOLERANCE_US]).unwrap_or(0),
+            encoders: vec![encoder(rng, 0)],
             faults: Vec::new(),
             end_ms: FAULTS_FROM_MS,
         };
         // A standby source, and a rival of the studio's priority.
         for (priority, per_mille) in [(-1, if plan.has_fallback { 300 } else { 700 }), (0, 200)] {
-            if dice.chance(per_mille) {
-                let kind = if dice.chance(500) { EncoderKind::Buffering } else { EncoderKind::Dropping };
-                plan.encoders.push(EncoderPlan { kind, ..encoder(dice, priority) });
+            if rng.chance(per_mille) {
+                let kind = if rng.chance(500) { EncoderKind::Buffering } else { EncoderKind::Dropping };
+                plan.encoders.push(EncoderPlan { kind, ..encoder(rng, priority) });
             }
         }
-        let (overlaps, cluster_per_mille) = (dice.chance(300), dice.pick(&[0, 500, 500, 900]).unwrap_or(0));
-        let mut now = FAULTS_FROM_MS + dice.below(1_000);
+        let (overlaps, cluster_per_mille) = (rng.chance(300), rng.pick(&[0, 500, 500, 900]).unwrap_or(0));
+        let mut now = FAULTS_FROM_MS + rng.below(1_000);
         let until_ms = if seed.is_multiple_of(25) { LONG_FAULTS_UNTIL_MS } else { FAULTS_UNTIL_MS };
         while now < until_ms {
-            let is_cluster_fault = dice.chance(cluster_per_mille);
-            let end = if is_cluster_fault { plan.cluster_fault(dice, now) } else { plan.source_fault(dice, now) };
+            let is_cluster_fault = rng.chance(cluster_per_mille);
+            let end = if is_cluster_fault { plan.cluster_fault(rng, now) } else { plan.source_fault(rng, now) };
             plan.end_ms = plan.end_ms.max(end);
-            now = if overlaps { now + dice.within(200..=7_000) } else { end + dice.within(3_000..=11_000) };
+            now = if overlaps { now + rng.within(200..=7_000) } else { end + rng.within(3_000..=11_000) };
         }
         plan.faults.sort_by_key(|(at, _)| *at);
         plan
     }
 
     /// Adds a partition or a power failure, and returns when it ends.
-    fn cluster_fault(&mut self, dice: &mut Dice, now: u64) -> u64 {
+    fn cluster_fault(&mut self, rng: &mut Rng, now: u64) -> u64 {
         let nodes = self.ids.len();
-        let end = now + if dice.chance(500) { dice.within(300..=6_000) } else { dice.within(6_000..=24_000) };
-        let node = dice.below(nodes as u64) as usize;
-        match dice.below(10) {
+        let end = now + if rng.chance(500) { rng.within(300..=6_000) } else { rng.within(6_000..=24_000) };
+        let node = rng.below(nodes as u64) as usize;
+        match rng.below(10) {
             0..=5 => {
-                let count = if dice.chance(200) { 3 } else { 2 };
-                let mut sides: Vec<_> = (0..nodes).map(|_| dice.below(count)).collect();
+                let count = if rng.chance(200) { 3 } else { 2 };
+                let mut sides: Vec<_> = (0..nodes).map(|_| rng.below(count)).collect();
                 sides[node] = (sides[(node + 1) % nodes] + 1) % count;
                 self.faults.extend([(now, Fault::Partition(sides)), (end, Fault::Heal)]);
             }
@@ -129,28 +129,26 @@ impl Plan {
     }
 
     /// Adds a stall or a reconnect, or a series of them, and returns when it ends.
-    fn source_fault(&mut self, dice: &mut Dice, mut now: u64) -> u64 {
-        let encoder = if dice.chance(800) { 0 } else { dice.below(self.encoders.len() as u64) as usize };
+    fn source_fault(&mut self, rng: &mut Rng, mut now: u64) -> u64 {
+        let encoder = if rng.chance(800) { 0 } else { rng.below(self.encoders.len() as u64) as usize };
         let mut end = now;
-        for _ in 0..if dice.chance(400) { dice.within(2..=6) } else { 1 } {
-            let longest_ms = dice.pick(&[2_000, 2_000, 5_000, 13_000]).unwrap_or(0);
-            let ms = dice.within(200..=longest_ms);
-            let fault = match dice.chance(600) {
+        for _ in 0..if rng.chance(400) { rng.within(2..=6) } else { 1 } {
+            let longest_ms = rng.pick(&[2_000, 2_000, 5_000, 13_000]).unwrap_or(0);
+            let ms = rng.within(200..=longest_ms);
+            let fault = match rng.chance(600) {
                 true => Fault::Stall { encoder, ms },
-                false => Fault::Disconnect { encoder, ms, is_closed: dice.chance(700) },
+                false => Fault::Disconnect { encoder, ms, is_closed: rng.chance(700) },
             };
             self.faults.push((now, fault));
             end = now + ms;
-            now = end + dice.within(300..=3_000);
+            now = end + rng.within(300..=3_000);
         }
         end
     }
 }
 
-fn encoder(dice: &mut Dice, priority: i32) -> EncoderPlan {
+fn encoder(rng: &mut Rng, priority: i32) -> EncoderPlan {
     let kinds = [EncoderKind::Buffering, EncoderKind::Dropping, EncoderKind::Sender];
-    let kind = dice.pick(&kinds).unwrap_or(EncoderKind::Buffering);
-    EncoderPlan { kind, priority, frames_per_tick: dice.pick(&[2, 10, 1_000]).unwrap_or(2) }
+    let kind = rng.pick(&kinds).unwrap_or(EncoderKind::Buffering);
+    EncoderPlan { kind, priority, frames_per_tick: rng.pick(&[2, 10, 1_000]).unwrap_or(2) }
 }
-
-//~ dice>rng

@@ -3,7 +3,7 @@
 use autoradio_machine::NodeId;
 use autoradio_media::{
     EpochStart, Frame, Position,
-    playout::{PlayoutClock, lacked_after_fork},
+    playout::{PlayoutClock, missing_after_fork},
 };
 use autoradio_placement::{fitness::is_alive, followers::upstreams};
 
@@ -154,7 +154,7 @@ impl Node {
         let Some(epoch) = self.epoch_before(next.epoch, env) else { return };
         if self.log.begin_epoch(EpochStart { epoch, continues: self.log.newest(), ..next.clone() }).is_ok() {
             env.ledger.note("shortfalls filled", format_args!("node {}, {gap:?}", self.index));
-            self.clock.limit_deficit(at(env.now), BUFFER.most);
+            self.clock.limit_deficit(at(env.now), BUFFER.max);
             for seq in 0..gap.as_millis() as u64 / FRAME_MS {
                 let cut = Audio::Filler { node: self.index as u8, number: env.unique_id() }.cut();
                 let position = Position { epoch, seq };
@@ -185,7 +185,7 @@ impl Node {
             return None;
         }
         let backlog_us = backlog as i64 * i64::from(FRAME_US);
-        let lacked = lacked_after_fork(backlog_us, self.clock.lead_us(at(env.now))?, end.lead_us?)?;
+        let lacked = missing_after_fork(backlog_us, self.clock.lead_us(at(env.now))?, end.lead_us?)?;
         Some((lacked.as_millis() as u64 / FRAME_MS) as usize)
     }
 

@@ -1,13 +1,13 @@
 //! The real state machine behind a model of the consensus: a side with a majority commits after an election.
 
 use autoradio_machine::{
-    Applied, Catalog, Command, InitRequest, LeaseId, Machine, Member, Mount, MountName, NodeId, Origin, PutRequest,
+    ApplyResult, Catalog, Command, InitRequest, LeaseId, Machine, Member, Mount, MountName, NodeId, Origin, PutRequest,
     Response, Revision, claim_origin, release_origin,
 };
 use autoradio_placement::claims::EXPIRY_MS;
 
 use super::net::Net;
-use crate::dice::Dice;
+use crate::dice::Rng;
 
 /// A node's copy of the store. It survives a reboot.
 #[derive(Clone, Default)]
@@ -27,22 +27,22 @@ pub(super) struct Store {
     leader: Option<usize>,
     election_ms: Option<u64>,
     needs_majority: bool,
-    dice: Dice,
+    rng: Rng,
     pub(super) committed: Stored,
 }
 
 impl Store {
-    pub(super) fn new(ids: &[NodeId], mount: &MountName, needs_majority: bool, mut dice: Dice) -> Self {
+    pub(super) fn new(ids: &[NodeId], mount: &MountName, needs_majority: bool, mut rng: Rng) -> Self {
         let mut store = Self {
             machine: Machine::default(),
             index: 0,
             mount: mount.clone(),
             ids: ids.to_vec(),
             leases: Vec::new(),
-            leader: Some(dice.below(ids.len() as u64) as usize),
+            leader: Some(rng.below(ids.len() as u64) as usize),
             election_ms: None,
             needs_majority,
-            dice,
+            rng,
             committed: Stored::default(),
         };
         let member = |(place, id): (usize, &NodeId)| Member {
@@ -64,7 +64,7 @@ impl Store {
 
     fn apply(&mut self, command: &Command) -> Response {
         self.index += 1;
-        let Applied { result, revision, events } = self.machine.apply(self.index, command);
+        let ApplyResult { result, revision, events } = self.machine.apply(self.index, command);
         if !events.is_empty() {
             let catalog = self.machine.catalog();
             let claim_revision = if catalog.origins.contains_key(&self.mount) { revision } else { 0 };
@@ -88,8 +88,8 @@ impl Store {
             let candidates: Vec<_> = (0..self.ids.len()).filter(may_lead).collect();
             if candidates.is_empty() {
                 self.election_ms = None;
-            } else if now >= *self.election_ms.get_or_insert_with(|| now + self.dice.within(500..=1_600)) {
-                (self.leader, self.election_ms) = (self.dice.pick(&candidates), None);
+            } else if now >= *self.election_ms.get_or_insert_with(|| now + self.rng.within(500..=1_600)) {
+                (self.leader, self.election_ms) = (self.rng.pick(&candidates), None);
                 self.leases.iter_mut().for_each(|(_, renewed)| *renewed = now);
             }
             return;
@@ -120,5 +120,3 @@ impl Store {
         self.apply(&Command::Txn(release_origin(&self.mount, expected.unsigned_abs())));
     }
 }
-
-//~ dice>rng

@@ -97,7 +97,7 @@ impl Node {
             return deficit >= limit && env.now >= writer.since_ms + GRACE_MS;
         }
         match &self.claim {
-            None => deficit >= fallback::AFTER,
+            None => deficit >= fallback::DEFAULT_DELAY,
             Some(claim) if claim.origin.is_fallback() => deficit >= FALLBACK_LOST && self.is_late(claim, env),
             Some(claim) => deficit + REMOTE_EARLIER >= BUFFER.stall_limit() && self.is_late(claim, env),
         }

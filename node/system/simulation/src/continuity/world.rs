@@ -11,7 +11,7 @@ use super::{
     plan::{Fault, Plan},
     store::Store,
 };
-use crate::dice::Dice;
+use crate::dice::Rng;
 
 /// How long a run is checked after it has recovered from its last fault.
 const FINAL_MS: u64 = 3_000;
@@ -45,11 +45,11 @@ impl World {
         let Scenario { seed, planted, is_printed } = *scenario;
         let mount = MountName::parse("/live.mp3").expect("the name is valid");
         let needs_majority = planted != Some(Planted::MinorityCommits);
-        let store = Store::new(&plan.ids, &mount, needs_majority, Dice::of(seed, "elections", 0));
+        let store = Store::new(&plan.ids, &mount, needs_majority, Rng::of(seed, "elections", 0));
         let mut ledger = Ledger::default();
         ledger.is_printed = is_printed;
         ledger.note("runs", format_args!("{plan:?}"));
-        let encoder = |(index, plan): (usize, &_)| Encoder::new(index, *plan, Dice::of(seed, "encoder", index as u64));
+        let encoder = |(index, plan): (usize, &_)| Encoder::new(index, *plan, Rng::of(seed, "encoder", index as u64));
         let encoders = plan.encoders.iter().enumerate().map(encoder).collect();
         let (count, disk) = (plan.ids.len(), Disk { stored: store.committed.clone(), epoch_limit: 0 });
         let env = Env::new(plan, mount, planted, store, ledger);

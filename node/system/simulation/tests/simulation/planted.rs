@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use autoradio_simulation::{Planted, Scenario, Single, simulate};
+use autoradio_simulation::{Planted, Scenario, SingleFault, simulate};
 
 /// Runs seeds until one has a finding that contains `what`.
 fn caught(planted: Planted, what: &str, seeds: u64) {
@@ -10,7 +10,7 @@ fn caught(planted: Planted, what: &str, seeds: u64) {
 }
 
 /// Like `caught`, optionally with single faults of one kind.
-fn caught_under(single: Option<Single>, planted: Planted, what: &str, seeds: RangeInclusive<u64>) {
+fn caught_under(single: Option<SingleFault>, planted: Planted, what: &str, seeds: RangeInclusive<u64>) {
     for seed in seeds.clone() {
         let report = simulate(&Scenario { planted, single, ..Scenario::of_seed(seed) });
         println!("seed {seed}: {report:?}");
@@ -22,16 +22,15 @@ fn caught_under(single: Option<Single>, planted: Planted, what: &str, seeds: Ran
 }
 
 #[test]
-fn an_acknowledgement_before_the_sync_is_caught_on_the_disks() {
+fn ack_before_sync_is_caught_on_disk() {
     caught(Planted { ack_before_sync: true, ..Planted::default() }, "was acknowledged with", 5);
 }
 
 #[test]
-fn an_acknowledgement_before_the_sync_is_caught_by_what_clients_were_told() {
+fn ack_before_sync_is_caught_in_client_histories() {
     let planted = Planted { ack_before_sync: true, histories_only: true, ..Planted::default() };
     // Only one seed in several dozen finds this: a client must have seen the lost write, and a node without it must
-    // become
-    // leader. The range starts at a seed that is known to find it.
+    // become leader. The range starts at a seed that is known to find it.
     caught_under(None, planted, "not linearizable", 30..=119);
 }
 
@@ -47,21 +46,19 @@ fn a_stale_read_after_a_pause_is_caught() {
 
 /// Regression test: a leader that resumed from a pause renewed leases that its successor had revoked.
 #[test]
-fn a_leader_that_vouches_by_what_it_knew_before_a_pause_is_caught() {
-    let planted = Planted { old_word: true, ..Planted::default() };
-    caught_under(Some(Single::Paused), planted, "two held a lock at once", 1..=40);
+fn stale_keep_alive_after_a_pause_is_caught() {
+    let planted = Planted { stale_keep_alive: true, ..Planted::default() };
+    caught_under(Some(SingleFault::Paused), planted, "two held a lock at once", 1..=40);
 }
 
 /// Regression test: one value of 1.4 MB over a 100 Mbit/s link blocked all writes.
 #[test]
 fn appends_that_must_be_answered_within_a_heartbeat_are_caught() {
-    let planted = Planted { hurried_appends: true, ..Planted::default() };
-    caught_under(Some(Single::SlowLinks), planted, "no write for", 1..=10);
+    let planted = Planted { short_append_timeout: true, ..Planted::default() };
+    caught_under(Some(SingleFault::SlowLinks), planted, "no write for", 1..=10);
 }
 
 #[test]
 fn a_lease_without_fencing_is_caught() {
     caught(Planted { no_fence: true, ..Planted::default() }, "when it knew of epoch", 20);
 }
-
-//~ an_acknowledgement_before_the_sync_is_caught_on_the_disks>ack_before_sync_is_caught_on_disk an_acknowledgement_before_the_sync_is_caught_by_what_clients_were_told>ack_before_sync_is_caught_in_client_histories a_leader_that_vouches_by_what_it_knew_before_a_pause_is_caught>stale_keep_alive_after_a_pause_is_caught

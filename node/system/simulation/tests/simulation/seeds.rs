@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use autoradio_simulation::{Report, Scenario, Single, simulate};
+use autoradio_simulation::{Report, Scenario, SingleFault, simulate};
 
 /// Seeds per test. The seeds are split over several tests so that they run in parallel.
 const SEEDS: u64 = 8;
@@ -45,7 +45,7 @@ fn seeds_pass_3() {
 /// The simulation reports a finding if writes do not resume within seconds after a single fault.
 #[test]
 fn no_single_fault_stops_writes_for_long() {
-    for single in Single::ALL {
+    for single in SingleFault::ALL {
         let report = simulate(&Scenario { single: Some(single), ..Scenario::of_seed(7) });
         println!("{single:?}: {report:?}");
         assert!(report.findings.is_empty(), "{single:?}: {}", report.findings.join("\n"));
@@ -56,9 +56,9 @@ fn no_single_fault_stops_writes_for_long() {
 /// Regression test: a voter that needed 100 ms to sync its vote started its own election right afterwards, and deposed
 /// the leader it had just elected. A partition of two seconds caused a write outage of five.
 #[test]
-fn who_has_just_voted_does_not_stand() {
+fn node_that_just_voted_starts_no_election() {
     for seed in [31, 32, 39, 44] {
-        let report = simulate(&Scenario { single: Some(Single::CutShort), ..Scenario::of_seed(seed) });
+        let report = simulate(&Scenario { single: Some(SingleFault::CutShort), ..Scenario::of_seed(seed) });
         assert!(report.findings.is_empty(), "seed {seed}: {}", report.findings.join("\n"));
     }
 }
@@ -86,5 +86,3 @@ fn the_same_seed_gives_the_same_run() {
     }
     assert_eq!(traces.len() as u64, seeds, "different seeds give different runs");
 }
-
-//~ who_has_just_voted_does_not_stand>node_that_just_voted_starts_no_election

@@ -23,7 +23,7 @@ use tonic::{Status, transport::Channel};
 use crate::{KEYS, record::Recorder};
 
 /// Request timeout. A request that timed out may or may not have been applied.
-const GIVE_UP: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// The longest pause between two operations of a client.
 const THINK_MS_MAX: u64 = 40;
 /// Clients share this many keys and move to new ones every `KEYS_FOR_US`, because short histories are quick to check.
@@ -51,7 +51,7 @@ pub(crate) fn value(bytes: &[u8]) -> Option<Value> {
 }
 
 /// The action, its outcome, the store's revision, and the revision of the value that was read.
-type Told = (Action, Outcome, Option<Revision>, Option<Revision>);
+type Observation = (Action, Outcome, Option<Revision>, Option<Revision>);
 
 /// The revision that the next event will have, according to the first endpoint that responds.
 pub(crate) async fn first_revision(channels: &[Channel]) -> Result<Revision, Status> {
@@ -72,23 +72,26 @@ pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Reco
     let mut last_seen: BTreeMap<String, Value> = BTreeMap::new();
     let id = u32::try_from(number).unwrap_or(u32::MAX);
     while begun.elapsed() < duration {
-        sleep(Duration::from_millis(roll(&mut random) % THINK_MS_MAX)).await;
+        sleep(Duration::from_millis(next_random(&mut random) % THINK_MS_MAX)).await;
         let called_us = recorder.now_us();
-        let key = format!("{KEYS}{:05}-{}", called_us / KEYS_FOR_US, roll(&mut random) % KEYS_AT_ONCE);
-        let asked = match roll(&mut random) % 100 {
+        let key = format!("{KEYS}{:05}-{}", called_us / KEYS_FOR_US, next_random(&mut random) % KEYS_AT_ONCE);
+        let requested = match next_random(&mut random) % 100 {
             0..45 => Action::Read,
             45..70 => Action::Write(Some(recorder.fresh())),
             70..75 => Action::Write(None),
             _ => Action::Swap { from: last_seen.get(&key).copied(), to: recorder.fresh() },
         };
-        let asking = ask(channels[turn % channels.len()].clone(), &key, asked);
-        let answer = timeout(GIVE_UP, asking).await.ok().and_then(Result::ok);
+        let pending = execute(channels[turn % channels.len()].clone(), &key, requested);
+        let answer = timeout(REQUEST_TIMEOUT, pending).await.ok().and_then(Result::ok);
         // Switch to the next endpoint after a read or a failed request.
-        turn += usize::from(answer.is_none() || asked == Action::Read);
-        let (action, outcome, revision, written_at) = answer.unwrap_or((asked, Outcome::Unknown, None, None));
+        turn += usize::from(answer.is_none() || requested == Action::Read);
+        let (action, outcome, revision, written_at) = answer.unwrap_or((requested, Outcome::Unknown, None, None));
         let ended_us = recorder.now_us();
         let op = Op { client: id, key, action, called_us, ended_us, outcome, revision, written_at };
-        let held = op.saw().flatten().or_else(|| op.writes().flatten().filter(|_| op.outcome == Outcome::Done));
+        let held = op
+            .observed_value()
+            .flatten()
+            .or_else(|| op.written_value().flatten().filter(|_| op.outcome == Outcome::Done));
         last_seen.extend(held.map(|value| (op.key.clone(), value)));
         recorder.push(op);
     }
@@ -97,29 +100,29 @@ pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Reco
 /// Writes to each endpoint in turn without waiting for responses. A gap between acknowledgements therefore measures
 /// the cluster's outage, and not a client's wait for a dead node.
 pub(crate) async fn probe(channels: Vec<Channel>, recorder: Recorder, duration: Duration) {
-    let (begun, mut asking) = (Instant::now(), JoinSet::new());
+    let (begun, mut pending) = (Instant::now(), JoinSet::new());
     for turn in 0usize.. {
         if begun.elapsed() >= duration {
             break;
         }
         sleep(PROBE_EVERY).await;
-        while asking.try_join_next().is_some() {}
+        while pending.try_join_next().is_some() {}
         let endpoint = turn % channels.len();
         let (channel, recorder) = (channels[endpoint].clone(), recorder.clone());
-        asking.spawn(async move {
-            let (called_us, asked) = (recorder.now_us(), Action::Write(Some(recorder.fresh())));
+        pending.spawn(async move {
+            let (called_us, requested) = (recorder.now_us(), Action::Write(Some(recorder.fresh())));
             let key = format!("{KEYS}probe-{:05}", called_us / KEYS_FOR_US);
-            let answer = timeout(GIVE_UP, ask(channel, &key, asked)).await.ok().and_then(Result::ok);
-            let (action, outcome, revision, written_at) = answer.unwrap_or((asked, Outcome::Unknown, None, None));
+            let answer = timeout(REQUEST_TIMEOUT, execute(channel, &key, requested)).await.ok().and_then(Result::ok);
+            let (action, outcome, revision, written_at) = answer.unwrap_or((requested, Outcome::Unknown, None, None));
             let (client, ended_us) = (PROBE - endpoint as u32, recorder.now_us());
             recorder.push(Op { client, key, action, called_us, ended_us, outcome, revision, written_at });
         });
     }
-    asking.join_all().await;
+    pending.join_all().await;
 }
 
 /// xorshift.
-pub(crate) fn roll(random: &mut u64) -> u64 {
+pub(crate) fn next_random(random: &mut u64) -> u64 {
     *random ^= *random << 13;
     *random ^= *random >> 7;
     *random ^= *random << 17;
@@ -127,12 +130,12 @@ pub(crate) fn roll(random: &mut u64) -> u64 {
 }
 
 /// Writes the key that ends every watch, and returns the revision of that write.
-pub(crate) async fn put_the_last(channels: &[Channel], recorder: &Recorder) -> Revision {
+pub(crate) async fn put_end_marker(channels: &[Channel], recorder: &Recorder) -> Revision {
     for turn in 0.. {
-        let (called_us, asked) = (recorder.now_us(), Action::Write(Some(recorder.fresh())));
-        let asking = ask(channels[turn % channels.len()].clone(), LAST, asked);
-        let answer = timeout(GIVE_UP, asking).await.ok().and_then(Result::ok);
-        let (action, outcome, revision, written_at) = answer.unwrap_or((asked, Outcome::Unknown, None, None));
+        let (called_us, requested) = (recorder.now_us(), Action::Write(Some(recorder.fresh())));
+        let pending = execute(channels[turn % channels.len()].clone(), LAST, requested);
+        let answer = timeout(REQUEST_TIMEOUT, pending).await.ok().and_then(Result::ok);
+        let (action, outcome, revision, written_at) = answer.unwrap_or((requested, Outcome::Unknown, None, None));
         let (client, key, ended_us) = (u32::MAX, LAST.to_owned(), recorder.now_us());
         recorder.push(Op { client, key, action, called_us, ended_us, outcome, revision, written_at });
         if let Some(revision) = revision {
@@ -143,7 +146,7 @@ pub(crate) async fn put_the_last(channels: &[Channel], recorder: &Recorder) -> R
     unreachable!("the caller limits the time")
 }
 
-async fn ask(channel: Channel, key: &str, action: Action) -> Result<Told, Status> {
+async fn execute(channel: Channel, key: &str, action: Action) -> Result<Observation, Status> {
     let (mut client, name) = (KvClient::new(channel), || Bytes::from(key.to_owned()));
     let revision = |header: Option<ResponseHeader>| header.map(|header| header.revision);
     match action {
@@ -160,8 +163,9 @@ async fn ask(channel: Channel, key: &str, action: Action) -> Result<Told, Status
             let request = DeleteRangeRequest { key: name(), ..DeleteRangeRequest::default() };
             let reply = client.delete_range(request).await?.into_inner();
             // A delete that removed nothing counts as a read of a missing key.
-            let told = if reply.deleted == 0 { (Action::Read, Outcome::Saw(None)) } else { (action, Outcome::Done) };
-            Ok((told.0, told.1, revision(reply.header), None))
+            let observed =
+                if reply.deleted == 0 { (Action::Read, Outcome::Saw(None)) } else { (action, Outcome::Done) };
+            Ok((observed.0, observed.1, revision(reply.header), None))
         }
         Action::Swap { from, to } => {
             let reply = client.txn(swap(&name(), from, to)).await?.into_inner();
@@ -206,5 +210,3 @@ fn swap(key: &Bytes, from: Option<Value>, to: Value) -> TxnRequest {
         failure: op(OpRequest::RequestRange(range)),
     }
 }
-
-//~ GIVE_UP>REQUEST_TIMEOUT Told>Observation told>observed ask>execute asking>pending asked>requested roll>next_random put_the_last>put_end_marker

@@ -11,16 +11,16 @@ use tonic::{Status, transport::Channel};
 
 use crate::{KEYS, clients::value};
 
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Reads every member's state at `revision`, waiting for each member to reach it.
-pub(crate) async fn of_all(endpoints: &[String], channels: &[Channel], revision: Revision) -> Vec<FinalState> {
+pub(crate) async fn read_all(endpoints: &[String], channels: &[Channel], revision: Revision) -> Vec<FinalState> {
     let mut finals = Vec::new();
     for (endpoint, channel) in endpoints.iter().zip(channels) {
         finals.push(loop {
-            match of_one(endpoint, channel, revision).await {
+            match read_member(endpoint, channel, revision).await {
                 Ok(state) => break state,
-                Err(_) => sleep(AGAIN).await,
+                Err(_) => sleep(RETRY_DELAY).await,
             }
         });
     }
@@ -28,7 +28,7 @@ pub(crate) async fn of_all(endpoints: &[String], channels: &[Channel], revision:
 }
 
 /// Reads the member's local state, without involving the leader.
-async fn of_one(endpoint: &str, channel: &Channel, revision: Revision) -> Result<FinalState, Status> {
+async fn read_member(endpoint: &str, channel: &Channel, revision: Revision) -> Result<FinalState, Status> {
     let mut end = KEYS.as_bytes().to_vec();
     if let Some(byte) = end.last_mut() {
         *byte += 1;
@@ -48,5 +48,3 @@ async fn of_one(endpoint: &str, channel: &Channel, revision: Revision) -> Result
     let keys = found.kvs.iter().filter_map(pair).collect();
     Ok(FinalState { member: endpoint.to_owned(), revision, hash: hash.hash, keys })
 }
-
-//~ AGAIN>RETRY_DELAY of_all>read_all of_one>read_member

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_check::{Hold, TimeUs};
+use autoradio_check::{LockHold, TimeUs};
 use autoradio_proto::etcd::{
     etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, lease_client::LeaseClient},
     v3lockpb::{LockRequest, UnlockRequest, lock_client::LockClient},
@@ -11,22 +11,22 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Status, transport::Channel};
 
-use crate::{clients::roll, record::Recorder};
+use crate::{clients::next_random, record::Recorder};
 
 /// The number of locks. `CLIENTS_PER_LOCK` clients compete for each.
 const LOCKS: usize = 3;
-const WANTED_BY: usize = 3;
+const CLIENTS_PER_LOCK: usize = 3;
 /// The lease TTL in seconds: the shortest that etcd's clients use.
 const TTL_S: i64 = 3;
 /// The longest time for which a client holds a lock.
-const KEPT_MS_MAX: u64 = 8_000;
+const HOLD_MS_MAX: u64 = 8_000;
 /// Long enough to receive the late responses of a leader that was paused.
-const PATIENCE: Duration = Duration::from_secs(10);
-const AGAIN: Duration = Duration::from_millis(100);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The numbers of all lock clients.
 pub(crate) fn numbers() -> std::ops::Range<usize> {
-    0..LOCKS * WANTED_BY
+    0..LOCKS * CLIENTS_PER_LOCK
 }
 
 /// Runs one client for `duration`. It takes its lock repeatedly, each time through a random node.
@@ -35,12 +35,12 @@ pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Reco
     let lock = format!("locks/{}", number % LOCKS);
     let client = u32::try_from(number).unwrap_or(u32::MAX);
     while begun.elapsed() < duration {
-        let turn = usize::try_from(roll(&mut random)).unwrap_or(0);
-        let mut holder = Holder { channels: &channels, turn, lease: 0, sure_until_us: 0, recorder: &recorder };
+        let turn = usize::try_from(next_random(&mut random)).unwrap_or(0);
+        let mut holder = Holder { channels: &channels, turn, lease: 0, valid_until_us: 0, recorder: &recorder };
         match holder.hold(&lock, &mut random).await {
-            Ok((from_us, until_us)) => recorder.hold(Hold { client, lock: lock.clone(), from_us, until_us }),
+            Ok((from_us, until_us)) => recorder.hold(LockHold { client, lock: lock.clone(), from_us, until_us }),
             // The attempt failed or its outcome is unknown, so no hold is recorded.
-            Err(_) => sleep(AGAIN).await,
+            Err(_) => sleep(RETRY_DELAY).await,
         }
     }
 }
@@ -49,7 +49,7 @@ struct Holder<'a> {
     channels: &'a [Channel],
     turn: usize,
     lease: i64,
-    sure_until_us: TimeUs,
+    valid_until_us: TimeUs,
     recorder: &'a Recorder,
 }
 
@@ -61,11 +61,11 @@ impl Holder<'_> {
     /// Takes the lock, holds it for a while, then unlocks it or lets the lease expire. Returns the period in which the
     /// lock was certainly held.
     async fn hold(&mut self, lock: &str, random: &mut u64) -> Result<(TimeUs, TimeUs), Status> {
-        let asked_us = self.recorder.now_us();
+        let requested_us = self.recorder.now_us();
         let grant = LeaseGrantRequest { ttl: TTL_S, id: 0 };
-        let granted = within(PATIENCE, LeaseClient::new(self.channel()).lease_grant(grant)).await?.into_inner();
+        let granted = within(REQUEST_TIMEOUT, LeaseClient::new(self.channel()).lease_grant(grant)).await?.into_inner();
         self.lease = granted.id;
-        self.told(asked_us, granted.ttl);
+        self.extend_validity(requested_us, granted.ttl);
         let request = LockRequest { name: Bytes::from(lock.to_owned()), lease: self.lease };
         let ttl = Duration::from_secs(granted.ttl.unsigned_abs());
         let locked = within(ttl, LockClient::new(self.channel()).lock(request)).await;
@@ -74,37 +74,37 @@ impl Holder<'_> {
             Err(status) => {
                 // The lock may have been granted anyway. Revoke the lease so that other clients need not wait for it.
                 let revoke = LeaseRevokeRequest { id: self.lease };
-                drop(within(AGAIN, LeaseClient::new(self.channel()).lease_revoke(revoke)).await);
+                drop(within(RETRY_DELAY, LeaseClient::new(self.channel()).lease_revoke(revoke)).await);
                 return Err(status);
             }
         };
         let from_us = self.recorder.now_us();
-        let end_us = from_us + 1_000 * (roll(random) % KEPT_MS_MAX);
+        let end_us = from_us + 1_000 * (next_random(random) % HOLD_MS_MAX);
         while self.recorder.now_us() < end_us && self.keep_alive(random).await {}
-        let until_us = self.recorder.now_us().min(self.sure_until_us);
-        if roll(random).is_multiple_of(2) {
-            drop(within(AGAIN, LockClient::new(self.channel()).unlock(UnlockRequest { key })).await);
+        let until_us = self.recorder.now_us().min(self.valid_until_us);
+        if next_random(random).is_multiple_of(2) {
+            drop(within(RETRY_DELAY, LockClient::new(self.channel()).unlock(UnlockRequest { key })).await);
             return Ok((from_us, until_us));
         }
         // Without an unlock, the client holds the lock until the lease expires.
-        Ok((from_us, self.sure_until_us))
+        Ok((from_us, self.valid_until_us))
     }
 
-    fn told(&mut self, asked_us: TimeUs, ttl_s: i64) {
-        self.sure_until_us = self.sure_until_us.max(asked_us + ttl_s.unsigned_abs() * 1_000_000);
+    fn extend_validity(&mut self, requested_us: TimeUs, ttl_s: i64) {
+        self.valid_until_us = self.valid_until_us.max(requested_us + ttl_s.unsigned_abs() * 1_000_000);
     }
 
     /// Sleeps for up to slightly more than the TTL, then renews the lease. Returns whether the lease is still alive.
     async fn keep_alive(&mut self, random: &mut u64) -> bool {
-        sleep(Duration::from_millis(200 + roll(random) % (TTL_S.unsigned_abs() * 1_100))).await;
-        self.turn += usize::from(roll(random).is_multiple_of(4));
-        let asked_us = self.recorder.now_us();
+        sleep(Duration::from_millis(200 + next_random(random) % (TTL_S.unsigned_abs() * 1_100))).await;
+        self.turn += usize::from(next_random(random).is_multiple_of(4));
+        let requested_us = self.recorder.now_us();
         let request = tokio_stream::iter([LeaseKeepAliveRequest { id: self.lease }]);
         let mut client = LeaseClient::new(self.channel());
         let asking = async { client.lease_keep_alive(request).await?.into_inner().message().await };
-        match within(PATIENCE, asking).await {
+        match within(REQUEST_TIMEOUT, asking).await {
             Ok(Some(reply)) if reply.ttl > 0 => {
-                self.told(asked_us, reply.ttl);
+                self.extend_validity(requested_us, reply.ttl);
                 true
             }
             // The lease is gone.
@@ -112,7 +112,7 @@ impl Holder<'_> {
             // Try another node while the lease is still valid.
             Err(_) => {
                 self.turn += 1;
-                self.recorder.now_us() < self.sure_until_us
+                self.recorder.now_us() < self.valid_until_us
             }
         }
     }
@@ -121,5 +121,3 @@ impl Holder<'_> {
 async fn within<T>(limit: Duration, asking: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
     timeout(limit, asking).await.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer")))
 }
-
-//~ WANTED_BY>CLIENTS_PER_LOCK KEPT_MS_MAX>HOLD_MS_MAX PATIENCE>REQUEST_TIMEOUT AGAIN>RETRY_DELAY told>extend_validity asked_us>requested_us sure_until_us>valid_until_us

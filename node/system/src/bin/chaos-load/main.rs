@@ -1,7 +1,7 @@
 //! Runs etcd clients while another process injects faults, then checks the recorded history.
 //!
 //! `chaos-load SECONDS FAULTS ENDPOINT…` reads, writes and swaps keys, takes locks on short leases, and runs a watcher
-//! at each endpoint. Once every watcher has caught up, it checks linearizability, revisions, watches, locks, and that
+//! at each endpoint. Once every watcher has caught up, it checks linearizability, check_revisions, watches, locks, and that
 //! all members have the same state. It exits with 0 if all checks pass, and with 1 otherwise.
 //!
 //! Each line of the file FAULTS is `MILLISECONDS HOST WHAT`: the Unix time, the number of the affected endpoint (or 0),
@@ -16,7 +16,9 @@ mod watching;
 
 use std::{path::Path, process::ExitCode, time::Duration};
 
-use autoradio_check::{Op, TimeUs, Verdict, equal_finals, linearizable, longest_outage_us, revisions, watches};
+use autoradio_check::{
+    Op, TimeUs, Verdict, check_final_states, check_revisions, check_watches, linearizable, longest_outage_us,
+};
 use tokio::task::JoinSet;
 use tonic::transport::{Channel, Endpoint};
 
@@ -27,12 +29,12 @@ pub(crate) const KEYS: &str = "chaos/";
 /// Clients per endpoint. A client moves to another endpoint if its own does not respond.
 const CLIENTS_EACH: usize = 2;
 /// How long a healed cluster may take until every watcher has caught up and all members are equal.
-const WHOLE_LIMIT: Duration = Duration::from_secs(60);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The most steps per key that the linearizability search may take.
 const STEPS_MAX: usize = 20_000_000;
 /// How long after a fault outages are attributed to it. A line that starts with `RECOVERED` ends this period early.
 const OUTAGE_WITHIN_US: TimeUs = 30_000_000;
-const WELL: &str = "well: ";
+const RECOVERED: &str = "well: ";
 
 #[tokio::main]
 async fn main() -> ExitCode {
@@ -84,29 +86,29 @@ async fn run(duration: Duration, faults: &Path, endpoints: &[String]) -> Result<
     }
     tasks.join_all().await;
     report(&recorder, endpoints.len(), faults);
-    let whole = async {
-        let last = clients::put_the_last(&channels, &recorder).await;
+    let converged = async {
+        let last = clients::put_end_marker(&channels, &recorder).await;
         let mut watched = watchers.join_all().await;
         watched.push(watching::watch_to_the_end("replay".into(), channels[0].clone(), first).await);
-        (finals::of_all(endpoints, &channels, last).await, watched)
+        (finals::read_all(endpoints, &channels, last).await, watched)
     };
-    let whole = tokio::time::timeout(WHOLE_LIMIT, whole).await;
+    let converged = tokio::time::timeout(CONVERGENCE_TIMEOUT, converged).await;
     let (finals, watched) =
-        whole.map_err(|_| format!("the cluster had not converged {WHOLE_LIMIT:?} after the last fault"))?;
+        converged.map_err(|_| format!("the cluster had not converged {CONVERGENCE_TIMEOUT:?} after the last fault"))?;
     let history = recorder.history();
     check(&history).map_err(|violation| violation.to_string())?;
     let holds = recorder.holds();
-    autoradio_check::locks(&holds)?;
+    autoradio_check::check_locks(&holds)?;
     println!("locks changed hands {} times, and never had two holders", holds.len());
-    watches(&watched, &history)?;
-    equal_finals(&finals, watched.last().map(|replay| replay.changes.as_slice()))?;
+    check_watches(&watched, &history)?;
+    check_final_states(&finals, watched.last().map(|replay| replay.changes.as_slice()))?;
     let events = watched.first().map_or(0, |watched| watched.changes.len());
     println!("{} watchers saw the same {events} events; {} members are equal", watched.len(), finals.len());
     Ok(())
 }
 
 fn check(history: &[Op]) -> Result<(), Box<dyn std::error::Error>> {
-    revisions(history)?;
+    check_revisions(history)?;
     match linearizable(history, STEPS_MAX) {
         Verdict::Holds { operations } => println!("linearizable: an order was found for {operations} operations"),
         Verdict::Violated(violation) => return Err(violation),
@@ -122,7 +124,7 @@ fn report(recorder: &Recorder, endpoints: usize, faults: &Path) {
     let probes: Vec<Vec<Op>> = (0..endpoints)
         .map(|endpoint| history.iter().filter(|op| clients::probed(op, endpoints) == Some(endpoint)).cloned().collect())
         .collect();
-    let answered = history.iter().filter(|op| op.answered()).count();
+    let answered = history.iter().filter(|op| op.is_completed()).count();
     println!("{} operations, {answered} answered", history.len());
     let text = std::fs::read_to_string(faults).unwrap_or_default();
     let read = |line: &'_ str| {
@@ -131,13 +133,11 @@ fn report(recorder: &Recorder, endpoints: usize, faults: &Path) {
         Some((recorder.since_start_us(at.parse().ok()?)?, host.parse::<usize>().ok()?, what.to_owned()))
     };
     let lines: Vec<_> = text.lines().filter_map(read).collect();
-    for (n, (at, host, what)) in lines.iter().enumerate().filter(|(_, (.., what))| !what.starts_with(WELL)) {
-        let well = lines[n..].iter().find(|(.., what)| what.starts_with(WELL)).map(|(at, ..)| *at);
-        let until = well.unwrap_or(TimeUs::MAX).min(at + OUTAGE_WITHIN_US);
+    for (n, (at, host, what)) in lines.iter().enumerate().filter(|(_, (.., what))| !what.starts_with(RECOVERED)) {
+        let recovered = lines[n..].iter().find(|(.., what)| what.starts_with(RECOVERED)).map(|(at, ..)| *at);
+        let until = recovered.unwrap_or(TimeUs::MAX).min(at + OUTAGE_WITHIN_US);
         let others = probes.iter().enumerate().filter(|(endpoint, _)| endpoint + 1 != *host);
         let longest = others.map(|(_, probes)| longest_outage_us(probes, *at, until)).max().unwrap_or(0);
         println!("outage {} ms after: {what}", longest / 1_000);
     }
 }
-
-//~ WHOLE_LIMIT>CONVERGENCE_TIMEOUT WELL>RECOVERED well>recovered whole>converged

@@ -8,7 +8,7 @@ use std::{
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
-use autoradio_check::{Hold, Op, TimeUs, Value};
+use autoradio_check::{LockHold, Op, TimeUs, Value};
 
 const UNPOISONED: &str = "the history's lock is not poisoned";
 
@@ -18,7 +18,7 @@ pub(crate) struct Recorder {
     begun: Instant,
     begun_unix_ms: u64,
     history: Arc<Mutex<Vec<Op>>>,
-    holds: Arc<Mutex<Vec<Hold>>>,
+    holds: Arc<Mutex<Vec<LockHold>>>,
     values: Arc<AtomicU64>,
 }
 
@@ -52,11 +52,11 @@ impl Recorder {
         self.history.lock().expect(UNPOISONED).push(op);
     }
 
-    pub(crate) fn hold(&self, hold: Hold) {
+    pub(crate) fn hold(&self, hold: LockHold) {
         self.holds.lock().expect(UNPOISONED).push(hold);
     }
 
-    pub(crate) fn holds(&self) -> Vec<Hold> {
+    pub(crate) fn holds(&self) -> Vec<LockHold> {
         self.holds.lock().expect(UNPOISONED).clone()
     }
 

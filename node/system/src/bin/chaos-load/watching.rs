@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_check::{Change, Revision, Watched};
+use autoradio_check::{Change, Revision, WatchHistory};
 use autoradio_proto::etcd::{
     etcdserverpb::{WatchCreateRequest, WatchRequest, watch_client::WatchClient, watch_request::RequestUnion},
     mvccpb::event::EventType,
@@ -17,22 +17,22 @@ use crate::{
 };
 
 /// An idle stream is reopened after this time, because its node may be cut off from the leader.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
-const AGAIN: Duration = Duration::from_millis(200);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Watches all keys from a revision on, until the last key's event.
-pub(crate) async fn watch_to_the_end(watcher: String, channel: Channel, from: Revision) -> Watched {
-    let mut watched = Watched { watcher, from, through: from - 1, changes: Vec::new() };
+pub(crate) async fn watch_to_the_end(watcher: String, channel: Channel, from: Revision) -> WatchHistory {
+    let mut watched = WatchHistory { watcher, from, through: from - 1, changes: Vec::new() };
     loop {
         match watch(&channel, &mut watched).await {
             Ok(true) => return watched,
-            Ok(false) | Err(_) => sleep(AGAIN).await,
+            Ok(false) | Err(_) => sleep(RETRY_DELAY).await,
         }
     }
 }
 
 /// Reads one stream. Returns whether the last key's event arrived.
-async fn watch(channel: &Channel, watched: &mut Watched) -> Result<bool, Status> {
+async fn watch(channel: &Channel, watched: &mut WatchHistory) -> Result<bool, Status> {
     let mut end = KEYS.as_bytes().to_vec();
     if let Some(byte) = end.last_mut() {
         *byte += 1;
@@ -46,7 +46,7 @@ async fn watch(channel: &Channel, watched: &mut Watched) -> Result<bool, Status>
     let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
     let requests = tokio_stream::iter([request]).chain(tokio_stream::pending());
     let mut answers = WatchClient::new(channel.clone()).watch(requests).await?.into_inner();
-    while let Ok(message) = timeout(SILENCE_MAX, answers.message()).await {
+    while let Ok(message) = timeout(IDLE_TIMEOUT, answers.message()).await {
         let Some(message) = message? else { return Ok(false) };
         let mut last = false;
         for event in message.events {
@@ -69,5 +69,3 @@ async fn watch(channel: &Channel, watched: &mut Watched) -> Result<bool, Status>
     }
     Ok(false)
 }
-
-//~ SILENCE_MAX>IDLE_TIMEOUT AGAIN>RETRY_DELAY

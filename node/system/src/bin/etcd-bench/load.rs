@@ -39,19 +39,19 @@ impl Sample {
     }
 
     /// The latency at the given percentile, in milliseconds.
-    pub(crate) fn percentile_ms(&self, hundredths: usize) -> f64 {
-        let place = (self.latencies.len() * hundredths / 100).min(self.latencies.len() - 1);
+    pub(crate) fn percentile_ms(&self, percent: usize) -> f64 {
+        let place = (self.latencies.len() * percent / 100).min(self.latencies.len() - 1);
         f64::from(self.latencies[place]) / 1_000.0
     }
 
     /// The servers' CPU time per operation, in microseconds.
-    pub(crate) fn processor_us(&self, taken: Duration) -> f64 {
+    pub(crate) fn cpu_us(&self, taken: Duration) -> f64 {
         taken.as_secs_f64() * 1e6 / self.latencies.len() as f64
     }
 
     pub(crate) fn line(&self, taken: Duration) -> String {
         let (p50, p99) = (self.percentile_ms(50), self.percentile_ms(99));
-        format!("{:.0}/s, p50 {p50:.2} ms, p99 {p99:.2} ms, {:.0} us", self.per_second(), self.processor_us(taken))
+        format!("{:.0}/s, p50 {p50:.2} ms, p99 {p99:.2} ms, {:.0} us", self.per_second(), self.cpu_us(taken))
     }
 }
 
@@ -112,5 +112,3 @@ where
     let latencies = tasks.join_all().await.concat();
     Sample::new(begun.elapsed(), latencies)
 }
-
-//~ processor_us>cpu_us hundredths>percent

@@ -18,7 +18,7 @@ use bytes::Bytes;
 
 use load::{Sample, connect, fill, hammer, key};
 use members::{Members, Side};
-use options::{Asked, Options, USAGE};
+use options::{Invocation, Options, USAGE};
 use report::Report;
 
 /// Concurrent clients. Each sends its next request as soon as it has a response.
@@ -28,22 +28,22 @@ const CLIENTS: usize = 256;
 const CONNECTIONS: usize = 11;
 
 /// The conventional exit code for a usage error.
-const WRONG_USE: u8 = 2;
+const EXIT_USAGE: u8 = 2;
 
 /// The measurements, in order.
 const MEASURES: [&str; 6] = ["sequential put", "put", "linearizable get", "serializable get", "watch", AMONG_OTHERS];
 const AMONG_OTHERS: &str = "one of 20,000 watches";
 
 fn main() -> ExitCode {
-    let options = match Asked::parse(std::env::args().skip(1)) {
-        Ok(Asked::Run(options)) => options,
-        Ok(Asked::Help) => {
+    let options = match Invocation::parse(std::env::args().skip(1)) {
+        Ok(Invocation::Run(options)) => options,
+        Ok(Invocation::Help) => {
             println!("{USAGE}");
             return ExitCode::SUCCESS;
         }
         Err(reason) => {
             eprintln!("etcd-bench: {reason}\n\n{USAGE}");
-            return ExitCode::from(WRONG_USE);
+            return ExitCode::from(EXIT_USAGE);
         }
     };
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
@@ -72,9 +72,9 @@ async fn run(options: &Options) {
                 } else {
                     Vec::new()
                 };
-                let before = members.processor_time();
+                let before = members.cpu_time();
                 let sample = measured(measure, members, Duration::from_secs(options.seconds)).await;
-                let taken = members.processor_time() - before;
+                let taken = members.cpu_time() - before;
                 drop(others);
                 eprintln!("{round} {:>5} {measure}: {}", members.side.name(), sample.line(taken));
                 report.add(measure, members.side, sample, taken);
@@ -107,5 +107,3 @@ async fn get(mut client: load::Client, n: u64, serializable: bool) -> Result<(),
     assert_eq!(found.count, 1, "every key was filled in");
     Ok(())
 }
-
-//~ WRONG_USE>EXIT_USAGE

@@ -15,7 +15,7 @@ use crate::load::{Client, connect};
 const PORT: u16 = 25_000;
 
 /// How long the members may take to form a cluster.
-const START: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Clock ticks per second in `/proc/PID/stat`. The value is the same on every Linux system.
 const TICKS_PER_SECOND: u64 = 100;
@@ -99,13 +99,13 @@ impl Members {
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }
             };
-            let late = tokio::time::timeout(START, ready).await;
-            late.unwrap_or_else(|_| panic!("{} is not ready in {START:?}", self.side.name()));
+            let late = tokio::time::timeout(START_TIMEOUT, ready).await;
+            late.unwrap_or_else(|_| panic!("{} is not ready in {START_TIMEOUT:?}", self.side.name()));
         }
     }
 
     /// The total CPU time that the members have used so far.
-    pub(crate) fn processor_time(&self) -> Duration {
+    pub(crate) fn cpu_time(&self) -> Duration {
         let ticks = |child: &Child| {
             let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id())).expect("the member runs");
             // The process name is in parentheses and may contain spaces. User and system time are the 12th and 13th
@@ -125,5 +125,3 @@ impl Drop for Members {
         }
     }
 }
-
-//~ START>START_TIMEOUT processor_time>cpu_time

@@ -31,14 +31,14 @@ pub(crate) struct Options {
 
 /// The parsed command line.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Asked {
+pub(crate) enum Invocation {
     /// Run the benchmark.
     Run(Options),
     /// Print the usage text.
     Help,
 }
 
-impl Asked {
+impl Invocation {
     /// Parses the arguments that follow the program name.
     pub(crate) fn parse(words: impl IntoIterator<Item = String>) -> Result<Self, String> {
         let mut options = Options { seconds: 6, rounds: 3, only: String::new(), sides: vec![Side::Ours, Side::Etcd] };
@@ -81,23 +81,23 @@ impl Options {
 mod tests {
     use super::*;
 
-    fn parse(line: &str) -> Result<Asked, String> {
-        Asked::parse(line.split_whitespace().map(str::to_owned))
+    fn parse(line: &str) -> Result<Invocation, String> {
+        Invocation::parse(line.split_whitespace().map(str::to_owned))
     }
 
     #[test]
-    fn options_are_taken_and_help_is_told() {
+    fn options_and_help_are_parsed() {
         let (only, sides) = ("watch".to_owned(), vec![Side::Etcd]);
         let wanted = Options { seconds: 2, rounds: 1, only, sides };
-        assert_eq!(parse("--seconds 2 --rounds 1 --only watch --side etcd"), Ok(Asked::Run(wanted)));
-        assert_eq!(parse("--seconds 2 --help"), Ok(Asked::Help));
+        assert_eq!(parse("--seconds 2 --rounds 1 --only watch --side etcd"), Ok(Invocation::Run(wanted)));
+        assert_eq!(parse("--seconds 2 --help"), Ok(Invocation::Help));
         for measure in MEASURES {
             assert!(USAGE.contains(measure), "{measure} is missing from the usage text");
         }
     }
 
     #[test]
-    fn what_is_wrong_is_said() {
+    fn invalid_options_are_explained() {
         for (line, reason) in [
             ("--fast", "--fast is not known"),
             ("--rounds", "--rounds needs a value"),
@@ -106,10 +106,8 @@ mod tests {
             ("--side theirs", "--side theirs: ours and etcd"),
             ("--only lunch", "no measure has that name; there are sequential put"),
         ] {
-            let told = parse(line).expect_err(line);
-            assert!(told.contains(reason), "{line}: {told}");
+            let error = parse(line).expect_err(line);
+            assert!(error.contains(reason), "{line}: {error}");
         }
     }
 }
-
-//~ Asked>Invocation options_are_taken_and_help_is_told>options_and_help_are_parsed what_is_wrong_is_said>invalid_options_are_explained told>error

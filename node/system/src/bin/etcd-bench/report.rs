@@ -17,7 +17,7 @@ pub(crate) struct Report {
 impl Report {
     pub(crate) fn add(&mut self, measure: &'static str, side: Side, sample: Sample, taken: Duration) {
         let (p50, p99) = (sample.percentile_ms(50), sample.percentile_ms(99));
-        let figures = [sample.per_second(), p50, p99, sample.processor_us(taken)];
+        let figures = [sample.per_second(), p50, p99, sample.cpu_us(taken)];
         self.rounds.entry((measure, side)).or_default().push(figures);
     }
 

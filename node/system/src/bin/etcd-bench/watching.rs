@@ -41,13 +41,13 @@ pub(crate) async fn others(channels: &[Channel]) -> Vec<Watcher> {
 }
 
 /// Writes for `duration`, and measures the latency of every delivery to `receivers` watchers.
-pub(crate) async fn fan_out(channels: &[Channel], duration: Duration, hearing: usize) -> Sample {
+pub(crate) async fn fan_out(channels: &[Channel], duration: Duration, receivers: usize) -> Sample {
     let puts = usize::try_from(duration.as_millis() / PAUSE.as_millis()).expect("the duration is short").max(1);
     let (begun, mut watchers) = (Instant::now(), JoinSet::new());
     let started: Arc<Vec<AtomicU64>> = Arc::new((0..puts).map(|_| AtomicU64::new(0)).collect());
-    for number in 0..hearing {
+    for number in 0..receivers {
         let watcher = Watcher::open(channels[number % channels.len()].clone(), &[KEY.to_owned()]).await;
-        watchers.spawn(watcher.hear(started.clone(), begun));
+        watchers.spawn(watcher.receive_all(started.clone(), begun));
     }
     let mut client = Client::new(channels[0].clone());
     let putting = Instant::now();
@@ -58,7 +58,7 @@ pub(crate) async fn fan_out(channels: &[Channel], duration: Duration, hearing: u
         client.put(request).await.expect("a healthy cluster takes writes");
     }
     let latencies = watchers.join_all().await.concat();
-    assert_eq!(latencies.len(), hearing * puts, "every watcher receives every put");
+    assert_eq!(latencies.len(), receivers * puts, "every watcher receives every put");
     Sample::new(putting.elapsed(), latencies)
 }
 
@@ -88,7 +88,7 @@ impl Watcher {
     }
 
     /// Receives the event of every put, and returns the latencies.
-    async fn hear(mut self, started: Arc<Vec<AtomicU64>>, begun: Instant) -> Vec<u32> {
+    async fn receive_all(mut self, started: Arc<Vec<AtomicU64>>, begun: Instant) -> Vec<u32> {
         let mut latencies = Vec::with_capacity(started.len());
         while latencies.len() < started.len() {
             let answer =
@@ -104,5 +104,3 @@ impl Watcher {
         latencies
     }
 }
-
-//~ hearing>receivers hear>receive_all

@@ -17,7 +17,7 @@ use tonic::{
 /// The protobuf packages of etcd's services.
 const PACKAGES: [&str; 3] = ["etcdserverpb", "v3lockpb", "v3electionpb"];
 /// Calls need a timeout, because lock and election requests may never complete.
-const LIMIT: Duration = Duration::from_secs(4);
+const CALL_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A gRPC method of the etcd API.
 pub(crate) struct Method {
@@ -51,7 +51,7 @@ pub(crate) struct Call {
     /// Whether the request stream stays open until the client disconnects.
     pub(crate) open: bool,
     /// How long the client stays connected after its last read.
-    pub(crate) stays: Duration,
+    pub(crate) linger: Duration,
 }
 
 /// A codec that passes bytes through unchanged.
@@ -97,12 +97,12 @@ pub(crate) async fn make(channel: Channel, call: &Call, token: Option<String>) -
     let asked = async {
         let mut grpc = Grpc::new(channel).max_decoding_message_size(usize::MAX);
         grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-        let (said, request) = mpsc::channel(call.messages.len().max(1));
+        let (sender, request) = mpsc::channel(call.messages.len().max(1));
         for message in &call.messages {
-            said.try_send(message.clone()).map_err(|error| Status::internal(error.to_string()))?;
+            sender.try_send(message.clone()).map_err(|error| Status::internal(error.to_string()))?;
         }
         // Dropping the sender ends the request stream, so only streaming calls keep it.
-        let open = call.open.then_some(said);
+        let open = call.open.then_some(sender);
         let mut request = Request::new(ReceiverStream::new(request));
         if let Some(token) = token.and_then(|token| AsciiMetadataValue::try_from(token).ok()) {
             request.metadata_mut().insert("token", token);
@@ -115,11 +115,11 @@ pub(crate) async fn make(channel: Channel, call: &Call, token: Option<String>) -
             }
         }
         // Stay connected without reading further responses.
-        tokio::time::sleep(call.stays).await;
+        tokio::time::sleep(call.linger).await;
         drop(open);
         Ok::<_, Status>(())
     };
-    match timeout(LIMIT, asked).await {
+    match timeout(CALL_TIMEOUT, asked).await {
         Ok(Err(status)) => status.code(),
         Ok(Ok(())) | Err(_) => Code::Ok,
     }
@@ -127,15 +127,15 @@ pub(crate) async fn make(channel: Channel, call: &Call, token: Option<String>) -
 
 /// Counts calls by method and status code.
 #[derive(Default)]
-pub(crate) struct Answered(BTreeMap<String, BTreeMap<String, usize>>);
+pub(crate) struct StatusCounts(BTreeMap<String, BTreeMap<String, usize>>);
 
-impl Answered {
+impl StatusCounts {
     pub(crate) fn count(&mut self, method: &str, code: Code) {
         *self.0.entry(method.to_owned()).or_default().entry(format!("{code:?}")).or_default() += 1;
     }
 }
 
-impl fmt::Display for Answered {
+impl fmt::Display for StatusCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (method, codes) in &self.0 {
             let codes: Vec<_> = codes.iter().map(|(code, count)| format!("{code} {count}")).collect();
@@ -145,5 +145,3 @@ impl fmt::Display for Answered {
         write!(f, "{all} requests")
     }
 }
-
-//~ LIMIT>CALL_TIMEOUT Answered>StatusCounts said>sender stays>linger

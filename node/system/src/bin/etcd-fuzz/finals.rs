@@ -9,13 +9,13 @@ use autoradio_proto::etcd::etcdserverpb::{
 use tokio::time::sleep;
 use tonic::{Status, transport::Channel};
 
-use crate::house::House;
+use crate::house::Harness;
 
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// A member's state: the hash of its keys and their history, its users and its roles.
 #[derive(Debug, PartialEq, Eq)]
-struct Held {
+struct MemberState {
     hash: u32,
     auth_revision: u64,
     users: Vec<String>,
@@ -23,20 +23,20 @@ struct Held {
 }
 
 /// Waits until all members have reached the same revision, and compares them.
-pub(crate) async fn equal(house: &House, endpoints: &[String]) -> Result<(), String> {
+pub(crate) async fn equal(house: &Harness, endpoints: &[String]) -> Result<(), String> {
     let revision = loop {
         match last(house).await {
             Ok(revision) => break revision,
             Err(status) => println!("not ready yet: {}", status.message()),
         }
-        sleep(AGAIN).await;
+        sleep(RETRY_DELAY).await;
     };
-    let mut all: Vec<Held> = Vec::new();
+    let mut all: Vec<MemberState> = Vec::new();
     for (channel, endpoint) in house.channels.iter().zip(endpoints) {
         let held = loop {
             match held(channel, revision).await {
                 Ok(held) => break held,
-                Err(_) => sleep(AGAIN).await,
+                Err(_) => sleep(RETRY_DELAY).await,
             }
         };
         println!("{endpoint}: hash {:x} at revision {revision}, {} users", held.hash, held.users.len());
@@ -49,9 +49,9 @@ pub(crate) async fn equal(house: &House, endpoints: &[String]) -> Result<(), Str
 }
 
 /// Disables auth and makes a final write. Returns the revision of that write.
-async fn last(house: &House) -> Result<i64, Status> {
+async fn last(house: &Harness) -> Result<i64, Status> {
     // This gets tokens if auth is enabled, and clears alarms.
-    let _enabled_or_not = house.tidy(true).await;
+    let _enabled_or_not = house.clean_up(true).await;
     AuthClient::new(house.channels[0].clone()).auth_disable(house.as_root(AuthDisableRequest {})).await?;
     let put = PutRequest { key: "last".into(), ..PutRequest::default() };
     let answer = KvClient::new(house.channels[0].clone()).put(put).await?.into_inner();
@@ -59,15 +59,13 @@ async fn last(house: &House) -> Result<i64, Status> {
 }
 
 /// Reads the member's local state. Fails until the member has reached `revision`.
-async fn held(channel: &Channel, revision: i64) -> Result<Held, Status> {
+async fn held(channel: &Channel, revision: i64) -> Result<MemberState, Status> {
     let hash = MaintenanceClient::new(channel.clone()).hash_kv(HashKvRequest { revision }).await?.into_inner().hash;
     let mut auth = AuthClient::new(channel.clone());
-    Ok(Held {
+    Ok(MemberState {
         hash,
         auth_revision: auth.auth_status(AuthStatusRequest {}).await?.into_inner().auth_revision,
         users: auth.user_list(AuthUserListRequest {}).await?.into_inner().users,
         roles: auth.role_list(AuthRoleListRequest {}).await?.into_inner().roles,
     })
 }
-
-//~ AGAIN>RETRY_DELAY Held>MemberState

@@ -29,19 +29,19 @@ const USER: &str = "fuzz";
 const CLEAN_EVERY: Duration = Duration::from_secs(5);
 /// The interval between liveness probes of a node.
 const PROBE_EVERY: Duration = Duration::from_millis(200);
-const PROBE_LIMIT: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The login that a request carries.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Login {
-    Nobody,
+    Anonymous,
     User,
     Root,
     /// A token that was never issued.
-    Stranger,
+    InvalidToken,
 }
 
-pub(crate) struct House {
+pub(crate) struct Harness {
     pub(crate) channels: Vec<Channel>,
     revision: AtomicI64,
     /// The tokens of the ordinary user and of root.
@@ -49,27 +49,27 @@ pub(crate) struct House {
 }
 
 /// Treats "already exists" as success.
-fn there<T>(made: Result<T, Status>) -> Result<(), String> {
+fn ignore_existing<T>(made: Result<T, Status>) -> Result<(), String> {
     match made {
         Err(status) if status.code() != Code::FailedPrecondition => Err(status.to_string()),
         _ => Ok(()),
     }
 }
 
-impl House {
+impl Harness {
     /// Creates the users. Auth must still be disabled.
     pub(crate) async fn open(channels: Vec<Channel>) -> Result<Self, String> {
         let mut auth = AuthClient::new(channels[0].clone());
         for name in [ROOT, USER] {
             let (name, password) = (name.to_owned(), PASSWORD.to_owned());
-            there(auth.role_add(AuthRoleAddRequest { name: name.clone() }).await)?;
+            ignore_existing(auth.role_add(AuthRoleAddRequest { name: name.clone() }).await)?;
             let user = AuthUserAddRequest { name: name.clone(), password, ..AuthUserAddRequest::default() };
-            there(auth.user_add(user).await)?;
-            there(auth.user_grant_role(AuthUserGrantRoleRequest { user: name.clone(), role: name }).await)?;
+            ignore_existing(auth.user_add(user).await)?;
+            ignore_existing(auth.user_grant_role(AuthUserGrantRoleRequest { user: name.clone(), role: name }).await)?;
         }
         let perm = Permission { perm_type: Type::Readwrite.into(), key: "dir/".into(), range_end: "dir0".into() };
         let grant = AuthRoleGrantPermissionRequest { name: USER.into(), perm: Some(perm) };
-        there(auth.role_grant_permission(grant).await)?;
+        ignore_existing(auth.role_grant_permission(grant).await)?;
         Ok(Self { channels, revision: AtomicI64::new(1), tokens: Mutex::default() })
     }
 
@@ -85,10 +85,10 @@ impl House {
     pub(crate) fn token(&self, login: Login) -> Option<String> {
         let tokens = self.tokens.lock().expect("the lock is not poisoned");
         match login {
-            Login::Nobody => None,
+            Login::Anonymous => None,
             Login::User => tokens[0].clone(),
             Login::Root => tokens[1].clone(),
-            Login::Stranger => Some("nonsense.7".into()),
+            Login::InvalidToken => Some("nonsense.7".into()),
         }
     }
 
@@ -112,19 +112,19 @@ impl House {
     }
 
     /// Clears the store, disarms alarms, and has auth enabled a third of the time.
-    pub(crate) async fn keep(&self, end: Instant) {
+    pub(crate) async fn clean_periodically(&self, end: Instant) {
         for turn in 0.. {
             if Instant::now() >= end {
                 break;
             }
             // The clients' requests can make this fail. The next turn retries it.
-            let _tidied = timeout(CLEAN_EVERY * 3, self.tidy(turn % 3 != 0)).await;
+            let _tidied = timeout(CLEAN_EVERY * 3, self.clean_up(turn % 3 != 0)).await;
             sleep(CLEAN_EVERY).await;
         }
     }
 
     /// Deletes all keys, compacts, clears alarms, and then disables or enables auth.
-    pub(crate) async fn tidy(&self, disable: bool) -> Result<(), Status> {
+    pub(crate) async fn clean_up(&self, disable: bool) -> Result<(), Status> {
         self.log_in().await;
         self.disarm().await?;
         let mut kv = KvClient::new(self.channels[0].clone());
@@ -162,8 +162,8 @@ impl House {
         while Instant::now() < end {
             let mut kv = KvClient::new(self.channels[number].clone());
             let put = PutRequest { key: format!("probe/{number}").into(), ..PutRequest::default() };
-            let answer = timeout(PROBE_LIMIT, kv.put(self.as_root(put))).await;
-            let silent = match &answer {
+            let answer = timeout(PROBE_TIMEOUT, kv.put(self.as_root(put))).await;
+            let unresponsive = match &answer {
                 Err(_) => true,
                 Ok(Err(status)) => {
                     matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled)
@@ -179,7 +179,7 @@ impl House {
                 self.log_in().await;
             }
             longest = longest.max(last.elapsed());
-            if !silent {
+            if !unresponsive {
                 last = Instant::now();
             }
             sleep(PROBE_EVERY).await;
@@ -187,5 +187,3 @@ impl House {
         longest
     }
 }
-
-//~ House>Harness there>ignore_existing PROBE_LIMIT>PROBE_TIMEOUT keep>clean_periodically tidy>clean_up Nobody>Anonymous Stranger>InvalidToken silent>unresponsive

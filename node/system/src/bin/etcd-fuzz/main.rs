@@ -15,9 +15,9 @@ use std::{
     time::Duration,
 };
 
-use call::{Answered, Method};
-use house::House;
-use make::Maker;
+use call::{Method, StatusCounts};
+use house::Harness;
+use make::Generator;
 use tokio::{task::JoinSet, time::Instant};
 use tonic::transport::Endpoint;
 
@@ -25,9 +25,9 @@ use tonic::transport::Endpoint;
 const CLIENTS_EACH: usize = 8;
 /// How long a node may be unresponsive. A frozen node never recovers, so this can be generous: on two shared cores,
 /// healthy nodes and their clients have waited fifteen seconds for the CPU.
-const SILENT_MAX: Duration = Duration::from_secs(40);
+const UNRESPONSIVE_MAX: Duration = Duration::from_secs(40);
 /// How long the members may take to converge after the clients have stopped.
-const WHOLE_LIMIT: Duration = Duration::from_secs(60);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tokio::main]
 async fn main() -> ExitCode {
@@ -55,14 +55,14 @@ async fn run(seed: u64, lasts: Duration, endpoints: &[String]) -> Result<(), Str
     let connect = |url: &String| Endpoint::from_shared(url.clone()).map(|endpoint| endpoint.connect_lazy());
     let channels: Result<Vec<_>, _> = endpoints.iter().map(connect).collect();
     let channels = channels.map_err(|error| error.to_string())?;
-    let house = Arc::new(House::open(channels.clone()).await?);
-    let (methods, answered) = (Arc::new(Method::all()), Arc::new(Mutex::new(Answered::default())));
+    let house = Arc::new(Harness::open(channels.clone()).await?);
+    let (methods, answered) = (Arc::new(Method::all()), Arc::new(Mutex::new(StatusCounts::default())));
     let end = Instant::now() + lasts;
     let mut tasks = JoinSet::new();
     for number in 0..CLIENTS_EACH * endpoints.len() {
         let (channel, house, methods) = (channels[number % channels.len()].clone(), house.clone(), methods.clone());
         let answered = answered.clone();
-        let mut maker = Maker::new(seed.wrapping_add(number as u64));
+        let mut maker = Generator::new(seed.wrapping_add(number as u64));
         tasks.spawn(async move {
             while Instant::now() < end {
                 let token = house.token(maker.login(number / house.channels.len()));
@@ -74,29 +74,28 @@ async fn run(seed: u64, lasts: Duration, endpoints: &[String]) -> Result<(), Str
     }
     tasks.spawn({
         let house = house.clone();
-        async move { house.keep(end).await }
+        async move { house.clean_periodically(end).await }
     });
     let mut probes = JoinSet::new();
     for number in 0..channels.len() {
         let house = house.clone();
         probes.spawn(async move { (number, house.probe(number, end).await) });
     }
-    let mut silent = probes.join_all().await;
+    let mut outages = probes.join_all().await;
     // Report a panic in a client: it is a bug in the fuzzer.
     while let Some(ended) = tasks.join_next().await {
         ended.map_err(|error| format!("a client panicked: {error}"))?;
     }
     println!("{}", answered.lock().expect("the lock is not poisoned"));
-    silent.sort();
-    for (number, longest) in &silent {
+    outages.sort();
+    for (number, longest) in &outages {
         println!("{}: unresponsive for at most {longest:?}", endpoints[*number]);
     }
-    let whole = tokio::time::timeout(WHOLE_LIMIT, finals::equal(&house, endpoints)).await;
-    whole.map_err(|_| format!("the members did not answer, or were not equal, within {WHOLE_LIMIT:?}"))??;
-    match silent.iter().find(|(_, longest)| *longest > SILENT_MAX) {
+    let converged = tokio::time::timeout(CONVERGENCE_TIMEOUT, finals::equal(&house, endpoints)).await;
+    converged
+        .map_err(|_| format!("the members did not answer, or were not equal, within {CONVERGENCE_TIMEOUT:?}"))??;
+    match outages.iter().find(|(_, longest)| *longest > UNRESPONSIVE_MAX) {
         Some((number, longest)) => Err(format!("{} was unresponsive for {longest:?}", endpoints[*number])),
         None => Ok(()),
     }
 }
-
-//~ SILENT_MAX>UNRESPONSIVE_MAX WHOLE_LIMIT>CONVERGENCE_TIMEOUT silent>outages whole>converged

@@ -17,19 +17,19 @@ const REQUEST_BYTES_MAX: usize = 1_600_000;
 /// The deepest nesting of messages. The server rejects a depth of 16 or more.
 const DEPTH_MAX: usize = 20;
 /// Methods that are called less often than others.
-const SELDOM: [&str; 2] = ["/AuthEnable", "/AuthDisable"];
+const RARE_METHODS: [&str; 2] = ["/AuthEnable", "/AuthDisable"];
 /// The number of key names. It is small, so that requests touch the same keys.
 const KEYS: usize = 60;
 
 /// Makes the requests of one client.
-pub(crate) struct Maker {
+pub(crate) struct Generator {
     rng: Rng,
     /// The bytes that may still be added to the current request.
     left: usize,
     revision: i64,
 }
 
-impl Maker {
+impl Generator {
     pub(crate) fn new(seed: u64) -> Self {
         Self { rng: Rng::with_seed(seed), left: 0, revision: 0 }
     }
@@ -46,10 +46,10 @@ impl Maker {
     pub(crate) fn login(&mut self, kind: usize) -> Login {
         let any = self.rng.usize(..4);
         match if kind % 4 == 3 { any } else { kind % 4 } {
-            0 => Login::Nobody,
+            0 => Login::Anonymous,
             1 => Login::User,
             2 => Login::Root,
-            _ => Login::Stranger,
+            _ => Login::InvalidToken,
         }
     }
 
@@ -58,7 +58,7 @@ impl Maker {
         self.revision = revision;
         let mut method = &methods[self.rng.usize(..methods.len())];
         // If auth were toggled too often, hardly any other request would succeed.
-        while SELDOM.iter().any(|name| method.path.ends_with(name)) && !self.one_in(30) {
+        while RARE_METHODS.iter().any(|name| method.path.ends_with(name)) && !self.one_in(30) {
             method = &methods[self.rng.usize(..methods.len())];
         }
         let count = if method.streams { 1 + self.rng.usize(..6) } else { usize::from(!self.one_in(200)) };
@@ -67,7 +67,7 @@ impl Maker {
         let stays_ms =
             if method.streams { self.rng.u64(..1_000) } else { self.pick(&[0, 0, 0, 0, 0, 0, 0, 0, 0, 500]) };
         let stays = Duration::from_millis(stays_ms);
-        Call { method: method.path.clone(), messages, reads, open: method.streams, stays }
+        Call { method: method.path.clone(), messages, reads, open: method.streams, linger: stays }
     }
 
     fn request(&mut self, of: &MessageDescriptor) -> Bytes {
@@ -79,7 +79,7 @@ impl Maker {
         }
         let bytes = self.message(of, 0).encode_to_vec();
         // Do not corrupt a request that names the cluster's own keys: it could hit the mount that the test listens to.
-        let names_own = bytes.windows(OWN.len()).any(|word| word == OWN.as_bytes());
+        let names_own = bytes.windows(OWN_PREFIX.len()).any(|word| word == OWN_PREFIX.as_bytes());
         if self.one_in(10) && !names_own { self.damaged(bytes) } else { bytes.into() }
     }
 
@@ -142,7 +142,7 @@ impl Maker {
     fn spare_the_listener(message: &mut DynamicMessage) {
         let begins_there = message
             .get_field_by_name("key")
-            .is_some_and(|key| key.as_bytes().is_some_and(|key| key.starts_with(OWN.as_bytes())));
+            .is_some_and(|key| key.as_bytes().is_some_and(|key| key.starts_with(OWN_PREFIX.as_bytes())));
         if begins_there && message.has_field_by_name("range_end") {
             message.clear_field_by_name("range_end");
         }
@@ -226,14 +226,12 @@ impl Maker {
             0 => Bytes::new(),
             1..4 => Bytes::from_static(b"\0"),
             4..10 => Bytes::from(format!("dir/{}/", number % 5)),
-            10 => Bytes::from(format!("{OWN}mounts/fuzz{number}")),
-            11 => Bytes::from(format!("{OWN}elsewhere")),
+            10 => Bytes::from(format!("{OWN_PREFIX}mounts/fuzz{number}")),
+            11 => Bytes::from(format!("{OWN_PREFIX}elsewhere")),
             _ => Bytes::from(format!("dir/{}/{number}", number % 5)),
         }
     }
 }
 
 /// The prefix of the cluster's own keys.
-const OWN: &str = "autoradio/";
-
-//~ Maker>Generator SELDOM>RARE_METHODS OWN>OWN_PREFIX
+const OWN_PREFIX: &str = "autoradio/";

@@ -17,9 +17,9 @@ use crate::server::{MOUNT, Server};
 const READ_EVERY: Duration = Duration::from_millis(200);
 const PAUSE: Duration = Duration::from_millis(2);
 /// A listener that has no response this long after the last one connected counts as lost.
-const ANSWER_LIMIT: Duration = Duration::from_secs(15);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The most listeners that connect before pending connections are polled again.
-const COME_AT_ONCE: usize = 256;
+const CONNECT_BATCH: usize = 256;
 const AGENT: &str =
     "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36";
 
@@ -33,7 +33,7 @@ pub(crate) fn address(number: usize, port: u16) -> SocketAddr {
 struct Listener {
     /// `None` once it was refused or dropped.
     socket: Option<Socket>,
-    has_asked: bool,
+    request_sent: bool,
     /// When the listener was due to connect. After the response, when it last received data.
     since: Instant,
     first_byte: Option<Duration>,
@@ -45,22 +45,22 @@ impl Listener {
     fn connect(address: SocketAddr, due: Instant) -> Self {
         let socket = Socket::new(Domain::IPV4, Type::STREAM.nonblocking(), None)
             .expect("ulimit -n is high enough for all listeners");
-        let is_under_way =
+        let is_connecting =
             socket.connect(&address.into()).err().is_none_or(|e| e.raw_os_error() == Some(libc::EINPROGRESS));
-        let socket = is_under_way.then_some(socket);
-        Self { socket, has_asked: false, since: due, first_byte: None, silence: Duration::ZERO, bytes: 0 }
+        let socket = is_connecting.then_some(socket);
+        Self { socket, request_sent: false, since: due, first_byte: None, silence: Duration::ZERO, bytes: 0 }
     }
 
     /// Sends the request or reads the status line, without blocking. Returns whether the response is still pending.
     fn waits(&mut self, wants_titles: bool) -> bool {
         let Some(socket) = &self.socket else { return false };
         let mut line = [0; 12];
-        let read = if self.has_asked {
+        let read = if self.request_sent {
             std::io::Read::read(&mut &*socket, &mut line)
         } else {
             let titles = u8::from(wants_titles);
             let request = format!("GET {MOUNT} HTTP/1.0\r\nUser-Agent: {AGENT}\r\nIcy-MetaData: {titles}\r\n\r\n");
-            socket.send(request.as_bytes()).inspect(|_| self.has_asked = true).and(Err(ErrorKind::WouldBlock.into()))
+            socket.send(request.as_bytes()).inspect(|_| self.request_sent = true).and(Err(ErrorKind::WouldBlock.into()))
         };
         match read {
             Err(error) if error.kind() == ErrorKind::WouldBlock => return true,
@@ -73,10 +73,10 @@ impl Listener {
     }
 
     /// Counts the received bytes. The kernel discards them without copying.
-    fn read(&mut self, room: &mut [MaybeUninit<u8>]) {
+    fn read(&mut self, buffer: &mut [MaybeUninit<u8>]) {
         let Some(socket) = self.socket.as_ref().filter(|_| self.first_byte.is_some()) else { return };
         self.silence = self.silence.max(self.since.elapsed());
-        match socket.recv_with_flags(room, libc::MSG_TRUNC) {
+        match socket.recv_with_flags(buffer, libc::MSG_TRUNC) {
             Ok(count @ 1..) => (self.bytes, self.since) = (self.bytes + count, Instant::now()),
             Err(error) if error.kind() == ErrorKind::WouldBlock => {}
             _ => self.socket = None,
@@ -85,7 +85,7 @@ impl Listener {
 }
 
 /// Statistics of a group of listeners.
-pub(crate) struct Heard {
+pub(crate) struct ListenerStats {
     /// Refused, never answered, or dropped.
     pub(crate) lost: usize,
     /// The p50 and p99 time to the first byte, in seconds. It counts from when a listener was due to connect, so it
@@ -101,23 +101,23 @@ pub(crate) struct Crowd {
     listeners: Vec<Listener>,
     /// The index of the next listener to read, and the time of the last reads.
     turn: (usize, Instant),
-    room: Box<[MaybeUninit<u8>]>,
+    buffer: Box<[MaybeUninit<u8>]>,
 }
 
 impl Crowd {
     pub(crate) fn new() -> Self {
-        Self { listeners: Vec::new(), turn: (0, Instant::now()), room: Box::new_uninit_slice(1 << 20) }
+        Self { listeners: Vec::new(), turn: (0, Instant::now()), buffer: Box::new_uninit_slice(1 << 20) }
     }
 
     /// Adds `count` listeners, spread evenly over `within`. Every second one requests titles. Returns their indices
     /// once they have responses.
-    pub(crate) fn come(&mut self, server: &Server, count: usize, within: Duration) -> Range<usize> {
+    pub(crate) fn add_listeners(&mut self, server: &Server, count: usize, within: Duration) -> Range<usize> {
         let (began, all) = (Instant::now(), self.listeners.len()..self.listeners.len() + count);
         let due = |number: usize| began + within.mul_f64((number - all.start) as f64 / count as f64);
         let mut waiting = Vec::new();
-        while self.listeners.len() < all.end || (!waiting.is_empty() && began.elapsed() < within + ANSWER_LIMIT) {
+        while self.listeners.len() < all.end || (!waiting.is_empty() && began.elapsed() < within + RESPONSE_TIMEOUT) {
             let are_due = (self.listeners.len()..all.end).take_while(|number| due(*number) <= Instant::now());
-            for number in are_due.take(COME_AT_ONCE) {
+            for number in are_due.take(CONNECT_BATCH) {
                 self.listeners.push(Listener::connect(address(number, server.port), due(number)));
                 if self.listeners[number].waits(number % 2 == 0) {
                     waiting.push(number);
@@ -146,21 +146,21 @@ impl Crowd {
         let count = (all as u128 * last_time.elapsed().as_micros() / READ_EVERY.as_micros()).min(all as u128) as usize;
         if count > 0 {
             self.turn = ((first + count) % all, Instant::now());
-            (first..first + count).for_each(|number| self.listeners[number % all].read(&mut self.room));
+            (first..first + count).for_each(|number| self.listeners[number % all].read(&mut self.buffer));
         }
     }
 
     /// Resets the byte counts and the longest gaps.
-    pub(crate) fn count_anew(&mut self) {
+    pub(crate) fn reset_counters(&mut self) {
         self.listeners.iter_mut().for_each(|listener| (listener.bytes, listener.silence) = (0, Duration::ZERO));
     }
 
-    pub(crate) fn heard(&self, numbers: Range<usize>) -> Heard {
+    pub(crate) fn stats(&self, numbers: Range<usize>) -> ListenerStats {
         let some = &self.listeners[numbers];
         let mut waits: Vec<_> =
             some.iter().map(|it| it.first_byte.map_or(f64::INFINITY, |it| it.as_secs_f64())).collect();
         waits.sort_by(f64::total_cmp);
-        Heard {
+        ListenerStats {
             lost: some.iter().filter(|it| it.socket.is_none() || it.first_byte.is_none()).count(),
             first_byte_s: [50, 99].map(|percent| waits[waits.len() * percent / 100]),
             silence_s: some.iter().map(|it| it.silence).max().unwrap_or_default().as_secs_f64(),
@@ -168,5 +168,3 @@ impl Crowd {
         }
     }
 }
-
-//~ ANSWER_LIMIT>RESPONSE_TIMEOUT COME_AT_ONCE>CONNECT_BATCH has_asked>request_sent is_under_way>is_connecting Heard>ListenerStats heard>stats come>add_listeners count_anew>reset_counters room>buffer

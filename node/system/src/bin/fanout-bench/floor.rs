@@ -10,21 +10,19 @@ use std::{
 /// Serves until the process is killed.
 pub(crate) fn serve(port: u16) -> ! {
     let port = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).expect("the port is free");
-    let (come, have_come) = mpsc::channel();
+    let (accepted_tx, accepted_rx) = mpsc::channel();
     std::thread::spawn(move || {
         for mut socket in port.incoming().flatten() {
             if socket.set_nodelay(true).and_then(|()| socket.write_all(b"HTTP/1.0 200 OK\r\n\r\n")).is_ok() {
-                come.send(socket).expect("the other thread never ends");
+                accepted_tx.send(socket).expect("the other thread never ends");
             }
         }
     });
     let (mut sockets, mut due, second) = (Vec::<TcpStream>::new(), Instant::now(), vec![0x55; 16_000]);
     loop {
-        sockets.extend(have_come.try_iter());
+        sockets.extend(accepted_rx.try_iter());
         sockets.retain_mut(|socket| socket.write_all(&second).is_ok());
         due += Duration::from_secs(1);
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
     }
 }
-
-//~ come>accepted_tx have_come>accepted_rx

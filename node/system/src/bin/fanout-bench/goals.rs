@@ -13,7 +13,7 @@ impl Goals {
     }
 
     /// Prints the goals. Returns success if all were met.
-    pub(crate) fn tell(self) -> ExitCode {
+    pub(crate) fn report(self) -> ExitCode {
         for (is_met, text) in &self.0 {
             println!("{}: {text}", if *is_met { "met" } else { "FELL SHORT" });
         }
@@ -25,5 +25,3 @@ impl Goals {
 pub(crate) fn table(title: &str, columns: &[&str]) {
     println!("{title}\n\n| {} |\n|{}", columns.join(" | "), "---|".repeat(columns.len()));
 }
-
-//~ tell>report

@@ -12,7 +12,7 @@ use crate::{
     Bench,
     crowd::{Crowd, address},
     goals::{Goals, table},
-    server::{MOUNT, Running, Server},
+    server::{MOUNT, Server, ServerProcess},
 };
 
 const LISTENERS: usize = 1_000;
@@ -25,18 +25,18 @@ const ROUNDS: u32 = 3;
 
 /// Measures two nodes at the same time, one for each kind of listener.
 pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
-    let nodes = [(); 2].map(|()| Running::node(&bench.builds[0], &bench.sound, true));
+    let nodes = [(); 2].map(|()| ServerProcess::node(&bench.builds[0], &bench.sound, true));
     let (servers, mut crowd) = (nodes.each_ref().map(|node| node.server), Crowd::new());
     let seconds = |work: &mut dyn FnMut()| {
-        let before = servers.each_ref().map(Server::used);
+        let before = servers.each_ref().map(Server::cpu_time);
         work();
         before.map(|used| used.since_s())
     };
     let idle = seconds(&mut || crowd.listen(ROUND * ROUNDS));
-    crowd.come(&servers[0], LISTENERS, ROUND / 2);
-    let (mut had, mut bytes) = (vec![None; LISTENERS], 0);
-    round(&servers[1], &mut had, &mut crowd);
-    let busy = seconds(&mut || bytes = (0..ROUNDS).map(|_| round(&servers[1], &mut had, &mut crowd)).sum());
+    crowd.add_listeners(&servers[0], LISTENERS, ROUND / 2);
+    let (mut last_segment, mut bytes) = (vec![None; LISTENERS], 0);
+    round(&servers[1], &mut last_segment, &mut crowd);
+    let busy = seconds(&mut || bytes = (0..ROUNDS).map(|_| round(&servers[1], &mut last_segment, &mut crowd)).sum());
     let listened_s = (ROUND * ROUNDS).as_secs_f64() * LISTENERS as f64;
     assert!(bytes as f64 / 125.0 / listened_s > 110.0, "the listeners of HLS did not get their stream");
     let [connected, by_hls] = [0, 1].map(|at| (busy[at] - idle[at]) * 60_000.0 / listened_s);
@@ -47,16 +47,19 @@ pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
 
 /// Runs one round of all HLS listeners while `crowd` keeps reading. `last_segment` has one entry per listener. Returns
 /// the audio bytes received.
-fn round(server: &Server, had: &mut [Option<String>], crowd: &mut Crowd) -> usize {
+fn round(server: &Server, last_segment: &mut [Option<String>], crowd: &mut Crowd) -> usize {
     let began = Instant::now();
     let mut shares: Vec<Vec<_>> = (0..THREADS).map(|_| Vec::new()).collect();
-    had.iter_mut().enumerate().for_each(|(listener, had)| shares[listener % THREADS].push((listener, had)));
-    let turn = |(listener, had): (usize, &mut Option<String>)| {
+    last_segment
+        .iter_mut()
+        .enumerate()
+        .for_each(|(listener, last_segment)| shares[listener % THREADS].push((listener, last_segment)));
+    let turn = |(listener, last_segment): (usize, &mut Option<String>)| {
         std::thread::sleep(ROUND.mul_f64(listener as f64 / LISTENERS as f64).saturating_sub(began.elapsed()));
         let playlist = String::from_utf8(get(server, listener, &format!("{MOUNT}.m3u8"))).expect("it is text");
         let listed = playlist.lines().rev().filter(|line| line.contains(".hls/"));
-        let new: Vec<_> = listed.take_while(|uri| Some(*uri) != had.as_deref()).take(2).collect();
-        *had = new.first().map(|uri| (*uri).to_owned()).or(had.take());
+        let new: Vec<_> = listed.take_while(|uri| Some(*uri) != last_segment.as_deref()).take(2).collect();
+        *last_segment = new.first().map(|uri| (*uri).to_owned()).or(last_segment.take());
         new.iter().rev().map(|uri| get(server, listener, &format!("/{uri}")).len()).sum::<usize>()
     };
     std::thread::scope(|scope| {
@@ -77,5 +80,3 @@ fn get(server: &Server, listener: usize, path: &str) -> Vec<u8> {
     assert!(answer.starts_with(b"HTTP/1.0 200"), "{}", String::from_utf8_lossy(&answer));
     answer
 }
-
-//~ had>last_segment

@@ -8,7 +8,7 @@ use crate::{
     Bench,
     crowd::Crowd,
     goals::{Goals, table},
-    server::{Running, Server, Used},
+    server::{CpuTime, Server, ServerProcess},
 };
 
 /// The time until a mount log holds a full burst.
@@ -17,7 +17,7 @@ const SETTLE: Duration = Duration::from_secs(2);
 /// A whole number of seconds, because the node writes to listeners once per second.
 const WATCH: Duration = Duration::from_secs(8);
 /// Connections are paced, because Icecast's listen backlog is short.
-const COME_EVERY: Duration = Duration::from_millis(2);
+const CONNECT_EVERY: Duration = Duration::from_millis(2);
 /// As many as 20,000 descriptors allow.
 const MANY: usize = 19_000;
 /// Memory per listener is measured after this many have connected. The first ones also pay for shared code, chunks and
@@ -31,25 +31,25 @@ const SILENCE_S_MAX: f64 = 2.0;
 
 /// Measures all servers at the same time, first without listeners and then with them.
 pub(crate) fn cost(bench: &Bench, goals: &mut Goals) {
-    let mut running: Vec<_> = bench.builds.iter().map(|build| Running::node(build, &bench.sound, true)).collect();
-    running.push(Running::floor());
+    let mut running: Vec<_> = bench.builds.iter().map(|build| ServerProcess::node(build, &bench.sound, true)).collect();
+    running.push(ServerProcess::floor());
     let mut servers: Vec<_> = running.iter().map(|it| it.server).collect();
     servers.push(running[0].icecast());
     let mut crowd = Crowd::new();
     let cores = |crowd: &mut Crowd, time: Duration| -> Vec<f64> {
-        let before: Vec<Used> = servers.iter().map(Server::used).collect();
-        crowd.count_anew();
+        let before: Vec<CpuTime> = servers.iter().map(Server::cpu_time).collect();
+        crowd.reset_counters();
         crowd.listen(time);
         before.iter().map(|used| used.since_s() / time.as_secs_f64()).collect()
     };
     sleep(SETTLE);
     let idle = cores(&mut crowd, WATCH);
-    let ramp = COME_EVERY.mul_f64(bench.listeners as f64);
-    let numbers: Vec<_> = servers.iter().map(|server| crowd.come(server, bench.listeners, ramp)).collect();
+    let ramp = CONNECT_EVERY.mul_f64(bench.listeners as f64);
+    let numbers: Vec<_> = servers.iter().map(|server| crowd.add_listeners(server, bench.listeners, ramp)).collect();
     crowd.listen(SETTLE);
     let busy = cores(&mut crowd, Duration::from_secs(bench.seconds.into()));
-    let heard: Vec<_> = numbers.into_iter().map(|numbers| crowd.heard(numbers)).collect();
-    let served = |at: usize| (bench.listeners - heard[at].lost) as f64;
+    let stats: Vec<_> = numbers.into_iter().map(|numbers| crowd.stats(numbers)).collect();
+    let served = |at: usize| (bench.listeners - stats[at].lost) as f64;
     let cost = |at: usize| (busy[at] - idle[at]) * 60_000.0 / served(at);
     let icecast = servers.len() - 1;
     table(
@@ -65,8 +65,8 @@ pub(crate) fn cost(bench: &Bench, goals: &mut Goals) {
         ],
     );
     for (at, Server { name, .. }) in servers.iter().enumerate() {
-        let kbit_per_s = heard[at].bytes as f64 / 125.0 / served(at) / f64::from(bench.seconds);
-        let (ratio, idle, busy, lost) = (cost(at) / cost(icecast), idle[at] * 100.0, busy[at] * 100.0, heard[at].lost);
+        let kbit_per_s = stats[at].bytes as f64 / 125.0 / served(at) / f64::from(bench.seconds);
+        let (ratio, idle, busy, lost) = (cost(at) / cost(icecast), idle[at] * 100.0, busy[at] * 100.0, stats[at].lost);
         println!("| {name} | {:.2} | {ratio:.3} | {idle:.2} | {busy:.2} | {kbit_per_s:.0} | {lost} |", cost(at));
         assert!(kbit_per_s > 110.0, "the listeners of {name} did not get their stream");
     }
@@ -89,21 +89,21 @@ pub(crate) fn many(bench: &Bench, goals: &mut Goals) {
         ],
     );
     for (at, build) in bench.builds.iter().enumerate() {
-        let (node, mut crowd) = (Running::node(build, &bench.sound, true), Crowd::new());
+        let (node, mut crowd) = (ServerProcess::node(build, &bench.sound, true), Crowd::new());
         sleep(FILL);
         let kib = || resident_kib(node.server.pid) as f64;
         let idle_kib = kib();
-        crowd.come(&node.server, FIRST, MANY_EVERY.mul_f64(FIRST as f64));
+        crowd.add_listeners(&node.server, FIRST, MANY_EVERY.mul_f64(FIRST as f64));
         let first_kib = kib();
-        crowd.come(&node.server, MANY - FIRST, MANY_EVERY.mul_f64((MANY - FIRST) as f64));
+        crowd.add_listeners(&node.server, MANY - FIRST, MANY_EVERY.mul_f64((MANY - FIRST) as f64));
         crowd.listen(SETTLE);
-        let before = node.server.used();
+        let before = node.server.cpu_time();
         crowd.listen(WATCH);
-        let (percent, all_kib, heard) = (before.since_s() * 100.0 / WATCH.as_secs_f64(), kib(), crowd.heard(0..MANY));
+        let (percent, all_kib, stats) = (before.since_s() * 100.0 / WATCH.as_secs_f64(), kib(), crowd.stats(0..MANY));
         let each_kib = (all_kib - first_kib) / (MANY - FIRST) as f64;
         let far_kib = all_kib + each_kib * (100_000 - MANY) as f64;
         let [idle, with, far] = [idle_kib, all_kib, far_kib].map(|kib| kib * 1.024e-3);
-        let (name, silence_s, lost) = (build.name, heard.silence_s, heard.lost);
+        let (name, silence_s, lost) = (build.name, stats.silence_s, stats.lost);
         println!(
             "| {name} | {idle:.0} | {with:.0} | {each_kib:.2} | {far:.0} | {percent:.0} | {silence_s:.2} | {lost} |"
         );
@@ -123,14 +123,14 @@ pub(crate) fn crowd(bench: &Bench, goals: &mut Goals) {
         &["server", "first byte, s: p50", "p99", "processor µs each", "longest silence of the others, s", "MB", "lost"],
     );
     for (at, build) in bench.builds.iter().enumerate() {
-        let (node, mut crowd) = (Running::node(build, &bench.sound, true), Crowd::new());
-        let others = crowd.come(&node.server, CROWD.0, FILL);
-        let before = node.server.used();
-        let new = crowd.come(&node.server, CROWD.1, Duration::from_secs(1));
+        let (node, mut crowd) = (ServerProcess::node(build, &bench.sound, true), Crowd::new());
+        let others = crowd.add_listeners(&node.server, CROWD.0, FILL);
+        let before = node.server.cpu_time();
+        let new = crowd.add_listeners(&node.server, CROWD.1, Duration::from_secs(1));
         let each_us = before.since_s() * 1e6 / CROWD.1 as f64;
         crowd.listen(SETTLE * 2);
         let (others, new, mb) =
-            (crowd.heard(others), crowd.heard(new), resident_kib(node.server.pid) as f64 * 1.024e-3);
+            (crowd.stats(others), crowd.stats(new), resident_kib(node.server.pid) as f64 * 1.024e-3);
         let (name, [p50, p99], silence_s, lost) =
             (build.name, new.first_byte_s, others.silence_s, others.lost + new.lost);
         println!("| {name} | {p50:.3} | {p99:.3} | {each_us:.0} | {silence_s:.2} | {mb:.0} | {lost} |");
@@ -141,5 +141,3 @@ pub(crate) fn crowd(bench: &Bench, goals: &mut Goals) {
         }
     }
 }
-
-//~ COME_EVERY>CONNECT_EVERY heard>stats

@@ -71,5 +71,5 @@ fn main() -> ExitCode {
         part(&bench, &mut goals);
         println!();
     }
-    goals.tell()
+    goals.report()
 }

@@ -16,7 +16,7 @@ use autoradio_system::{program, wait_until};
 use tempfile::TempDir;
 
 pub(crate) const MOUNT: &str = "/bench.mp3";
-const START_LIMIT: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The programs of one version.
 pub(crate) struct Build {
@@ -40,18 +40,18 @@ pub(crate) struct Server {
 }
 
 /// A process id and its CPU time in nanoseconds per thread. The per-process counter only has a resolution of 10 ms.
-pub(crate) struct Used(u32, BTreeMap<PathBuf, u64>);
+pub(crate) struct CpuTime(u32, BTreeMap<PathBuf, u64>);
 
 impl Server {
-    pub(crate) fn used(&self) -> Used {
-        Used::of(self.pid)
+    pub(crate) fn cpu_time(&self) -> CpuTime {
+        CpuTime::of(self.pid)
     }
 
     /// Waits until a path is answered with this status.
     pub(crate) fn wait_for(&self, path: &str, status: &str) {
-        wait_until(&format!("{} answers {path} with {status}", self.name), START_LIMIT, || {
+        wait_until(&format!("{} answers {path} with {status}", self.name), START_TIMEOUT, || {
             let mut stream = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
-            stream.set_read_timeout(Some(START_LIMIT)).ok()?;
+            stream.set_read_timeout(Some(START_TIMEOUT)).ok()?;
             write!(stream, "GET {path} HTTP/1.0\r\n\r\n").ok()?;
             let mut line = [0; 12];
             stream.read_exact(&mut line).ok()?;
@@ -60,7 +60,7 @@ impl Server {
     }
 }
 
-impl Used {
+impl CpuTime {
     fn of(pid: u32) -> Self {
         let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("the server lives").flatten();
         let ns = |thread: &Path| fs::read_to_string(thread.join("schedstat")).ok()?.split(' ').next()?.parse().ok();
@@ -75,7 +75,7 @@ impl Used {
 }
 
 /// A server process. Dropping it stops the server.
-pub(crate) struct Running {
+pub(crate) struct ServerProcess {
     pub(crate) server: Server,
     /// The port of the node's Icecast.
     icecast_port: u16,
@@ -83,7 +83,7 @@ pub(crate) struct Running {
     folder: TempDir,
 }
 
-impl Running {
+impl ServerProcess {
     /// The benchmark has its own network namespace, so all ports are free.
     fn start(name: &'static str, command: impl FnOnce(&Path, u16) -> Command) -> Self {
         static PORTS: AtomicU16 = AtomicU16::new(10_000);
@@ -108,11 +108,11 @@ impl Running {
             command.args(options.split(' ')).env("AUTORADIO_ENVIRONMENT_FILES", "none");
             command
         });
-        let (made, _) = wait_until("the node makes a mount", START_LIMIT, || {
+        let (made, _) = wait_until("the node makes a mount", START_TIMEOUT, || {
             let mut radioctl = Command::new(&build.radioctl);
             radioctl.arg("--socket").arg(node.folder.path().join("admin")).args(["-o", "json", "create-mount", MOUNT]);
-            let said = radioctl.output().expect("radioctl runs");
-            serde_json::from_slice::<serde_json::Value>(&said.stdout).ok().filter(|_| said.status.success())
+            let output = radioctl.output().expect("radioctl runs");
+            serde_json::from_slice::<serde_json::Value>(&output.stdout).ok().filter(|_| output.status.success())
         });
         let login = ["/mount/username", "/password"].map(|field| made.pointer(field)?.as_str());
         let (path, mut source) = (format!("/_stream{MOUNT}"), Command::new(program("raw-source")));
@@ -167,7 +167,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         for child in self.children.iter_mut().rev() {
             // Use SIGTERM, because a killed node does not stop its Icecast.
@@ -178,5 +178,3 @@ impl Drop for Running {
         }
     }
 }
-
-//~ Used>CpuTime used>cpu_time Running>ServerProcess START_LIMIT>START_TIMEOUT said>output

@@ -10,7 +10,7 @@ use crate::{
     Bench,
     crowd::address,
     goals::{Goals, table},
-    server::{MOUNT, Running, Server},
+    server::{MOUNT, Server, ServerProcess},
 };
 
 /// Each client sends its next request when it has a response.
@@ -18,13 +18,14 @@ const CLIENTS: usize = 16;
 /// The servers take turns, so that background load affects all of them equally.
 const ROUNDS: usize = 10;
 const TURN: Duration = Duration::from_millis(200);
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Playlists, redirects and `/healthz`, on new connections and on kept ones.
 pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
     // Where proxying is off, the mount's own path is a redirect.
-    let mut running: Vec<_> = bench.builds.iter().map(|build| Running::node(build, &bench.sound, false)).collect();
-    running.push(Running::nginx());
+    let mut running: Vec<_> =
+        bench.builds.iter().map(|build| ServerProcess::node(build, &bench.sound, false)).collect();
+    running.push(ServerProcess::nginx());
     let servers: Vec<_> = running.iter().map(|it| it.server).collect();
     let names = servers.iter().map(|it| it.name).chain(["nginx, a file"]);
     let columns: Vec<_> = ["answer", "connection"].into_iter().chain(names).collect();
@@ -42,8 +43,8 @@ pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
                     "GET {path} HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\nConnection: {connection}\r\n\r\n"
                 );
                 server.wait_for(path, status);
-                let before = server.used();
-                sums[at].1 += ask_for_a_turn(server, &request, status);
+                let before = server.cpu_time();
+                sums[at].1 += run_turn(server, &request, status);
                 sums[at].0 += before.since_s();
             }
             let us: Vec<_> = sums.iter().map(|(seconds, count)| seconds * 1e6 / *count as f64).collect();
@@ -54,17 +55,17 @@ pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
 }
 
 /// Runs all clients for one turn, and returns the number of responses.
-fn ask_for_a_turn(server: &Server, request: &str, status: &str) -> usize {
+fn run_turn(server: &Server, request: &str, status: &str) -> usize {
     let end = Instant::now() + TURN;
     let client = || {
         let (mut kept, mut count) = (None, 0);
         while Instant::now() < end {
             let mut stream = kept.take().unwrap_or_else(|| {
                 let stream = TcpStream::connect(address(fastrand::usize(..), server.port)).expect("the server accepts");
-                stream.set_read_timeout(Some(ANSWER_LIMIT)).expect("it is a socket");
+                stream.set_read_timeout(Some(RESPONSE_TIMEOUT)).expect("it is a socket");
                 BufReader::new(stream)
             });
-            kept = ask(&mut stream, request, status).expect("the server answers").then_some(stream);
+            kept = send_request(&mut stream, request, status).expect("the server answers").then_some(stream);
             count += 1;
         }
         count
@@ -76,7 +77,7 @@ fn ask_for_a_turn(server: &Server, request: &str, status: &str) -> usize {
 }
 
 /// Sends one request. Returns whether the connection stays open.
-fn ask(stream: &mut BufReader<TcpStream>, request: &str, status: &str) -> std::io::Result<bool> {
+fn send_request(stream: &mut BufReader<TcpStream>, request: &str, status: &str) -> std::io::Result<bool> {
     stream.get_mut().write_all(request.as_bytes())?;
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head)? > 0 {}
@@ -93,5 +94,3 @@ fn ask(stream: &mut BufReader<TcpStream>, request: &str, status: &str) -> std::i
     }
     Ok(stays)
 }
-
-//~ ANSWER_LIMIT>RESPONSE_TIMEOUT ask_for_a_turn>run_turn ask>send_request

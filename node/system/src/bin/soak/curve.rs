@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_fills_up_at_first_and_then_stays_is_flat_and_what_goes_on_growing_is_not() {
+    fn warm_up_is_flat_and_steady_growth_is_not() {
         let flat = |curve: fn(f64) -> f64| {
             let samples: Vec<_> = (0..120).map(|at| curve(f64::from(at))).collect();
             Verdict::of(&samples, 100.0).unwrap().complaint().is_none()
@@ -61,5 +61,3 @@ mod tests {
         assert_eq!(Verdict::of(&[1.0, 2.0], 1.0), None);
     }
 }
-
-//~ what_fills_up_at_first_and_then_stays_is_flat_and_what_goes_on_growing_is_not>warm_up_is_flat_and_steady_growth_is_not

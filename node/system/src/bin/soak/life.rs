@@ -33,12 +33,12 @@ const FRAME: [u8; 4] = [0xff, 0xfb, 0x90, 0x00];
 const FRAME_BYTES: usize = 417;
 const FRAME_US: u64 = 26_122;
 /// Generous, so that it holds on a busy machine.
-const LIMIT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A seeded xorshift RNG, so that runs are repeatable.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn new(seed: u64) -> Self {
         Self(seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15))
     }
@@ -59,11 +59,11 @@ impl Dice {
 pub(crate) fn begin(ports: &Ports) -> JoinSet<()> {
     let mut all = JoinSet::new();
     (0..MOUNTS).for_each(|number| drop(all.spawn(sources(ports.clone(), number))));
-    (0..LISTENERS).for_each(|number| drop(all.spawn(listeners(ports.front, number))));
+    (0..LISTENERS).for_each(|number| drop(all.spawn(listeners(ports.http, number))));
     (0..WATCHERS).for_each(|number| drop(all.spawn(watchers(ports.clone(), number))));
     all.spawn(writers(ports.clone()));
-    all.spawn(guessers(ports.front));
-    all.spawn(visitors(ports.front));
+    all.spawn(guessers(ports.http));
+    all.spawn(visitors(ports.http));
     all.spawn(resolvers(ports.dns));
     all
 }
@@ -73,7 +73,7 @@ fn mount(number: u64) -> String {
 }
 
 /// Sends a request and reads the start of the response, whatever its status.
-async fn ask(at: SocketAddr, request: &str, most: usize) -> std::io::Result<TcpStream> {
+async fn send_request(at: SocketAddr, request: &str, most: usize) -> std::io::Result<TcpStream> {
     let asked = async {
         let mut stream = TcpStream::connect(at).await?;
         stream.write_all(request.as_bytes()).await?;
@@ -81,7 +81,7 @@ async fn ask(at: SocketAddr, request: &str, most: usize) -> std::io::Result<TcpS
         let _read = stream.read(&mut answer).await?;
         Ok(stream)
     };
-    timeout(LIMIT, asked).await?
+    timeout(TIMEOUT, asked).await?
 }
 
 fn put(mount: &str, login: &str) -> String {
@@ -91,41 +91,42 @@ fn put(mount: &str, login: &str) -> String {
 
 /// Runs a source that repeatedly streams and disconnects. The mount is recreated after every fourth connection.
 async fn sources(ports: Ports, number: u64) {
-    let (mut dice, mount) = (Dice::new(number), mount(number));
+    let (mut rng, mount) = (Rng::new(number), mount(number));
     loop {
         let login = make_mount(&ports, &mount).await;
         for _ in 0..4 {
-            if let Ok(mut stream) = ask(ports.front, &put(&mount, &login), 1_000).await {
-                let (began, length, mut sent) = (Instant::now(), dice.seconds(10, 40), 0);
+            if let Ok(mut stream) = send_request(ports.http, &put(&mount, &login), 1_000).await {
+                let (began, length, mut sent) = (Instant::now(), rng.seconds(10, 40), 0);
                 let mut frame = [0; FRAME_BYTES];
                 frame[..FRAME.len()].copy_from_slice(&FRAME);
-                while began.elapsed() < length && matches!(timeout(LIMIT, stream.write_all(&frame)).await, Ok(Ok(()))) {
+                while began.elapsed() < length && matches!(timeout(TIMEOUT, stream.write_all(&frame)).await, Ok(Ok(())))
+                {
                     sent += 1;
                     tokio::time::sleep_until(began + Duration::from_micros(sent * FRAME_US)).await;
                 }
             }
-            sleep(dice.seconds(1, 8)).await;
+            sleep(rng.seconds(1, 8)).await;
         }
     }
 }
 
-async fn listeners(front: SocketAddr, number: u64) {
-    let (mut dice, mut heard) = (Dice::new(number + 1_000), vec![0; 16 * 1024]);
+async fn listeners(http: SocketAddr, number: u64) {
+    let (mut rng, mut buffer) = (Rng::new(number + 1_000), vec![0; 16 * 1024]);
     loop {
-        let request = format!("GET {} HTTP/1.1\r\nHost: x\r\nIcy-MetaData: 1\r\n\r\n", mount(dice.below(MOUNTS)));
-        if let Ok(mut stream) = ask(front, &request, 1_000).await {
-            let listen = async { while matches!(stream.read(&mut heard).await, Ok(1..)) {} };
-            let _until = timeout(dice.seconds(2, 25), listen).await;
+        let request = format!("GET {} HTTP/1.1\r\nHost: x\r\nIcy-MetaData: 1\r\n\r\n", mount(rng.below(MOUNTS)));
+        if let Ok(mut stream) = send_request(http, &request, 1_000).await {
+            let listen = async { while matches!(stream.read(&mut buffer).await, Ok(1..)) {} };
+            let _until = timeout(rng.seconds(2, 25), listen).await;
         }
-        sleep(dice.seconds(0, 3)).await;
+        sleep(rng.seconds(0, 3)).await;
     }
 }
 
 /// Opens watch streams repeatedly. Clients with an odd number never read them.
 async fn watchers(ports: Ports, number: u64) {
-    let mut dice = Dice::new(number + 10_000);
+    let mut rng = Rng::new(number + 10_000);
     loop {
-        let length = dice.seconds(5, 30);
+        let length = rng.seconds(5, 30);
         let create = move |key: u64| {
             let create = WatchCreateRequest { key: format!("soak/{key}").into(), prev_kv: true, ..Default::default() };
             WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }
@@ -136,7 +137,7 @@ async fn watchers(ports: Ports, number: u64) {
             tokio_stream::StreamExt::chain(tokio_stream::iter((0..KEYS).map(create)), ReceiverStream::new(rest));
         // Use a separate connection, because unread responses fill it up.
         let mut client = WatchClient::new(ports.clients.connect_lazy());
-        if let Ok(Ok(answers)) = timeout(LIMIT, client.watch(requests)).await {
+        if let Ok(Ok(answers)) = timeout(TIMEOUT, client.watch(requests)).await {
             let mut answers = answers.into_inner();
             if number.is_multiple_of(2) {
                 let read = async { while matches!(answers.message().await, Ok(Some(_))) {} };
@@ -145,7 +146,7 @@ async fn watchers(ports: Ports, number: u64) {
                 sleep(length).await;
             }
         }
-        sleep(dice.seconds(0, 2)).await;
+        sleep(rng.seconds(0, 2)).await;
     }
 }
 
@@ -164,20 +165,20 @@ async fn writers(ports: Ports) {
 }
 
 /// Connects sources with wrong passwords.
-async fn guessers(front: SocketAddr) {
+async fn guessers(http: SocketAddr) {
     for turn in 0_u64.. {
-        let _refused = ask(front, &put(&mount(turn % MOUNTS), &format!("source:guess{turn}")), 1_000).await;
+        let _refused = send_request(http, &put(&mount(turn % MOUNTS), &format!("source:guess{turn}")), 1_000).await;
         sleep(Duration::from_millis(400)).await;
     }
 }
 
-async fn visitors(front: SocketAddr) {
+async fn visitors(http: SocketAddr) {
     for page in
         ["/", "/status.json", "/status-json.xsl", "/metrics", "/soak1.mp3.m3u", "/none", "/healthz"].iter().cycle()
     {
         let request = format!("GET {page} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-        if let Ok(mut stream) = ask(front, &request, 1_000).await {
-            let _rest = timeout(LIMIT, stream.read_to_end(&mut Vec::new())).await;
+        if let Ok(mut stream) = send_request(http, &request, 1_000).await {
+            let _rest = timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await;
         }
         sleep(Duration::from_millis(150)).await;
     }
@@ -196,5 +197,3 @@ async fn resolvers(dns: SocketAddr) {
         sleep(Duration::from_millis(5)).await;
     }
 }
-
-//~ Dice>Rng dice>rng LIMIT>TIMEOUT ask>send_request heard>buffer front>http

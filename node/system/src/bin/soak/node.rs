@@ -15,7 +15,7 @@ use tonic::transport::{Channel, Endpoint};
 /// The node's addresses. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Ports {
-    pub(crate) front: SocketAddr,
+    pub(crate) http: SocketAddr,
     pub(crate) dns: SocketAddr,
     pub(crate) clients: Endpoint,
     /// A connection to the client port, shared by all clients that read their responses.
@@ -36,12 +36,12 @@ fn free() -> SocketAddr {
 impl Node {
     /// Creates a one-node cluster with its data below `folder`. The node runs Icecast if it is installed.
     pub(crate) async fn start(folder: &Path) -> Self {
-        let [front, dns, clients, peers, icecast] = [(); 5].map(|()| free());
+        let [http, dns, clients, peers, icecast] = [(); 5].map(|()| free());
         let log = std::fs::File::create(folder.join("node.log")).expect("a log file");
         let child = Command::new(program("autoradio-node"))
             .args(["init", "--name", "soak", "--peer-ip", "127.0.0.1", "--public-ip", "127.0.0.1"])
             .args(["--domain", "radio.test", "--bwlimit", "10000", "--hold", "5s"])
-            .arg(format!("--http-listen={front}"))
+            .arg(format!("--http-listen={http}"))
             .arg(format!("--dns-listen={dns}"))
             .arg(format!("--listen-client-urls=http://{clients}"))
             .arg(format!("--listen-peer-urls=http://{peers}"))
@@ -56,10 +56,10 @@ impl Node {
             .stderr(log)
             .spawn()
             .expect("the node starts");
-        wait_until("the node answers", Duration::from_secs(60), || std::net::TcpStream::connect(front).ok());
+        wait_until("the node answers", Duration::from_secs(60), || std::net::TcpStream::connect(http).ok());
         let clients = Endpoint::from_shared(format!("http://{clients}")).expect("it is a URL");
         let channel = clients.connect_lazy();
-        Self { child, ports: Ports { front, dns, clients, channel } }
+        Self { child, ports: Ports { http, dns, clients, channel } }
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -73,7 +73,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        let _told = Command::new("kill").args(["-TERM", &self.child.id().to_string()]).status();
+        let _signalled = Command::new("kill").args(["-TERM", &self.child.id().to_string()]).status();
         let _ended = self.child.wait();
     }
 }
@@ -91,5 +91,3 @@ pub(crate) async fn make_mount(ports: &Ports, name: &str) -> String {
         sleep(Duration::from_millis(200)).await;
     }
 }
-
-//~ front>http _told>_signalled

@@ -16,7 +16,7 @@ pub(crate) enum Kind {
     /// The node is partitioned from all others.
     CutOff,
     /// The node's packets to one other node are dropped. It still receives everything.
-    Unheard,
+    OneWayCut,
     /// A firewall blocks incoming connections to the node's port 2380.
     Closed,
     /// The node's disk hangs, so every write blocks.
@@ -26,7 +26,7 @@ pub(crate) enum Kind {
     /// Links of 20 Mbit/s between nodes, under values of up to 1.4 MB.
     Slow,
     /// The node restarts with its clock 80 days ahead for five seconds.
-    Misled,
+    WrongClock,
 }
 
 impl Kind {
@@ -34,12 +34,12 @@ impl Kind {
         Self::Killed,
         Self::Stopped,
         Self::CutOff,
-        Self::Unheard,
+        Self::OneWayCut,
         Self::Closed,
         Self::Frozen,
         Self::Busy,
         Self::Slow,
-        Self::Misled,
+        Self::WrongClock,
     ];
 
     /// The name used in `AUTORADIO_CHAOS_FAULTS`.
@@ -48,12 +48,12 @@ impl Kind {
             Self::Killed => "kill",
             Self::Stopped => "stop",
             Self::CutOff => "cut",
-            Self::Unheard => "unheard",
+            Self::OneWayCut => "unheard",
             Self::Closed => "closed",
             Self::Frozen => "frozen",
             Self::Busy => "busy",
             Self::Slow => "slow",
-            Self::Misled => "clock",
+            Self::WrongClock => "clock",
         }
     }
 
@@ -61,9 +61,9 @@ impl Kind {
     pub(crate) fn prepare(self, cluster: &mut Cluster) -> Result<(), String> {
         match self {
             Self::Frozen => (1..=HOSTS).try_for_each(|n| cluster.give_disk(n)),
-            Self::Misled => (1..=HOSTS).try_for_each(|n| cluster.give_clock(n)),
-            Self::Closed => tried(cluster, &["close", "1"]),
-            Self::Slow => tried(cluster, &["slow", "1", "20"]),
+            Self::WrongClock => (1..=HOSTS).try_for_each(|n| cluster.give_clock(n)),
+            Self::Closed => check_supported(cluster, &["close", "1"]),
+            Self::Slow => check_supported(cluster, &["slow", "1", "20"]),
             _ => Ok(()),
         }
     }
@@ -73,7 +73,7 @@ impl Kind {
         match self {
             Self::Busy | Self::Slow => 0,
             // The next host gets no responses from the victim, so its clients have to move.
-            Self::Unheard => next(victim),
+            Self::OneWayCut => next(victim),
             _ => victim,
         }
     }
@@ -84,8 +84,8 @@ impl Kind {
             Self::Killed => 28,
             Self::Stopped => 22,
             Self::CutOff | Self::Closed | Self::Frozen => 10,
-            Self::Unheard => 8,
-            Self::Busy | Self::Slow | Self::Misled => 4,
+            Self::OneWayCut => 8,
+            Self::Busy | Self::Slow | Self::WrongClock => 4,
         }
     }
 
@@ -95,9 +95,9 @@ impl Kind {
             Self::Killed => 100..2_500,
             Self::Stopped => 200..4_000,
             Self::CutOff | Self::Frozen => 500..5_000,
-            Self::Unheard | Self::Closed => 500..6_000,
+            Self::OneWayCut | Self::Closed => 500..6_000,
             Self::Busy | Self::Slow => 2_000..6_000,
-            Self::Misled => 4_000..5_000,
+            Self::WrongClock => 4_000..5_000,
         }
     }
 
@@ -105,7 +105,7 @@ impl Kind {
     pub(crate) fn lasts_alone(self) -> Duration {
         Duration::from_secs(match self {
             Self::Killed => 3,
-            Self::Misled => 5,
+            Self::WrongClock => 5,
             Self::Stopped => 7,
             _ => 10,
         })
@@ -117,10 +117,10 @@ pub(crate) fn next(host: usize) -> usize {
     host % HOSTS + 1
 }
 
-fn tried(cluster: &Cluster, arguments: &[&str]) -> Result<(), String> {
-    let tried = cluster.testbed.try_script(arguments);
+fn check_supported(cluster: &Cluster, arguments: &[&str]) -> Result<(), String> {
+    let check_supported = cluster.testbed.try_script(arguments);
     drop(cluster.testbed.script(&["heal"]));
-    tried
+    check_supported
 }
 
 /// A fault that is injected on its own.
@@ -142,11 +142,9 @@ impl Fault {
             // These affect all nodes, so one run is enough.
             Kind::Busy | Kind::Slow => vec![true],
             // This fault restarts the node, and the leader kills already cover a leader's restart.
-            Kind::Misled => vec![false],
+            Kind::WrongClock => vec![false],
             _ => vec![true, false],
         };
         all.flat_map(|kind| whose(*kind).into_iter().map(|of_leader| Self { kind: *kind, of_leader })).collect()
     }
 }
-
-//~ Unheard>OneWayCut Misled>WrongClock tried>check_supported

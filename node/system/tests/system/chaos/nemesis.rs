@@ -14,9 +14,9 @@ use crate::cluster::leader;
 pub(crate) const HOSTS: usize = 3;
 /// The prefix of a single fault's line in the fault log. `RECOVERED` marks the recovery.
 pub(crate) const ALONE: &str = "alone: ";
-const WELL: &str = "well: ";
+const RECOVERED: &str = "well: ";
 /// How soon the cluster must recover from a single fault.
-const WELL_WITHIN: Duration = Duration::from_secs(30);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The bandwidth of a slow link, in Mbit/s.
 const SLOW_MBIT: &str = "20";
 /// A script that keeps writing values close to etcd's size limit.
@@ -32,7 +32,7 @@ enum Undo {
     SetClock(usize),
     Heal(usize),
     HealAll,
-    Rest,
+    StopLoad,
 }
 
 /// Injects faults as the seed dictates.
@@ -84,7 +84,7 @@ impl<'a> Nemesis<'a> {
                 self.busy.clear();
                 drop(self.cluster.testbed.script(&["heal"]));
             }
-            Undo::Rest => self.busy.clear(),
+            Undo::StopLoad => self.busy.clear(),
         }
     }
 
@@ -108,8 +108,8 @@ impl<'a> Nemesis<'a> {
 
     /// Whether the node is not killed, paused or frozen. A node that writes to a frozen disk cannot even be killed.
     fn is_up(&self, n: usize) -> bool {
-        let is_his = |undo: &Undo| matches!(undo, Undo::Restart(m) | Undo::Resume(m) | Undo::Thaw(m) if *m == n);
-        !self.due.iter().any(|(_, undo)| is_his(undo))
+        let affects_node = |undo: &Undo| matches!(undo, Undo::Restart(m) | Undo::Resume(m) | Undo::Thaw(m) if *m == n);
+        !self.due.iter().any(|(_, undo)| affects_node(undo))
     }
 
     /// Picks a running node, preferring the leader half of the time.
@@ -153,7 +153,7 @@ impl<'a> Nemesis<'a> {
                 drop(self.cluster.testbed.script(&["cut", &n]));
                 (Undo::Heal(victim), format!("host{n} is cut off"))
             }
-            Kind::Unheard => {
+            Kind::OneWayCut => {
                 drop(self.cluster.testbed.script(&["cut", &n, &other.to_string()]));
                 (Undo::Heal(victim), format!("host{n} is not heard by host{other}"))
             }
@@ -168,7 +168,7 @@ impl<'a> Nemesis<'a> {
             Kind::Busy => {
                 let processors = std::thread::available_parallelism().map_or(1, usize::from);
                 self.busy = busy(self.cluster, 2 * processors);
-                (Undo::Rest, format!("{} busy processes on {processors} processors", 2 * processors))
+                (Undo::StopLoad, format!("{} busy processes on {processors} processors", 2 * processors))
             }
             Kind::Slow => {
                 (1..=HOSTS).for_each(|n| drop(self.cluster.testbed.script(&["slow", &n.to_string(), SLOW_MBIT])));
@@ -177,7 +177,7 @@ impl<'a> Nemesis<'a> {
                 self.busy.push(self.cluster.testbed.spawn(Host::Client, "large.log", &line));
                 (Undo::HealAll, format!("links of {SLOW_MBIT} Mbit/s, under large values"))
             }
-            Kind::Misled => {
+            Kind::WrongClock => {
                 self.cluster.kill(victim);
                 self.cluster.set_clock(victim, "+80d");
                 self.cluster.restart(victim);
@@ -190,7 +190,7 @@ impl<'a> Nemesis<'a> {
 
     /// Injects one fault into a healthy cluster, and waits until it has ended and the cluster has recovered.
     pub(crate) fn alone(&mut self, fault: Fault) {
-        let led_by = self.wait_well("before the next fault");
+        let led_by = self.wait_for_leader("before the next fault");
         let victim = if fault.of_leader { led_by } else { next(led_by) };
         let who = if fault.of_leader { "leads" } else { "follows" };
         let lasts = fault.kind.lasts_alone();
@@ -199,18 +199,18 @@ impl<'a> Nemesis<'a> {
         self.note(fault.kind.host(victim), &format!("{ALONE}{what}; host{victim} {who}"));
         std::thread::sleep(lasts.saturating_sub(begun.elapsed()));
         self.end_all();
-        if fault.kind == Kind::Misled {
+        if fault.kind == Kind::WrongClock {
             // Force new connections, which present any certificate that the node issued while its clock was wrong.
             self.cluster.kill(victim);
             self.cluster.restart(victim);
         }
-        self.wait_well(&what);
-        self.note(0, &format!("{WELL}{what}: over"));
+        self.wait_for_leader(&what);
+        self.note(0, &format!("{RECOVERED}{what}: over"));
     }
 
     /// Waits until all nodes agree on a leader, and returns it.
-    fn wait_well(&self, after: &str) -> usize {
-        let (led_by, _) = wait_until(&format!("one leader to all, after: {after}"), WELL_WITHIN, || {
+    fn wait_for_leader(&self, after: &str) -> usize {
+        let (led_by, _) = wait_until(&format!("one leader to all, after: {after}"), RECOVERY_TIMEOUT, || {
             let agreed: Vec<_> = (1..=HOSTS).map(|n| leader(self.cluster, n)).collect();
             agreed[0].filter(|_| agreed.iter().all(|led_by| *led_by == agreed[0]))
         });
@@ -223,5 +223,3 @@ pub(crate) fn busy(cluster: &Cluster, count: usize) -> Vec<Job> {
     let line = ["bash", "-c", "while :; do :; done"];
     (0..count).map(|n| cluster.testbed.spawn(Host::Client, &format!("busy{n}.log"), &line)).collect()
 }
-
-//~ WELL>RECOVERED WELL_WITHIN>RECOVERY_TIMEOUT wait_well>wait_for_leader is_his>affects_node Rest>StopLoad

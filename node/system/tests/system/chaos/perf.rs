@@ -13,9 +13,9 @@ use super::{
 const BUSY: usize = 4;
 /// One check takes a minute.
 const SECONDS: u64 = 60;
-const CHECK_LIMIT: Duration = Duration::from_secs(150);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(150);
 /// How long a node may be unresponsive. The watchdog ends a frozen node after ten seconds.
-const SILENT_MAX: Duration = Duration::from_secs(10);
+const UNRESPONSIVE_MAX: Duration = Duration::from_secs(10);
 
 /// Whether the node's HTTP server responds within a second.
 fn answers(cluster: &Cluster, n: usize) -> bool {
@@ -34,32 +34,30 @@ fn nobody_freezes_under_ordinary_writes() {
     let endpoints: Vec<_> = (1..=HOSTS).map(|n| format!("{}:2379", Host::Node(n).ip())).collect();
     let endpoints = endpoints.join(",");
     let check = ["env", "ETCDCTL_API=3", "etcdctl", "--endpoints", &endpoints, "check", "perf", "--load=s"];
-    let (begun, mut heard, mut longest) = (Instant::now(), vec![Instant::now(); HOSTS], Duration::ZERO);
+    let (begun, mut last_seen, mut longest) = (Instant::now(), vec![Instant::now(); HOSTS], Duration::ZERO);
     for turn in 1.. {
         let mut job = cluster.testbed.spawn(Host::Client, "perf.log", &check);
-        wait_until("the end of a check", CHECK_LIMIT, || {
+        wait_until("the end of a check", CHECK_TIMEOUT, || {
             for n in 1..=HOSTS {
-                let silent = heard[n - 1].elapsed();
+                let silent = last_seen[n - 1].elapsed();
                 if answers(&cluster, n) {
-                    heard[n - 1] = Instant::now();
+                    last_seen[n - 1] = Instant::now();
                     longest = longest.max(silent);
                 }
                 assert!(silent < TIMEOUT, "host{n} is frozen: nothing was heard of it for {silent:?}");
             }
             (!job.running()).then_some(())
         });
-        let said = cluster.testbed.log("perf.log");
-        let last: Vec<_> = said.lines().filter(|line| line.contains("PASS") || line.contains("FAIL")).collect();
+        let report = cluster.testbed.log("perf.log");
+        let last: Vec<_> = report.lines().filter(|line| line.contains("PASS") || line.contains("FAIL")).collect();
         println!("check {turn}: {}", last.join("; "));
-        assert!(!last.is_empty(), "the check did not come to its end: {said}");
+        assert!(!last.is_empty(), "the check did not come to its end: {report}");
         if begun.elapsed() >= lasts {
             break;
         }
     }
     for n in 1..=HOSTS {
-        assert!(cluster.runs(n), "host{n} ended: {}", cluster.log(n));
+        assert!(cluster.is_running(n), "host{n} ended: {}", cluster.log(n));
     }
-    record_time("a node is unresponsive under load", longest, SILENT_MAX);
+    record_time("a node is unresponsive under load", longest, UNRESPONSIVE_MAX);
 }
-
-//~ CHECK_LIMIT>CHECK_TIMEOUT SILENT_MAX>UNRESPONSIVE_MAX heard>last_seen said>report
