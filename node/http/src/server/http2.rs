@@ -16,7 +16,6 @@ use super::{
     state::ServerState,
     transport::{Http2Stream, Transport},
 };
-use crate::hls::rules as hls;
 
 /// Concurrent requests per connection: the minimum that RFC 9113 recommends.
 const STREAMS_MAX: u32 = 100;
@@ -63,7 +62,7 @@ pub(crate) async fn serve(
                 // ends.
                 Some(Ok((request, respond))) if permit.begin_request().is_some() && requests.len() < 2 * STREAMS_MAX as usize => {
                     // Close after HLS: a player that kept the connection would hang on it if this machine died.
-                    if hls::resource(request.uri().path()).is_some() && !std::mem::replace(&mut is_closing, true) {
+                    if autoradio_icy::paths::resource(request.uri().path()).is_some() && !std::mem::replace(&mut is_closing, true) {
                         connection.graceful_shutdown();
                     }
                     let stream = Http2Stream::new(request, respond);

@@ -71,6 +71,7 @@ fn reference_page() -> String {
 }
 
 #[test]
+#[allow(clippy::disallowed_methods, reason = "the test writes the generated page")]
 fn reference_page_is_current() {
     if std::env::var_os("UPDATE_DOCS").is_some() {
         fs::write(REFERENCE, reference_page()).unwrap();

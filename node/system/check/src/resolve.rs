@@ -17,7 +17,7 @@ pub(crate) struct BoundedOp<'a> {
 /// Each value is written only once, which settles most writes with an unknown outcome:
 /// - If some operation observed the value, the write was applied before that operation returned.
 /// - If none did, the write is dropped. Reads and swaps both report the value that they find, so only an unconditional
-/// write can have followed it, and that write hides it.
+///   write can have followed it, and that write hides it.
 ///
 /// Only deletions with an unknown outcome remain without a deadline.
 pub(crate) fn resolve<'a>(ops: &[&'a Op]) -> Vec<BoundedOp<'a>> {
