@@ -9,7 +9,7 @@ use std::{
 
 use crate::{
     StoreError,
-    disk::{Tree, Visit},
+    disk::{Tree, Visitor},
     memtable::SharedCell,
     simulated_disk::{self, SimulatedDisk},
     threads::scheduling_point,
@@ -65,7 +65,7 @@ impl Database {
     }
 
     /// Yields before each cell, so that other threads can write during the scan.
-    pub(crate) fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
+    pub(crate) fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visitor<'_>) -> io::Result<()> {
         let mut from = Bound::Included((tree, start.to_vec()));
         loop {
             scheduling_point();

@@ -16,13 +16,13 @@ use shuttle::future::{block_on, spawn};
 
 use crate::{
     ConsensusError,
-    applied::Applied,
+    applied::AppliedIndex,
     barrier::ReadBarrier,
     critical_tasks::CriticalTasks,
     disk::{Disk, Tree},
     journal_over_sled::SledDisk,
     planted_deadlock,
-    proposals::{Place, ProposalBatcher},
+    proposals::{LogPosition, ProposalBatcher},
     simulated_disk,
     threads::{mpsc, scheduling_point, thread},
     time::NEVER,
@@ -186,7 +186,7 @@ pub fn proposals_share_entries() {
     let (critical_tasks, entries) = (CriticalTasks::default(), Arc::new(std::sync::Mutex::new(Vec::<Bytes>::new())));
     let (written, in_flight) = (entries.clone(), Progress::default());
     let writing = in_flight.clone();
-    let proposals = ProposalBatcher::start(critical_tasks.hold("proposals"), move |commands: Vec<Bytes>| {
+    let proposals = ProposalBatcher::start(critical_tasks.register("proposals"), move |commands: Vec<Bytes>| {
         let (written, writing) = (written.clone(), writing.clone());
         async move {
             writing.0.store(1, Ordering::SeqCst);
@@ -196,7 +196,7 @@ pub fn proposals_share_entries() {
             let mut written = written.lock().expect("no panic");
             written.extend(commands);
             writing.0.store(0, Ordering::SeqCst);
-            Ok((Place { index: written.len() as u64, term: 1 }, outcomes))
+            Ok((LogPosition { index: written.len() as u64, term: 1 }, outcomes))
         }
     });
     let proposers: Vec<_> = [("a", NEVER), ("b", SOON), ("c", NEVER)]
@@ -208,7 +208,7 @@ pub fn proposals_share_entries() {
     let holder = {
         let proposals = proposals.clone();
         spawn(async move {
-            let _held = proposals.hold().await;
+            let _held = proposals.pause().await;
             crate::task::yield_now().await;
             assert_eq!(in_flight.now(), 0, "an entry is in flight during the pause");
         })
@@ -232,7 +232,7 @@ pub fn proposals_share_entries() {
 pub fn reads_share_rounds() {
     let (critical_tasks, committed) = (CriticalTasks::default(), Progress::default());
     let leader = committed.clone();
-    let barrier = ReadBarrier::start(critical_tasks.hold("reads"), move || {
+    let barrier = ReadBarrier::start(critical_tasks.register("reads"), move || {
         let leader = leader.clone();
         async move {
             let index = leader.now();
@@ -246,7 +246,7 @@ pub fn reads_share_rounds() {
             spawn(async move {
                 crate::task::yield_now().await;
                 let before = committed.now();
-                let index = barrier.pass(NEVER).await.expect("there is a majority");
+                let index = barrier.read_index(NEVER).await.expect("there is a majority");
                 assert!(index >= before, "{index} was read after {before} was acknowledged");
             })
         })
@@ -265,7 +265,7 @@ pub fn reads_share_rounds() {
 /// # Panics
 /// If a waiter wakes too early or never.
 pub fn applied_index_wakes_waiters() {
-    let applied = Applied::default();
+    let applied = AppliedIndex::default();
     let waiting: Vec<_> = (1..=4)
         .map(|index| {
             let applied = applied.clone();
@@ -273,8 +273,8 @@ pub fn applied_index_wakes_waiters() {
         })
         .collect();
     let machine = thread::spawn(move || {
-        applied.reached(1);
-        applied.reached(3);
+        applied.advance_to(1);
+        applied.advance_to(3);
         applied.close();
     });
     for waits in waiting {

@@ -57,9 +57,9 @@ impl SimulatedDisk {
             let mut cells = database.cells.clone();
             for (needed, (number, body)) in (database.checkpoint + 1..).zip(frames) {
                 assert_eq!(*number, needed, "a frame was overwritten before its checkpoint");
-                let mut memtable = Memtable::after(0, None);
+                let mut memtable = Memtable::new(0, None);
                 memtable.replay(*number, body).expect("the frame is valid");
-                let written = memtable.picture();
+                let written = memtable.snapshot();
                 for (tree, of_tree) in [(Tree::Log, written.log), (Tree::Marks, written.marks)] {
                     for (key, value) in of_tree {
                         match value {
