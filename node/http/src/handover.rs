@@ -1,4 +1,4 @@
-//! Hands listeners and sources over to the next process during an upgrade (`docs/architecture.md`).
+//! Hands listeners and sources over to the next process during an upgrade (`docs/architecture/http.md`).
 //!
 //! A different version reads the saved state. The format is MessagePack with field names, so a new field needs
 //! `#[serde(default)]` and a renamed one `#[serde(alias)]`. Each mount and connection is encoded separately, so an

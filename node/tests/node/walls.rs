@@ -1,4 +1,4 @@
-//! Who may know whom: the crates by their manifests, the folders of each by what they import.
+//! Checks the layering: dependencies between crates, imports between folders, and the purity of `rules` modules.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -6,9 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// What each crate may know of the others, tests aside. Who needs another wall writes it down here, and why in
-/// `docs/architecture.md`.
-const WALLS: [(&str, &[&str]); 25] = [
+/// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 25] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("node/text", &[]),
@@ -82,24 +81,24 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is one below the root").to_owned()
 }
 
-/// The crates of this workspace that a manifest names for the crate itself, and not for its tests.
-fn known(manifest: &str) -> BTreeSet<&str> {
+/// The workspace crates in a manifest's `[dependencies]`.
+fn dependencies(manifest: &str) -> BTreeSet<&str> {
     let (_, rest) = manifest.split_once("\n[dependencies]\n").expect("it has dependencies");
     let own = rest.split("\n[").next().unwrap_or_default();
     own.lines().filter_map(|line| line.strip_prefix("autoradio-")?.split(['.', ' ']).next()).collect()
 }
 
 #[test]
-fn no_crate_knows_more_than_it_may() {
-    for (crate_dir, may) in WALLS {
+fn crates_depend_only_on_allowed_crates() {
+    for (crate_dir, may) in ALLOWED_DEPENDENCIES {
         let manifest = fs::read_to_string(root().join(crate_dir).join("Cargo.toml")).expect("the crate is there");
-        let known = known(&manifest);
+        let known = dependencies(&manifest);
         let beyond: Vec<&&str> = known.iter().filter(|name| !may.contains(name)).collect();
-        assert!(beyond.is_empty(), "{crate_dir} may not know {beyond:?}: see docs/architecture.md");
+        assert!(beyond.is_empty(), "{crate_dir} must not depend on {beyond:?}: see docs/architecture.md");
     }
 }
 
-/// What a file imports of its own crate, by the first name of each path.
+/// The first segment of each `crate::` path in a file.
 fn imports(text: &str) -> BTreeSet<String> {
     let text = text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
     let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
@@ -142,7 +141,7 @@ fn files(dir: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// Which folders of a crate import which others.
+/// Maps each top-level folder of a crate to the folders that it imports.
 fn folders(src: &Path) -> BTreeMap<String, BTreeSet<String>> {
     let is_folder = |name: &String| src.join(name).is_dir();
     let mut all = BTreeMap::new();
@@ -159,8 +158,8 @@ fn folders(src: &Path) -> BTreeMap<String, BTreeSet<String>> {
     all
 }
 
-/// Whether one gets from a folder back to it.
-fn circle(all: &BTreeMap<String, BTreeSet<String>>, from: &str) -> bool {
+/// Whether a chain of imports leads from the folder back to itself.
+fn is_in_cycle(all: &BTreeMap<String, BTreeSet<String>>, from: &str) -> bool {
     let (mut seen, mut next) = (BTreeSet::new(), vec![from]);
     while let Some(folder) = next.pop() {
         for known in all.get(folder).into_iter().flatten() {
@@ -177,17 +176,39 @@ fn circle(all: &BTreeMap<String, BTreeSet<String>>, from: &str) -> bool {
 
 #[test]
 fn folders_of_a_crate_import_each_other_in_one_direction() {
-    for (crate_dir, _) in WALLS {
+    for (crate_dir, _) in ALLOWED_DEPENDENCIES {
         let all = folders(&root().join(crate_dir).join("src"));
-        let circles: Vec<&String> = all.keys().filter(|folder| circle(&all, folder)).collect();
-        assert!(circles.is_empty(), "in {crate_dir}, {circles:?} import each other: {all:?}");
+        let cycles: Vec<&String> = all.keys().filter(|folder| is_in_cycle(&all, folder)).collect();
+        assert!(cycles.is_empty(), "in {crate_dir}, {cycles:?} import each other: {all:?}");
     }
 }
 
 #[test]
-fn what_is_imported_is_seen_in_every_form() {
+fn imports_are_found_in_every_form() {
     let text = "use crate::{\n    a::{B, c::D},\n    e,\n};\nuse crate::f::G;\nfn h() { crate::i::j() }\n// crate::k\n";
     assert_eq!(imports(text), ["a", "e", "f", "i"].map(String::from).into());
     let manifest = "[package]\n[dependencies]\nautoradio-proto.workspace = true\nbytes.workspace = true\n\n[dev-dependencies]\nautoradio-x = 1\n";
-    assert_eq!(known(manifest), BTreeSet::from(["proto"]));
+    assert_eq!(dependencies(manifest), BTreeSet::from(["proto"]));
+}
+
+/// The pure crates have a `clippy.toml` for this. A `rules` module shares its crate with code that does IO.
+#[test]
+fn rules_modules_use_no_clock_files_or_runtime() {
+    let mut paths = Vec::new();
+    for (crate_dir, _) in ALLOWED_DEPENDENCIES {
+        files(&root().join(crate_dir).join("src"), &mut paths);
+    }
+    paths.retain(|path| {
+        let relative = path.strip_prefix(root()).unwrap();
+        relative.iter().any(|part| part == "rules" || part == "rules.rs")
+            && !path.to_string_lossy().ends_with("tests.rs")
+    });
+    assert!(paths.len() > 10, "{paths:?}");
+    for path in paths {
+        let text = fs::read_to_string(&path).unwrap();
+        let code = text.split("#[cfg(test)]\nmod tests").next().unwrap();
+        for forbidden in ["tokio", "Instant", "SystemTime", "fs::", "thread::", "env::", "HashMap", "HashSet"] {
+            assert!(!code.contains(forbidden), "{} uses {forbidden}", path.display());
+        }
+    }
 }

@@ -91,8 +91,10 @@ impl WebhookClient {
         let request = request(url, json)?;
         let tls = self.tls_config(url).await?;
         let addresses = resolve(url.clone()).await.map_err(PostError::Resolve)?;
-        // hyper divides the connect timeout among the addresses, so the host is resolved first to count them.
-        let connect_timeout = CONNECT_TIMEOUT.saturating_mul(u32::try_from(addresses.len()).unwrap_or(u32::MAX));
+        // hyper divides the connect timeout among the addresses of each family, and tries both families at once.
+        let ipv4 = addresses.iter().filter(|address| address.is_ipv4()).count();
+        let per_family = ipv4.max(addresses.len() - ipv4);
+        let connect_timeout = CONNECT_TIMEOUT.saturating_mul(u32::try_from(per_family).unwrap_or(u32::MAX));
         let resolver = tower::service_fn(move |_: Name| ready(Ok::<_, Infallible>(addresses.clone().into_iter())));
         let mut tcp = HttpConnector::new_with_resolver(resolver);
         tcp.enforce_http(false);
@@ -101,6 +103,10 @@ impl WebhookClient {
             .pool_max_idle_per_host(0)
             // Simple receivers match header names case-sensitively.
             .http1_title_case_headers(true)
+            // A malformed header in a successful response must not cause the event to be sent again.
+            .http1_ignore_invalid_headers_in_responses(true)
+            .http1_allow_spaces_after_header_name_in_responses(true)
+            .http1_allow_obsolete_multiline_headers_in_responses(true)
             .build(HttpsConnector::from((tcp, tls)));
         Ok(client.request(request).await?.status())
     }
