@@ -3,6 +3,7 @@
 use std::{process::ExitCode, time::Duration};
 
 use autoradio_text::{redact, sanitize};
+use autoradio_watchdog::{self as watchdog, Timeouts};
 use clap::Parser;
 
 use crate::{
@@ -11,7 +12,6 @@ use crate::{
         args::{Cli, CliCommand},
     },
     log, priority, process,
-    watchdog::{self, Timeouts},
 };
 
 /// How long to wait for remaining tasks and blocking calls at exit.

@@ -14,7 +14,6 @@ mod generate;
 mod inspect;
 pub mod log;
 pub mod metrics;
-mod notify;
 pub mod priority;
 pub mod process;
 mod progress;
@@ -22,6 +21,5 @@ mod rate;
 mod restart;
 mod service;
 pub mod status;
-pub mod watchdog;
 
 pub use entry::main;

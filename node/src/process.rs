@@ -15,6 +15,7 @@ use autoradio_proto::admin::{
 };
 use autoradio_store::StoreError;
 use autoradio_text::shell;
+use autoradio_watchdog::{self as watchdog, Shutdown, notify};
 use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -25,8 +26,7 @@ use crate::{
         resolve,
     },
     daemon::{Daemon, SetupError, Start, StartError, identity, socket},
-    log, notify, progress, restart, service,
-    watchdog::{self, Shutdown},
+    log, progress, restart, service,
 };
 
 /// Exit code for all other failures.

@@ -1,10 +1,11 @@
 //! Handles SIGUSR2, which systemd sends for a restart (`RestartKillSignal=`). The node keeps serving until it holds the
 //! restart lock.
 
+use autoradio_watchdog::notify;
 use autoradio_watched::WatchExt;
 use tokio::{signal::unix::Signal, sync::watch};
 
-use crate::{admin::NodeState, daemon::restart_turn, notify};
+use crate::{admin::NodeState, daemon::restart_turn};
 
 /// Returns when the process should exit for a restart. The result is true if it has a node whose connections can be
 /// handed over.

@@ -9,6 +9,7 @@ use std::{
 
 use autoradio_http::handover::{HandoverState, Role, decode, encode};
 use autoradio_runtime::{fd_bundle::FdBundle, inherited};
+use autoradio_watchdog::notify;
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -16,7 +17,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{context::Context, notify};
+use crate::context::Context;
 
 /// The name of the descriptor bundle in systemd's store.
 const BUNDLE_NAME: &str = "handover";

@@ -6,10 +6,10 @@ use std::{
 };
 
 use autoradio_machine::hex_id;
+use autoradio_watchdog::notify;
 use autoradio_watched::WatchReceiverExt;
 
 use super::{Bootstrap, identity};
-use crate::notify;
 use crate::{config::Config, context::Context};
 
 /// How often the local log is checked for the removal.

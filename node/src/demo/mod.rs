@@ -1,12 +1,7 @@
 //! `autoradio-node demo`: three nodes in one process, with encoders and listeners that measure a failover.
 
-pub mod audio_loop;
-pub mod encoder;
-pub mod listener;
 mod show;
 mod stage;
-mod table;
-pub mod tally;
 
 pub use show::run;
 
@@ -49,6 +44,3 @@ impl DemoError {
         Self::Admin(status.message().to_owned())
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -6,6 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_demo::{
+    audio_loop::{AudioFormat, AudioLoop},
+    encoder::{Encoder, Progress},
+    listener::{ListenerStats, listen},
+    table::{Kill, Table},
+    tally::Tally,
+};
 use autoradio_machine::MountName;
 use autoradio_runtime::open_files::{self, ConnectionLimits, DEFAULT_MAX_CLIENTS};
 use autoradio_text::sanitize;
@@ -18,12 +25,7 @@ use tokio::{
 
 use super::{
     DemoError,
-    audio_loop::{AudioFormat, AudioLoop},
-    encoder::{Encoder, Progress},
-    listener::{ListenerStats, listen},
     stage::{DemoNode, NODES, check_ports, http_address},
-    table::{Kill, Table},
-    tally::Tally,
 };
 use crate::daemon::Start;
 

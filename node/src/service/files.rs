@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use autoradio_machine::{Command, Compare, CompareResult, CompareTarget, Op, PutRequest, Setting, TxnRequest};
 use autoradio_runtime::backoff::Backoff;
+use autoradio_watchdog::notify;
 use autoradio_watched::WatchExt;
 use bytes::Bytes;
 use tokio::{task::spawn_blocking, time::Instant};
@@ -14,7 +15,6 @@ use crate::{
     config::Layers,
     context::Context,
     daemon::{Daemon, SetupError, Start, StartError},
-    notify,
 };
 
 /// Polling three small files is cheap. A change applies only after two identical reads, because a script may write line

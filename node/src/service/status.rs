@@ -7,12 +7,12 @@ use autoradio_placement::{
     status_line::status_line,
 };
 use autoradio_runtime::{port_service, socket_unit};
+use autoradio_watchdog::notify;
 use autoradio_watched::WatchExt;
 
 use crate::{
     config::{Config, ProgramMode},
     daemon::{Daemon, StartError},
-    notify,
 };
 
 /// The same interval as load reports.

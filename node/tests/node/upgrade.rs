@@ -21,7 +21,7 @@ use crate::support::{TIMEOUT, eventually};
 mod service;
 use service::Service;
 
-const SONG: &[u8] = include_bytes!("../../src/demo/assets/loop.opus");
+const SONG: &[u8] = include_bytes!("../../demo/src/assets/loop.opus");
 
 /// Ten seconds of MP3 with a number in each frame.
 fn numbered_frames() -> Bytes {

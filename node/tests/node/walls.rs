@@ -7,7 +7,7 @@ use std::{
 };
 
 /// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 25] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 27] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("node/text", &[]),
@@ -19,6 +19,8 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 25] = [
     ("node/icy", &["machine", "text"]),
     ("node/placement", &["icy", "machine", "text"]),
     ("node/runtime", &["text"]),
+    ("node/watchdog", &["runtime", "text"]),
+    ("node/demo", &["runtime"]),
     ("node/cluster", &["machine", "placement", "proto", "runtime", "store", "text", "watched"]),
     ("node/dns", &["machine", "placement", "runtime", "watched"]),
     ("node/etcd", &["bolt", "cluster", "machine", "placement", "proto", "runtime", "store", "watched"]),
@@ -51,6 +53,8 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 25] = [
     (
         "node",
         &[
+            "demo",
+            "watchdog",
             "cluster",
             "dns",
             "etcd",

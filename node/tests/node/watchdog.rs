@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_node::watchdog::{self, EXIT_FROZEN, Timeouts};
+use autoradio_watchdog::{self as watchdog, EXIT_FROZEN, Timeouts};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::support::TIMEOUT;

@@ -59,7 +59,7 @@ impl Encoder {
         let mut rotation = NodeRotation::new(self.nodes.clone());
         // Like a real encoder, use a new Ogg serial for each connection.
         for serial in 0x00a0_d100_u32.. {
-            let Some(node) = rotation.next() else { return };
+            let Some(node) = rotation.next_node() else { return };
             let before = self.progress.connections.load(Ordering::Relaxed);
             if let Err(error) = self.send(node, serial, &mut index).await {
                 tracing::debug!(mount = self.mount, %node, %error, "the encoder's connection broke");
@@ -133,18 +133,19 @@ impl Encoder {
 
 /// Chooses the next node to try: each node once in order of preference, with the node that just failed last.
 #[derive(Debug)]
-pub(super) struct NodeRotation {
+pub struct NodeRotation {
     nodes: Vec<SocketAddr>,
     left: VecDeque<SocketAddr>,
 }
 
 impl NodeRotation {
-    pub(super) fn new(nodes: Vec<SocketAddr>) -> Self {
+    /// `nodes` are in order of preference.
+    pub fn new(nodes: Vec<SocketAddr>) -> Self {
         Self { nodes, left: VecDeque::new() }
     }
 
     /// The next node, or `None` if the list is empty.
-    pub(super) fn next(&mut self) -> Option<SocketAddr> {
+    pub fn next_node(&mut self) -> Option<SocketAddr> {
         if self.left.is_empty() {
             self.left.extend(&self.nodes);
         }
@@ -152,12 +153,12 @@ impl NodeRotation {
     }
 
     /// Makes `node` the next one to try.
-    pub(super) fn retry(&mut self, node: SocketAddr) {
+    pub fn retry(&mut self, node: SocketAddr) {
         self.left.push_front(node);
     }
 
     /// Records that an established connection to `node` has ended.
-    pub(super) fn disconnected(&mut self, node: SocketAddr) {
+    pub fn disconnected(&mut self, node: SocketAddr) {
         self.left = self.nodes.iter().copied().filter(|other| *other != node).chain([node]).collect();
     }
 }
@@ -177,10 +178,10 @@ mod tests {
         let mut rotation = NodeRotation::new(vec![a, b, c]);
         let mut next = |disconnected: Option<SocketAddr>| {
             disconnected.into_iter().for_each(|node| rotation.disconnected(node));
-            rotation.next().unwrap()
+            rotation.next_node().unwrap()
         };
         assert_eq!([next(None), next(Some(a)), next(None), next(None)], [a, b, c, a]);
         assert_eq!([next(Some(b)), next(None), next(None), next(None)], [a, c, b, a], "and again from the beginning");
-        assert_eq!(NodeRotation::new(Vec::new()).next(), None);
+        assert_eq!(NodeRotation::new(Vec::new()).next_node(), None);
     }
 }

@@ -6,27 +6,29 @@ use super::tally::Counts;
 
 /// A killed node and the effect on the listeners.
 #[derive(Clone, Debug)]
-pub(super) struct Kill {
-    pub(super) node: String,
+pub struct Kill {
+    /// The name of the killed node.
+    pub node: String,
     /// How long the MP3 mount had no running origin. `None` while it still has none.
-    pub(super) gap: Option<Duration>,
+    pub gap: Option<Duration>,
     /// Each listener's mount, and its counts when the node was killed.
-    pub(super) before: Vec<(String, Counts)>,
+    pub before: Vec<(String, Counts)>,
 }
 
 /// The data shown in the table.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Table {
+pub struct Table {
     /// Each node's name and state.
-    pub(super) nodes: Vec<(String, String)>,
+    pub nodes: Vec<(String, String)>,
     /// Mount, origin's name, the listener's counts and its connections.
-    pub(super) mounts: Vec<(String, Option<String>, Counts, u64)>,
-    pub(super) kills: Vec<Kill>,
+    pub mounts: Vec<(String, Option<String>, Counts, u64)>,
+    /// The nodes killed so far, oldest first.
+    pub kills: Vec<Kill>,
 }
 
 impl Table {
     /// Renders the table.
-    pub(super) fn lines(&self) -> Vec<String> {
+    pub fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (name, state) in &self.nodes {
             lines.push(format!("{name:<8} {state}"));
@@ -63,7 +65,7 @@ impl Table {
     }
 
     /// A one-line summary, printed when the demo ends.
-    pub(super) fn summary(&self, deaths: u32) -> String {
+    pub fn summary(&self, deaths: u32) -> String {
         let died = match deaths {
             0 => "No node died".to_owned(),
             1 => "1 node died".to_owned(),

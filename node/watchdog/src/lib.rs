@@ -7,10 +7,13 @@
 //! A deadlock blocks the workers one by one, and some tasks still run while one worker is left. So the watchdog checks
 //! every worker. It also checks a heartbeat task, which needs the IO and timer drivers. It counts checks instead of
 //! time, so that a stopped process or a suspended machine is not mistaken for a freeze.
+//!
+//! Start with [`runtime`] and [`Timeouts`]. [`notify`] reports the state of the process to systemd.
 
 mod ending;
 mod judge;
 mod last_words;
+pub mod notify;
 mod threads;
 
 use std::{
@@ -33,7 +36,6 @@ use self::{
     last_words::ExitReporter,
     threads::Threads,
 };
-use crate::notify;
 
 /// The runtime froze or the shutdown timed out (`EX_TEMPFAIL`). systemd restarts the process.
 pub const EXIT_FROZEN: u8 = 75;

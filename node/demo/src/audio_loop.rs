@@ -10,7 +10,7 @@ const MP3: &[u8] = include_bytes!("assets/loop.mp3");
 const OPUS: &[u8] = include_bytes!("assets/loop.opus");
 
 /// Bytes of each MP3 frame: 64 kbit/s at 48 kHz divides evenly.
-pub(super) const MP3_FRAME: usize = 192;
+pub const MP3_FRAME: usize = 192;
 /// Size of an Ogg page header before its lacing values.
 const PAGE_HEAD: usize = 27;
 
@@ -127,7 +127,7 @@ fn page_body(page: &[u8]) -> usize {
 }
 
 /// The length of the page at the start of `bytes`, if it is complete.
-pub(super) fn page_length(bytes: &[u8]) -> Option<usize> {
+pub fn page_length(bytes: &[u8]) -> Option<usize> {
     if !bytes.starts_with(b"OggS") {
         return None;
     }
@@ -137,7 +137,7 @@ pub(super) fn page_length(bytes: &[u8]) -> Option<usize> {
 }
 
 /// The body of a whole page.
-pub(super) fn body(page: &Bytes) -> Bytes {
+pub fn body(page: &Bytes) -> Bytes {
     page.slice(page_body(page).min(page.len())..)
 }
 

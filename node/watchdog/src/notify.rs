@@ -25,39 +25,40 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 const MORE_TIME_US: u32 = 40_000_000;
 
 /// Reports that the daemon has started, even if it is only waiting for `init` or `join`.
-pub(super) fn ready(status: &str) {
+pub fn ready(status: &str) {
     send(&[NotifyState::Ready, NotifyState::Status(status)]);
 }
 
 /// Sets the line that `systemctl status` shows.
-pub(super) fn status(status: &str) {
+pub fn status(status: &str) {
     // systemd would read a second line as another command.
     send(&[NotifyState::Status(&sanitize::line(status))]);
 }
 
 /// Reports that the daemon is shutting down.
-pub(super) fn stopping() {
+pub fn stopping() {
     send(&[NotifyState::Stopping]);
 }
 
 /// Pings systemd's watchdog.
-pub(crate) fn alive() {
+pub fn alive() {
     // A lost ping is harmless, because another one follows.
     let _sent = try_send(&[NotifyState::Watchdog]);
 }
 
 /// Whether the process runs under systemd with a notification socket.
-pub(crate) fn is_enabled() -> bool {
+#[must_use]
+pub fn is_enabled() -> bool {
     std::env::var_os("NOTIFY_SOCKET").is_some()
 }
 
 /// Asks systemd to extend the stop timeout.
-pub(crate) fn extend_timeout(status: &str) {
+pub fn extend_timeout(status: &str) {
     send(&[NotifyState::ExtendTimeoutUsec(MORE_TIME_US), NotifyState::Status(status)]);
 }
 
 /// Stores a descriptor in systemd for the next process. This call blocks, so run it on a blocking thread.
-pub(crate) fn store(name: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
+pub fn store(name: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
     let socket = UnixDatagram::unbound()?;
     socket.connect_addr(&address(&std::env::var_os("NOTIFY_SOCKET").unwrap_or_default())?)?;
     socket.set_write_timeout(Some(STORE_TIMEOUT))?;
@@ -67,7 +68,7 @@ pub(crate) fn store(name: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
 }
 
 /// Takes a descriptor out of systemd's store.
-pub(crate) fn forget(name: &str) {
+pub fn forget(name: &str) {
     send(&[NotifyState::Custom(&format!("FDSTOREREMOVE=1\nFDNAME={name}"))]);
 }
 

@@ -78,7 +78,7 @@ impl ListenerStats {
 /// player does with a playlist.
 pub async fn listen(nodes: Vec<SocketAddr>, mount: String, stats: ListenerStats) {
     let mut rotation = NodeRotation::new(nodes);
-    while let Some(node) = rotation.next() {
+    while let Some(node) = rotation.next_node() {
         if let Err(error) = listen_once(node, &mount, &stats).await {
             tracing::debug!(mount, %node, %error, "the listener's connection ended");
             // The encoder has not started yet. Stay here, because the next node becomes the origin, which the demo
