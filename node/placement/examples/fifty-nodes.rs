@@ -20,7 +20,8 @@ use autoradio_placement::{
 
 const NODES: NodeId = 50;
 const MOUNTS: u64 = 1_000;
-/// The fastest round is reported, because other load on the machine slows the rest.
+/// How often each measurement is repeated. The fastest round is reported, because other load on the machine slows the
+/// rest.
 const ROUNDS: u32 = 200;
 
 fn name(n: u64) -> MountName {

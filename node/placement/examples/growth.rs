@@ -15,7 +15,8 @@ use autoradio_placement::leases::LeaseTracker;
 
 /// The numbers of keys, leases and mounts: a small station, a large cluster, and more than any real deployment.
 const SIZES: [u64; 3] = [64, 1_000, 20_000];
-/// The fastest round is reported, because other load on the machine slows the rest.
+/// How often each measurement is repeated. The fastest round is reported, because other load on the machine slows the
+/// rest.
 const ROUNDS: u64 = 300;
 
 const MOUNT: &str = r#"{"username":"source","password_hash":"$argon2id$v=19$x"}"#;

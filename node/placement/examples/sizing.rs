@@ -20,9 +20,9 @@ use autoradio_placement::{
 use serde::{Deserialize, Serialize};
 
 const DOMAIN: &str = "radio.test";
-/// The audience arrives in this many waves. Nodes report their load after each.
+/// The audience arrives in this many waves. Nodes report their load after each wave.
 const WAVES: u64 = 10;
-/// Each resolver sends one query per wave, and its listeners share the response.
+/// The number of simulated DNS resolvers. Each sends one query per wave, and its listeners share the response.
 const RESOLVERS: u64 = 1_000;
 
 #[derive(Deserialize)]
@@ -48,7 +48,7 @@ struct Node {
 struct Mount {
     name: MountName,
     origin: NodeId,
-    /// One listener at each of these nodes.
+    /// The nodes that each have one listener of this mount.
     listeners_at: Vec<NodeId>,
     /// Further listeners, which find their node through DNS.
     audience: u64,

@@ -10,7 +10,8 @@ pub const CONNECTIONS_MAX: usize = 32;
 
 /// The formula's numerator for segments of 1,400 bytes, in bits.
 const WINDOW_BITS: u64 = 1_400 * 8 * 122 / 100;
-/// The loss that is assumed even if none was measured, because loss starts without warning.
+/// The minimum packet loss that a budget assumes, in parts per million. It applies even if no loss was measured,
+/// because loss starts without warning.
 const LOSS_PPM_MIN: u32 = 10_000;
 /// A connection's budget is its capacity divided by this factor, so that it catches up quickly after a loss.
 const HEADROOM: u64 = 4;
@@ -23,15 +24,16 @@ pub fn budget_bits_per_s(round_trip: Duration, loss_ppm: u32) -> u64 {
     WINDOW_BITS * 1_000_000 / HEADROOM / root_of_loss_permille / round_trip_ms
 }
 
-/// The index of the connection that takes another stream, given each connection's load; `None` to open a new
-/// connection.
+/// Chooses the connection for a new stream, given each connection's load. Returns the connection's index, or `None` if
+/// a new connection should be opened.
 #[must_use]
 pub fn place(loads: &[u64], stream: u64, budget: u64) -> Option<usize> {
     let (index, least) = loads.iter().copied().enumerate().min_by_key(|(_, load)| *load)?;
     (least + stream <= budget || least == 0 || loads.len() >= CONNECTIONS_MAX).then_some(index)
 }
 
-/// Whether a stream should leave its connection, whose `load` includes it, because the link or the bit rates have changed.
+/// Whether a stream should move to another connection, because the link or the bit rates have changed. `load` is the
+/// load of the stream's current connection, including the stream itself.
 #[must_use]
 pub fn should_move(loads: &[u64], load: u64, stream: u64, budget: u64) -> bool {
     let elsewhere = place(loads, stream, budget).map_or(0, |index| loads[index]);

@@ -38,9 +38,10 @@ fn free_capacity(policy: &LbPolicy, member: &Member, load: &Load, listener_bytes
     policy.filters.iter().filter_map(bound).min()
 }
 
-/// The weights of these nodes for listeners of a bit rate (0 if unknown). An unlimited node gets the largest weight of
-/// any limited node. If all nodes are full, they get equal weights: a full node can still redirect a listener, or tell
-/// it to retry.
+/// Computes each node's weight for listeners of the given bit rate (0 if unknown).
+///
+/// A node without limits gets the largest weight of any node that has limits. If all nodes are full, they get equal
+/// weights, because a full node can still redirect a listener or tell it to retry.
 pub fn weigh(view: &ClusterView, policy: &LbPolicy, nodes: &[NodeId], bits_per_s: u64) -> Vec<WeightedNode> {
     const UNLIMITED: u64 = u64::MAX;
     let (unreported, each) = (Load::default(), listener_bytes_per_s(bits_per_s));
@@ -91,7 +92,8 @@ fn ranked(
     })
 }
 
-/// Whether a node's listeners wait for audio that the mount's origin has. A node without listeners fetches it when the first one comes.
+/// Whether the mount's origin has audio that does not reach this node's listeners. A node without listeners never
+/// counts as stalled, because it fetches the audio when its first listener connects.
 pub fn is_stalled(view: &ClusterView, mount: &MountName, node: NodeId) -> bool {
     let log_at = |node| view.loads.get(&node)?.load.mounts.get(mount);
     log_at(node).is_some_and(|log| !log.live && log.listeners > 0)
@@ -154,7 +156,7 @@ pub fn redirect_target(
 pub struct NodeRating {
     /// The node.
     pub node: NodeId,
-    /// Why the node is not eligible for new listeners, if it is not.
+    /// Why the node is not eligible for new listeners; `None` if it is eligible.
     pub ineligible: Option<IneligibleReason>,
     /// Whether the node is receiving the mount's frames.
     pub has_log: bool,
@@ -191,13 +193,13 @@ pub fn listen_url(member: &Member, domain: &str, mount: &MountName) -> Option<St
     url_at(member, domain, member.public.http_port, mount)
 }
 
-/// [`listen_url`] without the path.
+/// The scheme, host and port of a node's [`listen_url`], without the path.
 #[must_use]
 pub fn base_url(member: &Member, domain: &str) -> Option<String> {
     base_url_at(member, domain, member.public.http_port)
 }
 
-/// [`listen_url`] with a given port.
+/// The URL at which a node serves a mount on the given port. The host is chosen as in [`listen_url`].
 pub fn url_at(member: &Member, domain: &str, port: u16, mount: &MountName) -> Option<String> {
     Some(base_url_at(member, domain, port)? + &url_path(mount))
 }

@@ -1,4 +1,4 @@
-//! The bandwidth that a node's listeners need, and whether `--bwlimit` has room for another.
+//! Computes the bandwidth that a node's listeners need, and whether `--bwlimit` has room for another listener.
 //!
 //! The demand is computed from bit rates. A measured rate would lag behind a surge of listeners, and cannot exceed what
 //! a congested link carries.
@@ -13,14 +13,16 @@ use autoradio_machine::{Member, MountName};
 
 use crate::{ClusterView, Load, fitness::FULL_PERCENT};
 
-/// The bit rate that is assumed until a mount's is known: the most common one.
+/// The bit rate that is assumed for a mount whose bit rate is not known yet. 128 kbit/s is the most common rate.
 const ASSUMED_BITS_PER_S: u64 = 128_000;
-/// Ethernet, IP and TCP headers add 6 to 8 % to the audio. The rest is for TLS, titles and retransmissions.
+/// The network overhead on top of the audio. Ethernet, IP and TCP headers add 6 to 8 %. The rest is for TLS, titles and
+/// retransmissions.
 const OVERHEAD_PERCENT: u64 = 10;
-/// From this percentage of the limit, an address that already has many listeners gets no more, as with `--max-clients`.
+/// Once this percentage of the bandwidth limit is in use, new listeners are refused from addresses that already have
+/// many. `--max-clients` has the same rule.
 const SCARCE_PERCENT: u64 = 75;
-/// Players that are already listening are served up to this percentage of the limit. The excess comes from the part of
-/// the overhead that is rarely needed.
+/// Players that are already listening are served up to this percentage of the bandwidth limit. Exceeding 100 % is safe,
+/// because part of the overhead allowance is rarely needed.
 const OVERDRAFT_PERCENT: u64 = 105;
 
 /// Adds the network overhead to a payload rate.
@@ -45,10 +47,10 @@ pub fn reported_bits_per_s(view: &ClusterView, mount: &MountName) -> u64 {
 /// A node's `--bwlimit`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Limit {
-    /// 0 for no limit.
+    /// The limit in Mbit/s; 0 for no limit.
     pub mbit_per_s: u32,
-    /// Whether the limit is a guess, because neither the operator nor the network device supplied it. A guessed limit
-    /// redirects listeners, but never refuses one.
+    /// Whether the limit is a guess, because neither the operator nor the network device supplied it. A node that
+    /// reaches a guessed limit redirects listeners, but never refuses them.
     pub is_guess: bool,
 }
 
@@ -57,7 +59,7 @@ pub struct Limit {
 pub enum Room {
     /// The node has room for any listener.
     Free,
-    /// Only the reserve is left, which is for listeners that cannot go to a node with free room.
+    /// Only the node's reserve bandwidth is left. The reserve is for listeners that cannot go to a node with free room.
     Reserve,
     /// The node accepts only a player that is already listening and comes from another node.
     Overdraft,
@@ -82,7 +84,8 @@ impl Limit {
         self.bytes_per_s().map_or(u64::MAX, |limit| limit * percent / 100)
     }
 
-    /// The room for a listener that needs `more_bytes_per_s`, on a node that needs `needed_bytes_per_s` without it.
+    /// Whether the node has room for a new listener. The listener needs `more_bytes_per_s`, and the node's current
+    /// demand is `needed_bytes_per_s`.
     #[must_use]
     pub fn room(self, needed_bytes_per_s: u64, more_bytes_per_s: u64) -> Room {
         let after = needed_bytes_per_s.saturating_add(more_bytes_per_s);

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Load;
 
-/// The claims of a node that is unreachable for this long expire. It equals the time to live of the node's lease.
+/// A node's claims expire after it has been unreachable for this long. The value equals the TTL of the node's lease.
 pub const EXPIRY_MS: u64 = 10_000;
 
 /// One node's reports, by mount.
@@ -24,17 +24,19 @@ pub type ClaimReports = BTreeMap<MountName, ClaimReport>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClaimReport {
-    /// The revision at which the mount was created. A report on a deleted mount does not apply to a new one of that name.
+    /// The revision at which the mount was created. It keeps a report on a deleted mount from applying to a new mount
+    /// with the same name.
     pub created: u64,
     /// The claim that the node holds. Its [`Origin::epoch`] is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<Arc<Origin>>,
     /// The node has released its claims up to this epoch, even if the store still has one.
     pub released: u64,
-    /// Set while the node transcodes this mount without a stored lease: the store's revision when it began.
+    /// The store's revision when the node began to transcode this mount. Set only while the node transcodes without a
+    /// stored lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transcoding: Option<Revision>,
-    /// Another node's claim, passed on because some node cannot reach its holder.
+    /// Another node's claim, which this node forwards because some third node cannot reach the claim's holder.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub relayed: Option<Arc<Origin>>,
 }
@@ -74,7 +76,7 @@ impl ClaimInputs {
         Catalog { origins: self.origins(stored), transcoders: self.transcoders(stored), ..stored.clone() }
     }
 
-    /// The reports of reachable nodes on mounts that exist.
+    /// The claim reports of reachable nodes, except reports on mounts that no longer exist.
     fn current<'a>(&'a self, stored: &'a Catalog) -> impl Iterator<Item = (NodeId, &'a MountName, &'a ClaimReport)> {
         let reachable = self.reports.iter().filter(|(node, _)| !self.expired.contains(node));
         let all = reachable.flat_map(|(node, reports)| reports.iter().map(|(mount, report)| (*node, mount, report)));
@@ -111,8 +113,8 @@ impl ClaimInputs {
         origins
     }
 
-    /// A reported lease replaces the stored lease that its node saw. Any lease that was stored later replaces the
-    /// reported one.
+    /// The transcoding leases in force. A lease in a node's report replaces the stored lease that the node knew of. A
+    /// lease that was stored after that replaces the reported lease.
     fn transcoders(&self, stored: &Catalog) -> SharedMap<MountName, Transcoding> {
         let mut transcoders = stored.transcoders.clone();
         for (mount, _) in stored.transcoders.iter().filter(|(_, lease)| self.is_gone(lease.node)) {
@@ -129,15 +131,16 @@ impl ClaimInputs {
     }
 }
 
-/// The claims that a node relays, given the loads of the other nodes that it reaches. A claim is relayed if its holder
-/// has a broken link to one of those nodes. Otherwise both ends of that link would play their own programme.
+/// The claims that this node forwards in its reports, given the loads of the nodes that it reaches. A claim is
+/// forwarded if its holder has a broken link to one of those nodes. Without forwarding, the nodes at the two ends of
+/// that link would play different audio.
 #[must_use]
 pub fn to_relay(reachable: &BTreeMap<NodeId, Arc<Load>>) -> BTreeMap<MountName, Arc<Origin>> {
     let links = reachable.iter().flat_map(|(node, load)| load.unreached.keys().map(|other| [*node, *other]));
     let ends: BTreeSet<NodeId> = links.filter(|[_, other]| reachable.contains_key(other)).flatten().collect();
     let reports = ends.iter().filter_map(|node| reachable.get(node)).flat_map(|load| load.claims.iter());
     let mut held: Vec<_> = reports.filter_map(|(mount, report)| Some((mount.clone(), report.held.clone()?))).collect();
-    // Of several claims on one mount, the one with the highest epoch stays in the map.
+    // If a mount has several claims, the claim with the highest epoch is inserted last and stays in the map.
     held.sort_by_key(|(_, origin)| origin.epoch);
     held.into_iter().collect()
 }

@@ -7,7 +7,8 @@ use crate::{ClusterView, fitness::is_alive};
 /// Clocks agree if they differ by at most this much. Certificates are backdated by one day, so they tolerate it.
 pub const SKEW_MAX_MS: u64 = 24 * 3_600 * 1_000;
 
-/// A clock offset is reported from this size. Reported clock readings are a second old, or more on a busy node.
+/// The smallest clock offset that is reported as a problem. It is generous because the readings in load reports are a
+/// second old, or older on a busy node.
 const SKEW_WARNING_MS: u64 = 60_000;
 
 /// The time that a majority of the voters agrees on, given simultaneous readings of their clocks; `None` if there are
@@ -21,8 +22,8 @@ pub fn agreed_ms(readings_ms: &[u64], voters: usize) -> Option<u64> {
     (apart <= SKEW_MAX_MS).then_some(first + apart / 2)
 }
 
-/// A clock's offset from the median of the other clocks, positive if it is ahead. Of two middle values, the nearer one
-/// is used.
+/// A clock's offset from the median of the other clocks, positive if it is ahead. With an even number of other clocks,
+/// the middle reading nearer to `own_ms` serves as the median.
 #[must_use]
 pub fn offset_ms(own_ms: u64, others_ms: &[u64]) -> i64 {
     let mut others = others_ms.to_vec();

@@ -1,4 +1,4 @@
-//! Log lines about changes in the cluster: one when a node or the majority is lost, and one when it returns.
+//! Produces log lines when a node or the majority is lost, and when it returns.
 
 use std::collections::BTreeMap;
 

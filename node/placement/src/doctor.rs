@@ -68,9 +68,9 @@ pub struct DiagnosticsResult {
 pub enum Severity {
     /// The check passed.
     Ok,
-    /// The state is unusual, but may be intended.
+    /// The checked state is unusual, but may be intended.
     Note,
-    /// The operator should fix it.
+    /// The check failed, and the operator should fix the cause.
     Problem,
 }
 
@@ -83,7 +83,7 @@ pub struct Finding {
     pub severity: Severity,
     /// What was found.
     pub text: String,
-    /// How to fix it; empty if there is nothing to do, or if `text` already explains it.
+    /// How to fix the problem; empty if there is nothing to do, or if `text` already includes the fix.
     pub fix: String,
 }
 

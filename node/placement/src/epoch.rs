@@ -13,7 +13,8 @@ const TAG_BITS: u32 = 16;
 const FIRST_MS: u64 = 1_767_225_600_000;
 const TICKS_PER_S: u64 = 32;
 
-/// The node's tag: a hash of its id. If two members have the same hash, the one with the higher id takes the next free tag.
+/// The node's tag, which is a hash of its id. If two members have the same hash, the member with the higher id takes
+/// the next free tag.
 #[must_use]
 pub fn tag(members: impl IntoIterator<Item = NodeId>, me: NodeId) -> u16 {
     let lower: BTreeSet<NodeId> = members.into_iter().filter(|id| *id < me).collect();
@@ -33,21 +34,22 @@ pub fn by_clock(now_ms: u64) -> u64 {
     tick.saturating_mul(1 << TAG_BITS) | u64::from(u16::MAX)
 }
 
-/// The node's next epoch: above `highest`, and at least the current time, so that later claims also sort after unknown ones.
-/// It leaves a tick free for [`between`].
+/// The node's next epoch. It is above `highest`, and leaves one tick free for [`between`]. It is also at least the
+/// current time, so that the new claim sorts after earlier claims that this node does not know of.
 #[must_use]
 pub fn next(highest: u64, now_ms: u64, tag: u16) -> u64 {
     let tick = (by_clock(now_ms) >> TAG_BITS).max((highest >> TAG_BITS) + 2);
     tick.saturating_mul(1 << TAG_BITS) | u64::from(tag)
 }
 
-/// An epoch of this node above `highest` and below `upper`, for audio that it inserts into its own copy of a log.
+/// An epoch with this node's tag that is above `highest` and below `upper`; `None` if there is no room. The node uses
+/// it for audio that it inserts into its own copy of a log.
 #[must_use]
 pub fn between(highest: u64, upper: u64, tag: u16) -> Option<u64> {
     Some(((highest >> TAG_BITS) + 1).saturating_mul(1 << TAG_BITS) | u64::from(tag)).filter(|epoch| *epoch < upper)
 }
 
-/// The epoch `seconds` after this one.
+/// The epoch that is `seconds` later than `epoch`.
 #[must_use]
 pub fn later(epoch: u64, seconds: u64) -> u64 {
     epoch.saturating_add((seconds * TICKS_PER_S) << TAG_BITS)

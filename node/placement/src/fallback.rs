@@ -29,16 +29,16 @@ pub fn delay(mount: &Mount) -> Duration {
 
 /// How long a mount's listeners stay connected without audio, on any port; `None` if the mount does not exist.
 ///
-/// This is the mount's hold time, extended until its fallback must have started. A transcoded mount loses its audio
-/// together with its input, so it also waits for the input's fallback. Without a hold time of its own, it is held at
-/// least as long as its input.
+/// This is the mount's hold time, extended if its fallback needs longer to start. A transcoded mount loses its audio
+/// together with its input mount, so it also waits for the input's fallback. If a transcoded mount has no hold time of
+/// its own, its listeners are held at least as long as the input's.
 #[must_use]
 pub fn hold(view: &ClusterView, mount: &MountName) -> Option<Duration> {
     let mounts = &view.catalog.mounts;
     mounts.get(mount).map(|mount| hold_of(mount, mounts, &view.settings))
 }
 
-/// [`hold`] for explicitly given mounts and cluster settings.
+/// Computes a mount's [`hold`] time from the given mounts and settings instead of from a cluster view.
 #[must_use]
 pub fn hold_of(mount: &Mount, mounts: &SharedMap<MountName, Arc<Mount>>, settings: &ClusterSettings) -> Duration {
     /// The time that a fallback needs to start, possibly on another node.
@@ -89,8 +89,8 @@ pub fn is_programme(claim: &Claim) -> bool {
     !claim.origin.is_fallback() || claim.origin.user_agent.parse() != Ok(Fallback::Silence)
 }
 
-/// Whether `other` has audio that `mount` can play as its fallback. That audio may itself be a fallback, unless it
-/// could lead back to `mount`: the two mounts would then repeat each other forever.
+/// Whether `other` has audio that `mount` can play as its fallback. `other` may itself be playing a fallback, unless
+/// its fallbacks could lead back to `mount`. In that case the two mounts would repeat each other's audio forever.
 #[must_use]
 pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
     let Some(claim) = catalog.origins.get(other).filter(|claim| is_programme(claim)) else { return false };

@@ -4,10 +4,11 @@ use autoradio_machine::{Member, NodeId};
 
 use crate::{ClusterView, Load, bandwidth::used_bytes_per_s, own_address::is_behind_nat};
 
-/// A node counts as dead after this long without a report. Reports are sent every second, so two may be lost. This
-/// timeout and the next are for a LAN, and grow by [`crate::link::Link::grace_ms`].
+/// A node counts as dead after this long without a report. Reports are sent every second, so two may be lost. The value
+/// is for a LAN; other links add [`crate::link::Link::grace_ms`].
 pub const LIVENESS_TIMEOUT_MS: u64 = 3_000;
-/// A node has missed a report after this long. A view may be half a second old, so a death shows within two seconds.
+/// A node's report counts as late after this long, plus the link's grace time. A view may be half a second old, so a
+/// dead node is noticed within two seconds.
 const FRESH_REPORT_TIMEOUT_MS: u64 = 1_400;
 /// A node counts as full at this percentage of its limits, because listeners can arrive faster than reports.
 pub const FULL_PERCENT: u64 = 90;
@@ -21,13 +22,13 @@ pub enum IneligibleReason {
     /// The node's last report is too old. Holds its age in milliseconds, or `None` if no report has ever arrived.
     #[error("it has been unreachable {}", .0.map_or_else(|| "since this node started".to_owned(), |ms| format!("for {} s", ms / 1000)))]
     Unreachable(Option<u64>),
-    /// Not ready yet, or stopping.
+    /// The node is still starting, or is stopping.
     #[error("it is not ready")]
     NotReady,
-    /// Taken out of service by an operator.
+    /// An operator has taken the node out of service.
     #[error("it is drained")]
     Drained,
-    /// Cut off from the majority, and without audio for some mount.
+    /// The node is cut off from the majority, and has no audio for at least one mount.
     #[error("it has no majority, and no audio for some mounts")]
     Starved,
     /// The node is behind NAT, so listeners on the internet could not reach it.
@@ -44,7 +45,7 @@ pub enum IneligibleReason {
 /// Checks whether a node is eligible for new listeners.
 ///
 /// # Errors
-/// The most serious reason why it is not.
+/// The most serious reason why the node is not eligible.
 pub fn eligibility(view: &ClusterView, node: NodeId) -> Result<(), IneligibleReason> {
     let member = view.catalog.members.get(&node).ok_or(IneligibleReason::Unknown)?;
     let report = view.loads.get(&node).ok_or(IneligibleReason::Unreachable(None))?;

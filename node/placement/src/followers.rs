@@ -40,7 +40,8 @@ impl FollowerPool {
         )
     }
 
-    /// Like [`Self::of`], but treats this node as ready. A node copies the resulting logs while it catches up.
+    /// Like [`Self::of`], but treats this node as ready. A node that is catching up uses it to find the logs that it
+    /// will have to hold.
     #[must_use]
     pub fn once_ready(view: &ClusterView) -> Self {
         let mut pool = Self::of(view);
@@ -135,9 +136,10 @@ pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeI
     nodes.into_iter().map(|(id, _)| id).collect()
 }
 
-/// Whether the other nodes have a mount's log up to this (epoch, sequence). The segment then survives this node, and a
-/// player whose next request goes to another node does not have to wait. Once `is_overdue`, one other node is enough,
-/// so that a slow node delays no player.
+/// Whether the other nodes have a mount's log up to `upto` (epoch and sequence number).
+///
+/// An HLS segment that ends there then survives the loss of this node, and a player whose next request goes to another
+/// node does not have to wait. If `is_overdue` is set, one other node is enough, so that a slow node delays no player.
 #[must_use]
 pub fn is_replicated(view: &ClusterView, mount: &MountName, upto: (u64, u64), is_overdue: bool) -> bool {
     let others = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(view, **id));

@@ -17,8 +17,8 @@ use crate::{
     reach, transcode,
 };
 
-/// A node with less uptime may not have received every peer's report yet. Peers report every second once they have
-/// reconnected.
+/// A node counts as just started for this many seconds, because it may not have received every peer's report yet. Peers
+/// report every second once they have reconnected.
 const JUST_STARTED_S: u64 = 10;
 
 /// [`crate::Load::dns`] of a node that serves DNS.
@@ -102,7 +102,8 @@ pub fn health(view: &ClusterView) -> Health {
         (true, true) => HealthStatus::Healthy,
         (true, false) => HealthStatus::Degraded,
     };
-    // Added after the status is decided: a misconfigured encoder does not degrade the cluster.
+    // Refused sources are added after the status is decided, so that a misconfigured encoder does not degrade the
+    // cluster.
     let refused = |mount| Some(format!("The source of {mount} was refused: {}.", view.refused(mount)?));
     problems.extend(view.catalog.mounts.keys().filter_map(refused));
     // Problems quote errors of other programs and servers, which may contain secrets.
@@ -128,7 +129,8 @@ pub fn without_majority(view: &ClusterView) -> String {
     format!("{audio}; configuration changes need {needed}.")
 }
 
-/// A change of voters takes two steps. Between them, both the old and the new voters must have a majority.
+/// Describes a change of voters that is still in progress. The change takes two steps, and between them both the old
+/// and the new voters must have a majority.
 fn unfinished_change(view: &ClusterView) -> Option<String> {
     let sets: Vec<String> = view.voter_sets.iter().map(|voters| node_labels(view, voters)).collect();
     (sets.len() > 1).then(|| {

@@ -14,9 +14,11 @@ use crate::{
     senders::may_be_cut_off,
 };
 
-/// A node is isolated after this long without a leader on a LAN, where an election takes less than a second.
+/// A node counts as isolated after this long without a leader. The value is for a LAN, where an election takes less
+/// than a second.
 pub const ISOLATED_AFTER: Duration = Duration::from_secs(3);
-/// Long enough for an encoder to reconnect or a fallback to start. Players' buffers are empty by then.
+/// A mount on an isolated node counts as starved after this long without audio. That leaves time for an encoder to
+/// reconnect or a fallback to start. Players' buffers are empty by then.
 pub const STARVED_AFTER: Duration = Duration::from_secs(6);
 /// A load report names at most this many starved mounts, because it goes to every node each second.
 pub const REPORTED_MAX: usize = 3;
@@ -32,7 +34,8 @@ pub struct LocalMountState {
     pub wanted_for: Duration,
 }
 
-/// Whether a mount is starved on an isolated node. `stored` has the claims that the majority stored before the node lost it.
+/// Whether a mount is starved on an isolated node. `stored` holds the claims that were stored before the node lost its
+/// majority.
 #[must_use]
 pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local: LocalMountState) -> bool {
     let (Some(settings), Some(hold)) = (view.catalog.mounts.get(mount), crate::fallback::hold(view, mount)) else {
@@ -54,8 +57,9 @@ pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local
     may_play_elsewhere || local.idle_for.is_some_and(|silent| silent < hold)
 }
 
-/// Whether a load balancer should remove this node because it has a starved mount. In a cluster of two, the node stays
-/// while it plays any other mount: the other node has no majority either, and is most likely dead.
+/// Whether a load balancer should remove this node because it has a starved mount. In a cluster of two, the node passes
+/// the check as long as it plays any other mount, because the second node also lacks a majority and is most likely
+/// dead.
 #[must_use]
 pub fn fails_health_check(view: &ClusterView) -> bool {
     let Some(own) = view.loads.get(&view.me).map(|own| &own.load) else { return false };

@@ -1,4 +1,5 @@
-//! Detects a copy that falls behind other nodes because its upstream sends slower than real time.
+//! Detects when this node's copy of a log falls behind other nodes' copies because its upstream sends slower than real
+//! time.
 
 use autoradio_machine::{MountName, NodeId};
 
@@ -7,10 +8,11 @@ use crate::{ClusterView, LoadReport, fitness::is_alive};
 /// Epoch and sequence of a frame.
 pub type LogPosition = (u64, u64);
 
-/// The copy must be late in this many consecutive checks, because a single check may hit a brief stall.
+/// A copy switches its upstream after it was late in this many consecutive checks. A single check may hit a brief
+/// stall.
 const LATE_CHECKS_MIN: u32 = 3;
-/// The upper limit of that threshold, which doubles after each switch: if every upstream is slow, this node's own link
-/// is the cause.
+/// The maximum number of late checks required for a switch. The required number doubles after each switch, because if
+/// every upstream is slow, this node's own link is the cause.
 const LATE_CHECKS_MAX: u32 = 60;
 
 /// The reachable node that reported the newest frame of the mount, excluding this node and `except`.
@@ -22,7 +24,7 @@ pub fn furthest(view: &ClusterView, mount: &MountName, except: Option<NodeId>) -
     others.filter_map(position).max_by_key(|(_, position)| *position)
 }
 
-/// Compares a copy with those on other nodes every few seconds.
+/// Compares this node's copy of a log with the copies on other nodes, every few seconds.
 #[derive(Clone, Debug)]
 pub struct LagDetector {
     /// The position of the most advanced other node at the previous check.

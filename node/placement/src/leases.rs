@@ -61,7 +61,7 @@ impl LeaseTracker {
         Some(deadline.ttl_s)
     }
 
-    /// A lease's remaining time in milliseconds; `None` as for [`LeaseTracker::renew`].
+    /// A lease's remaining time in milliseconds; `None` if the lease has expired or this node is not the leader.
     pub fn remaining_ms(&mut self, now_ms: u64, lease: LeaseInfo) -> Option<u64> {
         self.deadline(now_ms, lease).map(|deadline| deadline.at_ms - now_ms)
     }

@@ -25,10 +25,11 @@ pub const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 pub const REQUEST_ROUND_TRIPS: u32 = 3;
 
 /// Round trips for a request when TCP has to retransmit the same packet three times, doubling its wait each time. Use
-/// it where a timeout has lasting effects, such as closing a connection.
+/// this value where a timeout has lasting effects, such as closing a connection.
 pub const LOSSY_ROUND_TRIPS: u32 = 8;
 
-/// Round trips by which a load report may be late. TCP's first two retransmissions take three.
+/// The number of round trips by which a load report may be late. TCP's first two retransmissions take three round
+/// trips.
 const REPORT_ROUND_TRIPS: u32 = 4;
 /// Further delay of a report on a lossy link: Linux adds 200 ms to the first retransmission timeout, and 400 ms to the
 /// second.
@@ -77,7 +78,7 @@ pub fn timeout(base: Duration, round_trip: Duration, round_trips: u32) -> Durati
     base.saturating_add(round_trip.min(ROUND_TRIP_MAX) * round_trips)
 }
 
-/// [`timeout`] in milliseconds.
+/// Like [`timeout`], but takes and returns milliseconds.
 #[must_use]
 pub fn timeout_ms(base_ms: u64, round_trip: Duration, round_trips: u32) -> u64 {
     u64::try_from(timeout(Duration::from_millis(base_ms), round_trip, round_trips).as_millis()).unwrap_or(u64::MAX)
@@ -89,7 +90,7 @@ pub fn reported(view: &ClusterView, from: NodeId, to: NodeId) -> Option<Link> {
     view.loads.get(&from)?.load.links.get(&to).copied()
 }
 
-/// The round trip between this node and `node`, as either reported it; zero if neither did.
+/// The round trip between this node and `node`, from the report of either node; zero if neither has reported it.
 #[must_use]
 pub fn round_trip(view: &ClusterView, node: NodeId) -> Duration {
     let link = reported(view, view.me, node).or_else(|| reported(view, node, view.me));

@@ -24,10 +24,10 @@ pub struct LoadChange {
     /// Mounts whose log the node no longer holds.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     gone: BTreeSet<MountName>,
-    /// Claim reports that are new or changed; `None` for one that was removed.
+    /// Claim reports that are new or changed. `None` marks a removed claim report.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     claims: BTreeMap<MountName, Option<ClaimReport>>,
-    /// Links that are new or changed; `None` for one that was removed.
+    /// Links that are new or changed. `None` marks a removed link.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     links: BTreeMap<NodeId, Option<Link>>,
 }

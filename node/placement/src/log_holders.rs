@@ -40,7 +40,7 @@ impl<'a> LogHolders<'a> {
         self.0.get(mount).map_or(&[], Vec::as_slice)
     }
 
-    /// The detected MIME type of a mount's audio. Until audio arrives, the type that the source announced.
+    /// The detected MIME type of a mount's audio, or the type that the source announced if no audio has arrived yet.
     #[must_use]
     pub fn content_type<'b>(&self, mount: &MountName, claim: &'b Claim) -> &'b str
     where

@@ -29,8 +29,9 @@ pub struct RaftMembership {
     pub me: NodeId,
     /// The current voters.
     pub voters: Vec<NodeId>,
-    /// The target voters of an unfinished change, whose leader died between its two log entries. Until the change
-    /// completes, both sets need a majority, so the cluster may survive fewer failures.
+    /// The target voters of a membership change that is unfinished, because the leader died between the change's two
+    /// log entries. Until the change completes, both the old and the new voters need a majority, so the cluster may
+    /// survive fewer failures.
     pub unfinished: Option<Vec<NodeId>>,
     /// The current learners.
     pub learners: Vec<NodeId>,
@@ -143,8 +144,8 @@ impl Plan<'_> {
 
     /// The learners that may be promoted once they have caught up.
     fn candidates(&self) -> impl Iterator<Item = NodeId> {
-        // A member that is not recorded as started could rejoin under the same id after losing its disk. A voter that
-        // forgets entries that it acknowledged can make the majority lose them.
+        // A member that is not recorded as started could rejoin under the same id after losing its disk. As a voter, it
+        // would have forgotten entries that it had acknowledged, and the cluster could lose those entries.
         let may_vote = move |id: &NodeId| self.members.get(id).is_some_and(|m| !m.learner && m.started());
         let learners = self.raft.learners.iter().copied().filter(move |id| !self.raft.voters.contains(id));
         learners.filter(move |id| may_vote(id) && self.is_live(*id))
@@ -159,7 +160,7 @@ impl Plan<'_> {
         self.candidates().filter(caught_up)
     }
 
-    /// A change needs a majority of both the old and the new voters.
+    /// The step that sets these voters; `None` unless a majority of both the old and the new voters is reachable.
     fn voters_if_safe(&self, voters: BTreeSet<NodeId>) -> Option<Step> {
         (self.is_safe(&self.voters()) && self.is_safe(&voters)).then(|| Step::SetVoters(voters.into_iter().collect()))
     }
@@ -181,7 +182,8 @@ impl Plan<'_> {
 
     fn promote(&self) -> Option<Step> {
         let (count, promotable_count) = (self.raft.voters.len(), self.promotable().count());
-        // Four voters survive no more failures than three and write more slowly, so the fourth waits for a fifth.
+        // Four voters survive no more failures than three, and write more slowly. So a fourth voter is promoted only
+        // together with a fifth.
         let batch = if self.raft.autopilot && count > 2 && count % 2 == 1 { 2 } else { 1 };
         if count + batch > MAX_VOTERS || promotable_count < batch {
             return None;
@@ -191,8 +193,8 @@ impl Plan<'_> {
         self.voters_if_safe(voters)
     }
 
-    /// Demotes one of an even number of voters, unless a learner is about to be promoted. Picks an unreachable voter,
-    /// or else the one with the highest id.
+    /// If the number of voters is even, demotes one voter, unless a learner is about to be promoted. Picks an
+    /// unreachable voter, or else the voter with the highest id.
     fn demote(&self) -> Option<Step> {
         let count = self.raft.voters.len();
         if !self.raft.autopilot || count <= 2 || count % 2 == 1 || self.candidates().next().is_some() {

@@ -15,8 +15,8 @@ pub fn is_private(ip: IpAddr) -> bool {
     }
 }
 
-/// The public addresses of the first source that has any. If no source has one, as on a LAN, the addresses of the first
-/// source that is not empty.
+/// Chooses from named lists of addresses. Returns the public addresses of the first list that has any. If no list has a
+/// public address, as on a LAN, returns the first list that is not empty.
 #[must_use]
 pub fn choose<'a>(sources: &[(&'a str, &[IpAddr])]) -> Option<(&'a str, Vec<IpAddr>)> {
     let first = |fits: fn(&IpAddr) -> bool| {
@@ -27,8 +27,8 @@ pub fn choose<'a>(sources: &[(&'a str, &[IpAddr])]) -> Option<(&'a str, Vec<IpAd
 }
 
 /// Whether a member has only private addresses while another member has a public IPv4 address. Public IPv6 addresses
-/// are ignored, because machines on a LAN have them too. Members that are out of service are ignored, because the
-/// private addresses are then the only ones left.
+/// are ignored, because machines on a LAN have them too. Members that are out of service are ignored, because listeners
+/// cannot be sent to their public addresses.
 #[must_use]
 pub fn is_behind_nat(view: &ClusterView, member: &Member) -> bool {
     let is_public = |ip: &IpAddr| ip.is_ipv4() && !is_private(*ip) && !ip.is_loopback();

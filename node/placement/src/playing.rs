@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use crate::{ClusterView, fallback::DEAD_AIR, fitness::is_alive, label::sorted_labels, log_holders::LogHolders};
 
-/// A node notices a change of programme at most this late. Within this margin the claim's timestamp is preferred, so
-/// that all nodes agree.
+/// The longest time that a node needs to notice a change in what a mount plays. If it notices the change within this
+/// time of the claim, it uses the claim's timestamp, so that all nodes agree.
 const NOTICED_WITHIN_MS: u64 = 5_000;
 const RELAY_FAILED: &str = "all relay URLs failed";
 
@@ -23,7 +23,7 @@ pub enum Kind {
     Source = 1,
     /// A DJ's encoder.
     Dj = 2,
-    /// Another station.
+    /// Another station's stream, fetched by a relay.
     Relay = 3,
     /// One of the mount's fallbacks.
     Fallback = 4,
@@ -49,13 +49,13 @@ impl fmt::Display for Kind {
 pub struct Playing {
     /// Where the audio comes from.
     pub kind: Kind,
-    /// The fallback, or the mount that is transcoded.
+    /// The name of the fallback, or of the transcoder's input mount.
     pub name: Option<String>,
     /// The DJ's login name.
     #[serde(skip)]
     pub dj: Option<String>,
-    /// When this programme began, in milliseconds since 1970. Unknown if that was before this node started and no claim
-    /// records the time.
+    /// When the mount began to play this audio, in milliseconds since 1970. `None` if that was before this node started
+    /// and no claim records the time.
     pub since_ms: Option<u64>,
     /// Seconds since `since_ms`.
     pub for_s: Option<u64>,
@@ -97,7 +97,7 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
     };
     let own = view.loads.get(&view.me).map(|own| &own.load);
     let changed_ms = own.and_then(|own| own.playing_changed_ms.get(name).copied());
-    // A source that has waited or stalled was connected before it went on air.
+    // A source that has waited or stalled goes on air later than its claim's timestamp.
     let since_ms = match (origin.filter(|_| kind != Kind::Nothing).and_then(|origin| origin.since_ms), changed_ms) {
         (Some(claimed), Some(changed)) if changed > claimed.saturating_add(NOTICED_WITHIN_MS) => Some(changed),
         (claimed, changed) => claimed.or(changed),
@@ -202,8 +202,8 @@ pub struct ChangeTracker {
 }
 
 impl ChangeTracker {
-    /// Compares a view with the previous one. A mount's first programme does not count as a change, because it may
-    /// predate this process.
+    /// Compares a view with the previous view. The first audio seen on a mount does not count as a change, because it
+    /// may have started before this process did.
     pub fn observe(&mut self, view: &ClusterView, logs: &LogHolders<'_>, now_ms: u64) -> ChangeTimes {
         let Self { on_air, times } = self;
         on_air.retain(|name, (kind, label)| {

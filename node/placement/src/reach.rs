@@ -19,9 +19,9 @@ mod blocked_ports;
 pub use blocked_ports::{BlockedPort, find_blocked};
 pub(crate) use blocked_ports::{describe_blocked, is_up};
 
-/// A peer that responds to this node's reports, but has sent none for this long, cannot reach this node. Reports are
-/// sent every second. One may be late on a busy machine, but not two in a row while responses arrive on time. An
-/// election takes no longer than this.
+/// If a peer responds to this node's reports but sends none of its own for this long, it cannot reach this node.
+/// Reports are sent every second. A busy machine may delay one report, but not two in a row while its responses arrive
+/// on time. An election takes no longer than this.
 pub const REPORTS_MISSED_MS: u64 = 2_500;
 
 /// Why a port cannot be reached.
@@ -109,7 +109,7 @@ pub fn can_lead(view: &ClusterView, node: NodeId) -> bool {
     view.voters_by_set().all(has_majority)
 }
 
-/// The best next leader: of the other voters that could lead, the one with the longest log according to `matched`.
+/// The best next leader among the other voters that could lead: the voter with the longest log according to `matched`.
 #[must_use]
 pub fn successor(view: &ClusterView, matched: &BTreeMap<NodeId, LogIndex>) -> Option<NodeId> {
     let has_room = |id: &NodeId| view.loads.get(id).is_none_or(|report| !report.load.disk_full);

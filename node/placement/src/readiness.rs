@@ -16,7 +16,7 @@ const REPORT_TIMEOUT_MS: u64 = 3_000;
 pub enum CatchUp {
     /// The node lacks the live edge of a mount that it follows.
     Behind,
-    /// The node has all audio that it knows of, but reports may be missing.
+    /// The node has the audio of all mounts that it knows of, but some nodes' reports may still be missing.
     Provisional,
     /// The node can serve listeners.
     Done,

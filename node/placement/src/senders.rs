@@ -1,4 +1,4 @@
-//! Tells `radioctl send` which nodes to use, and when to leave one.
+//! Tells `radioctl send` which nodes to use, and when to leave its current node.
 
 use std::net::SocketAddr;
 
@@ -11,15 +11,16 @@ use crate::{
     fitness::{eligibility, has_fresh_report},
 };
 
-/// Whether this node has no majority while the other voters could have one. With two voters, neither can.
+/// Whether this node lacks a majority while the other voters could still form one. That is never the case with two
+/// voters.
 #[must_use]
 pub fn may_be_cut_off(view: &ClusterView) -> bool {
     let others = view.voters.iter().filter(|voter| **voter != view.me).count();
     !view.quorum && others > view.voters.len() / 2
 }
 
-/// Whether a sender should look for a node with a majority. During an election a node has no majority either, but it still
-/// receives the reports of most voters, and they receive its frames.
+/// Whether a sender should leave this node for a node with a majority. An election is no reason to leave: the node has
+/// no majority then, but it still receives most voters' reports, and those voters receive its frames.
 #[must_use]
 pub fn should_sender_leave(view: &ClusterView) -> bool {
     let reached = view.voters.iter().filter(|voter| **voter == view.me || has_fresh_report(view, **voter)).count();

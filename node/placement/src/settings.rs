@@ -1,5 +1,5 @@
 //! Cluster-wide settings. The value stored in the cluster takes precedence. A cluster that was created by an earlier
-//! release may have none; the node's own option then applies, or else the default.
+//! release may have no stored value; the node's own option then applies, or else the default.
 
 use std::time::Duration;
 

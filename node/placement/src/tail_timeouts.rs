@@ -1,14 +1,16 @@
-//! How long a node that claims a mount waits for other nodes, by its round trip to each.
+//! Timeouts for the queries that a node sends to other nodes when it claims a mount. They grow with the round trip.
 
 use std::time::Duration;
 
 /// The time that a busy machine may need to respond.
 const RESPONSE_TIME: Duration = Duration::from_millis(300);
-/// A holder is given at least this long, because it may lose its mount.
+/// The minimum timeout for a query to a mount's holder. It is generous because a holder that misses it may lose its
+/// mount.
 const HOLDER_MIN: Duration = Duration::from_millis(500);
 /// The longest wait for a busy node on a LAN. The source waits meanwhile.
 const BUSY_MAX: Duration = Duration::from_secs(2);
-/// A request and its response, a retransmission, and the wait before it.
+/// The round trips that a request needs if a packet is lost: the request and its response, the wait for the
+/// retransmission, and the retransmission itself.
 const ROUND_TRIPS_WITH_LOSS: u32 = 4;
 
 /// The timeout for a node that is probably dead: the previous holder, or a node whose reports have stopped. Every
@@ -24,8 +26,8 @@ pub fn holder(round_trip: Duration) -> Duration {
     suspect(round_trip).max(HOLDER_MIN)
 }
 
-/// The timeout for a node whose reports arrive. It may have frames that no other node has, so the wait is as long as
-/// the listeners' `buffered` audio allows, and always outlasts a lost packet.
+/// The timeout for a node that is still sending reports. That node may have frames that no other node has. So the wait
+/// is as long as the listeners' `buffered` audio allows, and always long enough to retransmit a lost packet.
 #[must_use]
 pub fn reachable(round_trip: Duration, buffered: Duration) -> Duration {
     buffered.min(BUSY_MAX).max(RESPONSE_TIME + round_trip * ROUND_TRIPS_WITH_LOSS)

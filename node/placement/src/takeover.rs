@@ -16,20 +16,22 @@ pub const HOLDER_TIMEOUT_MS: u64 = 3_000;
 pub const SUSPECT_HOLDER_TIMEOUT_MS: u64 = 1_000;
 /// A source has stalled after this long without data. Encoders send several times a second.
 pub const SOURCE_STALLED_MS: u64 = 3_000;
-/// Replaces [`SOURCE_STALLED_MS`] when listeners' buffers are running out.
+/// A source counts as stalled after this long without data when listeners' buffers are running out. It replaces
+/// [`SOURCE_STALLED_MS`] then.
 pub const URGENT_IDLE_MS: u64 = 1_000;
 /// How long a holder has to respond when listeners' buffers are running out: one request and its timeout.
 const URGENT_TIMEOUT_MS: u64 = 450;
-/// Replaces [`SOURCE_STALLED_MS`] for lossless audio, where silence compresses so well that an Ogg page takes 27 s to
-/// fill.
+/// A lossless source counts as stalled after this long without data. Lossless silence compresses so well that an Ogg
+/// page takes 27 s to fill.
 const LOSSLESS_STALLED_MS: u64 = 30_000;
 
 /// The store key that holds the name of the node whose turn it is to restart.
 pub const RESTART_KEY: &[u8] = b"autoradio/jobs/restart";
 
-/// Whether a claim is protected against a newcomer of no higher priority while its node restarts. An encoder's claim
-/// is, because its connection is handed to the next process. A fallback, or a newcomer that may be the same encoder,
-/// does not wait for a process that may never start.
+/// Whether the holder keeps its claim while its node restarts, against a newcomer of the same or a lower priority.
+///
+/// An encoder keeps its claim, because its connection is handed to the next process. There are two exceptions: a
+/// fallback, and a newcomer that may be the same encoder. Neither waits for a process that may never start.
 #[must_use]
 pub fn outlives_restart(holder: &Origin, newcomer: &Origin) -> bool {
     let is_encoder = ![FALLBACK_PRIORITY, RELAY_PRIORITY, TRANSCODER_PRIORITY].contains(&holder.priority);
@@ -69,9 +71,9 @@ impl HolderResponse {
     }
 }
 
-/// Whether a newcomer may be the holder's own encoder, reconnecting after a network failure. Its dead connection then
-/// still holds the mount. Encoders treat "in use" as final, so such a newcomer waits until the state of the old
-/// connection is known.
+/// Whether a newcomer may be the holder's own encoder, reconnecting after a network failure. The encoder's dead
+/// connection would then still hold the mount. Encoders do not retry after "mount in use", so such a newcomer waits
+/// until the state of the old connection is known.
 #[must_use]
 pub fn may_be_reconnect(holder: &Origin, newcomer: &Origin) -> bool {
     (&holder.dj, &holder.source, &holder.user_agent) == (&newcomer.dj, &newcomer.source, &newcomer.user_agent)
@@ -90,8 +92,8 @@ pub fn has_moved(holder: &Origin, newcomer: &Origin) -> bool {
     is_same_sender(holder, newcomer) && holder.sender.map(|it| it.turn) < newcomer.sender.map(|it| it.turn)
 }
 
-/// Decides between two connections of the same sender. An abandoned connection may be processed late, and must not take
-/// the mount from a later one.
+/// Decides between two connections of the same sender (`radioctl send`): the later connection wins. An abandoned
+/// connection may be processed late, and must not take the mount from its successor.
 #[must_use]
 pub fn by_turn(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     if has_moved(newcomer, &present.origin) {
@@ -134,8 +136,8 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     (newcomer.priority > present.origin.priority).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
 
-/// Whether only the link to a claim's holder is broken: it has been unreachable for longer than reports lag, and other nodes still
-/// receive its frames.
+/// Whether a claim's holder works, and only this node's link to it is broken. That is the case if other nodes still
+/// receive the holder's frames, although it has been unreachable for longer than their reports can lag.
 #[must_use]
 pub fn is_only_link_broken(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
     let is_long_gone =
@@ -177,8 +179,9 @@ pub enum Decision {
 /// Decides whether a new source gets the mount. `report_age_ms` is the age of the holder's last report; `None` if it
 /// has never reported.
 ///
-/// A relay keeps its claim while its node responds, because that node reconnects by itself. An unresponsive relay node
-/// gets less time than an encoder's node, because its successor resumes where it stopped.
+/// A relay keeps its claim as long as its node responds, because that node reconnects the relay by itself. An
+/// unresponsive node gets a shorter timeout for a relay than for an encoder, because the next node resumes the relay
+/// where it stopped.
 #[must_use]
 pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, answer: HolderResponse) -> Decision {
     let Some(claim) = claim else { return Decision::Free };
@@ -209,8 +212,9 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, ans
     Decision::TakeOver { expected_mod_revision, why }
 }
 
-/// The takeover by a fallback or a waiting source when listeners' buffers are running out. It waits less than [`decide`]: a holder
-/// that was only slow keeps its connection, and returns by its priority.
+/// Decides a takeover by a fallback or a waiting source when listeners' buffers are running out. The timeouts are
+/// shorter than in [`decide`]. That is safe because a holder that was only slow keeps its connection, and regains the
+/// mount by its priority.
 #[must_use]
 pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderResponse) -> Option<Decision> {
     let why = match answer {

@@ -13,20 +13,20 @@ use crate::{
     seeded_hash::{hash, mix},
 };
 
-/// The maximum number of children of one node. A node may send six copies, so this leaves room for a child of a failed
-/// node.
+/// The maximum number of children of one node. A node may send six copies of a mount, so it has room to adopt one child
+/// of a failed node.
 pub const CHILDREN_MAX: usize = 5;
 
 /// Round trips are compared in steps of this size, so that measurement noise does not rearrange a tree.
 const DISTANCE_STEP_MS: u32 = 10;
-/// The distance between nodes that have not measured it, in steps.
+/// The distance that is assumed between two nodes whose round trip has not been measured, in steps.
 const UNMEASURED: u32 = 10;
-/// The distance to a node that cannot be reached: further than any that can.
+/// The distance to an unreachable node. It is larger than the distance to any reachable node.
 const UNREACHABLE: u32 = 10_000;
 /// What a hop adds to the length of a path, in steps. It keeps a tree flat where all distances are equal.
 const HOP: u32 = 2;
-/// How much more the link to a parent counts than the parent's own path from the origin. Short links save the long-distance
-/// traffic and lose fewer packets; short paths only save delay.
+/// The weight of the link to a parent in that parent's cost, relative to the parent's own path from the origin. Short
+/// links save long-distance traffic and lose fewer packets, whereas short paths only save delay.
 const LINK_WEIGHT: u32 = 4;
 
 /// The reachable nodes and the distances between them, computed once for the trees of all mounts.
@@ -56,7 +56,7 @@ struct Member {
     children: usize,
     /// The length of the path from the origin, in steps.
     path: u32,
-    /// False until the node has a frame.
+    /// Whether the node can be a parent. False until the node has a frame.
     can_feed: bool,
 }
 
@@ -83,8 +83,8 @@ impl<'a> Topology<'a> {
         Self { view, spread: FollowerPool::of(view), nodes, distances }
     }
 
-    /// The tree over the mount's origin, its followers, the nodes that report a copy, and `joining`, which is about to
-    /// start one.
+    /// Builds a mount's tree. It contains the origin, the followers, the nodes that report a copy, and `joining`, a
+    /// node that is about to start copying.
     #[must_use]
     pub fn tree(&self, mount: &MountName, joining: Option<NodeId>) -> Tree {
         let origin = self.view.catalog.origins.get(mount).map(|claim| claim.origin.node);
@@ -103,7 +103,7 @@ impl<'a> Topology<'a> {
         members.sort_by_cached_key(|it| (it.node != origin, !mix(seed ^ mix(it.node))));
         members[0].children = followers.len();
         for at in 1..members.len() {
-            // The followers must survive the origin with all its frames, so they copy from it directly.
+            // Followers must have all frames if the origin dies, so they copy from the origin directly.
             let is_follower = followers.contains(&members[at].node);
             let nearest = self.candidates(&members, at, CHILDREN_MAX).min().filter(|_| !is_follower);
             let parent = nearest.map_or(0, |(.., parent)| parent);
@@ -125,7 +125,8 @@ impl<'a> Topology<'a> {
         candidates.into_iter().map(|(.., index)| tree.members[index].node).collect()
     }
 
-    /// The earlier members with fewer than `children_max` children: each one's cost as a parent, a tie-breaker, and its index.
+    /// The possible parents of a member: the earlier members with fewer than `children_max` children. Yields each
+    /// candidate's cost, a tie-breaker, and its index.
     fn candidates(
         &self,
         members: &[Member],
@@ -139,7 +140,7 @@ impl<'a> Topology<'a> {
 }
 
 impl Tree {
-    /// The tree of one mount. For many, make one [`Topology`].
+    /// Builds the tree of one mount. To build many trees, create one [`Topology`] and reuse it.
     #[must_use]
     pub fn of(view: &ClusterView, mount: &MountName) -> Self {
         Topology::of(view).tree(mount, None)

@@ -1,4 +1,5 @@
-//! Chooses the node that one copy of a mount is read from: its parent in the [tree](crate::tree), unless that fails or stalls.
+//! Chooses the upstream, the node from which this node copies a mount. That is its parent in the [tree](crate::tree),
+//! unless the parent fails or stalls.
 //!
 //! It decides from load reports alone, so a mount without a source causes no traffic.
 
@@ -14,20 +15,23 @@ use crate::{
     link,
 };
 
-/// An upstream that sends nothing for this long, plus some round trips, while another node has more, has stalled.
+/// An upstream counts as stalled if it sends nothing for this long, plus some round trips, while another node has newer
+/// frames.
 pub const STALL_MS: u64 = 1_500;
-/// Round trips added to [`STALL_MS`]: a new connection takes three, and TCP about as many to repair a loss.
+/// Round trips added to [`STALL_MS`]. A new connection takes three, and TCP needs about as many to repair a packet
+/// loss.
 const STALL_ROUND_TRIPS: u32 = 4;
 /// The stall timeout doubles after this many stalls without a frame, up to [`DOUBLINGS_MAX`] times.
 const STALLS_PER_DOUBLING: u32 = 4;
 const DOUBLINGS_MAX: u32 = 4;
 /// How long a reported frame may take to arrive. A report can overtake the frame, and Ogg pages may be seconds apart.
 const IN_FLIGHT_MS: u64 = 500;
-/// The first and the longest wait before a failed node is tried again, if there is no other.
+/// The initial and the maximum backoff before a failed upstream is tried again, if there is no other upstream.
 const RETRY_MS: (u64, u64) = (50, 2_000);
-/// The first and the longest wait before a working upstream is left for a parent that has failed.
+/// The initial and the maximum backoff before a copy leaves a working upstream to return to a parent that failed
+/// earlier.
 const RETURN_MS: (u64, u64) = (500, 300_000);
-/// A stall or a timeout counts as this many failures, because finding out takes seconds of the listeners' buffers.
+/// A stall or a timeout counts as this many failures, because detecting it uses up seconds of the listeners' buffers.
 const STALL_STRIKES: u32 = 5;
 /// Failures are forgotten after this long.
 const FAILURE_EXPIRY_MS: u64 = 600_000;
@@ -43,16 +47,16 @@ pub enum Failure {
     Stalled,
 }
 
-/// The state of one copy at one moment.
+/// The current state of this node's copy of one mount.
 #[derive(Clone, Copy, Debug)]
 pub struct CopyState<'a> {
-    /// The cluster.
+    /// The current view of the cluster.
     pub view: &'a ClusterView,
-    /// The mount.
+    /// The mount that is copied.
     pub mount: &'a MountName,
     /// The copy's newest frame.
     pub newest: LogPosition,
-    /// A monotonic time.
+    /// The current time on a monotonic clock, in milliseconds.
     pub now_ms: u64,
 }
 
@@ -78,12 +82,13 @@ impl CopyState<'_> {
 #[derive(Clone, Debug, Default)]
 pub struct UpstreamChoice {
     failed: BTreeMap<NodeId, FailureRecord>,
-    /// The copy's newest frame when another node was first seen to have more, and when that was.
+    /// Set when another node is first seen to have newer frames. Holds this copy's newest frame at that moment, and the
+    /// time.
     behind: Option<(LogPosition, u64)>,
     /// The number of stalls since `behind` was set. If no node supplies the frames, attempts become less frequent.
     stalls: u32,
     lag: LagDetector,
-    /// Whether the last upstream stalled, so that the next one must have more than this copy.
+    /// Whether the last upstream stalled. If so, the next upstream should have newer frames than this copy.
     needs_more: bool,
 }
 
@@ -110,7 +115,7 @@ impl UpstreamChoice {
         self.needs_more = failure == Failure::Stalled;
     }
 
-    /// Forgets a node's failures, because it has claimed the mount.
+    /// Forgets a node's failures. Call it when that node has claimed the mount.
     pub fn clear_failures(&mut self, node: NodeId) {
         self.failed.remove(&node);
     }
@@ -119,7 +124,7 @@ impl UpstreamChoice {
         self.failed.get(&node).is_none_or(|failed| now_ms >= failed.at_ms + wait_ms(failed))
     }
 
-    /// Whether a working upstream may be left for this node.
+    /// Whether the copy may switch from a working upstream to `node`.
     #[must_use]
     pub fn may_return_to(&self, copy: &CopyState<'_>, node: NodeId) -> bool {
         copy.is_reached(node)
@@ -127,8 +132,8 @@ impl UpstreamChoice {
             && self.has_waited(node, copy.now_ms, |failed| backoff_ms(RETURN_MS, failed.strikes))
     }
 
-    /// The node to subscribe to; `None` while every node that has the log has just failed. `in_tree` is
-    /// [`Topology::upstreams`](crate::tree::Topology::upstreams).
+    /// The node to subscribe to; `None` if every node that has the log is in its backoff after a failure. `in_tree` is
+    /// the result of [`Topology::upstreams`](crate::tree::Topology::upstreams).
     pub fn choose(&mut self, copy: &CopyState<'_>, in_tree: &[NodeId]) -> Option<NodeId> {
         let needs_more = std::mem::take(&mut self.needs_more);
         let may_retry =
@@ -140,7 +145,8 @@ impl UpstreamChoice {
         })
     }
 
-    /// Whether `upstream`, which has sent nothing for `silent_ms`, has stalled. Call it several times a second during a silence.
+    /// Whether `upstream`, which has sent nothing for `idle_ms`, has stalled. Call it several times a second while no
+    /// frames arrive.
     pub fn has_stalled(&mut self, copy: &CopyState<'_>, upstream: NodeId, idle_ms: u64) -> bool {
         if lag::furthest(copy.view, copy.mount, None).is_none_or(|(_, position)| position <= copy.newest) {
             self.behind = None;

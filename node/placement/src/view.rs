@@ -66,7 +66,8 @@ pub struct LoadReport {
 }
 
 impl LoadReport {
-    /// The report's age at the node `me`, less the delay that the link explains. Compare it with the limits of a LAN.
+    /// The report's age at the node `me`, minus the delay that the link may add. The result can be compared with LAN
+    /// timeouts.
     #[must_use]
     pub fn net_age_ms(&self, me: NodeId) -> u64 {
         self.age_ms.saturating_sub(self.load.links.get(&me).map_or(0, Link::grace_ms))
@@ -95,7 +96,8 @@ pub struct Load {
     pub uptime_s: u64,
     /// The number of connected listeners.
     pub listeners: u32,
-    /// Bytes per second sent in the last few seconds, by the network device or to listeners, whichever is more.
+    /// The bytes per second sent in the last few seconds: the network device's rate or the rate to listeners, whichever
+    /// is higher.
     pub sent_bytes_per_s: u64,
     /// The bandwidth that the node's listeners and replication need (see [`crate::bandwidth`]). Earlier releases do not
     /// report it.
@@ -184,7 +186,8 @@ pub struct MountLoad {
     pub title: Title,
     /// Whether a source is connected to this node and waits for the mount.
     pub has_waiting_source: bool,
-    /// Whether the node no longer needs the log, and is about to stop copying it. It is then no parent in the mount's tree.
+    /// Whether the node no longer needs the log, and is about to stop copying it. Such a node is not chosen as a parent
+    /// in the mount's tree.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_leftover: bool,
 }

@@ -6,10 +6,12 @@ use autoradio_machine::MountName;
 
 use super::{listener_bytes_per_s, with_overhead};
 
-/// How long the fetches of a segment count after the first one. A segment is listed for 24 s, and new players start at an old one.
+/// How long an HLS segment counts towards the demand after its first fetch. A playlist lists a segment for 24 s, and
+/// new players start at an old segment.
 const SEGMENT_COUNTS_FOR_MS: u64 = 30_000;
-/// The maximum number of fetches of one segment that count for one client group. Identical players behind one address
-/// form one group, but so does a client that repeats a request, and that client must not fill the node.
+/// The maximum number of fetches of one segment that count for one client group. Several fetches count, because
+/// identical players behind one address form a single group. The number is capped so that a client that repeats a
+/// request cannot make the node appear full.
 const FETCHES_PER_GROUP_MAX: u8 = 4;
 /// The overhead of an HLS player: two connections with their headers, and a playlist, every six seconds.
 const HLS_REQUEST_BYTES_PER_S: u64 = 500;
@@ -22,7 +24,7 @@ const BURSTS_BACKLOG_MAX_MS: u64 = 500;
 pub struct Ledger {
     mounts: BTreeMap<MountName, Demand>,
     needed_bytes_per_s: u64,
-    /// The bytes of bursts that the link had yet to carry at `backlog_at_ms`.
+    /// The bytes of initial bursts that were still waiting to be sent at `backlog_at_ms`.
     backlog_bytes: u64,
     backlog_at_ms: u64,
 }
@@ -31,7 +33,7 @@ pub struct Ledger {
 struct Demand {
     listeners: u64,
     listener_bytes_per_s: u64,
-    /// By segment number.
+    /// The fetches of each recent HLS segment, by segment number.
     segments: BTreeMap<u64, Fetches>,
 }
 
@@ -75,8 +77,8 @@ impl Ledger {
         self.change(mount, |demand| demand.listeners = demand.listeners.saturating_sub(1));
     }
 
-    /// Counts a new listener's initial burst if the spare bandwidth can carry it soon, and returns whether it can. A
-    /// burst always fits if there is no backlog.
+    /// Adds a new listener's initial burst to the backlog if the spare bandwidth can carry it soon. Returns whether the
+    /// burst was added. A burst always fits if there is no backlog.
     pub fn try_add_burst(&mut self, bytes: u64, limit_bytes_per_s: u64, now_ms: u64) -> bool {
         let spare_bytes_per_s = limit_bytes_per_s.saturating_sub(self.needed_bytes_per_s);
         let carried_in = |ms: u64| spare_bytes_per_s.saturating_mul(ms) / 1_000;

@@ -14,8 +14,8 @@ use crate::{
 const CLOCK_OFF_MAX_MS: u64 = 2_000;
 /// The free space required beyond the store's minimum, for a week of snapshots and logs.
 const DISK_SPARE_BYTES: u64 = 512 << 20;
-/// Expiry is reported in the last fifth of a certificate's lifetime, when renewal is overdue, but at most this long in
-/// advance.
+/// The earliest warning of a certificate's expiry, in seconds before it expires. Within this limit, the warning covers
+/// the last fifth of the certificate's lifetime, when renewal is overdue.
 const EXPIRY_NOTICE_S: i64 = 30 * DAY_S;
 const DAY_S: i64 = 86_400;
 /// The oldest tested versions, which are those of Debian 12.

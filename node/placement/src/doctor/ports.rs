@@ -18,7 +18,8 @@ use crate::{
 const TOPIC: &str = "ports";
 /// Resolvers always query this port, whichever port a node listens on.
 const DNS_PORT: u16 = 53;
-/// Each node probes this many nodes that follow it in id order. A full mesh of 50 nodes would need 10,000 connections.
+/// Each node probes the ports of the next few nodes in id order, and this is their number. A full mesh of 50 nodes
+/// would need 10,000 connections.
 const NEIGHBOURS: usize = 4;
 
 /// The service behind a port.

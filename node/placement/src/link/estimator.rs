@@ -8,11 +8,13 @@ use super::Link;
 /// ever lengthen a sample.
 const WINDOW_SAMPLES: usize = 6;
 
-/// A published round trip changes when it is off by both this much and 25 % for [`CONFIRMING_SAMPLES`] in a row.
+/// The published round trip is updated once it has been wrong by at least this much, and by at least 25 %, for
+/// [`CONFIRMING_SAMPLES`] consecutive samples.
 const MATERIAL_MS: u32 = 10;
 const CONFIRMING_SAMPLES: u32 = 5;
 
-/// A sample that is this much above the round trip was an outage. Retransmissions during an outage are not packet loss.
+/// A sample that exceeds the round trip by this much indicates an outage. Retransmissions during an outage do not count
+/// as packet loss.
 const OUTAGE: Duration = Duration::from_secs(2);
 /// Sockets report their retransmissions up to a second late, so packet counts are ignored for this many samples after
 /// an outage.
@@ -30,7 +32,7 @@ const MATERIAL_DEVIATIONS: f64 = 3.0;
 #[derive(Clone, Debug, Default)]
 pub struct Estimator {
     samples: VecDeque<Duration>,
-    /// Samples in a row after which the published round trip was materially wrong.
+    /// The number of consecutive samples after which the published round trip was materially wrong.
     disagreeing: u32,
     /// Packets sent and lost since the last sample.
     pending: (u32, u32),
@@ -43,7 +45,8 @@ pub struct Estimator {
 }
 
 impl Estimator {
-    /// Records the duration of a TCP handshake. It counts only as the first sample: a proxy may have answered it.
+    /// Records the duration of a TCP handshake. It is used only if there is no other sample yet, because a proxy may
+    /// have answered the handshake.
     pub fn record_handshake(&mut self, round_trip: Duration, uses_bbr: bool) {
         self.uses_bbr = uses_bbr;
         if self.samples.is_empty() {

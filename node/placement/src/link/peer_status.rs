@@ -8,8 +8,8 @@ use crate::{ClusterView, fitness::is_alive};
 /// A node as this node sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerStatus {
-    /// The link between the two nodes, with the loss of its worse direction. `None` for this node, and until it is
-    /// measured.
+    /// The link between the two nodes, with the packet loss of the worse direction. `None` for this node itself, and
+    /// for a link that has not been measured yet.
     pub link: Option<Link>,
     /// How far the node's slowest copy of a mount is behind.
     pub replication_lag_ms: u32,

@@ -1,4 +1,4 @@
-//! Finds the links that cannot carry their streams, and explains each once.
+//! Finds the links that cannot carry their streams, and describes each such link in one message.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,10 +14,11 @@ use crate::{
     reach::BlockedPort,
 };
 
-/// A link counts as overloaded from this lag. TCP retransmissions cause less, and a player's buffer holds about this
-/// much.
+/// A link counts as overloaded once its replication lag reaches this value. TCP retransmissions cause less lag, and a
+/// player's buffer holds about this much audio.
 const LAG_MAX_MS: u32 = 3_000;
-/// Packet loss is reported as the cause from this rate: at 0.2 % and 150 ms, CUBIC limits a connection to 2 Mbit/s.
+/// The lowest loss rate at which packet loss is reported as the cause of a lag. At 0.2 % and 150 ms, CUBIC limits a
+/// connection to 2 Mbit/s.
 pub(crate) const LOSSY_PPM: u32 = 2_000;
 /// The maximum number of lines. One overloaded node of fifty would otherwise produce a line for every link.
 const LINES_MAX: usize = 5;
@@ -45,7 +46,8 @@ struct Shortfall<'a> {
 /// The sender and the receiver.
 type Ends = (NodeId, NodeId);
 
-/// The problems, the worst first. A link with a `closed` port is left out, because that is reported as the cause.
+/// The link problems, worst first. Links to a blocked port in `closed` are left out, because the blocked port is
+/// reported separately.
 #[must_use]
 pub fn problems(view: &ClusterView, closed: &[BlockedPort]) -> Vec<Problem> {
     let mut found: BTreeMap<Ends, Shortfall<'_>> = BTreeMap::new();
@@ -80,7 +82,8 @@ fn missing_copies(view: &ClusterView) -> Vec<(Ends, &MountName)> {
     for (mount, claim) in view.catalog.origins.iter() {
         let origin = claim.origin.node;
         let Some(sent) = logs.on(mount, origin).filter(|log| log.live) else { continue };
-        // A source that has just ended is not live everywhere at once, so a complete log counts too.
+        // When a source ends, the nodes do not all report that at the same time. So a log that has all frames counts as
+        // current even if it is no longer live.
         let is_current = |log: &MountLoad| log.epoch >= claim.epoch && (log.live || log.seq >= sent.seq);
         let is_copy = |node: NodeId, log| node != origin && alive.contains(&node) && is_current(log);
         let copies = logs.of_mount(mount).iter().filter(|(node, log)| is_copy(*node, log)).count();
@@ -130,7 +133,7 @@ fn explain(view: &ClusterView, (from, to): Ends, shortfall: &Shortfall<'_>) -> S
     format!("The link from {sender} to {receiver}{measured} cannot carry its streams: {symptom}. {advice}")
 }
 
-/// A third node from which `node` receives audio late, which explains why `node` passes it on late to `receiver`.
+/// A third node from which `node` receives audio late. That lag explains why the audio also reaches `receiver` late.
 fn lagging_upstream(view: &ClusterView, node: NodeId, receiver: NodeId) -> Option<NodeId> {
     let mut lags = view.loads.get(&node)?.load.replication_lag_ms.iter();
     lags.find(|(upstream, lag_ms)| **upstream != receiver && **lag_ms >= LAG_MAX_MS).map(|(upstream, _)| *upstream)

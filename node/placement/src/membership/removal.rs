@@ -40,7 +40,7 @@ pub enum UnsafeRemoval {
 /// Checks that the remaining voters would have a majority, according to this node's view.
 ///
 /// # Errors
-/// [`UnsafeRemoval`], with the numbers.
+/// [`UnsafeRemoval`] if the member is the only voter, or if too few of the remaining voters are reachable.
 pub fn check_removal(view: &ClusterView, id: NodeId) -> Result<(), UnsafeRemoval> {
     if !view.voters.contains(&id) {
         return Ok(());

@@ -15,7 +15,7 @@ pub enum Lease {
     Lost,
 }
 
-/// The state of an output that node `me` started with `settings`. It does not depend on any other mount.
+/// The lease state of an output that node `me` started with `settings`. The state does not depend on any other mount.
 #[must_use]
 pub fn lease(catalog: &Catalog, me: NodeId, mount: &MountName, settings: &Transcode) -> Lease {
     let is_unchanged = catalog.mounts.get(mount).is_some_and(|mount| mount.transcode.as_ref() == Some(settings));
@@ -26,9 +26,9 @@ pub fn lease(catalog: &Catalog, me: NodeId, mount: &MountName, settings: &Transc
     }
 }
 
-/// The revision at which node `me` reports provisional leases for a vacancy. It is higher than the revision of each
-/// replaced lease, which may itself be provisional. `None` if another node has taken one of the mounts since the
-/// vacancy was found.
+/// The revision that node `me` reports for its provisional leases on a vacancy's mounts. It is higher than the revision
+/// of every lease that is replaced, whether stored or provisional. `None` if another node has taken one of the mounts
+/// since the vacancy was found.
 #[must_use]
 pub fn provisional_revision(catalog: &Catalog, me: NodeId, vacancy: &Vacancy) -> Option<Revision> {
     vacancy.expected.iter().try_fold(catalog.revision, |highest, (name, expected)| {

@@ -23,7 +23,8 @@ pub struct TranscoderLoad {
     pub codecs: BTreeSet<String>,
     /// The node's idle CPU, in percent.
     pub idle_percent: u8,
-    /// Why liquidsoap failed. Only nodes of earlier releases set it; later ones report it among their mount problems.
+    /// Why liquidsoap failed. Only earlier releases set this field; later releases report the failure as a mount
+    /// problem.
     pub problem: String,
 }
 

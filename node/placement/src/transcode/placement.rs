@@ -27,7 +27,7 @@ const IDLE_STEP_PERCENT: u8 = 20;
 const STAGGER: Duration = Duration::from_millis(300);
 /// Mounts that are created within this time share one process, because a running process cannot add outputs.
 const BATCH_WINDOW: Duration = Duration::from_millis(1_500);
-/// The head start of a node that already transcodes the same source.
+/// How much earlier than other nodes a node may take a job if it already transcodes the same source.
 const HEAD_START: Duration = Duration::from_secs(3);
 /// The maximum length of a chain of mounts that are transcoded from each other.
 const CHAIN_MAX: usize = 8;
@@ -52,9 +52,9 @@ pub struct Vacancy {
 
 /// The transcoding mounts that need a node, grouped by source.
 ///
-/// Only sources that are on air, or were a moment ago, count: an encoder that lost its node reconnects within seconds,
-/// and should find its transcoder ready. `is_vacant` receives a mount and the holder of its lease. A mount that
-/// `is_isolated` gets its own job.
+/// A source counts only if it is on air or was a moment ago. An encoder that lost its node reconnects within seconds,
+/// and should find its transcoder ready. `is_vacant` receives a mount and the holder of its lease. A mount for which
+/// `is_isolated` returns true gets its own job.
 #[must_use]
 pub fn vacancies(
     view: &ClusterView,
@@ -278,7 +278,7 @@ mod tests {
         it.view.catalog.transcoders.insert(name("/b"), Transcoding { node: 3, revision: 60 });
         it.report(3).age_ms = 60_000;
         assert_eq!(waits(&it, 3)[1..], [Some(0), None]);
-        // So are the node's own mounts from before a restart.
+        // A node also takes back its own mounts without delay after a restart.
         assert_eq!(waits(&it, 2)[1], Some(0));
     }
 
