@@ -114,8 +114,8 @@ impl Requester {
         Self { scope: Some(mounts), ..self }
     }
 
-    /// Rejects a right outside the caller's scope. Without auth, mounts do not belong to different people, so a mount's
-    /// password may name any other mount, as in Icecast.
+    /// Rejects a caller who logged in with a mount's password and needs a right beyond that login's mounts. While auth
+    /// is disabled, mounts have no separate owners, so such a caller may refer to any other mount, as in Icecast.
     pub(crate) fn permit_in_scope(&self, machine: &Machine, mount: &MountName, right: &Right) -> Result<(), Refusal> {
         match (&self.scope, right) {
             (None, _) => Ok(()),

@@ -17,8 +17,8 @@ use std::{
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::transport::server::Connected;
 
-/// Shorter writes are buffered until the next write or flush, because h2 writes a large frame's header and payload
-/// separately.
+/// A write below this size is buffered until the next write or flush. h2 writes a large frame's header and payload
+/// separately, and the buffer joins them into one system call.
 const BUFFER_BYTES_MAX: usize = 2_048;
 
 /// A connection that coalesces its writes.
@@ -69,7 +69,8 @@ impl<S: AsyncWrite + Unpin> CoalescingStream<S> {
         Poll::Ready(Ok(()))
     }
 
-    /// Removes the written bytes from the buffer. Returns how many of them came from the data after the buffer.
+    /// Removes `written` bytes from the front of the buffer. Returns the excess: the number of written bytes that came
+    /// from the caller's data and not from the buffer.
     fn release(&mut self, written: usize) -> io::Result<usize> {
         if written == 0 {
             return Err(io::ErrorKind::WriteZero.into());

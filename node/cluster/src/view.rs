@@ -51,7 +51,8 @@ impl ViewHandle {
     }
 }
 
-/// The longest time between two views. Load reports age, and their counters change, without triggering a rebuild.
+/// The longest time between two views. A periodic rebuild is needed because the ages and counters of load reports
+/// change without a notification.
 const REFRESH_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
 /// The shortest time between two views. With a thousand mounts, building a view is expensive.

@@ -21,16 +21,18 @@ const CACHED_TYPES: [RecordType; 9] = {
     use RecordType::{A, AAAA, CAA, CNAME, HTTPS, MX, NS, SOA, TXT};
     [A, AAAA, HTTPS, NS, SOA, TXT, MX, CAA, CNAME]
 };
-/// Number of randomized address responses cached for the apex. The next view, at most 500 ms later, draws new ones.
+/// Number of differently ordered address responses that are cached for the zone apex. New orders are drawn with the
+/// next view, at most 500 ms later.
 const ADDRESS_ORDERS: usize = 16;
 
-/// Holds `None` if the response cannot be encoded.
+/// A response that is encoded on first use. Holds `None` if the response cannot be encoded.
 type Slot = OnceLock<Option<Template>>;
 
-/// A snapshot of a zone with its cached responses. The zone's names bound its size, whatever clients query.
+/// A snapshot of a zone with its cached responses. Only names in the zone are cached, so queries cannot grow the cache
+/// without limit.
 pub(super) struct AnswerCache<Z> {
     pub(super) zone: Arc<Z>,
-    /// Like the keys of `names`, in lower case and in wire format.
+    /// The zone's apex name, in lower case and in wire format like the keys of `names`.
     apex: Vec<u8>,
     /// The apex's A responses, then its AAAA responses.
     addresses: [[Slot; ADDRESS_ORDERS]; 2],

@@ -34,7 +34,7 @@ impl ReplySocket {
                 setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?;
                 (nix::cmsg_space!(in_pktinfo), offset_of!(in_pktinfo, ipi_ifindex))
             }
-            // This also covers IPv4 on a dual-stack socket.
+            // The IPv6 option also covers IPv4 queries on a dual-stack socket.
             SocketAddr::V6(_) => {
                 setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?;
                 (nix::cmsg_space!(in6_pktinfo), offset_of!(in6_pktinfo, ipi6_ifindex))

@@ -17,7 +17,7 @@ use tokio::{net::UdpSocket, time::timeout};
 /// How long to wait for a response to each attempt.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_500);
 const ATTEMPTS: usize = 2;
-/// Enough for 13 name servers with their glue records.
+/// The advertised UDP payload size. It fits 13 name servers with their glue records.
 const PAYLOAD_BYTES: u16 = 1_232;
 /// Maximum number of the parent zone's name servers to try.
 const SERVERS_MAX: usize = 3;

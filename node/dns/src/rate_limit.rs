@@ -1,8 +1,8 @@
 //! Response rate limiting: a token bucket per client network, which prevents amplification attacks.
 //!
 //! A keyed hash maps each network to one of a fixed number of buckets. A flood with spoofed addresses therefore fills
-//! no table and evicts no client. It spreads thinly over all buckets, so legitimate resolvers still get responses. The
-//! hash key is random per process; the caller supplies the time.
+//! no table and evicts no client. The flood spreads thinly over all buckets, so legitimate resolvers still get
+//! responses. The hash key is random per process. The caller supplies the time.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -11,11 +11,13 @@ use std::{
     time::Duration,
 };
 
-/// Responses per second and network. Even a large resolver farm queries a zone with a 10 s TTL far less often.
+/// The default limit of responses per second to one network. Even a large resolver farm queries a zone with a 10 s TTL
+/// far less often.
 pub const DEFAULT_RATE_PER_S: u32 = 200;
 /// A network may use two seconds' worth of tokens in one burst.
 const BURST_NS: u64 = 2_000_000_000;
-/// The buckets take 512 KiB. At the default rate, it takes 13 million queries per second to drain them all.
+/// Number of token buckets, which take 512 KiB in total. At the default rate, draining them all takes 13 million
+/// queries per second.
 const BUCKETS: usize = 65_536;
 
 /// What to do with a query.
@@ -32,8 +34,8 @@ pub(super) enum Verdict {
 /// Lock-free token buckets per /24 (IPv4) or /56 (IPv6), shared by all threads.
 #[derive(Debug)]
 pub(super) struct RateLimit {
-    /// When each bucket will be full again, in nanoseconds. The lowest bit records whether its last rejection was a
-    /// slip.
+    /// When each bucket will be full again, in nanoseconds. The lowest bit records whether the bucket's last rejection
+    /// was a `Verdict::Slip`.
     buckets: Vec<AtomicU64>,
     /// The time in which a bucket gains one token.
     token_interval_ns: u64,

@@ -20,7 +20,8 @@ use autoradio_placement::{
 
 /// The maximum number of addresses in a response. It keeps the response well under 512 bytes, and no client tries more.
 pub const MAX_ADDRESSES: usize = 8;
-/// Short, because the next ACME order has different challenges and may follow within seconds.
+/// TTL of ACME challenge records. It is short, because the next order has different challenges and may follow within
+/// seconds.
 const CHALLENGE_TTL_S: u32 = 1;
 
 /// A DNS question. The class and the type have their wire values.
@@ -201,8 +202,8 @@ fn apex_records(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>>
             // Choose per address family: an eligible IPv6-only node must not hide the other nodes from IPv4-only
             // listeners.
             let mut nodes = usable(view, |member| member.public.ips.iter().any(of_kind));
-            // Drop nodes with a late report: HLS players resolve for each request, and VLC hangs for minutes on a dead
-            // address.
+            // Omit nodes whose load report is overdue, because they may be dead. HLS players resolve the name for each
+            // request, and VLC hangs for minutes on a dead address.
             if nodes.iter().any(|id| has_fresh_report(view, *id)) {
                 nodes.retain(|id| has_fresh_report(view, *id));
             }

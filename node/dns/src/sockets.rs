@@ -11,8 +11,8 @@ use autoradio_runtime::inherited;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
 
-/// Each address gets one UDP socket per core, up to this number, and the kernel spreads clients over them. Eight can
-/// serve more than a gigabit link.
+/// Maximum number of UDP sockets per address. There is one socket per core, and the kernel spreads clients over them.
+/// Eight sockets can saturate a gigabit link.
 const UDP_SOCKETS_MAX: usize = 8;
 /// Maximum number of connections waiting to be accepted.
 const TCP_BACKLOG: i32 = 128;
@@ -42,8 +42,8 @@ pub(super) fn bind(address: SocketAddr) -> io::Result<Sockets> {
 fn bind_once(address: SocketAddr) -> io::Result<Sockets> {
     let tcp = bind_tcp(address)?;
     let address = tcp.local_addr()?;
-    // Binding TCP detects another server on the port, unless that server only uses UDP. This probe without SO_REUSEPORT
-    // detects it too. The probe must be closed, or it would block the shared sockets.
+    // Binding TCP does not detect another server that uses the port only for UDP, so probe with a UDP socket without
+    // SO_REUSEPORT. Close the probe at once, or it would block the shared sockets.
     drop(udp_socket(address, false)?);
     let cores = available_parallelism().map_or(1, NonZero::get);
     let udp = (0..cores.min(UDP_SOCKETS_MAX)).map(|_| bind_udp(address)).collect::<io::Result<_>>()?;

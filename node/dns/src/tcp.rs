@@ -24,7 +24,7 @@ pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, listener: TcpListener
     let mut accepting = AcceptErrorHandler::new("resolvers");
     while let Some(accepted) = server.stop.run_until_cancelled(listener.accept()).await {
         match accepted.map(|(stream, from)| (stream, server.connections.acquire(from.ip().to_canonical()))) {
-            // Keep the listener: if file descriptors have run out, a new one would fail too.
+            // Keep the listener: if file descriptors have run out, opening a new listener would fail too.
             Err(error) => accepting.on_error(&error).await,
             Ok((_, Err(_))) => drop(server.metrics.dropped_total.inc()),
             Ok((stream, Ok(permit))) => {

@@ -29,7 +29,8 @@ use crate::Metrics;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One address below `radio.test.`, 200 below `many.radio.test.`, a panic below `panic.radio.test.`.
+/// A zone whose names under `radio.test.` have one address. Names under `many.radio.test.` have 200 addresses, and
+/// names under `panic.radio.test.` cause a panic.
 struct TestZone;
 
 impl Zone for TestZone {

@@ -98,7 +98,7 @@ impl Election for ElectionService {
                 () = context.stop.cancelled() => Status::unavailable("etcdserver: server stopped"),
                 () = require_leader::lost(&context.raft), if requires_leader => require_leader::no_leader(),
             };
-            // Do not wait for room in the channel: a client that does not read misses the reason.
+            // Do not wait for room in the channel. A client that is not reading misses the final status.
             let _sent = sender.try_send(Err(status));
         });
         Ok(Response::new(RevocableStream::new(ReceiverStream::new(receiver), lost)))

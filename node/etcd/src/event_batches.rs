@@ -80,7 +80,8 @@ impl Batches {
     }
 }
 
-/// The memory that an event retains. The previous pair counts too, and is most of a delete.
+/// The memory that an event retains. This includes the previous key-value pair, which is the largest part of a delete
+/// event.
 fn cost_bytes(event: &Event) -> usize {
     let pair = |kv: &KeyValue| kv.key.len() + kv.value.len();
     EVENT_BYTES + pair(&event.kv) + event.prev_kv.as_ref().map_or(0, pair)
@@ -99,7 +100,7 @@ mod tests {
         vec![Event { kind: EventKind::Delete, kv, prev_kv: Some(before) }]
     }
 
-    /// Otherwise an unread watch could retain the deleted values of 256 batches without any of them being counted.
+    /// If previous values were not counted, an unread watch could retain the deleted values of 256 batches.
     #[test]
     fn previous_values_count_and_oldest_batches_are_evicted() {
         let mut batches = Batches::default();

@@ -74,8 +74,8 @@ impl KvService {
         found.map_err(|refusal| from_refusal(&refusal))
     }
 
-    /// Reserves memory for the response to a completed command. If none is free, the client gets a timeout, which tells
-    /// it that the command may have been applied.
+    /// Reserves memory for the response to a completed command. If the budget is exhausted, returns a timeout error,
+    /// which tells the client that the command may have been applied.
     fn reserve(&self, result: &Answer) -> Result<Option<Reservation>, Status> {
         self.budget
             .try_reserve(response_bytes(result))
@@ -87,8 +87,7 @@ impl KvService {
     }
 
     /// Deletes a range. A range with more keys than one command may change is deleted in batches, each with its own
-    /// revision.
-    /// It cannot simply be rejected, because it may be what has filled the store.
+    /// revision. Rejecting such a delete is not an option, because the range may be the reason that the store is full.
     async fn delete_all(&self, requester: &Requester, mut rest: DeleteRequest) -> Result<(Revision, Answer), Status> {
         let mut before = 0;
         loop {

@@ -25,8 +25,8 @@ pub(super) const DELETE_BATCH_KEYS: usize = autoradio_machine::KEYS_MAX / 2;
 /// Responses up to this size need no reservation from the response budget. Most are far smaller.
 pub(super) const SMALL_RESPONSE_BYTES: usize = 4 << 10;
 
-/// Memory for responses that clients have not read yet. etcd has no such limit, so a client that requests everything a
-/// thousand times and reads nothing can exhaust its memory.
+/// Memory for responses that clients have not read yet. etcd has no such limit, so a client that sends a thousand large
+/// requests and reads no response can exhaust etcd's memory.
 pub(super) const RESPONSE_BUDGET_KIB: u32 = 256 << 10;
 
 /// How long a large response waits for memory from the budget.
@@ -44,20 +44,21 @@ pub(super) const WATCHES_NODE_MAX: usize = 100_000;
 /// Maximum total size of the watched keys on a node. Most keys are under 100 bytes, but one key may have a megabyte.
 pub(super) const WATCHED_BYTES_MAX: usize = 32 << 20;
 
-/// Maximum size of a message that belongs to a long-lived call or only carries names.
-/// No timeout applies to receiving such a message, and its names stay in memory while the call is open. The longest
+/// Maximum size of a request message that belongs to a long-lived call or carries only keys and names. The limit is low
+/// because receiving such a message has no timeout, and its keys stay in memory while the call is open. The longest
 /// keys known in practice have a few kilobytes.
 pub(super) const SMALL_MESSAGE_MAX_BYTES: usize = 64 << 10;
 
-/// Maximum number of changed keys per batch to look up in the watch index, which takes a few milliseconds. After a
-/// larger batch, every subscriber reads the history.
+/// Maximum number of changed keys per batch that the watch hub looks up in its index. That many lookups take a few
+/// milliseconds. After a larger batch, every subscriber reads the store's history instead.
 pub(super) const HUB_KEYS_MAX: usize = 10_000;
 
 /// Maximum number of batches queued in the hub or for one subscriber. A subscriber that is further behind reads the
 /// history.
 pub(super) const HUB_BATCHES: usize = 256;
 
-/// Notices that the hub prepares before it yields, which takes a few milliseconds. Each matching watch counts as one.
+/// Number of change notices that the watch hub prepares before it yields, which takes a few milliseconds. Each matching
+/// watch counts as one notice.
 pub(super) const NOTICES_PER_YIELD: usize = 10_000;
 
 /// Maximum number of queued notices per node, which cost a few tens of megabytes. Beyond it, subscribers read the
@@ -67,14 +68,15 @@ pub(super) const NOTICES_MAX: usize = 262_144;
 /// Maximum number of responses per stream that are queued for a slow client.
 pub(super) const RESPONSES_QUEUED: usize = 16;
 
-/// Responses queued for an election observer. Only one, because a proclamation can be as large as a request.
+/// Number of responses queued for an election observer. The queue is short because a leader's value can be as large as
+/// a whole request.
 pub(super) const LEADERS_QUEUED: usize = 1;
 
 /// Revisions of history scanned per read of the state machine, which takes a few hundred microseconds.
 pub(super) const HISTORY_WINDOW: i64 = 1_000;
 
-/// Approximate maximum size of a watch response, unless one revision is larger. It is below 4 MiB, the lowest limit
-/// among clients.
+/// Approximate maximum size of a watch response. Only a single larger revision can exceed it. The value is below 4 MiB,
+/// the lowest message limit among clients.
 pub(super) const WATCH_RESPONSE_BYTES: usize = 1 << 20;
 
 /// Idle time after which a watch with `progress_notify` gets a progress response (etcd's `progressReportInterval`).
@@ -86,11 +88,12 @@ pub(super) const SNAPSHOTS_MAX: usize = 4;
 /// How long a client may take to accept a keep-alive response.
 pub(super) const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The hub does not keep the events of a larger batch. Streams read them from the history.
+/// Maximum size of a batch whose events the watch hub keeps. Streams read the events of a larger batch from the store's
+/// history.
 pub(super) const HUB_BATCH_BYTES: usize = 1 << 20;
 
-/// Total size of the events that the hub keeps for lagging streams. It fits a few thousand ordinary changes, and the
-/// largest batch while that is being delivered.
+/// Total size of the events that the watch hub keeps for lagging streams. It fits a few thousand ordinary changes, plus
+/// the largest batch during its delivery.
 pub(super) const HUB_BYTES_MAX: usize = 16 << 20;
 
 /// Approximate amount of history buffered for a watch stream at a time. It stays in memory if the client stops reading.

@@ -1,5 +1,5 @@
-//! Observes an election. It follows the leader's key through the history, and moves to the next key in the queue when
-//! that one is deleted.
+//! Observes an election. The observer follows the leader's key through the history. When that key is deleted, it moves
+//! to the next key in the queue.
 
 use std::convert::Infallible;
 

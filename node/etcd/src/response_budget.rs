@@ -108,7 +108,7 @@ pub(super) fn response_bytes(response: &Response) -> usize {
 mod tests {
     use super::*;
 
-    /// Otherwise a thousand unread one-megabyte responses on one connection would take gigabytes.
+    /// Without a shared budget, a thousand unread one-megabyte responses on one connection would take gigabytes.
     #[tokio::test]
     async fn unread_responses_share_one_budget() {
         let (budget, all) = (ResponseBudget::default(), usize::try_from(RESPONSE_BUDGET_KIB).unwrap() * KIB);

@@ -30,7 +30,8 @@ impl Default for Snapshots {
 }
 
 impl Snapshots {
-    /// Streams the current state in chunks. etcd 3.5 sends neither header nor version, but release `ff069e2` did.
+    /// Streams the current state in chunks. Unlike those of etcd 3.5, the responses have a header and a version,
+    /// because release `ff069e2` sent both.
     pub(super) async fn stream(
         &self,
         context: &Context,

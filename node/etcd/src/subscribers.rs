@@ -24,8 +24,8 @@ use super::{
     watched_keys::WatchIndex,
 };
 
-/// Subscribers woken between two yields. That takes a few hundred microseconds, so Raft is never delayed for long in
-/// replicating the same changes.
+/// Number of subscribers woken between two yields. Waking them takes a few hundred microseconds, so it barely delays
+/// Raft's replication of the same changes.
 const WAKEUPS_PER_YIELD: usize = 16;
 
 /// A subscriber's connection and serial number. Subscribers are woken in this order.
@@ -139,7 +139,8 @@ impl Subscribers {
                 tokio::task::yield_now().await;
             }
             if let [.., last] = &remaining[..remaining.len() - rest.len()] {
-                // A subscriber that reads this revision also sees all the notices queued before it.
+                // `Release` ensures that a subscriber that loads this revision also sees all the notices queued before
+                // it.
                 self.through.fetch_max(last.through, Ordering::Release);
             }
             remaining = rest;
@@ -247,7 +248,7 @@ impl Subscriber {
 
     /// Takes all queued notices.
     pub(super) fn take(&self) -> Updates {
-        // Read the revision before the notices, so that it never covers a notice that is not taken.
+        // Load the revision before taking the notices, so that all notices up to that revision are in the result.
         let through = self.subscribers.through.load(Ordering::Acquire);
         let MailboxState { notices, missed, .. } = self.mailbox.take(&self.subscribers.queued, false);
         Updates { notices, missed, through }

@@ -29,7 +29,7 @@ use crate::context::Context;
 pub(super) struct Contender {
     pub(super) requester: Requester,
     pub(super) name: Bytes,
-    /// 0 to have a new lease granted.
+    /// The lease for the contender's key, or 0 to have a new lease granted.
     pub(super) lease: LeaseId,
     /// The value for the key. With `None`, a new key is empty and an existing key is left unchanged.
     pub(super) value: Option<Bytes>,
@@ -124,15 +124,15 @@ impl Queues {
         if !first {
             self.leave(&entry).await;
         }
-        // If the client has disconnected, keep a winning key that is on the client's own lease. The client may already
-        // have retried and acquired it.
+        // If the client disconnected just as it won, delete the key only if its lease was granted for this call. With a
+        // lease of its own, the client may already have retried and acquired the same key.
         if sender.send(ownership).is_err() && first && contender.lease == 0 {
             self.leave(&entry).await;
         }
     }
 
     async fn enter(&self, contender: &Contender, wanted: Option<Bytes>) -> Result<QueueEntry, Status> {
-        // etcd's contenders read the whole queue when they enter it, so require the same permission.
+        // In etcd, a contender reads the whole queue when it enters, so require permission for that read.
         self.permit_read(&contender.requester, &contender.name).await?;
         let lease = self.lease(&contender.requester, contender.lease).await?;
         let key = key(&contender.name, lease);
@@ -180,7 +180,8 @@ impl Queues {
                     if watched.as_ref() != Some(&before) {
                         subscriber.add_range(BEFORE, &before, &Bytes::new());
                         watched = Some(before);
-                        // Check again, because that key may have been deleted before the subscription began.
+                        // Check the position again, because the key ahead may have been deleted before the subscription
+                        // began.
                         continue;
                     }
                 }
@@ -246,8 +247,8 @@ impl Queues {
         self.propose(requester, Command::Txn(TxnRequest { compare, success: vec![op], failure: vec![] })).await
     }
 
-    /// Returns `id`, or grants a new lease if it is 0. Only the client renews that lease, and it learns the id from the
-    /// key.
+    /// Returns `id`, or grants a new lease if `id` is 0. The client must renew the new lease itself, and learns the
+    /// lease id from the returned key.
     pub(super) async fn lease(&self, requester: &Requester, id: LeaseId) -> Result<LeaseId, Status> {
         if id != 0 {
             return Ok(id);

@@ -1,8 +1,9 @@
 //! etcd's Watch service.
 //!
-//! The hub notifies a stream only of keys that one of its watches covers. A watch can be behind: it starts in the past,
-//! its client is slow, or a snapshot replaced the state.
-//! It then reads the store's history up to the current revision, and continues with the hub's events.
+//! The watch hub notifies a stream only of keys that one of the stream's watches covers. A watch is behind if it starts
+//! at a past revision, if its client is slow, or if a snapshot replaced the state. Such a watch reads the store's
+//! history up to the current revision, and then continues with the hub's events.
+//!
 //! Each watch tracks the next revision that it needs, so every event is sent once and in order, whatever its source.
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -334,7 +335,7 @@ impl Watches {
         }
     }
 
-    /// Sends a progress response to each idle watch that requested them.
+    /// Sends a progress response to each idle watch that has `progress_notify` set.
     async fn send_progress(&mut self) {
         let current = self.catch_up().await;
         let now = Instant::now();
@@ -361,8 +362,8 @@ impl Watches {
     }
 }
 
-/// Takes whole revisions from `events` until they exceed [`HISTORY_CHUNK_BYTES`], and at least one. Also returns the
-/// last revision covered.
+/// Takes the events of whole revisions until their size exceeds [`HISTORY_CHUNK_BYTES`]. Always takes at least one
+/// revision. Also returns the last revision covered.
 fn first_chunk(events: Vec<Event>, through: Revision) -> (Vec<SharedEvent>, Revision) {
     let (mut bytes, mut revision) = (0, 0);
     let mut chunk = Vec::with_capacity(events.len());

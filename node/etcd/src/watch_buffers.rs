@@ -53,8 +53,8 @@ struct BufferState {
 }
 
 impl BufferState {
-    /// Sets this buffer's size, adjusts `all` to match and returns the new total. Both change under this buffer's lock,
-    /// so they stay consistent.
+    /// Sets this buffer's size, adjusts the node's total in `all`, and returns the new total. Both counts change under
+    /// this buffer's lock, so they stay consistent.
     fn set_bytes(&mut self, bytes: usize, all: &AtomicUsize) -> usize {
         let before = std::mem::replace(&mut self.bytes, bytes);
         if bytes >= before {
@@ -198,7 +198,7 @@ mod tests {
         parts
     }
 
-    /// Otherwise a client that never reads could hold an unlimited amount of memory.
+    /// Without eviction, a client that never reads could hold an unlimited amount of memory.
     #[test]
     fn largest_buffer_is_evicted_when_the_total_is_exceeded() {
         let buffers = WatchBuffers::new(30_000);

@@ -46,7 +46,7 @@ impl WatchLimits {
     pub(super) fn watch(self: &Arc<Self>, bytes: usize) -> Option<WatchPermit> {
         let one_more = |watches: usize| (watches < self.watches_max).then_some(watches + 1);
         self.watches.fetch_update(Relaxed, Relaxed, one_more).ok()?;
-        // Dropping this releases the count again if the keys do not fit.
+        // If the keys exceed the size limit, dropping this permit decrements the watch count again.
         let mut permit = WatchPermit { limits: self.clone(), counter: |limits| &limits.watches, bytes: 0 };
         let more = |all: usize| all.checked_add(bytes).filter(|all| *all <= self.bytes_max);
         self.bytes.fetch_update(Relaxed, Relaxed, more).ok()?;

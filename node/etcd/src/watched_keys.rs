@@ -25,7 +25,7 @@ impl<T> Default for WatchIndex<T> {
     }
 }
 
-/// The end of the range of keys that start with `prefix`. Its last byte must not be 0xff.
+/// The end of the range of keys that start with `prefix`. The last byte of `prefix` must not be 0xff.
 fn prefix_end(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     if let Some(last) = end.last_mut() {
@@ -97,8 +97,8 @@ impl<T: Copy + Ord> WatchIndex<T> {
 
     /// Adds the watched prefixes of `key` to `found`.
     fn find_prefixes<'a>(&'a self, key: &[u8], found: &mut BTreeMap<&'a Bytes, &'a BTreeSet<T>>) {
-        // The entry just before the key is either its longest watched prefix, or shares with it every byte that a
-        // shorter prefix can have.
+        // Find the last entry that sorts at or before the key. If the entry is a prefix of the key, it is the longest
+        // watched prefix. Any other watched prefix lies within the bytes that the entry and the key have in common.
         let mut rest = key;
         while let Some((prefix, all)) =
             self.prefixes.range::<[u8], _>((Bound::Unbounded, Bound::Included(rest))).next_back()

@@ -104,7 +104,7 @@ enum StepError {
 /// Renews the certificate, fetches the CA key and advances the TLS migration as needed, until `stop`.
 pub fn maintain_trust(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        // If the RNG fails, all nodes renew at the same time, which is harmless.
+        // The jitter spreads the nodes' renewals over time. If the RNG fails, nodes renew together, which is harmless.
         let jitter = random::<1>().map_or(128, |[jitter]| jitter);
         let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         loop {
@@ -153,8 +153,8 @@ fn trust_state(raft: &RaftHandle, jitter: u8) -> TrustState {
     }
 }
 
-/// Whether the certificate is due for renewal by the cluster time. False while that time is unknown, because a briefly
-/// wrong local clock can make every certificate look expired.
+/// Whether the certificate is due for renewal according to the cluster time. Returns false while the cluster time is
+/// unknown, because a briefly wrong local clock can make every certificate look expired.
 fn is_due(credentials: Option<&Credentials>, agreed_ms: Option<u64>, jitter: u8) -> bool {
     let (Some(credentials), Some(now_ms)) = (credentials, agreed_ms) else { return false };
     credentials.validity().is_due(now_ms / 1_000, jitter)

@@ -36,8 +36,8 @@ pub(crate) async fn time_s(raft: &RaftHandle) -> Result<u64, Status> {
     raft.peers().keyring().time().agreed_s().await.map_err(|error| Status::unavailable(error.to_string()))
 }
 
-/// Handles a certificate request. A node may request one for itself, or for a member that was added but has not
-/// started.
+/// Handles a request for a node certificate. A node may request its own certificate, or that of a member that was added
+/// but has not started.
 pub(crate) async fn handle_certify(
     raft: &RaftHandle,
     from: NodeId,
@@ -176,7 +176,7 @@ where
 /// Requests a node certificate from the members, starting with `first`. Returns it with the CA certificate.
 ///
 /// # Errors
-/// Fails if no member issues one.
+/// Fails if no member issues the certificate.
 pub(crate) async fn certify(
     peers: &Peers,
     first: Option<NodeId>,

@@ -1,5 +1,5 @@
-//! Detects peers that run the first release. It has no feature levels and applies entries by other rules, so it cannot
-//! share a cluster with this version.
+//! Detects peers that run the first release of autoradio. That release has no feature levels and applies log entries by
+//! different rules, so it cannot share a cluster with this version.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -14,8 +14,8 @@ use crate::{
     trust::{Keyring, PeerName},
 };
 
-/// An unreachable peer delays startup only by the connect timeout. For a reachable peer, this covers TCP, TLS and the
-/// request at the longest supported round trip, because none has been measured yet.
+/// Timeout for probing a peer's release. It covers TCP, TLS and the request at the longest supported round trip,
+/// because no round trip has been measured yet. An unreachable peer fails sooner, at the connect timeout.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How to upgrade a cluster of the first release.

@@ -57,7 +57,8 @@ pub enum JoinError {
         /// The member's explanation, which names any unreachable voters.
         reason: String,
     },
-    /// A member already has this node's name or peer URL. A retry only helps if that cluster is about to shut down.
+    /// A member already has this node's name or peer URL. A retry only helps if the member's cluster is about to shut
+    /// down.
     #[error("{url} refused: {reason}")]
     Conflict {
         /// The member's peer URL.
@@ -251,7 +252,8 @@ impl JoinService {
     /// Rejects a node whose version does not support the cluster's feature level.
     fn check_level(&self, request: &JoinRequest) -> Result<(), Status> {
         let (level, supported_level) = (self.raft.read(Machine::level), Level::of(request.level));
-        // The new node would not know that it must keep a member of the first release out.
+        // Reject joins until an upgrade from the first release is complete. A new node would not know that it must
+        // reject members that still run that release.
         if level == Level::FIRST && self.raft.consensus().is_upgraded_from_first_release && !request.name.is_empty() {
             return Err(Status::unavailable(
                 "its upgrade from the first release is not complete: upgrade and start every member, or remove those \
@@ -343,9 +345,10 @@ pub(crate) fn check(request: &JoinRequest) -> Result<Vec<String>, String> {
     Ok(request.peer_urls.clone())
 }
 
-/// Finds the id that a joining node already has, because its peer URL was added beforehand or the response to its first
-/// request was lost.
-/// A node that has started before may not rejoin under the same id, because it has lost the entries that it
+/// Finds the id that a joining node already has. A node has an id if its peer URL was added beforehand, or if the
+/// response to its first join request was lost.
+///
+/// A node that has started before may not rejoin under the same id, because it has lost the log entries that it
 /// acknowledged.
 pub(crate) fn find(catalog: &Catalog, name: &str, peer_urls: &[String]) -> Result<Option<NodeId>, String> {
     let same_urls = |member: &&std::sync::Arc<Member>| peer_urls.iter().any(|url| member.peer_urls.contains(url));

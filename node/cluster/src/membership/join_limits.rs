@@ -1,4 +1,4 @@
-//! Rate limits for join requests. Anyone can send one, and each costs signature checks and log entries.
+//! Rate limits for join requests. Any host can send a join request, and each costs signature checks and log entries.
 
 use std::{
     collections::BTreeMap,

@@ -83,8 +83,8 @@ pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken)
 async fn publish(raft: &RaftHandle, command: Command, address_changed: bool) -> Result<(), RaftError> {
     let is_readdressed = matches!(&command, Command::MemberUpdate(update) if update.peer_urls.is_some());
     if is_readdressed && address_changed {
-        // The leader still sends heartbeats to the old address. Publish the new one before this node times out and
-        // starts an election, because its higher term would depose the leader.
+        // The leader still sends heartbeats to this node's old address. Publish the new address before this node times
+        // out and starts an election, because the election's higher term would depose the leader.
         match raft.propose_via_members(&command).await {
             Err(RaftError::NoLeader) => {}
             done => return done,
@@ -138,7 +138,7 @@ fn changed_options_warning(member: &Member, now: &PublicFace) -> Option<String> 
 /// The update that makes `member` match this node's configuration, if one is needed.
 fn difference(member: &Member, own: &MemberEntry, peer_urls: &[String]) -> Option<MemberUpdate> {
     let mut public = own.public.clone();
-    // A node that finds no address started before its network was up, so it keeps its previous addresses.
+    // If the node finds no public address, it started before its network was up. Keep the previous addresses.
     if public.ips.is_empty() {
         public.ips.clone_from(&member.public.ips);
     }

@@ -15,21 +15,23 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{peer::Loads, raft::RaftHandle, view};
 
-/// Polling is needed because a learner catches up without changing the catalog.
+/// How often the reconciler checks for a due membership change. It must poll, because a learner catches up without
+/// changing the catalog.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Minimum time between two checks. The Raft status changes with every applied entry, which is too often to check each
-/// time.
+/// Minimum time between two checks for a membership change. The Raft status changes with every applied entry, so
+/// checking at each status change would be too frequent.
 const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(50);
 
 /// Timeout for one membership change.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Timeout for a leadership transfer, which blocks writes. It is ten times the usual duration.
+/// Timeout for a leadership transfer. Writes are blocked during a transfer, which usually takes a tenth of this time.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Makes the voters and learners match the member list while this node is the leader, until `stop`.
-/// If the other nodes cannot reach this node, it transfers leadership and lets them stand for election first.
+/// If the other nodes cannot reach this node, the task transfers leadership away and delays this node's candidacy in
+/// the next election.
 pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let (mut catalog, mut status, mut reports) = (raft.watch_catalog(), raft.watch_status(), loads.watch());
@@ -48,7 +50,7 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
                     Ok(to) => {
                         tracing::warn!(to = %hex_id(to), "other nodes cannot reach this node; transferred leadership")
                     }
-                    // The new leader cannot reach this node to confirm the transfer.
+                    // The transfer took effect, but the new leader cannot reach this node to confirm it.
                     Err(_) if !raft.is_leader() => {
                         tracing::warn!("other nodes cannot reach this node; stepped down as leader")
                     }
@@ -68,7 +70,7 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
                 match done {
                     Ok(()) => {
                         tracing::info!(?step, "membership changed");
-                        // The next step follows when the status shows this one, which wakes the wait below.
+                        // The loop wakes up for the next step when the Raft status reflects this change.
                         backoff.reset();
                     }
                     Err(ConsensusError::NotLeader { .. }) => {}
@@ -94,8 +96,8 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
     })
 }
 
-/// The node to transfer leadership to, if this node is the leader and is unreachable. An unreachable node also delays
-/// its candidacy in the next election.
+/// The node to transfer leadership to, if this node is the leader and the other nodes cannot reach it. As a side
+/// effect, delays this node's candidacy in the next election while it is unreachable.
 fn transfer_target(raft: &RaftHandle, loads: &Loads) -> Option<NodeId> {
     let better = better_leader(&view::build_view(raft, loads), &raft.status().matched);
     raft.consensus().set_reluctant(better.is_some());
@@ -115,7 +117,8 @@ async fn raise_level(raft: &RaftHandle) {
 
 /// The next membership change, if this node is the leader and one is due.
 fn due_step(raft: &RaftHandle, loads: &Loads) -> Option<Step> {
-    // Before `Init` the member list is empty, which must not cause the voters to be removed.
+    // The member list is empty until the `Init` command is applied. An empty list must not cause the voters to be
+    // removed.
     if !raft.is_leader() || raft.read(|machine| machine.cluster_id()).is_none() {
         return None;
     }
@@ -158,7 +161,8 @@ async fn apply_step(raft: &RaftHandle, step: &Step) -> Result<(), ConsensusError
     match step.clone() {
         Step::SetLearner { id, addr } => consensus.set_learner(id, addr, limit).await,
         Step::SetVoters(voters) if !voters.contains(&raft.node_id()) => {
-            // Leave this step to a successor, so that the cluster does not have to wait for an election timeout.
+            // The leader must not remove itself. Transfer leadership and let the successor do it, so that the cluster
+            // does not wait for an election timeout.
             match consensus.transfer_leadership(None, STEP_TIMEOUT).await {
                 Ok(_) => Ok(()),
                 Err(error) => {

@@ -29,7 +29,8 @@ use crate::{
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The shortest time between two reports. A change of claims is reported at once, but many changes share one report.
+/// The shortest time between two load reports. A change of mount claims triggers an early report, and changes within
+/// this interval share that report.
 const REPORT_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 /// Minimum and maximum backoff before reconnecting to a member.
@@ -172,7 +173,8 @@ impl Reporter {
     async fn report_once(&self, node: NodeId) -> Result<(), tonic::Status> {
         let client = self.peers.client_on(node, Lane::Control);
         let mut client = client.map_err(|error| tonic::Status::internal(error.to_string()))?;
-        // The echo is per stream, because counts from a peer that has since restarted are meaningless.
+        // The echoed report counter starts at zero for each stream, because the peer may have restarted and reset its
+        // counter.
         let echo = Arc::new(AtomicU64::new(0));
         let meter = self.peers.reachability().meters.of(node);
         meter.reports_restarted();
@@ -203,8 +205,8 @@ impl Reporter {
     }
 }
 
-/// The nodes that the responder cannot reach. An unreadable list comes from a later version, and is ignored to keep the
-/// stream open.
+/// The nodes that the sender of `reply` cannot reach. A list that cannot be parsed comes from a later version and is
+/// ignored, so that the report stream stays open.
 fn unreached(reply: &ReportReply) -> BTreeMap<NodeId, ConnectFailure> {
     if reply.unreached.is_empty() {
         BTreeMap::new()

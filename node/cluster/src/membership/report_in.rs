@@ -23,7 +23,7 @@ pub(crate) struct ReportReceiver {
     reports: Streaming<LoadReport>,
     raft: RaftHandle,
     loads: Loads,
-    /// The base for the next report if that is a delta.
+    /// The last load received, to which the next delta report is applied.
     last: Option<Arc<Load>>,
     stop: Pin<Box<WaitForCancellationFutureOwned>>,
 }

@@ -131,7 +131,8 @@ impl JoinService {
             tracing::warn!(%from, name = %request.name.escape_debug(), "rejected a join request: {}", status.message());
             return Err(status);
         }
-        // This only gives a better error message. The binding check happens when the entry is applied.
+        // This early check only gives a better error message. The authoritative check runs when the log entry is
+        // applied.
         join::find(&self.raft.catalog(), &request.name, &peer_urls).map_err(Status::already_exists)?;
         let (public_key, key_proof) = (request.public_key.clone(), request.key_proof.clone());
         let join = TokenJoin {

@@ -22,15 +22,16 @@ use crate::{
 /// Initial and maximum poll interval. Other nodes report their clocks once a second.
 const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
-/// Minimum and maximum interval between direct clock requests, which are sent while too few voters report.
+/// Minimum and maximum interval between requests for the voters' clocks. The requests are sent only while too few clock
+/// readings arrive in load reports.
 const REQUEST_INTERVAL: (Duration, Duration) = (Duration::from_secs(4), Duration::from_secs(60));
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Older clock samples are ignored.
+/// Clock samples older than this are ignored.
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(120);
 
-/// Consecutive wrong readings before a warning. A single one may come from a report that was delayed while a machine
-/// was suspended.
+/// Number of consecutive checks that must find the local clock wrong before a warning is logged. A single bad reading
+/// may come from a report that was delayed while a machine was suspended.
 const WARN_AFTER: u32 = 3;
 
 /// Each node's clock reading in milliseconds, and when it was received.
@@ -49,7 +50,8 @@ pub fn track_cluster_time(peers: Peers, view: ViewHandle, stop: CancellationToke
                 (next_request, samples) = (Instant::now() + REQUEST_INTERVAL.0, ClockSamples::new());
                 pause.reset();
             } else if Instant::now() >= next_request {
-                // Other RPCs may be failing because certificates have expired, or look expired by this node's clock.
+                // Request the clocks directly. Load reports may be failing because certificates have expired, or look
+                // expired by this node's clock.
                 let Some(answers) = stop.run_until_cancelled(request_clocks(&peers, &picture.voters)).await else {
                     return;
                 };

@@ -69,7 +69,7 @@ impl PasswordCache {
         self.networks.get(&keys.network).is_some_and(|used| now.duration_since(*used) < NETWORK_TTL)
     }
 
-    /// Records the result of a check. One failure removes the network from the known ones.
+    /// Records the result of a password check. After a single failure, the client's network no longer counts as known.
     pub(super) fn record(&mut self, keys: &LoginKeys, is_valid: bool, now: Instant) {
         if is_valid {
             remember(&mut self.passwords, keys.password, PASSWORD_TTL, now);

@@ -16,7 +16,8 @@ use tokio::{sync::oneshot, time::timeout};
 
 use super::{cache::PasswordCache, phc_format::ParsedHash, queue::CheckQueue};
 
-/// Each check takes 19 MiB and about 20 ms of CPU time. The thread count also limits how fast passwords can be guessed.
+/// Number of hashing threads, which also limits how fast passwords can be guessed. Each check takes 19 MiB and about 20
+/// ms of CPU time.
 const THREADS: usize = 2;
 /// How long a caller waits for a queued check before it gets [`Busy`].
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -48,8 +49,8 @@ impl HashPool {
     fn new() -> Self {
         let mut key = [0; KEY_BYTES];
         if let Err(error) = getrandom::fill(&mut key) {
-            // The all-zero key still works, and the HMACs stay in this process's memory. They only become comparable
-            // with those of another process.
+            // Fall back to an all-zero key. The HMACs never leave this process's memory, so the only loss is that
+            // another process could compute the same values.
             tracing::warn!(%error, "cannot generate a random key for the password cache");
         }
         Self { state: Mutex::default(), job: Condvar::new(), cache: Mutex::new(PasswordCache::new(&key)) }

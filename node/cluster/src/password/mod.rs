@@ -16,10 +16,11 @@ use self::phc_format::ParsedHash;
 /// Letters and digits that are hard to confuse when read aloud or copied from a screen.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzACDEFGHJKLMNPQRTUVWXYZ234679";
 
-/// 20 characters from an alphabet of 52 give 114 bits.
+/// Length of a generated password. 20 characters from an alphabet of 52 give 114 bits.
 const LENGTH: usize = 20;
 
-/// Nearly all generated passwords have at least this many distinct characters, and few chosen ones do.
+/// Minimum number of distinct characters for a password to look generated. Nearly all generated passwords reach it, and
+/// few user-chosen passwords do.
 const DISTINCT_MIN: usize = 12;
 
 /// The longest password that is hashed, in bytes.

@@ -24,21 +24,21 @@ const COST: (u32, u32, u32) = (19 * 1_024, 2, 1);
 const MEMORY_KIB_MAX: u32 = 64 * 1_024;
 const WORK_KIB_MAX: u64 = 3 * 64 * 1_024;
 
-/// A bcrypt hash of this cost takes about 0.1 s. etcd's default cost is 10.
+/// The highest accepted bcrypt cost. Verifying such a hash takes about 0.1 s. etcd's default cost is 10.
 const BCRYPT_COST_MAX: u32 = 11;
 
 /// PBKDF2's name in PHC strings.
 const PBKDF2: &str = "pbkdf2-sha256";
-/// PBKDF2 rounds for generated passwords. PBKDF2 is verified without queueing, so `ROUNDS_MAX` limits it to about 0.1
-/// ms.
+/// PBKDF2 rounds for generated passwords. PBKDF2 hashes are verified without queueing, so `ROUNDS_MAX` limits one
+/// verification to about 0.1 ms.
 const ROUNDS: NonZeroU32 = NonZeroU32::MIN;
 const ROUNDS_MAX: u32 = 500;
 /// Length of the PBKDF2 output.
 const KEY_BYTES: usize = 32;
 
-/// RFC 9106 recommends 16 bytes.
+/// Length of a salt, as RFC 9106 recommends.
 const SALT_BYTES: usize = 16;
-/// Enough for a PHC string with the longest salt and output.
+/// Maximum length of a hash string. It fits a PHC string with the longest salt and output.
 const TEXT_BYTES_MAX: usize = 512;
 
 /// A parsed hash whose cost is within the limits.

@@ -10,8 +10,8 @@ use autoradio_runtime::connection_limits::NetworkPrefix;
 
 /// Maximum queue length. With two threads and about 20 ms per check, the last entry waits ten seconds.
 const WAITING_MAX: usize = 1_024;
-/// Above this length, a network that already has `NETWORK_WAITING_MAX` entries is rejected, to leave room for other
-/// networks.
+/// Queue length above which a network that already has `NETWORK_WAITING_MAX` entries may add no more. This leaves room
+/// for other networks.
 const CONGESTION_THRESHOLD: usize = 512;
 const NETWORK_WAITING_MAX: usize = 16;
 
@@ -72,8 +72,8 @@ impl<T> CheckQueue<T> {
     /// Adds an entry. Returns false if there is no room for it.
     pub(super) fn push(&mut self, network: Option<NetworkPrefix>, known: bool, item: T) -> bool {
         let lane = if known { &mut self.known } else { &mut self.unknown };
-        // Jobs that hash new passwords have no network. They are limited too, because anyone can set passwords while
-        // auth is disabled.
+        // The per-network limit also applies to jobs that hash new passwords, which have no network. Anyone can set
+        // passwords while auth is disabled.
         let is_limited = !known || network.is_none();
         if self.waiting >= WAITING_MAX
             || (is_limited && self.waiting >= CONGESTION_THRESHOLD && lane.len_of(network) >= NETWORK_WAITING_MAX)

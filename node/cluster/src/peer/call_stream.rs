@@ -129,7 +129,7 @@ pub(crate) struct CallStream {
 }
 
 impl CallStream {
-    /// Queues a request. Returns it as the error if the stream is full or closed.
+    /// Queues a request. If the stream is full or closed, returns the request in `Err`.
     pub(crate) fn call(&self, request: call::What) -> Result<PendingCall, call::What> {
         let Some((number, answer)) = self.in_flight.register() else { return Err(request) };
         let pending = PendingCall { number, answer, in_flight: self.in_flight.clone() };

@@ -29,7 +29,8 @@ pub const MESSAGE_MAX_BYTES: usize = 8 << 20;
 /// The timeout of the TCP handshake on a LAN, and with a peer whose round trip is not known yet.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The timeout of the TLS handshake on a LAN. It takes a millisecond of CPU time on either side, and longer on busy machines.
+/// The timeout of the TLS handshake on a LAN. A handshake takes a millisecond of CPU time on each side, and longer on
+/// busy machines.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// HTTP/2 flow control window per stream: two seconds of audio at the highest bitrate.

@@ -1,12 +1,12 @@
 //! Detects a copied data folder, that is, two processes that run with the same node id at the same time.
 //!
-//! Each process has a random instance number. A second number alone proves nothing: the node may have restarted, and
-//! reports from the old process may arrive late.
-//! So each response carries a counter of the reports received, and each report echoes the last counter that its sender
-//! saw.
-//! An instance that echoes a counter issued after another instance's first report was alive after that other instance
-//! started.
-//! A copy is reported only if this holds in both directions, which no delay, restart or duplicate connection can cause.
+//! Each process has a random instance number. Seeing two numbers for one node proves nothing: the node may have
+//! restarted, and load reports from the old process may arrive late.
+//!
+//! Each response therefore carries a counter of the reports received, and each report echoes the last counter that its
+//! sender saw. If process A echoes a counter that was issued after the first report of process B, then A was alive
+//! after B started. A copy is reported only if B was also alive after A started. No delay, restart or duplicate
+//! connection can cause both.
 
 use std::{
     collections::BTreeMap,

@@ -14,10 +14,11 @@ const CLUSTER: &str = "autoradio-cluster";
 pub const CLUSTER_ID_MISMATCH: &str = "etcdserver: cluster ID mismatch";
 
 const TARGET: &str = "autoradio-target";
-/// The caller's id, as both earlier releases send and require it.
+/// The header for the caller's node id that releases `ff069e2` and `5b3473c` send and require.
 const FROM: &str = "autoradio-from";
-/// The same id in a header that those releases neither send nor read. A node that was upgraded from the first release
-/// uses only this one, so it exchanges no entries with a peer that still runs that release.
+/// A second header for the caller's node id, which releases `ff069e2` and `5b3473c` neither send nor read. A node that
+/// was upgraded from the first release uses only this header, so it exchanges no log entries with a peer that still
+/// runs the first release.
 const SENDER: &str = "autoradio-sender";
 
 /// Client interceptor that adds the cluster id, target id and sender id to every request.

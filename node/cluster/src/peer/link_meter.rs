@@ -9,7 +9,8 @@ use tracing_mutex::stdsync::Mutex;
 
 const UNPOISONED: &str = "the link meter lock is not poisoned";
 
-/// A report up to this size leaves in one flight of packets. A larger one may take several round trips on a lossy link.
+/// The largest load report that is sent in one burst of packets, and so measures one round trip. A larger report may
+/// take several round trips on a lossy link.
 const TIMED_BYTES_MAX: usize = 4 << 10;
 
 /// The measurements of one link. Clones share them.
@@ -26,7 +27,8 @@ struct State {
     timed: Option<TimedReport>,
 }
 
-/// Only one report is timed at a time, so that a stall yields one long sample instead of one per delayed report.
+/// The load report whose round trip is being measured. Only one report is timed at once, so that a stall yields one
+/// long sample instead of a sample per delayed report.
 #[derive(Debug)]
 struct TimedReport {
     sent_at: Instant,
@@ -55,7 +57,8 @@ impl LinkMeter {
         });
     }
 
-    /// A new stream of load reports begins: the peer was unreachable, or one of the two nodes has just started.
+    /// Records the start of a new stream of load reports. This happens after the peer was unreachable, or after either
+    /// node has started.
     pub(crate) fn reports_restarted(&self) {
         self.with(|state| {
             (state.in_flight, state.timed) = (0, None);

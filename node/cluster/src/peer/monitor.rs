@@ -1,6 +1,9 @@
-//! Watches one connection between nodes from inside its reads and writes, so that it needs no task of its own. It counts lost
-//! packets for the link's meter, and closes the connection when the peer stops responding for longer than the round trip
-//! explains. The HTTP/2 library sends the pings, but its timeout is fixed before the round trip is known.
+//! Monitors one connection between nodes. The monitor runs inside the connection's reads and writes, so it needs no
+//! task.
+//!
+//! It counts lost packets for the link's meter, and closes the connection if the peer does not respond within a timeout
+//! that grows with the round trip. The HTTP/2 library sends the pings, but its own timeout is fixed before the round
+//! trip is known.
 
 use std::{
     io,
@@ -19,7 +22,7 @@ use tokio::{
 
 use super::{link_meter::LinkMeter, socket};
 
-/// How often a connection that sends reads its TCP statistics.
+/// How often a connection's TCP statistics are sampled while it sends data.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// When a connection is pinged, and when it is closed.
@@ -27,18 +30,20 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct KeepAlive {
     /// Time without received data before a ping.
     pub(crate) interval: Duration,
-    /// Time for the response on a LAN.
+    /// Timeout for the response to a ping, on a LAN.
     timeout: Duration,
 }
 
 impl KeepAlive {
-    /// For all but control connections.
+    /// The keep-alive of all connections except control connections.
     pub(crate) const DEFAULT: Self = Self { interval: Duration::from_secs(5), timeout: Duration::from_secs(5) };
 
-    /// For control connections. After an outage, reconnecting is faster than waiting for TCP's retransmission backoff.
+    /// The shorter keep-alive of control connections. After an outage, reconnecting is faster than waiting for TCP's
+    /// retransmission backoff.
     pub(crate) const CONTROL: Self = Self { interval: Duration::from_secs(1), timeout: Duration::from_secs(2) };
 
-    /// The timeout to give the HTTP/2 library on a monitored connection: that of the most distant peer.
+    /// The ping timeout to give the HTTP/2 library on a monitored connection. It allows for the longest supported round
+    /// trip.
     pub(crate) fn timeout_max(self) -> Duration {
         self.timeout_at(link::ROUND_TRIP_MAX)
     }
@@ -48,7 +53,8 @@ impl KeepAlive {
     }
 }
 
-/// The meter of a connection's link. An accepted connection gets it with the first request, which names the peer.
+/// Holds the meter of a connection's link. On an accepted connection, the slot is empty until the first request
+/// identifies the peer.
 pub(crate) type MeterSlot = Arc<OnceLock<LinkMeter>>;
 
 /// The state of the monitoring of one connection.
@@ -60,7 +66,8 @@ pub(crate) struct Monitor {
     /// The counts of sent and lost packets that have already been passed to the meter.
     counted: (u32, u32),
     last_read: Instant,
-    /// Starts at the first write after `keep_alive.interval` without a read. At the latest, that write is the ping.
+    /// The deadline for the peer's response. It is set by the first write after `keep_alive.interval` has passed
+    /// without a read. On an idle connection, that write is the ping.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
@@ -90,7 +97,8 @@ impl Monitor {
         }
         if self.deadline.is_none() && now >= self.last_read + self.keep_alive.interval {
             let deadline = self.deadline.insert(Box::pin(sleep(self.keep_alive.timeout_at(self.round_trip))));
-            // Registers the waker. Only a read may fail the connection: the response may be waiting to be read.
+            // Poll only to register the waker. The deadline is enforced on reads, because the peer's response may
+            // already be waiting in the socket.
             let _pending = deadline.as_mut().poll(cx);
         }
         Ok(())
@@ -129,7 +137,8 @@ mod tests {
 
     const LAN_TIMEOUT: Duration = Duration::from_millis(20);
 
-    /// A connection that has sent a ping to a peer at this distance, and the peer's end.
+    /// Returns a connection that has sent a ping over a link with this round trip, and the peer's end of the
+    /// connection.
     async fn pinged(round_trip: Duration) -> (Monitored, TcpStream) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let (client, accepted) = tokio::join!(TcpStream::connect(listener.local_addr().unwrap()), listener.accept());

@@ -21,7 +21,8 @@ use tracing_mutex::stdsync::{Mutex, MutexGuard};
 use super::{Envelope, MESSAGE_MAX_BYTES, PeerUrl, Reachability, call_stream::CallStreamSlot};
 use crate::trust::{Keyring, PeerName, TlsMode};
 
-/// One round trip to the leader, one for the append in flight, one for this append, and one for a lost packet.
+/// Round trips allowed for a write or a linearizable read: one to the leader, one for the append already in flight, one
+/// for the request's own append, and one for a lost packet.
 const CONSENSUS_ROUND_TRIPS: u32 = 4;
 
 /// A client of another node's peer service.
@@ -109,7 +110,7 @@ impl Peers {
         }
     }
 
-    /// Makes all further calls in a form that earlier releases reject.
+    /// Makes all further RPCs use an envelope that earlier releases reject.
     pub(crate) fn exclude_earlier_releases(&self) {
         self.inner.excludes_earlier_releases.store(true, Ordering::Release);
     }
@@ -138,13 +139,14 @@ impl Peers {
         self.inner.reachability.meters.longest_round_trip()
     }
 
-    /// The timeout for one request to `node` that is `base` on a LAN.
+    /// The timeout for one request to `node`: the LAN timeout `base`, extended for the round trip to that node.
     #[must_use]
     pub fn request_timeout(&self, node: NodeId, base: Duration) -> Duration {
         link::timeout(base, self.round_trip(node), link::REQUEST_ROUND_TRIPS)
     }
 
-    /// The timeout for a write or a linearizable read that is `base` on a LAN. It involves the leader and a majority.
+    /// The timeout for a write or a linearizable read: the LAN timeout `base`, extended for the round trips to the
+    /// leader and to a majority.
     #[must_use]
     pub fn consensus_timeout(&self, base: Duration) -> Duration {
         link::timeout(base, self.longest_round_trip(), CONSENSUS_ROUND_TRIPS)
@@ -227,7 +229,8 @@ impl Peers {
 
     pub(crate) fn lanes(&self, node: NodeId) -> Result<Arc<Lanes>, PeerError> {
         let listed = self.url(node);
-        // A joining node has no catalog yet. Reuse the URL that Raft has connected to from its own membership.
+        // A joining node has no catalog yet. Fall back to the URL of the existing connection, which Raft took from its
+        // membership.
         let known = || self.lock().get(&node).map(|lanes| lanes.url.clone());
         let url = listed.or_else(known).ok_or(PeerError::Unknown(node))?;
         self.lanes_at(node, &url)

@@ -15,7 +15,7 @@ const USER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Idle time before a TCP keep-alive probe, and between two probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What is known of a connection right after the TCP handshake.
+/// The properties of a connection right after the TCP handshake.
 pub(crate) struct Handshake {
     pub(crate) round_trip: Duration,
     pub(crate) uses_bbr: bool,
@@ -26,14 +26,15 @@ pub(crate) fn prepare(stream: &TcpStream) -> io::Result<Handshake> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE_INTERVAL).with_interval(PROBE_INTERVAL))?;
-    // The kernel refuses this to an unprivileged process unless the administrator has allowed BBR. Its default then stays.
+    // An unprivileged process may select BBR congestion control only if the administrator has allowed it. Otherwise the
+    // kernel's default algorithm stays in use.
     let uses_bbr = socket.set_tcp_congestion(b"bbr").is_ok();
     let round_trip = Duration::from_micros(tcp_info(stream).map_or(0, |info| info.tcpi_rtt).into());
     set_round_trip(stream, round_trip)?;
     Ok(Handshake { round_trip, uses_bbr })
 }
 
-/// Adapts the kernel's timeout to the round trip.
+/// Adapts `TCP_USER_TIMEOUT` to the round trip.
 pub(super) fn set_round_trip(stream: &TcpStream, round_trip: Duration) -> io::Result<()> {
     SockRef::from(stream).set_tcp_user_timeout(Some(link::timeout(USER_TIMEOUT, round_trip, LOSSY_ROUND_TRIPS)))
 }

@@ -52,7 +52,8 @@ pub struct TlsCaller {
 #[derive(Clone, Debug)]
 pub(crate) struct ConnectionInfo {
     pub(crate) caller: Caller,
-    /// The connection's permit. It cannot be evicted once the caller has made a request as a member.
+    /// The connection's permit from the connection limiter. The connection cannot be evicted once the caller has made a
+    /// request as a member.
     pub(crate) permit: Arc<ConnectionPermit>,
     pub(crate) meter: MeterSlot,
 }
@@ -227,7 +228,7 @@ mod tests {
             close_signal,
         };
         let writing = tokio::spawn(async move { while accepted.write_all(&[0; 1 << 16]).await.is_ok() {} });
-        // Whether this gets a permit in time depends on the machine's load, so it is not asserted.
+        // Whether the second connection gets a permit in time depends on the machine's load, so it is not asserted.
         let _second_permit = limits.admit(Some(Ipv4Addr::LOCALHOST.into())).await;
         timeout(Duration::from_secs(20), writing).await.expect("the connection is evicted").expect("no panic");
     }

@@ -84,7 +84,7 @@ impl ControlClient<'_> {
     /// Proposes a command to the leader.
     ///
     /// # Errors
-    /// As [`Urgent::raft`].
+    /// The peer's error, or a connection error.
     pub async fn propose(&self, request: ProposeRequest) -> Result<ProposeReply, Status> {
         match self.call(call::What::Propose(request)) {
             Ok(pending) => match pending.response().await? {
@@ -99,7 +99,7 @@ impl ControlClient<'_> {
     /// Asks the leader for a read index.
     ///
     /// # Errors
-    /// As [`Urgent::raft`].
+    /// The peer's error, or a connection error.
     pub async fn read_index(&self, request: ReadIndexRequest) -> Result<ReadIndexReply, Status> {
         match self.call(call::What::ReadIndex(request)) {
             Ok(pending) => match pending.response().await? {

@@ -13,7 +13,7 @@ use crate::password;
 /// Maximum number of attempts when users change while the password is being checked.
 const ATTEMPTS_MAX: usize = 5;
 
-/// 30 characters give 171 bits.
+/// Length of an auth token's secret. 30 characters give 171 bits.
 const TOKEN_LENGTH: usize = 30;
 
 /// A dummy hash, verified when the user does not exist or has a fast hash, so that every failed login takes equally
@@ -44,7 +44,8 @@ impl RaftHandle {
                 let token = Sha256::digest(&secret).into();
                 let command = AuthCommand::Authenticate { user: name.to_owned(), token, checked_revision };
                 match self.propose(Command::Auth(command)).await {
-                    // As in etcd, the index tells other nodes which entry to wait for before they reject the token.
+                    // As in etcd, the token ends with its log index. Another node waits until it has applied that entry
+                    // before it checks the token.
                     Ok(done) => return Ok((format!("{secret}.{}", done.index), done.revision)),
                     Err(error) if error.refusal() == Some(&Refusal::Auth(AuthRefusal::OldRevision)) => {}
                     Err(error) => return Err(error),

@@ -1,4 +1,5 @@
-//! Publishes the catalog with the claims that are in force: the stored ones, this node's, and those that others report.
+//! Publishes the catalog with the mount claims that are in force. These are the stored claims, this node's own claims,
+//! and the claims that other nodes report.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -22,7 +23,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A longer gap between two polls means that this process was paused. The pause does not count as time during which
 /// other nodes were unreachable.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
-/// Every reachable node has reported this long after a start or a pause: a reporter retries after 2 s at most.
+/// Time after a start or a pause within which every reachable node has sent a report. A reporter reconnects after at
+/// most 2 s.
 const REPORTS_DUE: Duration = Duration::from_secs(3);
 
 /// The claims known to this node. Clones share them.
@@ -64,7 +66,7 @@ impl ClaimTable {
         self.with_inputs(|inputs| inputs.stored.clone())
     }
 
-    /// This node's reports.
+    /// This node's claim reports.
     #[must_use]
     pub fn own(&self) -> Arc<ClaimReports> {
         self.0.own.value()
@@ -74,19 +76,19 @@ impl ClaimTable {
         self.0.own.subscribe()
     }
 
-    /// Whether the other nodes have had time to report since this process started or was paused. Until then, a mount that looks
-    /// free may have a source, so only the store may decide a claim.
+    /// Whether the other nodes have had time to report their claims since this process started or was paused. Until
+    /// then, a mount that looks free may have a source, so a new claim must go through the store.
     #[must_use]
     pub fn is_informed(&self) -> bool {
         self.0.is_informed.value()
     }
 
-    /// Edits this node's report on a mount. The catalog shows the result when this returns.
+    /// Edits this node's claim report for `mount`. The published catalog includes the edit when this method returns.
     pub fn edit(&self, mount: &MountName, edit: impl FnOnce(&mut ClaimReport)) {
         self.change_own(|own, stored| edit(report_on(own, stored, mount)));
     }
 
-    /// Replaces the other nodes' claims that this node passes on.
+    /// Replaces the claims of other nodes that this node relays in its own reports.
     fn set_relayed(&self, relayed: &BTreeMap<MountName, Arc<Origin>>) {
         self.change_own(|own, stored| {
             own.values_mut().for_each(|report| report.relayed = None);
@@ -96,7 +98,8 @@ impl ClaimTable {
         });
     }
 
-    /// Shows the stored claims of unreachable nodes again at once, because there is a leader that deletes them if they are dead.
+    /// Puts the stored claims of unreachable nodes back into the catalog at once. Call this when there is a leader,
+    /// because the leader deletes the claims of dead nodes.
     pub fn trust_store(&self) {
         self.with_inputs(|inputs| {
             if std::mem::take(&mut inputs.reported.is_store_stale) {
@@ -156,7 +159,8 @@ impl ClaimTable {
 
     fn publish(&self, mut new: Catalog) {
         self.0.catalog.send_if_modified(|old| {
-            // Maps share their roots while nothing in them changes. A new revision alone wakes nobody.
+            // An unchanged map keeps its root pointer, so the maps are compared by pointer. Subscribers are not woken
+            // if only the revision changed.
             let is_same = share_if_equal(&old.origins, &mut new.origins)
                 & share_if_equal(&old.transcoders, &mut new.transcoders)
                 && old.mounts.ptr_eq(&new.mounts)

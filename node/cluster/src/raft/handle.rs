@@ -94,7 +94,7 @@ impl RaftHandle {
         Self { inner }
     }
 
-    /// Proposes a command from any node and waits until it is applied **here**.
+    /// Proposes a command from any node and waits until this node has applied it.
     ///
     /// An attempt that certainly had no effect is retried with the next leader, within [`PROPOSE_TIMEOUT`]. An attempt
     /// whose outcome is unknown is not retried.
@@ -180,9 +180,9 @@ impl RaftHandle {
         Ok(self.inner.consensus.wait_applied(index, PROPOSE_TIMEOUT).await?)
     }
 
-    /// Calls `attempt` with the current leader and the remaining time until it succeeds.
-    /// `on_replaced` gives the outcome if the leader is replaced before it responds. This is needed because a network
-    /// partition causes no error.
+    /// Calls `attempt` with the current leader and the remaining time, and retries until an attempt succeeds.
+    /// `on_replaced` gives the outcome if the leader is replaced before it responds. Without it, a request to a
+    /// partitioned leader would hang, because a partition causes no error.
     pub(super) async fn with_leader<T, F>(
         &self,
         on_replaced: impl Fn() -> Result<Attempt<T>, RaftError>,
@@ -232,8 +232,8 @@ impl RaftHandle {
         tokio::time::sleep(self.peers().request_timeout(leader_id, LATE_RESPONSE_GRACE)).await;
     }
 
-    /// Proposes a command to the leader that the other members name. This is for a node that has changed its address,
-    /// and so receives nothing from the leader.
+    /// Asks the other members who the leader is, and proposes a command to that leader. A node needs this after its
+    /// address has changed, because it then receives nothing from the leader.
     /// Does not wait until the command is applied locally.
     pub(crate) async fn propose_via_members(&self, command: &Command) -> Result<(), RaftError> {
         let peers = &self.inner.peers;
@@ -257,8 +257,8 @@ impl RaftHandle {
         &self.inner.proposals
     }
 
-    /// Runs `f` on the local state, which may lag behind the leader. It blocks no writer, but slow work still belongs
-    /// on a blocking thread.
+    /// Runs `f` on the local state, which may lag behind the leader. The read blocks no writer, but a slow `f` still
+    /// belongs on a blocking thread.
     pub fn read<R>(&self, f: impl FnOnce(&Machine) -> R) -> R {
         self.inner.consensus.read(f)
     }
@@ -346,8 +346,8 @@ impl RaftHandle {
         self.inner.identity.node_id
     }
 
-    /// Whether `node` was removed from both the member list and the Raft membership. Until then, its RPCs are still
-    /// needed.
+    /// Whether `node` was removed from both the member list and the Raft membership. While the node is still in the
+    /// Raft membership, Raft needs its RPCs.
     #[must_use]
     pub fn is_removed(&self, node: NodeId) -> bool {
         let in_raft_membership =

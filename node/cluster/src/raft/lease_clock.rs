@@ -36,8 +36,8 @@ impl RaftHandle {
         query: impl Fn(&mut LeaseTracker, u64, LeaseInfo) -> Option<T>,
     ) -> Result<Option<T>, ConsensusError> {
         let respond = || {
-            // A leader that cannot act, for example because its disk hangs, must return an error. The client would
-            // trust a "lease not found".
+            // A leader that cannot act, for example because its disk hangs, must return an error here. A "lease not
+            // found" from its stale state would mislead the client.
             let term = self.leading_term().ok_or(ConsensusError::NotLeader { leader: None })?;
             let Some(lease) = self.read(|machine| machine.lease(id)) else { return Ok(None) };
             let now_ms = self.now_ms();
@@ -73,7 +73,7 @@ impl RaftHandle {
         self.is_leader().then(|| self.term())
     }
 
-    /// [`RaftHandle::keep_lease`], from any node.
+    /// Renews a lease from any node, by running [`RaftHandle::renew_lease`] on the leader.
     ///
     /// # Errors
     /// [`RaftError`].
@@ -89,7 +89,7 @@ impl RaftHandle {
         })
     }
 
-    /// [`RaftHandle::lease_left`], from any node.
+    /// Reads a lease's remaining time from any node, by running [`RaftHandle::lease_remaining_ms`] on the leader.
     ///
     /// # Errors
     /// [`RaftError`].

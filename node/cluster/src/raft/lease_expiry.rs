@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{RaftError, RaftHandle};
 
-/// A lease outlives its TTL by at most this interval plus one proposal.
+/// How often the leader checks for expired leases. A lease outlives its TTL by at most this interval plus one proposal.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Limits revocations per tick, so that a thousand leases that expire together do not starve other proposals.

@@ -14,7 +14,7 @@ use super::{RaftError, RaftHandle, forward};
 /// another node can take over from a dead holder at once.
 const TTL_S: i64 = 10;
 
-/// With this interval, four renewals can fail before the lease expires.
+/// How often the node renews its lease. Four renewals can fail before the lease expires.
 const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Delay before retrying a failed renewal.

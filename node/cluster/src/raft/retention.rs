@@ -22,7 +22,8 @@ pub enum Retention {
 }
 
 impl Default for Retention {
-    /// One day: a watcher that was disconnected overnight can still resume, and history does not pile up for months.
+    /// Keeps one day of history. A watcher that was disconnected overnight can still resume, and history does not pile
+    /// up for months.
     fn default() -> Self {
         Self::Periodic { keep_ms: 24 * HOUR_MS }
     }

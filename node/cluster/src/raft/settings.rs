@@ -1,6 +1,6 @@
-//! Initialises the cluster settings in the store. A new cluster stores them when it is created.
-//! A cluster created by an earlier version has none stored, so the first leader that has such options stores its own,
-//! once.
+//! Initialises the cluster settings in the store. A new cluster stores its settings when it is created.
+//! A cluster created by an earlier version has no stored settings. The first leader whose options include cluster
+//! settings then stores those values.
 
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::{RaftError, RaftHandle};
 
-/// How long the node that creates a cluster has to store all settings, before a leader treats missing ones as unset.
+/// How long a leader waits before it stores missing settings. This gives the node that creates the cluster time to
+/// store its settings first.
 const BOOTSTRAP_GRACE: Duration = Duration::from_secs(1);
 
 /// Stores settings that have never been set. Writes nothing if any of them has been set in the meantime.

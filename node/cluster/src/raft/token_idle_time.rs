@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{LogIndex, TokenHash};
 
-/// Use is reported at most this many times per TTL. A token may therefore outlive its TTL by that fraction.
+/// A token's use is reported at most this many times per TTL. A token may therefore outlive its TTL by one reporting
+/// interval.
 const REPORTS_PER_TTL: u64 = 4;
 
 /// Maximum number of used tokens recorded between polls. Further tokens are recorded at a later use.

@@ -54,14 +54,14 @@ struct Acceptor {
     log_throttle: Arc<LogThrottle>,
 }
 
-/// Returns two queues of connections, and the future that fills them until `stop` or until the members' queue is
-/// dropped.
+/// Returns two queues of accepted connections, and the future that fills them. The future runs until `stop`, or until
+/// the first queue is dropped.
 ///
 /// The first queue is for possible members. The second is for TLS clients that presented no certificate. When the
 /// connection limit is reached, only members' connections are safe from eviction.
 ///
-/// The caller must run the future in the same task as the servers. If it panicked in a separate task, the servers would
-/// keep waiting for their open connections while no new ones were accepted.
+/// The caller must run the future in the same task as the servers. If the future panicked in a separate task, the
+/// servers would keep waiting for their open connections while no new connections were accepted.
 pub(super) fn accept(
     listener: Arc<TcpListener>,
     keyring: Keyring,

@@ -12,7 +12,7 @@ pub struct CertificateInfo {
     pub not_before_s: i64,
     /// End of the validity period, in seconds since 1970.
     pub not_after_s: i64,
-    /// Whether servers may use it (no extended key usage, any, or `serverAuth`).
+    /// Whether a server may use the certificate: its extended key usage is absent, or includes `any` or `serverAuth`.
     pub for_servers: bool,
 }
 

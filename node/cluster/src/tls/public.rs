@@ -1,4 +1,5 @@
-//! The public certificate. It is served on port 443, and on port 2379 to clients that request one of its names.
+//! The certificate for public HTTPS. It is served on port 443, and on port 2379 to clients that request one of its host
+//! names by SNI.
 
 use std::{path::Path, sync::Arc};
 

@@ -19,7 +19,7 @@ use rustls::{ProtocolVersion, server::ProducesTickets};
 
 use super::PublicCertificate;
 
-/// A key encrypts tickets for one period and still decrypts them during the next.
+/// How often the ticket key changes. A key encrypts tickets for one period and still decrypts them during the next.
 const PERIOD: Duration = Duration::from_secs(3_600);
 
 /// Encrypts and decrypts tickets with keys derived from the current public certificate.
@@ -30,8 +30,8 @@ fn period_now() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / PERIOD.as_secs()
 }
 
-/// rustls exposes a session's TLS version only in its encoding, after an optional server name. If that encoding
-/// changes, no tickets are issued and a test fails.
+/// Whether an encoded session uses TLS 1.3. rustls exposes the version only in this encoding, after an optional server
+/// name. If the encoding changes, no tickets are issued and a test fails.
 fn is_tls_13(session: &[u8]) -> bool {
     let after_name = match session {
         [0, rest @ ..] => Some(rest),
@@ -59,7 +59,7 @@ impl Ticketer {
         Some([&nonce[..], &sealed].concat())
     }
 
-    /// Also tries the next period's key, because the issuing node's clock may be slightly ahead.
+    /// Decrypts a ticket. Also tries the next period's key, because the issuing node's clock may be slightly ahead.
     fn open(&self, period: u64, ticket: &[u8]) -> Option<Vec<u8>> {
         let (secret, (nonce, sealed)) = (self.secret()?, ticket.split_first_chunk()?);
         [period, period.saturating_sub(1), period + 1].into_iter().find_map(|period| {

@@ -54,7 +54,7 @@ impl std::fmt::Debug for Authority {
 impl Authority {
     /// Creates a CA for a cluster. Its certificate is valid at all times, because the clock of the machine that creates
     /// a cluster may not be set yet.
-    /// It needs no expiry: it is identified by its key's hash, and is changed by creating a new CA.
+    /// The CA needs no expiry, because nodes identify it by its key's hash and replace it by creating a new CA.
     ///
     /// # Errors
     /// Fails if generating the key or signing fails.
@@ -127,8 +127,8 @@ impl Authority {
         self.sign(params, public_key, Validity::from(now_s, lifetime))
     }
 
-    /// Issues a client-port server certificate for these host names and addresses. It names no node, so peers reject
-    /// it.
+    /// Issues a client-port server certificate for these host names and addresses. The certificate names no node, so it
+    /// cannot be used on the peer port.
     ///
     /// # Errors
     /// Fails if a host name is invalid or signing fails.

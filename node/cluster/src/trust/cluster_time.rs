@@ -1,5 +1,6 @@
 //! [`ClusterTime`]: the time on which a majority of voters agree.
-//! Certificates and join tokens are dated by it, because a briefly wrong local clock would leave them wrong for months.
+//! Certificates and join tokens are dated by the cluster time. With the local clock, a brief clock error could leave a
+//! certificate invalid for months.
 
 use std::{sync::Arc, time::Duration};
 
@@ -73,8 +74,8 @@ impl ClusterTime {
         self.agreed_ms().unwrap_or_else(now_ms)
     }
 
-    /// The local time and the cluster time. A peer's certificate need only be valid by one of them, because either may
-    /// be wrong.
+    /// The local time and the cluster time. A peer's certificate is accepted if it is valid at either time, because
+    /// either clock may be wrong.
     pub(super) fn times(&self) -> [UnixTime; 2] {
         [now_ms(), self.now_ms()].map(|ms| UnixTime::since_unix_epoch(Duration::from_millis(ms)))
     }

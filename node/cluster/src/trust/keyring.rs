@@ -152,8 +152,8 @@ impl Keyring {
         done.unwrap_or_else(|error| Err(TrustError::File { path: path.clone(), source: std::io::Error::other(error) }))
     }
 
-    /// Stores and then activates credentials. In a plaintext cluster, the first credentials still allow plaintext
-    /// connections.
+    /// Stores and then activates credentials. When a plaintext node installs its first credentials, it enters
+    /// `TlsMode::Both` and still accepts plaintext connections.
     ///
     /// # Errors
     /// [`TrustError`].
@@ -161,8 +161,8 @@ impl Keyring {
         let inner = &*self.inner;
         let wire = match self.tls_mode() {
             TlsMode::Plain => {
-                // Write the marker before the certificate, so that plaintext peers can still connect after a crash
-                // between the two.
+                // Write the `plain-too` marker before the certificate, so that plaintext peers can still connect after
+                // a crash between the two writes.
                 files::write(&inner.folder.join("plain-too"), "")?;
                 TlsMode::Both
             }

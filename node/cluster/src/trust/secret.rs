@@ -19,7 +19,7 @@ use super::{JoinToken, TokenError};
 /// The credential's name in systemd's `LoadCredential=`; see systemd.exec(5).
 const CREDENTIAL: &str = "join-token";
 
-/// A generous limit on the input. A token has 75 characters.
+/// Maximum number of bytes read from the input. A token has 75 characters.
 const TOKEN_BYTES_MAX: u64 = 4_096;
 
 /// How long to wait for a token on a piped standard input.

@@ -14,15 +14,15 @@ use super::{
 /// Identifies a join token and its format version.
 const PREFIX: &str = "arj1";
 
-/// Length of the truncated CA hash. Matching half a SHA-256 is as hard as guessing the secret.
+/// Length of the truncated CA hash. Finding another CA that matches these 128 bits is as hard as guessing the secret.
 pub(super) const CA_HASH_BYTES: usize = 16;
 
 const ID_BYTES: usize = 8;
 const CHECKSUM_BYTES: usize = 4;
 const BODY_BYTES: usize = CA_HASH_BYTES + ID_BYTES + SECRET_BYTES;
 
-/// Base32 is case-insensitive and has few confusable characters, so a token can be typed. A double click selects all of
-/// it.
+/// The text encoding of tokens. Base32 is case-insensitive and has few confusable characters, so a token can be typed.
+/// A double click selects the whole token.
 const ENCODING: Encoding = BASE32_NOPAD;
 
 /// A join token: the hash of the CA's public key, an id and a secret.

@@ -34,8 +34,8 @@ impl Validity {
     ///
     /// Renewal is due after about two thirds of the lifetime. `jitter` (0 to 255) varies that by about a tenth, so that
     /// nodes created together do not renew together.
-    /// A certificate that is not valid yet is due at once: it was issued by a wrong clock, and others would reject it
-    /// until its start.
+    /// A certificate that is not valid yet is due at once. The issuer's clock was wrong, and clients would reject the
+    /// certificate until its validity begins.
     #[must_use]
     pub fn is_due(&self, now_s: u64, jitter: u8) -> bool {
         let lifetime_s = self.not_after_s.saturating_sub(self.not_before_s);

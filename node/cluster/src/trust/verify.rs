@@ -78,8 +78,8 @@ pub fn verify_error(error: &std::io::Error) -> Option<&VerifyError> {
 /// Checks that `ca` issued the certificate and that it is valid at one of the two times. Returns the node that it
 /// names.
 ///
-/// A certificate that is not valid yet is accepted. The CA issued it by a wrong clock, and rejecting it would add no
-/// security.
+/// A certificate that is not valid yet is accepted. It only shows that the issuer's clock was wrong, so rejecting it
+/// would add no security.
 fn verify_node_certificate(
     certificate: &CertificateDer<'_>,
     intermediates: &[CertificateDer<'_>],
@@ -225,7 +225,7 @@ impl ServerCertVerifier for MemberVerifier {
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let own = self.keyring.credentials().ok_or(VerifyError::WrongCa)?;
-        // No certificate had expired in 1970.
+        // To ignore expiry, verify at the Unix epoch, when no certificate had expired.
         let beginning = [UnixTime::since_unix_epoch(Duration::ZERO); 2];
         let times = if self.ignoring_expiry { beginning } else { self.keyring.time().times() };
         let found = verify_node_certificate(certificate, intermediates, own.ca(), times, KeyUsage::server_auth())?;

@@ -18,11 +18,12 @@ const WEIGHT_CAP_PERCENT: u64 = 75;
 /// The nodes of one response.
 pub(super) struct Sample {
     pub(super) chosen: Vec<NodeId>,
-    /// Added where only one node was chosen: a client needs a second address when that node dies.
+    /// A second node, added if only one was chosen. A client needs another address when the chosen node dies.
     pub(super) backup: Option<NodeId>,
 }
 
-/// Systematic sampling: the weights are laid end to end, and every node that is hit by one of some evenly spaced points is chosen.
+/// Chooses nodes by systematic sampling. The weights are laid end to end as intervals on a line, and evenly spaced
+/// points are placed on that line. A node is chosen if its interval contains a point.
 pub(super) fn sample(mut nodes: Vec<WeightedNode>, rng: &mut Rng) -> Sample {
     let largest = nodes.iter().map(|it| it.weight).max().unwrap_or(0);
     let ceiling = (largest * WEIGHT_CAP_PERCENT).div_ceil(100);

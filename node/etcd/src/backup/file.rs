@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::records::{self, ReadFailure};
 
-/// The same chunk size as etcd's.
+/// Size of the chunks of a backup file. etcd uses the same size.
 const CHUNK_BYTES: usize = 32 << 10;
 
 /// The position in the Raft log up to which a backup's state was applied.
@@ -90,7 +90,7 @@ mod tests {
 
     use super::*;
 
-    /// Content stored outside memory. Reading fails if it begins with a zero.
+    /// Mock content stored outside memory. Reading fails if its first byte is zero.
     #[derive(Debug, Default)]
     struct ExternalContent(Bytes);
 

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use super::{DIGEST_BYTES, FileError};
 
 const HEADER_START: &[u8] = b"autoradio snapshot 1, not an etcd database; ";
-/// Follows the snapshot's length in decimal digits.
+/// The end of the header line. It follows the snapshot's length, which is in decimal digits.
 const HEADER_END: &[u8] = b" bytes follow\n";
 const BLOCK_BYTES: usize = 512;
 

@@ -16,10 +16,10 @@ use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use super::{Backup, Position};
 use crate::context::Context;
 
-/// The folder within the data folder.
+/// The subfolder of the data folder that holds the nightly snapshots.
 pub const FOLDER: &str = "backups";
 
-/// How often the task checks whether a snapshot is due. Being this late is harmless.
+/// How often the task checks whether a snapshot is due. A delay of this length is harmless.
 const POLL_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Delay before the first check, so that a node that has just started can catch up.
@@ -77,8 +77,8 @@ fn write_if_due(raft: &RaftHandle, dir: &Path, keep: usize) -> io::Result<Option
     write(dir, now, backup.map(|chunk| Ok(chunk?.data)), keep).map(Some)
 }
 
-/// Deletes the oldest snapshots until one of `bytes` fits into `free`, so that backups never block writes to the store.
-/// The newest snapshot is never deleted.
+/// Deletes the oldest snapshots until a new snapshot of `bytes` bytes fits into `free` bytes, so that backups never
+/// block writes to the store. The newest snapshot is never deleted.
 fn make_room(dir: &Path, names: &[String], bytes: u64, mut free: u64) -> io::Result<()> {
     let mut to_delete = Vec::new();
     for old in &names[..names.len().saturating_sub(1)] {
@@ -104,8 +104,8 @@ fn name(now: DateTime) -> String {
     format!("{PREFIX}{}{SUFFIX}", now.strftime("%Y%m%d-%H%M%SZ"))
 }
 
-/// The names of the existing snapshots, oldest first. A name in the future was written by a wrong clock, so its age is
-/// unknown. It sorts as the oldest and is deleted first.
+/// The file names of the existing snapshots, oldest first. A snapshot dated in the future was written under a wrong
+/// clock, so its age is unknown. It sorts as the oldest and is deleted first.
 fn names(dir: &Path, now: DateTime) -> io::Result<Vec<String>> {
     let entries = match std::fs::read_dir(dir) {
         Ok(entries) => entries,
@@ -215,7 +215,7 @@ mod tests {
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
     }
 
-    /// Otherwise the snapshot could fill the disk and block writes, on all nodes at the same hour.
+    /// Without the reserve, the nightly snapshot could fill the disk and block writes, on all nodes at the same hour.
     #[test]
     fn old_snapshots_make_room_and_the_reserve_stays_free() {
         let dir = tempfile::tempdir().unwrap();

@@ -104,8 +104,8 @@ pub(super) fn buckets(machine: &Machine, position: Position, failure: ReadFailur
         small("meta", meta(machine, position, &members)),
         small("lease", machine.leases().iter().map(|lease| lease_pair(lease.id, lease.ttl_s)).collect()),
         small("alarm", machine.alarms().iter().map(alarm_pair).collect()),
-        // This bucket holds the cluster version. It stays empty, because a restored etcd of any version determines that
-        // itself.
+        // The `cluster` bucket is for the cluster version. Leave it empty, because a restored etcd of any release
+        // determines the cluster version itself.
         small("cluster", Vec::new()),
         small("members", members.iter().map(|member| member_pair(member)).collect()),
         small("members_removed", machine.removed().map(|id| (format!("{id:x}").into(), b"removed".into())).collect()),

@@ -9,7 +9,7 @@ use super::super::error::EtcdError;
 
 /// A conversion up to this size takes a millisecond or two, and runs directly on the runtime thread.
 const INLINE_BYTES_MAX: usize = 64 << 10;
-/// How long a larger conversion waits for the permit.
+/// How long a conversion above `INLINE_BYTES_MAX` waits for its turn.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs large conversions one at a time, because each needs many times its input's size in memory. Clones share the

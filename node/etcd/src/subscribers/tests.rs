@@ -75,7 +75,7 @@ async fn each_watch_matches_a_batch_once() {
     assert_eq!((received.notices.len(), received.notices[0].ids.len()), (1, 5_000));
 }
 
-/// Otherwise streams whose clients do not read would keep 256 notices for every watch.
+/// Without the bound, streams whose clients do not read would keep 256 notices for every watch.
 #[tokio::test]
 async fn queued_notices_are_bounded_and_released_on_drop() {
     let subscribers = Arc::new(Subscribers::default());

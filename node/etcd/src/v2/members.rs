@@ -21,7 +21,7 @@ use super::{
 };
 use crate::context::Context;
 
-/// A list of a few URLs is far smaller than this.
+/// Maximum size of a request body. A body holds only a few URLs and is far smaller.
 const BODY_BYTES_MAX: usize = 64 << 10;
 
 const METHODS: &str = "GET,POST,DELETE,PUT";

@@ -16,16 +16,17 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 
-/// Covers a request and its response.
+/// Timeout for one request to the CA, including the response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
-/// Applies to each of the CA's addresses, so that IPv4 is tried when IPv6 is broken.
+/// Timeout for connecting to each of the CA's addresses, so that IPv4 is tried when IPv6 is broken.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The largest real response is a certificate chain of a few kilobytes.
+/// Maximum size of a response from the CA. The largest real response is a certificate chain of a few kilobytes.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Opens a connection per request. An order takes about a dozen requests, once every two months.
+/// An HTTPS client that opens a connection per request. An order takes only about a dozen requests, once every two
+/// months.
 #[derive(Clone)]
 pub(super) struct Client(TlsConnector);
 

@@ -24,9 +24,10 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Initial and maximum delay after a failure. Let's Encrypt allows five failed validations per hour.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(30 * 60));
-/// Covers a whole order. Each step also has its own timeout.
+/// Timeout for a whole certificate order. Each step also has its own timeout.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(600);
-/// Attempts to store a new certificate. Losing one is costly: a CA issues only five per week for the same names.
+/// Number of attempts to store a new certificate. Losing a certificate is costly, because a CA issues only five per
+/// week for the same names.
 const STORE_ATTEMPTS: usize = 10;
 /// Maximum length of an error in the status. The text may come from the CA.
 const PROBLEM_CHARS_MAX: usize = 600;

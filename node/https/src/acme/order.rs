@@ -23,9 +23,10 @@ use crate::{
 
 /// How to poll the CA for the state of an order.
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(180));
-/// Attempts to download the certificate. It counts against the CA's weekly limit as soon as it is issued.
+/// Number of attempts to download the certificate. An issued certificate counts against the CA's weekly limit even if
+/// it is never downloaded.
 const FETCH_ATTEMPTS: u32 = 5;
-/// Initial and maximum delay between those attempts.
+/// Initial and maximum delay between attempts to download the certificate.
 const FETCH_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
 const NO_DNS: AcmeError = AcmeError::Str("no dns-01 challenge was offered");
 

@@ -1,5 +1,5 @@
-//! Waits until all of the zone's name servers serve the challenge, because the CA queries any one of them, and only
-//! once.
+//! Waits until all of the zone's name servers serve the ACME challenge. The CA may query any of the servers, and does
+//! not retry.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -22,14 +22,14 @@ use tokio::{
 
 use crate::error::Error;
 
-/// Resolvers only use the standard port.
+/// The port on which name servers are queried. Resolvers only use the standard port.
 const PORT: u16 = 53;
 /// How long to wait for a server that responds without the challenge.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
 /// A server that does not respond for this long is skipped, as the CA's resolver will skip it. A dead node must not
 /// block renewal.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Applies to a single query.
+/// Timeout for a single DNS query.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
