@@ -16,7 +16,7 @@ const LINES_MAX: usize = 32_768;
 /// The maximum number of lines per write.
 const BATCH_MAX: usize = 1_024;
 
-/// Handle to the writer thread. Dropping it ends the thread.
+/// Handle to the thread that writes the access log. Dropping the handle ends the thread.
 #[derive(Debug)]
 pub(super) struct AccessLog {
     queue: SyncSender<String>,

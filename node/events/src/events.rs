@@ -12,7 +12,8 @@ use crate::{
     rules::{Announcer, Event},
 };
 
-/// How many events a subscriber may lag. Thousands of listeners arrive at once when another node dies.
+/// How many events a subscriber may fall behind before it misses events. The limit is high because thousands of
+/// listeners connect at once when another node dies.
 const LAG_MAX: usize = 4_096;
 
 /// An event and the time at which it was announced.

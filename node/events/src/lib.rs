@@ -42,7 +42,8 @@ pub struct Reporter {
     metrics: Arc<Metrics>,
     access_log: OnceLock<AccessLog>,
     plain_addresses: bool,
-    /// The hash key. It is random and never stored: with the key, all IPv4 addresses can be tried in a minute.
+    /// The key for hashing client addresses and listener ids. It is random and never stored, because anyone with the
+    /// key could reverse a hash by trying all IPv4 addresses in a minute.
     key: RandomState,
     listeners: AtomicU64,
 }
@@ -69,8 +70,8 @@ impl Reporter {
         self.metrics.sent_bytes_total.inc_by(bytes);
     }
 
-    /// The address to report for a client. A hash is formatted as a private IPv6 address, because log analysers expect
-    /// addresses.
+    /// The address to report for a client: the real address or its hash. A hash is formatted as a private IPv6 address,
+    /// because log analysers expect addresses.
     fn reported_address(&self, address: IpAddr) -> IpAddr {
         match address.to_canonical() {
             plain if self.plain_addresses => plain,

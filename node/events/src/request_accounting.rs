@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use super::Reporter;
 use crate::rules::{Details, Event};
 
-/// Header values are truncated to this length, because they are kept for tens of thousands of listeners. A browser's
-/// user agent is about half as long.
+/// Header values are truncated to this many characters, because the node stores them for tens of thousands of
+/// listeners. A browser's user agent is about half as long.
 const FIELD_CHARS_MAX: usize = 256;
 
 /// The record of a request in flight. Dropping it reports the end of the request.
@@ -46,7 +46,8 @@ impl RequestRecord {
         visit
     }
 
-    /// Starts the record of an HLS session. It gets no access log line, because each of its requests has its own.
+    /// Starts the record of an HLS session. The session gets no access log line, because each of its requests is
+    /// logged.
     pub fn begin_session(reporter: &Arc<Reporter>, from: IpAddr, user_agent: &str) -> Self {
         Self {
             reporter: Some(reporter.clone()),
@@ -72,7 +73,7 @@ impl RequestRecord {
         reporter.metrics.responses_total.get_or_create(&[("code", status)]).inc();
     }
 
-    /// Records a response from its bytes, which start with the status line. `more_bytes` are sent after them.
+    /// Records the status and size of a raw HTTP/1 response. `more_bytes` is the number of bytes sent after `response`.
     pub fn record_raw_response(&mut self, response: &[u8], more_bytes: usize) {
         let code = response.split(|byte| *byte == b' ').nth(1);
         if let Some(status) = code.and_then(|code| str::from_utf8(code).ok()?.parse().ok()) {
@@ -105,7 +106,8 @@ impl RequestRecord {
         reporter.metrics.sent_bytes_total.inc_by(bytes);
     }
 
-    /// Records that the next process has taken over the request, and will report its end.
+    /// Marks the request as handed over. The next process reports the end of the request, so this record reports
+    /// nothing.
     pub fn hand_over(&mut self) {
         self.reporter = None;
     }

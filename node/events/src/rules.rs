@@ -1,4 +1,4 @@
-//! The cluster events that webhooks and `radioctl events` receive. Pure.
+//! The cluster events that webhooks and `radioctl events` receive. This module does no IO.
 
 mod announcer;
 #[cfg(test)]

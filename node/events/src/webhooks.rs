@@ -21,11 +21,13 @@ use url::Url;
 use self::client::{PostError, WebhookClient};
 use crate::{TimedEvent, context::Context, rules::Event};
 
-/// The capacity of one lane. Further events are dropped and counted.
+/// The number of events that one lane (a delivery queue of a webhook) holds. Further events are dropped and counted.
 const LANE_CAPACITY: usize = 4_096;
-/// Listener events arrive by the hundred, so they get several lanes of their own and delay no other events.
+/// The number of lanes per webhook for listener events. These events arrive by the hundred, and separate lanes keep
+/// them from delaying other events.
 const LISTENER_LANES: u8 = 4;
-/// Attempts per event. With the backoff below, they outlast a restart of the receiver.
+/// The maximum number of delivery attempts per event. With the backoff below, the attempts span a restart of the
+/// receiver.
 const ATTEMPTS_MAX: u32 = 4;
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(4));
 
@@ -64,7 +66,8 @@ pub(crate) async fn dispatch(ctx: &Context, stop: CancellationToken) {
     }
 }
 
-/// All events of one listener use the same lane, so that its disconnect is never delivered before its connect.
+/// Chooses an event's lane. All events of one listener use the same lane, so that the disconnect event is never
+/// delivered before the connect event.
 fn lane_of(event: &Event) -> u8 {
     match event.event {
         Topic::ListenerIn | Topic::ListenerOut => event.id.bytes().fold(0, u8::wrapping_add) % LISTENER_LANES,

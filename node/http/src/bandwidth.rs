@@ -15,8 +15,8 @@ use autoradio_placement::{
 use autoradio_stream::logs::{Burst, MountLogs};
 use tokio::time::Instant;
 
-/// The burst that listeners get when many join at once. It only lasts until the next write, so it needs no extra
-/// bandwidth.
+/// The shortened burst that listeners get when many join at once. This much audio only lasts until the next regular
+/// write, so it needs no extra bandwidth.
 pub(crate) const SHORT_BURST: Duration = Duration::from_secs(1);
 
 /// This node's `--bwlimit`, and how much of it is in use. Cheap to clone.
@@ -48,7 +48,7 @@ impl Bandwidth {
     /// Reserves bandwidth for a listener, even beyond the limit. The returned [`Room`] says whether the listener fits.
     pub(crate) fn reserve(&self, logs: &MountLogs, view: &ClusterView, mount: &MountName) -> (Reservation, Room) {
         let bits_per_s = match reported_bits_per_s(view, mount) {
-            // A source that has just connected is in no report yet.
+            // A source that has just connected is not in any load report yet, so use the bit rate of the local log.
             0 => logs.get(mount).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s)),
             reported => reported,
         };
@@ -58,7 +58,7 @@ impl Bandwidth {
         (Reservation { bandwidth: self.clone(), mount: mount.clone(), bytes_per_s: more_bytes_per_s }, room)
     }
 
-    /// Whether the remaining bandwidth is kept for addresses that have few listeners.
+    /// Whether so little bandwidth remains that it is reserved for client addresses with few listeners.
     pub(crate) fn is_scarce(&self) -> bool {
         self.0.limit.is_scarce(self.ledger().needed_bytes_per_s())
     }
@@ -68,8 +68,9 @@ impl Bandwidth {
         self.ledger().add_fetch(mount, (segment, group), bytes as u64 / SEGMENT_S, self.now_ms());
     }
 
-    /// Recomputes the needed bandwidth from the bit rates of this node's `mounts`, the local Icecast's listeners, and
-    /// the replication traffic to other nodes. Returns it in bytes per second. Called for each load report.
+    /// Recomputes the bandwidth that this node needs, and returns it in bytes per second. The total includes the local
+    /// Icecast's listeners and the replication traffic to other nodes, and uses the current bit rates of `mounts`.
+    /// Called for each load report.
     pub fn refresh(&self, logs: &MountLogs, mounts: &BTreeMap<MountName, MountLoad>, to_nodes_bytes_per_s: u64) -> u64 {
         let at_icecast = mounts.iter().filter(|(_, log)| log.listeners > 0).map(|(mount, log)| {
             u64::from(logs.indirect_listeners(mount)).saturating_mul(listener_bytes_per_s(log.bitrate_bits_per_s))

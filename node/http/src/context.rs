@@ -59,7 +59,7 @@ pub struct Context {
     pub listener_slots: FairLimiter,
     /// The bandwidth reserved for listeners.
     pub bandwidth: Bandwidth,
-    /// The HLS listeners that this node knows.
+    /// This node's HLS state: admitted clients, counted listeners and segment windows.
     pub hls: HlsListeners,
     /// Connections that are passed to the next process.
     pub handover: Arc<Handover>,
@@ -73,7 +73,7 @@ pub struct Context {
     pub reporter: Arc<Reporter>,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
-    /// Owns tasks that end by themselves.
+    /// Tracks short-lived tasks.
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
     pub supervisor: Supervisor,

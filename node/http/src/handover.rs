@@ -1,8 +1,8 @@
 //! Hands listeners and sources over to the next process during an upgrade (`docs/architecture/http.md`).
 //!
-//! A different version reads the saved state. The format is MessagePack with field names, so a new field needs
-//! `#[serde(default)]` and a renamed one `#[serde(alias)]`. Each mount and connection is encoded separately, so an
-//! unreadable one does not affect the others.
+//! The next process may run a different version. The saved state is MessagePack with field names, so a new field needs
+//! `#[serde(default)]` and a renamed field needs `#[serde(alias)]`. Each mount and connection is encoded separately, so
+//! that an unreadable entry does not affect the others.
 
 use std::{
     collections::BTreeMap,
@@ -25,16 +25,18 @@ use tokio_util::{
 
 /// How long requests in flight get to finish, or to become listeners or sources. Existing streams are served meanwhile.
 const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often the number of requests in flight is checked during that wait.
+/// How often a handover checks whether the requests in flight have finished.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// How long listeners and sources get to park. Their tasks only need to be scheduled once.
+/// How long a handover waits for listeners and sources to park, that is, to stop and save their state. Each task only
+/// needs to be scheduled once to do so.
 const PARK_TIMEOUT: Duration = Duration::from_secs(3);
 const UNPOISONED: &str = "the handover locks are not poisoned";
 
 /// Whether a connection sends or receives audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
-    /// Sources sort first, so that they are kept if not all connections can be handed over.
+    /// A connection that sends a stream. Sources sort before listeners, so that they are kept if not all connections
+    /// can be handed over.
     Source,
     /// A connection that receives a mount's stream.
     Listener,
@@ -75,7 +77,7 @@ impl HandoverState {
 pub(crate) struct ParkedConnection {
     pub(crate) connection: Connection,
     pub(crate) socket: OwnedFd,
-    /// Keeps the mount's chunks, which are dropped when it has no listeners.
+    /// Keeps the mount's chunks in memory. They would be dropped as soon as the mount has no listeners.
     pub(crate) _listening: Option<ListenerHandle>,
 }
 
@@ -84,7 +86,7 @@ pub(crate) struct ParkedConnection {
 pub struct Handover {
     /// Cancelled when the node stops accepting connections. New clients wait in the backlog.
     pub(crate) closed: CancellationToken,
-    /// Cancelled when listeners and sources must park.
+    /// Cancelled when listeners and sources must stop and save their state for the next process.
     pub frozen: CancellationToken,
     requests: TaskTracker,
     streams: TaskTracker,
@@ -93,12 +95,12 @@ pub struct Handover {
 }
 
 impl Handover {
-    /// Counts a request while it is served.
+    /// Returns a token that marks a request as in flight. A handover waits for these tokens to be dropped.
     pub(crate) fn request(&self) -> TaskTrackerToken {
         self.requests.token()
     }
 
-    /// Counts a request that has become a listener or a source, until it has ended or parked.
+    /// Returns a token that a listener or source holds until it has ended or has parked for the handover.
     pub(crate) fn stream(&self) -> TaskTrackerToken {
         self.streams.token()
     }

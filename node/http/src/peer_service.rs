@@ -1,4 +1,5 @@
-//! Serves other nodes' calls about mounts, adding this node's HLS listeners to what replication knows.
+//! Serves other nodes' RPCs about mounts. It wraps the replication service, and adds this node's HLS listeners to the
+//! responses.
 
 use autoradio_cluster::server::{BatchStream, ReplicationService};
 use autoradio_machine::MountName;

@@ -308,7 +308,7 @@ fn icecast_source(view: &ClusterView, name: &MountName, mount: &Arc<Mount>, stat
     out.insert("listenurl".into(), json!(format!("http://{HOST}{}", url_path(name))));
     out.insert("bitrate".into(), json!(status.bitrate_bits_per_s.saturating_add(500) / 1000));
     out.insert("listeners".into(), json!(status.listeners));
-    // Icecast's own template ends each source with it; some programs look for it.
+    // Icecast's own template ends each source with a `dummy` field, and some programs expect it.
     out.insert("dummy".into(), Value::Null);
     Value::Object(out)
 }

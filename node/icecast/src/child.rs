@@ -26,14 +26,14 @@ use tokio_util::sync::CancellationToken;
 use super::executable::Program;
 use crate::state::{SharedState, State};
 
-/// The first and the longest delay before a restart. The first is long enough for a load report, sent every second, to
-/// show the crash.
+/// The first and the longest delay before Icecast is restarted. The first delay exceeds the one-second interval of load
+/// reports, so that at least one report shows the crash.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(2_500), Duration::from_secs(30));
 /// The backoff is reset after Icecast has run this long.
 const STABLE_AFTER: Duration = Duration::from_secs(60);
 /// How often to retry a port that another program is using.
 const PORT_RETRY: Duration = Duration::from_secs(15);
-/// How long Icecast may take to accept connections. A loaded machine is slow.
+/// How long Icecast may take after its start to accept connections. The timeout allows for a heavily loaded machine.
 const READY_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often to check whether Icecast accepts connections yet.
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -44,7 +44,8 @@ pub(super) const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 const FAILED_CHECKS_MAX: u32 = 7;
 /// After this many consecutive failed checks, the status shows the problem and no client is redirected to Icecast.
 const FAILED_CHECKS_WARN: u32 = 2;
-/// Changes within this time are merged into one reload. Icecast itself checks for a reload once a second.
+/// Configuration changes within this time are merged into one reload. Icecast itself checks for a pending reload once a
+/// second.
 const DEBOUNCE: Duration = Duration::from_millis(500);
 /// The program's name in log lines.
 const NAME: &str = "Icecast";
@@ -224,8 +225,8 @@ async fn wait_until_hung(listen: SocketAddr, every: Duration, state: SharedState
     }
 }
 
-/// Succeeds on any response, even a 404. It requests a file that exists, because Icecast logs a warning for each
-/// missing one.
+/// Checks that Icecast responds. Any response counts, even a 404. The request is for a file that exists, because
+/// Icecast logs a warning for each missing file.
 async fn health_check(target: SocketAddr) -> io::Result<()> {
     let mut stream = TcpStream::connect(target).await?;
     stream.write_all(b"GET /style.css HTTP/1.0\r\n\r\n").await?;

@@ -18,10 +18,11 @@ use crate::{
     rules::{Dialect, IcecastConfig, icecast_xml, relayed, with_inlets},
 };
 
-/// After generating a configuration, the task pauses this many times as long as that took: a large `apply` changes the mounts
-/// hundreds of times, and must not keep a core busy with configurations that are already out of date.
+/// After generating a configuration, the task pauses for the generation time multiplied by this factor. A large
+/// `radioctl apply` changes the mounts hundreds of times, and must not keep a core busy with configurations that are
+/// already out of date.
 const PAUSE_FACTOR: u32 = 4;
-/// The longest that a change waits for that pause.
+/// The longest pause after generating a configuration.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// The parts of the cluster view that the configuration depends on. They change far less often than the view.
@@ -51,7 +52,8 @@ impl ConfigInputs {
             (self.mounts, self.settings, self.members) =
                 (catalog.mounts.clone(), view.settings.clone(), catalog.members.len());
         }
-        // A bit rate is sampled once per version of a mount, because it fluctuates and every reload is a risk.
+        // A mount's bit rate is sampled only once after each edit of the mount. The bit rate fluctuates, and every
+        // reload risks hanging Icecast.
         let measured = self.bitrates_bits_per_s.len();
         let local_mounts = view.loads.get(&view.me).into_iter().flat_map(|report| &report.load.mounts);
         for (name, log) in local_mounts.filter(|(_, log)| log.bitrate_bits_per_s > 0) {
@@ -62,8 +64,8 @@ impl ConfigInputs {
         changed || self.bitrates_bits_per_s.len() > measured
     }
 
-    /// The longest hold of any mount, plus a margin. Icecast has one source timeout for all mounts, and disconnects a
-    /// mount's listeners when it expires.
+    /// Icecast's source timeout: the longest hold time of any mount, plus a margin. Icecast has one such timeout for
+    /// all mounts, and disconnects a mount's listeners when it expires.
     fn source_timeout_s(&self) -> u32 {
         let holds = self.mounts.values().map(|mount| fallback::hold_of(mount, &self.mounts, &self.settings));
         let longest = holds.fold(self.settings.hold, Ord::max);
@@ -91,7 +93,8 @@ pub(super) async fn configure(
         }
         let view = views.latest();
         if inputs.update(&view) || is_new {
-            // With thousands of mounts this takes longer than the next view, so the loop would never yield its thread.
+            // Generate on a blocking thread. With thousands of mounts, the next view arrives before generation ends, so
+            // this loop would otherwise never yield.
             let (began, own) = (Instant::now(), (ctx.config.clone(), share.to_owned(), target.clone(), inputs.clone()));
             match spawn_blocking(move || configuration(&own.0, &own.1, &own.2, &own.3)).await {
                 Ok(text) => reloads.set_wanted(text, view.catalog.revision.unsigned_abs()),

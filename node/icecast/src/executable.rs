@@ -10,7 +10,7 @@ use std::{
 use autoradio_runtime::child::{User, command, create_private_dir, user};
 use tokio::process::Command;
 
-/// The program's name on Debian, which is also the name of its user there, and its name on other systems.
+/// The names of the executable: first on Debian, then on other systems. Debian's Icecast user also has the first name.
 pub(super) const PROGRAMS: [&str; 2] = ["icecast2", "icecast"];
 /// The generated configuration, in the child's directory.
 const CONFIG_FILE: &str = "icecast.xml";

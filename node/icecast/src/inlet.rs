@@ -42,13 +42,13 @@ pub struct Inlets {
 pub struct Holder {
     /// The user name that the encoder logged in with.
     pub user: String,
-    /// The socket on which the daemon reads the encoder's audio, once connected. It shows when the encoder last sent
-    /// data, even while the encoder is not on air.
+    /// The socket on which the daemon reads the encoder's audio, once connected. Its TCP state shows when the encoder
+    /// last sent data, even while the encoder is not on air.
     pub socket: Option<Arc<Socket>>,
 }
 
-/// Guard that reserves a mount's inlet for one encoder. It is exclusive because Icecast does not identify the encoder
-/// whose audio it serves or that it kicks.
+/// Guard that reserves a mount's inlet for one encoder. The reservation must be exclusive, because the daemon cannot
+/// tell from Icecast's responses which encoder it is reading or kicking.
 pub struct Inlet {
     all: Inlets,
     mount: MountName,

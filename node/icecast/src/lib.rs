@@ -58,7 +58,8 @@ const SHARE_DIRS: [&str; 3] = ["/usr/share/icecast2", "/usr/share/icecast", "/us
 /// Connections allowed beyond the listener limit, for title updates, status pages and clients about to be rejected.
 /// Icecast's accept thread sleeps 0.4 s for each connection over its limit, which delays all clients.
 const SPARE_CLIENTS: u32 = 500;
-/// Seconds added to the longest hold, so that the feed ends an idle mount before Icecast times it out.
+/// Seconds added to the longest hold time to get Icecast's source timeout, so that the feed ends an idle mount before
+/// Icecast does.
 const HOLD_MARGIN_S: u64 = 15;
 
 /// Why the local Icecast could not be set up.
@@ -128,7 +129,7 @@ impl Icecast {
             .then(|| Inlets::new(self.target.clone(), self.loaded_revision.clone()))
     }
 
-    /// Feeds Icecast each mount whose log is kept current on this node, until the node stops.
+    /// Feeds Icecast every mount whose log this node keeps up to date. Runs until the node stops.
     pub fn feed(&self, ctx: &Context) {
         let (live, own) = (ctx.on_air.watch_maintained(), ctx.clone());
         let tap = move |name: &MountName| {

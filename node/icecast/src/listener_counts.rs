@@ -1,5 +1,5 @@
-//! Polls the local Icecast's listener counts. Its listeners count like the HTTP server's, and keep their mounts
-//! replicated to this node.
+//! Polls the local Icecast's listener counts. Icecast's listeners count towards the node's load like those of the HTTP
+//! server, and keep their mounts replicated to this node.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,7 +10,8 @@ use tokio_util::sync::CancellationToken;
 use super::feed::Target;
 use crate::{context::Context, rules::listeners, state::State};
 
-/// The same as the interval of load reports, which decide where listeners are redirected.
+/// How often the listener counts are read. It equals the interval of load reports, which decide where listeners are
+/// redirected.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Polls the local Icecast until the node stops.
@@ -23,7 +24,7 @@ pub(super) async fn watch(ctx: &Context, target: &Target, stop: CancellationToke
                 ctx.metrics.icecast_listeners.set(counts.values().copied().map(i64::from).sum());
                 ctx.on_air.set_indirect_listeners(counts);
             }
-            // The previous counts are a better estimate than zero.
+            // Keep the previous counts, which are a better estimate than zero.
             Err(error) => tracing::debug!(error, "cannot read the local Icecast's listener counts"),
         }
     }

@@ -14,7 +14,7 @@ use crate::{context::Context, rules::config_marker, state::State};
 
 /// How often Icecast is polled while a reload is pending.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The first and the longest delay before the signal is repeated. A reload takes 2.5 s.
+/// The first and the longest delay before SIGHUP is sent again. A reload takes 2.5 s.
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(6), Duration::from_secs(120));
 
 /// Tracks the wanted configuration and the one that Icecast has loaded.
@@ -63,8 +63,8 @@ impl Reloads {
         }
     }
 
-    /// Whether Icecast has loaded the wanted configuration. `None` if it does not respond, which its state already
-    /// shows.
+    /// Whether Icecast has loaded the wanted configuration. Returns `None` if Icecast does not respond. The supervisor
+    /// reports that problem separately.
     async fn is_loaded(&self, ctx: &Context, target: &Target) -> Option<bool> {
         (ctx.metrics.icecast.get() == State::Running).then_some(())?;
         let stats = target.admin("stats", None).await.ok()?;

@@ -1,4 +1,4 @@
-//! Builds the request heads that are sent to Icecast. Pure.
+//! Builds the request heads that are sent to Icecast. This module does no IO.
 
 use std::{fmt::Write, net::SocketAddr};
 
@@ -30,8 +30,8 @@ pub(super) fn source(mount: &str, address: SocketAddr, password: &Password, star
     head
 }
 
-/// The head of a title update. It uses the admin password, because Icecast rejects the source password from another
-/// address.
+/// The head of a title update. It uses the admin password, because Icecast accepts the source password only from the
+/// source's own address.
 pub(super) fn metadata(mount: &str, address: SocketAddr, password: &Password, title: &Title) -> String {
     format!(
         "GET /admin/metadata?mode=updinfo&charset=UTF-8&mount={}&song={} HTTP/1.0\r\nHost: {address}\r\n\

@@ -38,8 +38,8 @@ pub const DEFAULT_BURST_BYTES: u64 = 65_536;
 pub const BURST_BYTES: (u64, u64) = (16 * 1024, 2 * 1024 * 1024);
 /// Icecast's own default for how far a listener may lag, in bytes.
 const QUEUE_BYTES: u64 = 512 * 1024;
-/// The highest client limit that Icecast 2.5 accepts. The limits for sources and for one mount's listeners may be half
-/// as high.
+/// The highest client limit that Icecast 2.5 accepts. The source limit and each mount's listener limit can be at most
+/// half of this.
 const CLIENTS_MAX: u32 = 32_768;
 /// The highest source timeout that Icecast 2.5 accepts, in seconds.
 const SOURCE_TIMEOUT_MAX_S: u32 = 600;
@@ -256,7 +256,8 @@ fn mount(
     });
 }
 
-/// Never returns -1, which means "unlimited" in 2.4, because 2.5 logs it as an error.
+/// A mount's listener limit. It is never -1 ("unlimited" in Icecast 2.4), because Icecast 2.5 logs that value as an
+/// error.
 fn max_listeners(config: &IcecastConfig, mount: &Mount) -> String {
     mount.max_listeners.unwrap_or(config.max_clients).min(CLIENTS_MAX / 2).to_string()
 }

@@ -18,7 +18,8 @@ use crate::{FeedItem, StreamStart, Tap};
 
 /// The maximum size of one read.
 const READ_BYTES: usize = 64 * 1024;
-/// The audio that a new feed starts with. It is short because Icecast keeps its own burst for listeners.
+/// The duration of the burst that a new feed starts with. It is short because Icecast keeps its own burst for
+/// listeners.
 const BURST_US: u64 = 2_000_000;
 /// Frames are batched for this long, because Icecast's CPU use grows with the number of writes.
 const BATCH_DELAY: Duration = Duration::from_millis(250);
@@ -27,8 +28,8 @@ const BATCH_DELAY: Duration = Duration::from_millis(250);
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How often to check whether to end a feed that receives no frames.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The hold of a mount without listeners. After this time, every listener that connected before the source left has
-/// been counted.
+/// How long the feed of a mount without listeners continues after its last frame. This is enough for Icecast's listener
+/// count to include everyone who connected before the source left.
 const NO_LISTENER_HOLD: Duration = Duration::from_secs(3);
 /// A connected source may pause this long between frames, even if the hold is shorter. It is Icecast's default source
 /// timeout.
@@ -42,7 +43,7 @@ pub(crate) struct LogTap {
     appends: watch::Receiver<u64>,
     view: ViewHandle,
     on_air: MountLogs,
-    /// The first frame of this connection. `at` is the last frame that was read.
+    /// The position of the first frame that was sent on the current connection to Icecast.
     first: Option<Position>,
     at: Option<Position>,
     content_type: String,
@@ -69,8 +70,8 @@ impl LogTap {
         fallback::hold(&self.view.now(), &self.name)
     }
 
-    /// Whether to keep feeding a mount that has had no frames for `silent`. Icecast shows the mount as live meanwhile,
-    /// so it is kept only if that helps listeners.
+    /// Whether to keep feeding a mount that has had no frames for the duration `silent`. Icecast shows a fed mount as
+    /// live, so the feed continues only if the mount has listeners or is expected to resume.
     fn is_held(&self, silent: Duration) -> bool {
         let catalog = &self.view.now().catalog;
         let has_source = catalog.origins.contains_key(&self.name);
@@ -114,7 +115,8 @@ impl LogTap {
         for frame in frames {
             let content_type =
                 live.with_log(|log| log.epoch_start(frame.position.epoch).map(|e| e.content_type.clone()));
-            // Without a new connection, Icecast would keep the old WebM header and its listeners their old decoders.
+            // A format change needs a new connection. Otherwise Icecast would keep the old WebM header, and its
+            // listeners would keep their old decoders.
             let format_changed = Some(frame.position) != self.first
                 && live.with_log(|log| log.change(&frame)).is_some_and(|change| change != Change::Setup);
             if format_changed || content_type.is_some_and(|new| !Container::same_stream(&new, &self.content_type)) {

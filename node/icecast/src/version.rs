@@ -7,7 +7,8 @@ use tokio::{process::Command, time::timeout};
 
 use super::executable::PROGRAMS;
 
-/// Icecast prints its version immediately, but its libraries may have to be loaded from a busy disk.
+/// The timeout for `icecast2 -v`. Icecast prints its version immediately, but its libraries may have to be loaded from
+/// a busy disk.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The output of `icecast2 -v`, such as `Icecast 2.4.4`, or why it failed. `None` if Icecast is disabled or not

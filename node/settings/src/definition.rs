@@ -13,7 +13,7 @@ pub enum Kind {
     Duration(RangeInclusive<u32>),
     /// A quantity, displayed with its digits in groups of three.
     Count(RangeInclusive<u32>),
-    /// Any other number that is not negative.
+    /// A non-negative number that is not a quantity, such as an id. Its digits are not grouped.
     Number(RangeInclusive<u32>),
     /// A number that may be negative.
     Integer,
@@ -29,7 +29,8 @@ pub enum Kind {
     Choice(&'static [&'static str]),
     /// A list of strings: the placeholder of an item, and the maximum number of items.
     List(&'static str, usize),
-    /// Settings that are set and cleared together. Each member is an option of `create-mount` and requires the first.
+    /// Settings that are set and cleared together. Each member is an option of `create-mount`, and can be given only
+    /// together with the first member.
     Group(&'static [Setting]),
     /// A group that has its own radioctl commands and its own table in a mounts file. `--clear` does not accept it.
     Section(&'static [Setting]),
@@ -38,7 +39,7 @@ pub enum Kind {
 /// One setting of a mount, or one member of a group.
 #[derive(Debug)]
 pub struct Setting {
-    /// The name of the option, of the key in a mounts file, and for `--clear`.
+    /// The setting's name, as used for the command-line option, the key in a mounts file and the argument of `--clear`.
     pub name: &'static str,
     /// The name of the field in the .proto file, in the stored mount and in JSON.
     pub field: &'static str,
@@ -48,11 +49,11 @@ pub struct Setting {
     pub help: &'static str,
     /// What applies while the setting is not set. `None` means off or empty.
     pub default: Option<&'static str>,
-    /// Limits that the kind does not express.
+    /// A description of any limits beyond those in `kind`.
     pub limits: Option<&'static str>,
     /// What `show-mount` prints while the setting is not set. `None` omits the row.
     pub shown_when_unset: Option<&'static str>,
-    /// How `show-mount` prints the value, for which `{}` stands.
+    /// The template with which `show-mount` prints the value. `{}` is replaced by the value.
     pub template: &'static str,
     /// A second name for the option.
     pub alias: Option<&'static str>,

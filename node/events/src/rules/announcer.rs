@@ -1,8 +1,9 @@
-//! Derives events from successive cluster views, and decides which node announces each.
+//! Derives events from successive cluster views, and decides which node announces each event.
 //!
-//! Every node sees sources and nodes come and go. The ready node with the lowest id announces the event. The other
-//! nodes keep the event until they receive a later report from that node. If none arrives, the next node announces it.
-//! This works without a majority, because losing the majority is the most important thing to report.
+//! Every node detects the same source and node events, but only the ready node with the lowest id announces them. The
+//! other nodes keep each event until they receive a later load report from the announcing node. If no report arrives,
+//! the node with the next lowest id announces the event. None of this needs a majority, because the loss of the
+//! majority is the most important thing to report.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +16,8 @@ use super::{Details, Event};
 /// How long a node must fail [`is_alive`] before it is announced as down. After a pause of this process, all other
 /// nodes look unreachable until their next reports arrive a second later.
 const CONFIRM_MS: u64 = 2_000;
-/// A node that reports this long after an event has seen the event too, because it builds a view at least twice a
-/// second.
+/// If a node sends a load report this long after an event, that node must have detected the event too, because it
+/// rebuilds its view at least twice a second.
 const SEEN_MS: u64 = 500;
 
 /// An event that another node is expected to announce.
@@ -31,18 +32,19 @@ struct DelegatedEvent {
 enum Presence {
     Up,
     UnreachableSince(u64),
-    /// Holds the event id of the outage.
+    /// The node is down. The field is the event id of the outage.
     Down(String),
 }
 
 /// The state that a node keeps between views to detect events.
 #[derive(Clone, Debug, Default)]
 pub struct Announcer {
-    /// `None` until this node is ready, so that catching up produces no events.
+    /// The claims in the previous view. `None` until this node is ready, so that catching up produces no events.
     origins: Option<SharedMap<MountName, Claim>>,
     titles: BTreeMap<MountName, Title>,
     nodes: BTreeMap<NodeId, Presence>,
-    /// Holds at most three seconds of events. By then the responsible node has either reported or counts as dead.
+    /// Events that another node is expected to announce. Each stays for at most three seconds, after which that node
+    /// has either sent a load report or counts as dead.
     delegated: Vec<DelegatedEvent>,
 }
 
@@ -101,7 +103,8 @@ impl Announcer {
         events
     }
 
-    /// The mount's origin announces a title. Every node remembers the title, so that a new origin does not repeat it.
+    /// Returns the title events of the mounts whose origin is this node. Every node remembers the titles of all mounts,
+    /// so that a new origin does not announce a title again.
     fn titles(&mut self, view: &ClusterView) -> Vec<Event> {
         self.titles.retain(|mount, _| view.catalog.mounts.contains_key(mount));
         let mut events = Vec::new();

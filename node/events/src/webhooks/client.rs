@@ -65,7 +65,7 @@ impl PostError {
     }
 }
 
-/// hyper's own message names only the step that failed. The innermost error says why.
+/// Returns the message of the innermost error, because hyper's own message names only the step that failed.
 fn root_cause(error: &legacy::Error) -> String {
     let causes = iter::successors(error.source(), |cause| (*cause).source());
     causes.last().map_or_else(|| error.to_string(), ToString::to_string)
@@ -76,7 +76,8 @@ fn root_cause(error: &legacy::Error) -> String {
 /// Private addresses are allowed: only owners can add webhooks, and most receivers are on private networks.
 #[derive(Clone, Default)]
 pub(super) struct WebhookClient {
-    /// Loaded for the first HTTPS request, so that plain HTTP works on a machine without CA certificates.
+    /// The TLS configuration. It is loaded for the first HTTPS request, so that plain HTTP works on a machine without
+    /// CA certificates.
     tls: Arc<OnceCell<Arc<ClientConfig>>>,
 }
 
@@ -137,7 +138,8 @@ fn request(url: &Url, json: &str) -> Result<Request<Full<Bytes>>, hyper::http::E
 
 async fn resolve(url: Url) -> io::Result<Vec<SocketAddr>> {
     let permit = DNS_LOOKUPS.acquire().await.map_err(io::Error::other)?;
-    // An unresponsive name server blocks the thread even after the caller gives up, so the thread holds the permit.
+    // An unresponsive name server blocks the thread even after the caller times out. The permit therefore moves into
+    // the thread, and is released only when the lookup ends.
     spawn_blocking(move || {
         let _permit = permit;
         url.socket_addrs(|| None)

@@ -11,9 +11,10 @@ use tokio::{task::JoinSet, time::timeout};
 
 use crate::{context::Context, hls::rules::CountingNodes, metrics::ListenerGaugeGuard};
 
-/// Matches the interval of load reports.
+/// How often segment fetches are sent to the counting nodes. It equals the interval of load reports.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// A report that times out is not retried, because the listener's next fetch is reported anyway.
+/// The timeout of a request to a counting node. A report that times out is not retried, because the listener's next
+/// fetch is reported anyway.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of fetches per message, which keeps it under a megabyte.
 const FETCHES_MAX: usize = 1_000;
@@ -45,12 +46,12 @@ pub(crate) async fn run(ctx: &Context) {
     }
 }
 
-/// Records fetches, served by any node, of client groups that this node counts.
+/// Records segment fetches of the client groups that this node counts. Any node may have served the segments.
 pub(crate) fn count(ctx: &Context, mount: &MountName, fetches: Vec<Fetch>) {
     let catalog = ctx.raft.catalog();
     for fetch in fetches.into_iter().filter(|_| catalog.mounts.contains_key(mount)) {
         ctx.hls.count(mount, fetch, |ip, user_agent| {
-            // Requests are cheaper than connections, so apply the same per-address listener limit as for streams.
+            // HLS requests cost a client less than open streams do, so the per-address listener limit applies here too.
             let permit = ctx.listener_slots.acquire(ip).ok()?;
             let visit = RequestRecord::begin_session(&ctx.reporter, ip, user_agent).start_listening(mount, false);
             Some(Box::new((permit, ctx.logs.listen(mount, &catalog), ListenerGaugeGuard::new(&ctx.metrics), visit)))
@@ -63,7 +64,8 @@ pub(crate) async fn is_counted(ctx: &Context, mount: &MountName, group: u64) -> 
     let counting_node = CountingNodes::of(&ctx.view.now()).node_for(group);
     match counting_node {
         node if node == ctx.raft.node_id() => ctx.hls.counts(mount, group),
-        // If the counting node does not respond, assume yes, so that existing listeners are not cut off.
+        // If the counting node does not respond, assume that the group is counted, so that existing listeners are not
+        // cut off.
         node => send_request(ctx, node, mount, Action::Counts(group)).await.is_none_or(|reply| reply.affected > 0),
     }
 }

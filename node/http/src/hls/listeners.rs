@@ -1,5 +1,5 @@
-//! This node's HLS listener state: admitted and kicked client groups, and the listeners that it counts (see
-//! `rules/audience.rs`).
+//! This node's HLS listener state: the client groups that were admitted or kicked, and the listeners that this node
+//! counts. `rules/audience.rs` explains client groups.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -23,8 +23,8 @@ use crate::{
 
 /// A listener that has fetched nothing for this long has left, because its player's buffer would be empty by then.
 const LISTENER_TIMEOUT: Duration = Duration::from_secs(3 * SEGMENT_S);
-/// A player fetches its first segment right after its first playlist. A client that takes longer is only polling
-/// playlists.
+/// How long bandwidth stays reserved for a new player that has not fetched a segment yet. A real player fetches a
+/// segment right after its first playlist, so a slower client is only polling playlists.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(SEGMENT_S);
 /// How long a kicked client group is refused. Players retry for half a minute before they give up.
 const KICK_DURATION: Duration = Duration::from_secs(60);
@@ -64,7 +64,8 @@ struct Tables {
     counted: BTreeMap<Key, CountedListener>,
 }
 
-/// Reserves a new player's bandwidth until its segment fetches are counted instead.
+/// A newly admitted player. Its bandwidth stays reserved until it fetches a segment, after which its fetches are
+/// counted instead.
 struct Arrival {
     since: Instant,
     _bandwidth: Reservation,
@@ -179,8 +180,8 @@ impl HlsListeners {
         page.more = page.listeners.len() == PAGE_SIZE;
     }
 
-    /// Refuses a listener's client group for [`KICK_DURATION`]. Called on every node. Returns whether this node counts
-    /// the listener.
+    /// Blocks a listener's client group for [`KICK_DURATION`]. A kick calls this on every node. Returns whether this
+    /// node is the one that counts the listener.
     pub(crate) fn kick(&self, mount: &MountName, id: u64) -> bool {
         let mut tables = self.lock();
         if tables.kicked.len() < ENTRIES_MAX {

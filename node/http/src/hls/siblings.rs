@@ -33,7 +33,7 @@ pub(crate) async fn run(ctx: &Context) {
         for change in changes {
             if let Err(error) = ctx.raft.propose(command(&catalog, change)).await {
                 tracing::info!(%error, "cannot create or delete a mount's AAC sibling; will retry");
-                // A refusal concerns this mount only.
+                // A refused command affects only this mount, so the loop continues. Any other error ends this pass.
                 if error.refusal().is_none() {
                     break;
                 }

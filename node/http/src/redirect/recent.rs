@@ -13,7 +13,8 @@ use autoradio_placement::{
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecentRedirects {
     sent: BTreeMap<NodeId, RedirectCount>,
-    /// The last view and its projection, cached so that the view is not cloned for every listener.
+    /// The last view, and a copy of it with the redirected listeners added. The copy is cached so that the view is not
+    /// cloned for every listener.
     last: Option<(Arc<ClusterView>, Arc<ClusterView>)>,
 }
 
@@ -57,8 +58,8 @@ impl RecentRedirects {
         }
     }
 
-    /// The view with the redirected listeners added to the nodes' loads.
-    /// Drop the result before calling [`Self::record`], which otherwise has to clone it.
+    /// Returns the view with the redirected listeners added to the nodes' loads. Drop the result before calling
+    /// [`Self::record`], which otherwise has to clone the whole view.
     pub(crate) fn projected(&mut self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
         if let Some((_, projected)) = self.last.as_ref().filter(|(last, _)| Arc::ptr_eq(last, view)) {
             return projected.clone();

@@ -22,12 +22,12 @@ pub(crate) enum Destination {
     Icecast(NodeId, String),
     /// All nodes that run Icecast are full.
     Full,
-    /// Our own HTTP server serves the listener, because no node in service runs Icecast or Icecast cannot serve the
-    /// format.
+    /// No redirect: this node's HTTP server serves the listener. Either no node in service runs Icecast, or Icecast
+    /// cannot serve the format.
     HttpServer,
 }
 
-/// Nodes in service whose Icecast runs, full or not.
+/// The nodes that are in service and whose Icecast is running, including nodes that are full.
 fn running(view: &ClusterView) -> impl Iterator<Item = (&Member, &Load)> {
     view.catalog.members.values().filter_map(|member| {
         let load = &*view.loads.get(&member.id)?.load;

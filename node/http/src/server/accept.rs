@@ -25,8 +25,8 @@ use super::{
     transport::Transport,
 };
 
-/// The connection limiter for all of the node's addresses. Listeners and sources are never evicted. At the limit, a
-/// client that has sent no request, or does not read its response, is evicted.
+/// Creates the connection limiter that all of the node's listen addresses share. At the limit, it evicts a client that
+/// has sent no request or does not read its response. It never evicts listeners or sources.
 pub(crate) fn connection_limiter(limits: &ConnectionLimits) -> ConnectionLimiter {
     ConnectionLimiter::new(usize::try_from(limits.listeners).unwrap_or(usize::MAX).saturating_add(limits.http))
 }
@@ -40,9 +40,10 @@ pub(crate) async fn accept(
 ) {
     let (stop, handover) = (&state.context().stop, &state.context().handover);
     let (mut port, mut accepting) = (Port::new(listener), AcceptErrorHandler::new("sources and listeners"));
-    // HTTP/2 streams use no descriptors. They have their own limiter, or each listener would count twice.
+    // HTTP/2 streams use no file descriptors, so they get a separate limiter. With a shared limiter, each HTTP/2
+    // listener would count twice.
     let streams = self::connection_limiter(&state.context().config.connection_limits);
-    // A handover waits for this loop as it waits for a request.
+    // This loop holds a request token, so that a handover waits until the loop has stopped accepting.
     let handover_token = handover.request();
     while let Some(accepted) = stop.run_until_cancelled(handover.closed.run_until_cancelled(port.accept())).await {
         let (stream, from) = match accepted {

@@ -10,10 +10,11 @@ use tokio::time::Instant;
 
 /// The target batch size, enough to amortize one wakeup.
 const BATCH: u32 = 14;
-/// The longest pause. At this value, one listener in a hundred has a request queued at any time.
+/// The longest pause between batches. At this value, 1% of the HLS listeners have a request in the accept queue at any
+/// time.
 const PAUSE_MAX: Duration = Duration::from_millis(40);
-/// The request rates, per second, at which pausing helps. Lower rates use almost no CPU, and higher ones form batches
-/// by themselves.
+/// The HLS request rates, per second, at which the accept loop pauses. Lower rates use almost no CPU anyway, and at
+/// higher rates connections arrive in batches without a pause.
 const RATES: std::ops::Range<u32> = 100..10_000;
 /// The period over which the rate is measured.
 const WINDOW: Duration = Duration::from_secs(1);
@@ -42,8 +43,8 @@ impl Batch {
         self.hls = self.hls.saturating_add(1);
     }
 
-    /// Call this when the accept queue is empty. Returns the pause before the next batch, or `None` unless most of this
-    /// batch was HLS.
+    /// Ends the batch. Call this when the accept queue is empty. Returns how long to pause before the next batch. There
+    /// is no pause unless most of this batch's connections were HLS requests.
     pub(crate) fn end(&mut self, now: Instant) -> Option<Duration> {
         let (all, hls) = (std::mem::take(&mut self.all), std::mem::take(&mut self.hls));
         let (took, count) = (now - self.window.0, self.window.1.saturating_add(hls));

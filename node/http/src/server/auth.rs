@@ -1,4 +1,5 @@
-//! Translates between HTTP and [`Ingest`](autoradio_stream::ingest::Ingest): credentials in, error responses out.
+//! Converts HTTP credentials for [`Ingest`](autoradio_stream::ingest::Ingest), and converts its errors to HTTP
+//! responses.
 
 use autoradio_icy::{head::RequestHead, response_heads::RefusalReason};
 use autoradio_sources::TranscoderOutput;

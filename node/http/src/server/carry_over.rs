@@ -1,4 +1,5 @@
-//! Parks connections, so that they survive a restart. The next process continues them in `resume`.
+//! Saves the state of connections, so that they survive a restart. The next process continues them in the `resume`
+//! module.
 
 use std::io;
 

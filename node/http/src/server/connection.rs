@@ -24,9 +24,9 @@ use super::{
     transport::{Transport, http2_head},
 };
 
-/// How long a client may take to send its head. Encoders on bad links need a few seconds.
+/// How long a client may take to send its request head. Encoders on bad links need a few seconds.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
-/// The initial buffer size. Most heads are shorter.
+/// The initial size of the read buffer. Most request heads are shorter than this.
 const HEAD_BYTES: usize = 1024;
 
 /// The state of a connection after its request heads have been read.
@@ -39,7 +39,8 @@ pub(crate) enum ConnectionOutcome {
     TakenOver(HandlerFuture),
 }
 
-/// Boxed, so that the memory for reading heads is freed while a listener stays connected.
+/// The future that reads a connection's request heads. It is boxed, so that its memory is freed while a listener stays
+/// connected.
 pub(crate) type OpenFuture = Pin<Box<dyn Future<Output = Result<ConnectionOutcome, ConnectionError>> + Send>>;
 
 /// Serves short responses until the connection closes or a handler takes it over.
@@ -170,8 +171,8 @@ async fn read_requests(
     Ok(ConnectionOutcome::Closed)
 }
 
-/// Moves the connection out of the accept loop. A connection starts there and gets a task when it first waits. Any work
-/// beyond one plain request would delay all new connections.
+/// Yields once, which moves the connection into its own task. A new connection runs inside the accept loop until it
+/// first waits, and any work there beyond one plain request would delay all other new connections.
 async fn yield_to_accept_loop() {
     tokio::task::yield_now().await;
 }
@@ -182,8 +183,8 @@ enum Head {
     Closed,
 }
 
-/// Reads until `whole` begins with a complete head. If a PROXY header precedes the head, `proxied` becomes the client
-/// that it names.
+/// Reads until `buffer` begins with a complete request head. If a PROXY header precedes the head, `proxied` is set to
+/// the client that the header names.
 async fn read_head(
     stream: &mut Transport,
     buffer: &mut BytesMut,
@@ -232,7 +233,7 @@ mod tests {
         std::mem::size_of::<F>()
     }
 
-    /// A node runs 20,000 of these tasks, so the state of sources and pages must be boxed.
+    /// A node runs 20,000 connection tasks, so the large futures of sources and pages must be boxed.
     #[test]
     fn connection_task_stays_small() {
         let bytes = size_of(serve);

@@ -37,18 +37,19 @@ use crate::{
     },
 };
 
-/// The minimum number of segments in a first playlist. With fewer, the player's buffer is empty when it requests the
-/// next.
+/// The minimum number of segments in a new player's first playlist. With fewer segments, the player's buffer would be
+/// empty by the time it reloads the playlist.
 const SEGMENTS_MIN: usize = 2;
-/// How long a request waits for segments: long enough for a new mount's first ones, and shorter than hls.js's timeout
-/// for its first playlist.
+/// How long a request waits for segments. This is enough for a new mount to produce its first segments, and shorter
+/// than hls.js's timeout for the first playlist.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(SEGMENTS_MIN as u64 * SEGMENT_S + 3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A MIME type and a body.
 type File = (&'static str, Bytes);
 
-/// A new player must not start in a log that lags. A player that is already listening can use any segment of that log.
+/// Whether a player is new or already listening. A new player must not start from a log that lags behind the origin,
+/// but a player that is already listening can use any segment of such a log.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PlayerState {
     New,
@@ -71,8 +72,8 @@ pub(crate) async fn serve(
         let player_state = if arrival.is_some() { PlayerState::New } else { PlayerState::Listening };
         let checksum = head.parameter("v").map(str::parse).transpose().map_err(|_| no_such_segment());
         let file = file(ctx, (&mount, &settings), resource, checksum, player_state).await?;
-        // Admit only on success: a player that was rejected because the log lags must still count as new when it
-        // retries.
+        // Admit the player only after a successful response. A player that was rejected because the log lags must still
+        // count as new when it retries.
         if let Some(bandwidth) = arrival {
             ctx.hls.admit(&mount, client_group, ip, bandwidth);
         }
@@ -84,7 +85,8 @@ pub(crate) async fn serve(
     };
     let caching = match resource {
         Resource::Playlist | Resource::Variants => Caching::Briefly,
-        // Without its checksum, a number may name another segment after a partition.
+        // A segment URL without the checksum `v` must not be cached, because after a partition the same number may
+        // refer to a different segment.
         Resource::Segment(_) if head.parameter("v").is_none() => Caching::Never,
         Resource::Segment(_) | Resource::Init(_) => Caching::Immutable,
     };
@@ -136,20 +138,22 @@ async fn admit(
         return Err(refuse.into());
     }
     let offer = Offer::new(ctx, request.from.ip(), &ctx.raft.with_catalog(|catalog| segment_source(catalog, mount)));
-    // A redirect would tie a player that is already listening to one node, and so cost it its failover.
+    // Do not redirect a player that is already listening: it would be tied to one node, and could no longer fail over.
     if offer.room() == Room::Reserve && is_counted(ctx, mount, client_group).await {
         return Ok(Some(offer.accept_counted()?));
     }
-    // Some players request the first URL again for each playlist. The seed sends them to the same node each time.
+    // Some players request the original URL again for each playlist. The client group seeds the choice of node, so they
+    // are redirected to the same node each time.
     offer.check_redirect(state, request, mount, client_group)?;
     if offer.room() > Room::Reserve && is_counted(ctx, mount, client_group).await {
         return Ok(Some(offer.accept_counted()?));
     }
-    // Release the slot: the player gets a slot at the node that counts it.
+    // Keep only the bandwidth. The player's listener slot is taken on the node that counts the player.
     Ok(Some(offer.accept()?.bandwidth))
 }
 
-/// `checksum` is the parameter `v` of a segment's URL. Playlists of earlier versions have none.
+/// Returns the requested playlist or segment. `checksum` is the parameter `v` of a segment's URL, which the playlists
+/// of earlier versions omit.
 async fn file(
     ctx: &Context,
     (mount, settings): (&MountName, &Mount),
@@ -238,8 +242,9 @@ async fn wait_for_playlist(
     }
 }
 
-/// Finds a segment, and waits for it if it may still arrive, because ffmpeg and mpv skip a segment after a 404. A
-/// segment may still arrive while the log is being replicated, or if `is_near` accepts the number of the open segment.
+/// Finds a segment, and waits for it if it may still arrive, because ffmpeg and mpv skip a segment after a 404. The
+/// segment may still arrive if the log is catching up, or if `is_near` returns true for the number of the segment that
+/// is being written.
 async fn wait_for_segment(
     ctx: &Context,
     window: &Window,

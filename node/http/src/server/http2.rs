@@ -58,10 +58,11 @@ pub(crate) async fn serve(
             accepted = connection.accept() => match accepted {
                 None => break Ok(()),
                 Some(Err(error)) => break Err(std::io::Error::other(error).into()),
-                // A stream that the client has reset no longer counts against its limit, but counts here until its task
-                // ends.
+                // A stream that the client has reset no longer counts against HTTP/2's stream limit. It counts in
+                // `requests` until its task ends, so that number is limited too.
                 Some(Ok((request, respond))) if permit.begin_request().is_some() && requests.len() < 2 * STREAMS_MAX as usize => {
-                    // Close after HLS: a player that kept the connection would hang on it if this machine died.
+                    // Close the connection after an HLS request. A player that reused the connection would hang if this
+                    // machine died.
                     if autoradio_icy::paths::resource(request.uri().path()).is_some() && !std::mem::replace(&mut is_closing, true) {
                         connection.graceful_shutdown();
                     }

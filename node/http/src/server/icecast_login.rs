@@ -29,11 +29,12 @@ use super::{
     ConnectionError, auth, liveness, request::Request, socket::Socket, source, state::ServerState, transport::Transport,
 };
 
-/// The longest form: Icecast's own request limit, tripled for percent-encoding.
+/// The maximum size of Icecast's authentication form: Icecast's own request limit, tripled for percent-encoding.
 const FORM_BYTES_MAX: u64 = 3 * 4_096;
 /// How long reading the form or writing the response may take. Icecast runs on this machine.
 const IO_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long to wait for the previous encoder to be found stalled and to disconnect.
+/// How long a login waits for the mount's inlet. This is enough for the previous encoder to be detected as stalled and
+/// disconnected.
 const INLET_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 3_000);
 const INLET_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Icecast forwards an encoder's last bytes with at most this delay.
@@ -97,9 +98,9 @@ fn describe(head: &mut RequestHead, answered: &IcecastResponse) {
     head.headers.extend(answered.head.metaint_bytes().map(|bytes| ("icy-metaint".into(), bytes.to_string())));
 }
 
-/// Checks a login, and returns the inlet for a source or `None` for a permitted title update. `Ingest::publish` makes
-/// the final decision later. These checks let Icecast reject a hopeless encoder at once, instead of accepting it and
-/// then disconnecting it.
+/// Checks a login. Returns the inlet for a source, or `None` for a permitted title update. `Ingest::publish` makes the
+/// final decision later. These early checks let Icecast reject an encoder at login, instead of accepting it and then
+/// disconnecting it.
 async fn admit(
     front: &ServerState,
     inlets: &Inlets,
@@ -128,9 +129,9 @@ async fn admit(
     Ok(Some(inlet))
 }
 
-/// Waits for the previous encoder to leave, and disconnects it if it has stalled. Returns `None` as soon as that
-/// encoder proves to be alive, because Icecast 2.4 sends one authentication request at a time and the node's own
-/// listener request waits behind this one.
+/// Waits for the previous encoder to leave the inlet, and disconnects that encoder if it has stalled. Returns `None` as
+/// soon as the encoder is seen sending. Waiting longer would block the node's own listener request, because Icecast 2.4
+/// handles one authentication request at a time.
 async fn free_inlet(inlets: &Inlets, mount: &MountName, user: &str) -> Option<Inlet> {
     let started = Instant::now();
     loop {

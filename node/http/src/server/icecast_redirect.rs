@@ -11,13 +11,14 @@ use autoradio_runtime::date;
 use super::{ConnectionError, listener_admission, request::Request, source, state::ServerState};
 use crate::redirect::rules::{Destination, for_listener, for_source};
 
-/// Whether a request should be redirected to an Icecast. Icecast's port has no TLS and is not behind a reverse proxy.
+/// Whether a request should be redirected to an Icecast. HTTPS and proxied requests are not redirected, because
+/// Icecast's port has no TLS and is not behind the reverse proxy.
 pub(crate) fn applies(state: &ServerState, request: &Request) -> bool {
     !state.context().config.icecast_proxy && !request.client.is_secure && !request.client.is_proxied
 }
 
-/// Whether the Icecasts know the mount, judging by the local one. An Icecast that has not reloaded yet rejects the
-/// mount, and encoders do not retry.
+/// Whether the local Icecast has loaded the mount. The other nodes' Icecasts are assumed to be in the same state. An
+/// Icecast that has not reloaded yet would reject the mount, and encoders do not retry.
 async fn icecast_knows_mount(state: &ServerState, mount: &MountName) -> bool {
     let ctx = state.context();
     match state.redirects().inlets.as_ref().filter(|_| ctx.icecast_state.get() == State::Running) {

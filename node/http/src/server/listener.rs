@@ -30,7 +30,8 @@ pub(crate) use progress::Progress;
 
 /// How long to wait for the first frame of a mount that has a source.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often to check a listener's TCP state. A probe is closed after this time, so that no client listens uncounted.
+/// How often to check a listener's TCP state. A probe request, which does not count as a listener, is closed after this
+/// time so that no client can listen without being counted.
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Why a listener was disconnected.
@@ -39,11 +40,13 @@ enum DisconnectReason {
     Closed,
     /// The client did not read fast enough.
     TooSlow(&'static str),
-    /// The mount had no source for longer than its hold, or is starved.
+    /// The mount had no source for longer than its hold time, or this node is isolated and receives no audio for the
+    /// mount.
     NoSource,
     /// The mount was deleted.
     Deleted,
-    /// The stream's format changed, and the open response or the player cannot follow.
+    /// The stream's format changed. Either the content type already sent no longer applies, or the player cannot decode
+    /// the new format.
     FormatChanged,
     /// An operator disconnected the listener.
     Killed,
@@ -59,9 +62,11 @@ impl DisconnectReason {
                 tracing::info!(%mount, "listener dropped for being too slow: {why}");
             }
             Self::NoSource if ctx.logs.isolation().is_starved(mount) => {
-                tracing::debug!(%mount, "listener disconnected: no majority and no audio");
+                tracing::debug!(%mount, "listener disconnected: this node has no majority and no audio for the mount");
             }
-            Self::NoSource => tracing::info!(%mount, "listener disconnected: no source for longer than its hold"),
+            Self::NoSource => {
+                tracing::info!(%mount, "listener disconnected: the mount had no source for longer than its hold time")
+            }
             Self::Deleted => tracing::debug!(%mount, "listener disconnected: the mount was deleted"),
             Self::FormatChanged => {
                 tracing::info!(%mount, "listener disconnected: its player cannot decode the stream's new format")
@@ -72,14 +77,15 @@ impl DisconnectReason {
 
 /// The resources that a listener holds while it is connected.
 pub(crate) struct Permit {
-    /// One of `--max-clients`. A listener that is taken over from the previous process stays without one if there is
-    /// none.
+    /// The listener's slot under `--max-clients`. A listener that was handed over by the previous process stays
+    /// connected even if no slot is free, and then has `None`.
     pub(crate) _slot: Option<FairPermit>,
     pub(crate) bandwidth: Reservation,
 }
 
 impl Permit {
-    /// For a listener that is already connected, and so cannot be refused.
+    /// Creates a permit without enforcing the limits, for a listener that is already connected and so cannot be
+    /// refused.
     pub(crate) fn unchecked(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
         let (bandwidth, _) = ctx.bandwidth.reserve(&ctx.logs, &ctx.view.now(), mount);
         Self { _slot: ctx.listener_slots.acquire(ip).ok(), bandwidth }
@@ -91,14 +97,14 @@ pub(crate) struct Listener {
     mount: MountName,
     listening: ListenerHandle,
     progress: Progress,
-    /// `None` for a probe.
+    /// The listener's entry in the mount's listener list. `None` for a probe request.
     attendance: Option<ListenerRegistration>,
     /// When the listener joined this mount in this process.
     joined_at: Instant,
     /// A transcoder stays connected however long the mount has no source.
     pub(crate) is_transcoder: bool,
     _counted: Option<ListenerGaugeGuard>,
-    /// `None` for a transcoder.
+    /// The listener's slot and bandwidth. `None` for a transcoder.
     permit: Option<Permit>,
     /// The listener's permit from the connection limiter.
     pub(crate) connection_permit: Option<Arc<ConnectionPermit>>,
@@ -131,8 +137,8 @@ impl Listener {
     }
 }
 
-/// Joins at the live position; `Ok(None)` if the mount ends first. After a timeout the player should try its next URL,
-/// not play old audio.
+/// Joins the mount at its live position. Returns `Ok(None)` if the mount ends first. A timeout is an error, so that the
+/// player tries its next URL instead of playing old audio.
 pub(crate) async fn join_now(
     ctx: &Context,
     listening: &mut ListenerHandle,

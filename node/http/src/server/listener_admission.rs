@@ -24,7 +24,7 @@ use crate::{bandwidth::Reservation, context::Context};
 /// Why a listener is not served here.
 pub(crate) enum Rejection {
     Refused(RefusalReason),
-    /// Holds the URL at another node.
+    /// The listener is redirected to this URL on another node.
     Redirected(String),
 }
 
@@ -47,8 +47,8 @@ impl Rejection {
     }
 }
 
-/// This node's capacity for one more listener. It stays reserved until the decision is made, so that concurrent
-/// requests cannot share it.
+/// A tentative slot and bandwidth reservation for one more listener. Both are held until the listener is admitted or
+/// rejected, so that concurrent requests cannot use the same capacity.
 pub(crate) struct Offer {
     slot: Result<FairPermit, SlotError>,
     bandwidth: Reservation,
@@ -80,7 +80,8 @@ impl Offer {
         Ok(Permit { _slot: Some(slot), bandwidth: self.bandwidth })
     }
 
-    /// Admits an HLS player that already listens. It has its slot at the node that counts it.
+    /// Admits an HLS player that is already listening. The player needs only bandwidth here, because its slot is on the
+    /// node that counts it.
     pub(crate) fn accept_counted(self) -> Result<Reservation, RefusalReason> {
         if self.bandwidth_room > Room::Overdraft { Err(no_bandwidth()) } else { Ok(self.bandwidth) }
     }
@@ -101,7 +102,7 @@ impl Offer {
     }
 }
 
-/// Admits a listener of the plain stream. `passthrough` rules out a redirect.
+/// Admits a listener of the plain stream. If `passthrough` is set, the listener is never redirected.
 pub(crate) fn admit(
     state: &ServerState,
     client: &Client,
@@ -127,7 +128,7 @@ pub(crate) fn admit(
     }
 }
 
-/// Admits a listener of the numbered stream. One that `resumes` has lost its connection to another node.
+/// Admits a listener of the numbered stream. `resumes` is set if the listener lost its connection to another node.
 pub(crate) fn admit_numbered(
     state: &ServerState,
     request: &Request,
@@ -155,7 +156,8 @@ fn refusal_for(reason: SlotError) -> RefusalReason {
     })
 }
 
-/// Rejects a listener if the mount is starved here, or has reached its limit of listeners in the whole cluster.
+/// Rejects a listener if this node is isolated and has no audio for the mount, or if the mount has reached its
+/// cluster-wide listener limit.
 pub(crate) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) -> Result<(), RefusalReason> {
     check_audio(ctx, mount)?;
     let Some(limit) = settings.max_listeners else { return Ok(()) };

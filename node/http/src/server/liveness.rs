@@ -12,7 +12,8 @@ use socket2::{SockRef, TcpKeepalive};
 /// The keepalive interval for an idle source, and the time without a reply after which the source counts as dead.
 const SOURCE_PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(10);
-/// A listener counts as dead after this many unanswered retransmissions or probes, and this long without an ACK.
+/// A listener counts as dead after this many unanswered retransmissions or probes, provided that no ACK has arrived for
+/// `LISTENER_TIMEOUT_MS`.
 const LISTENER_TRIES_MAX: u8 = 3;
 const LISTENER_TIMEOUT_MS: u32 = 30_000;
 
@@ -25,8 +26,8 @@ pub(crate) fn watch_source(socket: BorrowedFd<'_>) -> io::Result<()> {
     socket.set_tcp_user_timeout(Some(SOURCE_TIMEOUT))
 }
 
-/// Removes `TCP_USER_TIMEOUT` from a listener's connection, because it also closes the connection of a paused player
-/// that keeps advertising a zero window. The caller must poll [`is_gone`] instead.
+/// Removes `TCP_USER_TIMEOUT` from a listener's connection. That option would also disconnect a paused player, which
+/// keeps advertising a zero window. The caller must poll [`is_gone`] to detect a dead host instead.
 pub(crate) fn allow_pauses(socket: BorrowedFd<'_>) -> io::Result<()> {
     SockRef::from(&socket).set_tcp_user_timeout(None)
 }

@@ -8,7 +8,7 @@
 //! 1. `accept`, `tls`, `http2` and `connection` read requests, and `dispatch` calls their handlers.
 //! 2. The handlers: `source`, `metadata`, `plain_stream`, `numbered_stream`, `hls`, `playlist` and others.
 //! 3. `state` and `request`, the two arguments of a handler.
-//! 4. `listener`, `pages` and `transport`, which write responses and know no handler.
+//! 4. `listener`, `pages` and `transport`, which write responses and do not depend on any handler.
 
 mod accept;
 mod accept_batching;

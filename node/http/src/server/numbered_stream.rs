@@ -30,9 +30,10 @@ use super::{
 use crate::{bandwidth::SHORT_BURST, context::Context, metrics::ListenerGaugeGuard};
 
 const CONTENT_TYPE: &str = "application/vnd.autoradio.numbered";
-/// The player's buffer: enough to cover its node's death, plus the encoder's reconnection to another node.
+/// The burst that fills the web player's buffer. It covers a node failure plus the encoder's reconnection to another
+/// node.
 const BURST: Duration = Duration::from_secs(10);
-/// The same interval as for other listeners.
+/// How often audio is written to the player. Listeners of the plain stream use the same interval.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to poll for the first frame, and the minimum time to wait for it.
 const JOIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -63,7 +64,11 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
         "" | "now" => None,
         text => match position(text) {
             Some(after) => Some(after),
-            None => return request.refuse(&RefusalReason::Other(400, "after= is EPOCH.SEQUENCE, or now".into())).await,
+            None => {
+                return request
+                    .refuse(&RefusalReason::Other(400, "the parameter after must be EPOCH.SEQUENCE or now".into()))
+                    .await;
+            }
         },
     };
     let permit = match admit_numbered(&state, &request, &settings, &mount, after.is_some()) {
@@ -79,7 +84,8 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
     if after.is_some_and(|after| !is_known(&after)) {
         ctx.claims.context().catch_up().await;
     }
-    // No frame will follow an epoch that no reachable node knows. It is from a partition, or from an earlier cluster.
+    // Ignore a resume position whose epoch no reachable node knows, because no frame will ever follow it. Such a
+    // position comes from a partition or from an earlier cluster.
     let after = after.filter(is_known);
     let packed = request.head.parameter("packed").unwrap_or_default().split(',').map(str::to_owned).collect();
     let burst = if after.is_some() || permit.bandwidth.try_burst(Burst::Fixed(BURST)) { BURST } else { SHORT_BURST };
@@ -103,7 +109,7 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
         () = ctx.handover.frozen.cancelled() => return Ok(()),
         () = kicked => {}
     }
-    // Without this line the player would reconnect at once.
+    // Send an end marker. Without it, the player would reconnect at once.
     Ok(timeout(WRITE_INTERVAL, request.stream.write_all(b"{\"end\":\"kicked\"}\n"))
         .await
         .map_err(|_| ConnectionError::TimedOut { what: "reading the end marker" })??)

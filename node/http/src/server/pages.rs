@@ -37,9 +37,9 @@ use crate::context::Context;
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// hyper's timeout for the head, which is already buffered.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a health response is cached. A change of health takes far longer to reach the view.
+/// How long a health response is cached. A change in health takes far longer than this to reach the cluster view.
 const HEALTH_CACHE_TTL: Duration = Duration::from_millis(5);
-/// The health page is a single sentence.
+/// The maximum size of the health page, which is a single sentence.
 const HEALTH_BYTES_MAX: usize = 16 * 1024;
 
 /// Whether this is a health check, which load balancers send constantly.
@@ -47,7 +47,7 @@ pub(crate) fn is_health(head: &RequestHead) -> bool {
     head.method == "GET" && head.path == HEALTH_PATH
 }
 
-/// A response and the time when it was made.
+/// A cached response and the time when it was created.
 type CacheEntry = (Instant, Arc<Response>);
 
 /// The daemon's router. Its handlers receive the [`Client`] and the [`RequestHead`] as request extensions.
@@ -157,7 +157,8 @@ impl Pages {
         Ok(response)
     }
 
-    /// Calls the router directly, which avoids setting up a hyper connection for one line.
+    /// Gets the health page by calling the router directly, which avoids setting up a hyper connection for a one-line
+    /// response.
     async fn check_health(&self, client: &Client) -> Result<Response, ConnectionError> {
         let mut request = hyper::Request::new(axum::body::Body::empty());
         *request.uri_mut() = Uri::from_static(HEALTH_PATH);

@@ -32,7 +32,7 @@ use crate::{bandwidth::SHORT_BURST, context::Context};
 /// restarts.
 const TRANSCODER_BURST: Duration = Duration::from_secs(2);
 
-/// Serves a listener until it ends, or becomes a row.
+/// Serves a listener until it disconnects or moves to a fan-out loop.
 pub(crate) async fn serve(
     state: ServerState,
     request: Request,
@@ -47,8 +47,8 @@ pub(crate) async fn serve(
     task::serve(state.delivery().clone(), stream, listener, true).await
 }
 
-/// Resumes a listener of the previous process. It is attached to its mount at once. The returned function serves it,
-/// given a connection permit.
+/// Resumes a listener that the previous process handed over. The listener is attached to its mount at once. The
+/// returned function takes a connection permit and serves the listener.
 pub(crate) fn resume(
     state: ServerState,
     live: &Arc<LiveMount>,
@@ -107,7 +107,8 @@ async fn open_stream(
         Some(_) => Burst::Fixed(SHORT_BURST),
     };
     let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, burst, is_transcoder).await;
-    // A stream of unknown codec could be anything, including a playlist whose URLs a transcoder would fetch.
+    // Transcoders get no stream of an unknown codec. Such a stream could be a playlist, and the transcoder would fetch
+    // its URLs.
     let is_known = |joined: &ListenerStart| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
     let Some(joined) = joined.filter(|joined| !is_transcoder || is_known(joined)) else {
         request.refuse(&check_audio(ctx, mount).err().unwrap_or(RefusalReason::NoSource)).await?;

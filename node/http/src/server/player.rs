@@ -4,8 +4,9 @@ use autoradio_icy::head::RequestHead;
 use autoradio_media::Change;
 use serde::{Deserialize, Serialize};
 
-/// The newest libavformat that is known to follow changes (ffmpeg 7.0). The version in ffmpeg 9.0 does not pass new
-/// Vorbis codebooks to the decoder, and stops when the sample rate or the channels change.
+/// The newest libavformat major version that is known to keep playing after a stream change (ffmpeg 7.0). The version
+/// in ffmpeg 9.0 does not pass new Vorbis codebooks to the decoder, and stops when the sample rate or the channel count
+/// changes.
 const LAVF_VERSION_MAX: u32 = 61;
 /// A request for a range that ends at or before this byte is a probe.
 const PROBE_BYTES_MAX: u64 = 1024;
@@ -22,9 +23,9 @@ pub(crate) struct Player {
     /// The player fails or falls silent when the format of MP3 or AAC frames changes.
     #[serde(default)]
     one_rate: bool,
-    /// The request is a probe, and does not count as a listener. Apple's players request two bytes, then open a second
-    /// connection for the stream while the first keeps loading. (If the probe gets only its two bytes, phones request
-    /// no titles the second time.)
+    /// The request is a probe, and does not count as a listener. Apple's players first request two bytes, and then open
+    /// a second connection for the stream while the first keeps loading. The probe is sent more than the two bytes,
+    /// because phones would otherwise not request titles on the second connection.
     pub(crate) is_probe: bool,
 }
 
@@ -43,12 +44,12 @@ impl Player {
             None => agent.starts_with("Mozilla/"),
         };
         let range_end = head.header("range").and_then(|range| range.strip_prefix("bytes=0-")?.parse::<u64>().ok());
-        // A web page sees the stream end, and reconnects.
+        // Disconnecting a browser is safe, because the web page can detect the end of the stream and reconnect.
         let cannot_follow = is_browser || lavf.is_some_and(|version| version > LAVF_VERSION_MAX);
         Self {
             one_chain: !requested_chain(head).or(chain).unwrap_or(!is_browser || head.wants_icy_metadata()),
-            // mpv does not report its libavformat version. Noise is worse than a disconnect, after which mpv plays the
-            // next playlist entry.
+            // mpv does not report its libavformat version, so assume that it cannot handle a new codec setup. A
+            // disconnect, after which mpv plays the next playlist entry, is better than noise.
             one_setup: cannot_follow || ["mpv", "VLC/", "MPlayer"].iter().any(|name| agent.contains(name)),
             one_format: cannot_follow || agent.contains("VLC/"),
             one_rate: is_browser || agent.contains("VLC/"),
@@ -56,7 +57,9 @@ impl Player {
         }
     }
 
-    /// Whether the player needs a single Ogg stream for this codec (`ogg opus …`), unless the URL or the mount decides.
+    /// Whether the player needs one continuous Ogg stream instead of a chain for this codec (`ogg opus …`). A `chain`
+    /// setting in the URL or on the mount overrides the detection.
+    ///
     /// MPlayer stops at the second stream of any codec but Vorbis. libavformat passes FLAC's headers to the decoder and
     /// shows no title. VLC drops the first second of each FLAC stream.
     pub(crate) fn needs_one_chain(head: &RequestHead, chain: Option<bool>, codec: impl Fn() -> String) -> bool {

@@ -81,8 +81,8 @@ fn base_at(view: &ClusterView, member: &Member, is_secure: bool) -> Option<Strin
     Some(view.loads.get(&member.id)?.load.https.url.clone()).filter(|base| !base.is_empty())
 }
 
-/// The base URL of a node with more room than this node's `room`. The listener counts towards that node's load from now
-/// on.
+/// Returns the base URL of another node that has more spare capacity than `room`, which is this node's. The listener is
+/// added to that node's projected load at once.
 pub(crate) fn other_node(
     state: &ServerState,
     mount: &MountName,
@@ -104,7 +104,8 @@ pub(crate) fn other_node(
     base_of(&node)
 }
 
-/// The nodes for a mount's listeners, best first. If the mount is starved here, only those that have its audio.
+/// The nodes for a mount's listeners, best first. If this node is isolated and has no audio for the mount, returns only
+/// the nodes that have audio.
 fn nodes_for(ctx: &Context, view: &ClusterView, mount: &MountName) -> Vec<NodeId> {
     if ctx.logs.isolation().is_starved(mount) {
         return nodes_with_audio(view, mount).into_iter().take(NODES_MAX).collect();

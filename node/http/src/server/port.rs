@@ -23,9 +23,9 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// A connection fails when written data stays unacknowledged for this long.
 const ACK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The kernel's send buffer. About half of it holds audio and the rest is overhead. That is 15 s at 128 kbit/s, and
-/// enough for 10 Mbit/s to another continent. With autotuning the buffer grows to megabytes per listener, and a
-/// listener that stopped reading would go unnoticed for minutes.
+/// The size of the kernel's send buffer. About half of it holds audio, and the rest is overhead. The audio half holds
+/// 15 s at 128 kbit/s, and sustains 10 Mbit/s to another continent. The size is fixed because autotuning would grow it
+/// to megabytes per listener, and a listener that stopped reading would go unnoticed for minutes.
 const SEND_BUFFER_BYTES: usize = 256 * 1024;
 
 /// The longest accept queue that the system allows (`net.core.somaxconn`). A client that finds the queue full retries
@@ -35,7 +35,8 @@ const BACKLOG: i32 = i32::MAX;
 /// Accepts the connections of one listening socket.
 pub(crate) struct Port<'a> {
     listener: &'a TcpListener,
-    /// `None` during a pause and between consecutive pauses, so that new connections do not wake the runtime.
+    /// The socket's registration with the runtime. `None` while connections are accepted in batches, so that new
+    /// connections do not wake the runtime during a pause.
     registered: Option<AsyncFd<BorrowedFd<'a>>>,
     batch: Batch,
 }
@@ -123,7 +124,7 @@ fn set_options(socket: &SockRef<'_>) -> io::Result<()> {
     socket.set_send_buffer_size(SEND_BUFFER_BYTES)?;
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEP_ALIVE_AFTER).with_interval(KEEP_ALIVE_INTERVAL))?;
     socket.set_tcp_user_timeout(Some(ACK_TIMEOUT))?;
-    // Set this last: `try_accept` takes it as proof that all options are set.
+    // Set `TCP_NODELAY` last, because `try_accept` takes it as proof that all options are set.
     socket.set_tcp_nodelay(true)
 }
 

@@ -24,7 +24,7 @@ pub(crate) type HandlerFuture = Pin<Box<dyn Future<Output = Result<(), Connectio
 /// A request and its connection.
 pub(crate) struct Request {
     pub(crate) stream: Transport,
-    /// The client's address, also behind a trusted proxy.
+    /// The client's address. Behind a trusted proxy, this is the address that the proxy forwarded.
     pub(crate) from: SocketAddr,
     pub(crate) client: Client,
     /// The connection's permit. The limiter can evict the connection until it becomes a listener or a source.
@@ -53,7 +53,8 @@ impl Request {
         self.respond_with_body(response, &[]).await
     }
 
-    /// Like `answer`, with a separate body, so that a shared buffer need not be copied.
+    /// Sends a response with a separate body, and closes the connection. The body is not copied, so it can be a shared
+    /// buffer.
     pub(crate) async fn respond_with_body(mut self, response: &Response, body: &[u8]) -> Result<(), ConnectionError> {
         self.visit.record_response(response.status, (response.http1_len() + body.len()) as u64);
         let (unsent, may_send_more) = (self.stream.start_response(response)?, self.may_send_more());

@@ -20,8 +20,12 @@ pub(crate) fn resume(front: &ServerState, limiter: &ConnectionLimiter, saved: Ha
         let live = ctx.logs.open(&mount, &ctx.raft.catalog());
         match decode(&state).map(|state| live.restore(state)) {
             Ok(true) => drop(mounts.insert(mount, live)),
-            Ok(false) => tracing::info!(%mount, "not taken over: the mount was deleted"),
-            Err(error) => tracing::warn!(%mount, %error, "not taken over: this version cannot read the saved state"),
+            Ok(false) => {
+                tracing::info!(%mount, "connections of the previous process were not taken over: the mount was deleted")
+            }
+            Err(error) => {
+                tracing::warn!(%mount, %error, "connections of the previous process were not taken over: this version cannot read the saved state")
+            }
         }
     }
     let (mut listeners, mut sources) = (0, 0);
@@ -30,7 +34,9 @@ pub(crate) fn resume(front: &ServerState, limiter: &ConnectionLimiter, saved: Ha
         match (resume_one(front, limiter, live, &connection, socket), connection.role) {
             (Ok(()), Role::Listener) => listeners += 1,
             (Ok(()), Role::Source) => sources += 1,
-            (Err(error), role) => tracing::info!(mount = %connection.mount, ?role, %error, "not taken over"),
+            (Err(error), role) => {
+                tracing::info!(mount = %connection.mount, ?role, %error, "a connection of the previous process was not taken over")
+            }
         }
     }
     if total > 0 {
@@ -75,7 +81,7 @@ fn spawn(
     let (limiter, stop, request) = (limiter.clone(), ctx.stop.clone(), ctx.handover.request());
     ctx.tasks.spawn(async move {
         let _request = request;
-        // An admitted connection stays, even if the limit is lower now.
+        // A connection that was handed over stays open even without a permit, because the limit may be lower now.
         let permit = limiter.admit(Some(from.ip())).await.ok().filter(ConnectionPermit::pin);
         if let Some(Err(error)) = stop.run_until_cancelled(serve(permit)).await {
             tracing::debug!(%from, %error, "connection ended");
@@ -89,9 +95,9 @@ mod tests {
     use crate::server::listener;
     use autoradio_stream::logs::MountLogs;
 
-    /// The file is the state that version 0.1.0 saved for ffmpeg sine streams in each container, with their listeners.
-    /// If this test fails, an upgrade would drop them: give the new field `#[serde(default)]`, and do not change the
-    /// file.
+    /// The fixture is the state that version 0.1.0 saved for ffmpeg sine streams in each container, with their
+    /// listeners. If this test fails, an upgrade would drop connections. Give the new field `#[serde(default)]`, and do
+    /// not change the fixture.
     #[test]
     fn state_saved_by_an_earlier_version_is_readable() {
         let saved: HandoverState = decode(include_bytes!("carry_over/0.1.0.msgpack")).unwrap();

@@ -1,5 +1,6 @@
-//! Accepts and discards what a transcoder sends for an output that was retired. If the node refused it, liquidsoap would
-//! reconnect every three seconds, and its other outputs would wait for each response.
+//! Accepts and discards what a transcoder sends to a retired output, that is, a mount that was edited, deleted or taken
+//! over. If the node refused the connection, liquidsoap would reconnect every three seconds, and its other outputs
+//! would wait for each response.
 
 use std::time::Duration;
 

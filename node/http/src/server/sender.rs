@@ -22,8 +22,8 @@ use tokio::{
 use super::{ConnectionError, request::close_with, transport::Transport};
 use crate::context::Context;
 
-/// One in this many reports lists the nodes, if their order has changed. Load reports lag by less than these two
-/// seconds.
+/// Every two seconds, a report includes the node list if the list has changed. This is the number of reports in that
+/// time. The load reports from which the list is built lag by less than two seconds.
 const REPORTS_PER_NODE_LIST: u64 = 2_000 / REPORT_INTERVAL_MS;
 
 /// Plays the sender's frames until its connection ends. The connection is never handed over, because the sender
@@ -36,10 +36,12 @@ pub(crate) async fn run(
     options: SenderOptions,
 ) -> Result<(), ConnectionError> {
     let (mut pump, titles) = publication.into_parts();
-    // The caller passes only senders, and a sender's pump always has reports.
+    // This never returns early: the caller passes only `radioctl send` connections, and their pumps always provide
+    // reports.
     let Some(reports) = pump.enable_numbering(options.is_resumed) else { return Ok(()) };
     if pump.would_repeat() {
-        // Without a first report, every release of the sender tries the next node, which takes this claim over.
+        // Close without sending a report. Every version of `radioctl send` then tries the next node, which takes over
+        // this claim.
         tracing::info!(%mount, from = %client.address, "sender refused: another node has more of its stream");
         return Ok(());
     }
@@ -65,8 +67,8 @@ pub(crate) async fn run(
         }
         EndReason::Deleted | EndReason::Revoked => ended.to_string(),
         _ if is_kicked => "an operator disconnected the source".to_owned(),
-        // Keep the claim, so that no lower priority gets in before the sender reconnects. If it does not, the sweep
-        // releases the claim.
+        // Keep the claim, so that no source of lower priority takes the mount before the sender reconnects. If the
+        // sender does not reconnect, the periodic sweep of claims releases it.
         _ => return Ok(()),
     };
     if is_on_air {

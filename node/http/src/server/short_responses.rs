@@ -25,7 +25,7 @@ pub(crate) const REQUESTS_MAX: u32 = 1_000;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a client may take to read a short response.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The most input that is discarded after the last response.
+/// The maximum number of bytes that are read and discarded after the last response.
 const DISCARD_BYTES_MAX: u64 = 64 * 1024;
 
 /// Whether a request has no body.
@@ -46,7 +46,7 @@ pub(crate) async fn write_keep_alive(stream: &mut Transport, response: &[u8]) ->
 /// create and cheap to poll.
 pub(crate) struct IdleTimer<'a> {
     limit: Pin<Box<Sleep>>,
-    /// A handover does not wait for the next request.
+    /// Completes when a handover begins, so that the handover does not wait for the next request.
     closed: Pin<Box<WaitForCancellationFuture<'a>>>,
 }
 
@@ -55,8 +55,8 @@ impl<'a> IdleTimer<'a> {
         Self { limit: Box::pin(sleep(IDLE_TIMEOUT)), closed: Box::pin(ctx.handover.closed.cancelled()) }
     }
 
-    /// Waits for the first bytes of the next request. A request that has already arrived wins over the timeout and the
-    /// handover.
+    /// Waits for the first bytes of the next request. A request that has already arrived is served even if the timeout
+    /// has expired or a handover has begun.
     pub(crate) async fn next_request_arrives(
         &mut self,
         stream: &mut Transport,
@@ -86,8 +86,8 @@ pub(crate) async fn write_last(
         }
         stream.write_all_buf(&mut answer).await?;
         stream.shutdown().await?;
-        // Closing with unread input resets the connection, and the client may never see the response. So briefly
-        // discard what a source sends without waiting, and any remaining TLS records.
+        // Closing with unread input resets the connection, and the client may never see the response. So first read and
+        // discard the remaining input, such as TLS records or audio that a source sent before the response.
         if may_send_more || !matches!(stream, Transport::Plain(_)) {
             tokio::io::copy(&mut stream.take(DISCARD_BYTES_MAX), &mut tokio::io::sink()).await?;
         }

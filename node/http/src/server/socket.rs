@@ -52,8 +52,8 @@ impl Socket {
         }
     }
 
-    /// Sends as much as fits with `MSG_MORE`, so that the last data and the FIN share a packet. Returns the number of
-    /// bytes sent.
+    /// Sends as much as fits into the socket's buffer, and returns the number of bytes sent. It uses `MSG_MORE`, so
+    /// that the last data and the FIN share a packet.
     pub(crate) fn send_before_end(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
         self.try_send(slices, libc::MSG_MORE).unwrap_or(Ok(0))
     }

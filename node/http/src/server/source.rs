@@ -26,9 +26,9 @@ use super::{
 };
 use crate::{context::Context, handover::Role};
 
-/// The socket's receive buffer, which fills while a source is ahead of real time. By default the kernel grows it to
-/// megabytes and reopens the window only when a sixteenth is free. That takes half a minute, and encoders time out first.
-/// This size is enough for 10 Mbit/s from another continent.
+/// The size of the socket's receive buffer, which fills while a source sends faster than real time. This size sustains
+/// 10 Mbit/s from another continent. By default the kernel grows the buffer to megabytes, and reopens the TCP window
+/// only when a sixteenth of it is free. Freeing that much takes half a minute, and encoders time out first.
 const RECEIVE_BUFFER_BYTES: usize = 256 * 1024;
 /// How long writing the response may take.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -120,7 +120,8 @@ async fn run(
     let stopped = publication.run(&mut stream, &mut body, &ctx.handover.frozen).await;
     if let Some(EndReason::Unplayable(why)) = stopped.reason() {
         ctx.metrics.sources_refused_total.inc();
-        // This error follows the 200, because encoders send no audio to inspect until they have received that.
+        // This error is sent after the 200 response, because encoders send no audio to inspect until they have received
+        // the 200.
         let refuse = RefusalReason::Other(415, format!("The source is refused: {why}"));
         stopped.finish();
         return close_with(&mut stream, &refusal(&refuse, &date::now(), true).to_bytes()).await;

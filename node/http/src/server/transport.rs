@@ -69,8 +69,8 @@ impl Transport {
         Ok(response.body.clone())
     }
 
-    /// Tells a source that it is accepted. HTTP/1 gets the exact bytes `http1`, which encoders depend on. HTTP/2 has
-    /// no upgrades and gets a plain 200.
+    /// Sends the response that accepts a source. On HTTP/1 it writes exactly the bytes `http1`, which encoders depend
+    /// on. On HTTP/2, which has no upgrades, it sends a plain 200.
     pub(crate) async fn accept_source(&mut self, http1: &[u8]) -> io::Result<()> {
         if let Self::Http2(stream) = self {
             return stream.send_head(hyper::Response::new(()));

@@ -1,8 +1,8 @@
 //! Maps mounts to paths in the local Icecast.
 //!
-//! Icecast allows one source per path, and disconnects the listeners when that source ends. If encoders may connect to
-//! Icecast, they therefore use a different path than the daemon's feed. An alias sends listeners to the feed, so they
-//! hear the mount's log whichever node the encoder is on.
+//! Icecast allows one source per path, and disconnects the listeners when that source ends. Encoders that connect to
+//! Icecast therefore use a different path from the daemon's feed. An alias sends listeners to the feed's path, so they
+//! receive the mount's stream whichever node the encoder is connected to.
 
 use autoradio_icy::paths::STREAM_PREFIX;
 use autoradio_machine::MountName;
@@ -35,7 +35,8 @@ impl Layout {
         format!("{STREAM_PREFIX}/admin/{secret}{mount}")
     }
 
-    /// The mount that is fed at a path. A relay, which is below a further `/_stream`, is not a mount.
+    /// The mount that the daemon feeds at `path`. Returns `None` for a relay's path, which has an additional `/_stream`
+    /// prefix.
     pub(super) fn mount_of_feed(self, path: &str) -> Option<MountName> {
         let name = path.strip_prefix(self.prefix())?;
         let is_internal = name.strip_prefix(STREAM_PREFIX).is_some_and(|rest| rest.starts_with('/'));

@@ -1,8 +1,8 @@
-//! Icecast's URL authentication, by which it asks the daemon whether to accept a source: the configuration, the request
-//! and the response.
+//! Icecast's URL authentication, in which Icecast sends the daemon a request to decide whether a source is accepted.
+//! This module writes the configuration, parses the request and builds the response.
 //!
-//! Icecast 2.4 applies aliases only to listeners. 2.5 also applies them to sources, which would land on the feed's
-//! path, so the response rewrites the path back.
+//! Icecast 2.4 applies aliases only to listeners. Icecast 2.5 also applies them to sources, which would send an encoder
+//! to the feed's path. The response therefore rewrites the path back to the mount's own.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
@@ -17,12 +17,12 @@ pub const LOGIN_USER: &str = "icecast";
 /// The response header that carries the result for 2.5. Icecast 2.4 has a default header.
 const RESULT_HEADER: &str = "x-icecast-auth-result";
 
-/// Icecast runs a thread for each mount with URL authentication. During a reload, new listeners wait 85 ms per such
-/// mount (measured with 2.4.4).
+/// The maximum number of mounts that accept encoders through Icecast. Icecast runs a thread for each mount with URL
+/// authentication, and during a reload new listeners wait 85 ms per such mount (measured with 2.4.4).
 const INLETS_MAX: usize = 50;
 
-/// The mounts whose encoders may connect to Icecast, which are the oldest ones. The HTTP server accepts the encoders of
-/// the rest.
+/// The mounts whose encoders may connect to Icecast: the oldest `INLETS_MAX` mounts. Encoders of all other mounts
+/// connect to the node's HTTP server.
 #[must_use]
 pub fn with_inlets(catalog: &Catalog) -> BTreeSet<MountName> {
     let mut mounts: Vec<_> = catalog.mounts.keys().collect();
@@ -131,7 +131,8 @@ pub(super) fn inlet(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
     });
 }
 
-/// Writes the authentication of the feed's mount, where the alias of 2.5 also sends encoders.
+/// Writes the authentication settings of the feed's mount. Icecast 2.5 needs them, because its alias also sends
+/// encoders to that mount.
 pub(super) fn feed_authentication(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
     if let Some(url) = url(config, name).filter(|_| config.dialect == Dialect::V25) {
         let rules = [

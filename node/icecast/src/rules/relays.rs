@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use autoradio_machine::{Catalog, Mount, MountName};
 
-/// In a cluster of up to this size, every node has every live mount, as its origin or one of two followers.
+/// In a cluster of up to this many nodes, every node has the log of every live mount, either as the origin or as one of
+/// the two followers.
 const FULL_REPLICATION_NODES_MAX: usize = 3;
 
-/// The mounts that need an on-demand relay from the HTTP server, because this node may not feed them. The result does
-/// not depend on which mounts are live, so sources come and go without a reload. A relay in `before` stays as long as
-/// its mount exists, because removing it would disconnect its listeners.
+/// The mounts for which Icecast needs an on-demand relay from the HTTP server, because this node might not have their
+/// logs. The result does not depend on which mounts are live, so sources can connect and disconnect without a reload. A
+/// relay in `before` is kept as long as its mount exists, because removing the relay would disconnect its listeners.
 #[must_use]
 pub fn relayed(before: &BTreeSet<MountName>, catalog: &Catalog) -> BTreeSet<MountName> {
     let may_be_unfed = |name: &MountName, mount: &Mount| {

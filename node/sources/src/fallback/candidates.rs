@@ -1,4 +1,5 @@
-//! Selects the mounts whose fallback may have to start. An idle mount is not among them, so it costs no CPU. Pure.
+//! Selects the mounts whose fallback may have to start. Idle mounts are left out, so that they use no CPU. This module
+//! does no IO.
 
 use std::collections::BTreeSet;
 
@@ -12,19 +13,20 @@ pub(super) struct Candidates {
     mounts: Mounts,
     by_fallback_mount: Dependents,
     with_fallback: BTreeSet<MountName>,
-    /// The claims at the last poll, and the mounts that they put in use.
+    /// The claims at the last poll. `by_claims` holds the mounts that must be checked because of these claims.
     claims: SharedMap<MountName, Claim>,
     by_claims: BTreeSet<MountName>,
     with_files: BTreeSet<MountName>,
-    /// The subset of `with_files` that has a transcoded file.
+    /// The mounts in `with_files` for which a transcoded file exists.
     with_rendition: BTreeSet<MountName>,
     /// The mounts that were in use at the last poll.
     in_use: BTreeSet<MountName>,
 }
 
 impl Candidates {
-    /// The mounts to check now: those that have a claim, a log on this node (`logs`) or something to play, and those that were
-    /// edited. A mount is returned once more after it becomes idle or is deleted, so that the caller sees that happen.
+    /// Returns the mounts to check now: those that have a claim, a log on this node (`logs`) or a fallback with audio,
+    /// and those that were edited. A mount is returned one last time after it becomes idle or is deleted, so that the
+    /// caller can clean up its state.
     pub(super) fn poll<'a>(
         &mut self,
         catalog: &'a Catalog,

@@ -55,9 +55,9 @@ pub(super) struct Choice {
 }
 
 impl Choice {
-    /// Chooses the best fallback that has audio. A compatible programme is preferred to one that some players cannot
-    /// decode, and any programme to silence. `copy_timeout` limits the wait for another mount's log to be replicated to
-    /// this node.
+    /// Chooses the best fallback that has audio. A mount or file in a compatible format is preferred, then a mount or
+    /// file that some players cannot decode, and then silence. `copy_timeout` limits the wait for another mount's log
+    /// to be replicated to this node.
     pub(super) async fn best(ctx: &Context, live: &LiveMount, mount: &Mount, copy_timeout: Duration) -> Option<Self> {
         let mut incompatible = None;
         for fallback in &mount.fallback {
@@ -100,8 +100,9 @@ impl Choice {
 }
 
 impl Feed {
-    /// If the log's last frame came from this fallback, resumes after that frame. Otherwise a fallback mount is read
-    /// from `deficit` before its end. Returns the part of the deficit for which the feed has no audio.
+    /// Sets the position at which the feed starts. `deficit` is the amount of audio that listeners have missed. If the
+    /// log's last frame came from this fallback, the feed resumes after that frame. Otherwise a fallback mount starts
+    /// `deficit` before its newest frame. Returns the part of the deficit that the feed cannot fill.
     pub(super) async fn seek(&mut self, live: &LiveMount, deficit: Duration) -> Duration {
         let progress = live.with_log(|log| log.newest_progress());
         match self {

@@ -12,7 +12,7 @@ use autoradio_stream::{logs::LiveMount, origin::GapFiller};
 use super::feed::{Choice, FeedItem};
 use crate::Context;
 
-/// A shorter gap is filled with silence, which is less noticeable than a fragment of another programme.
+/// A gap shorter than this is filled with silence, which is less noticeable than a fragment of the fallback's audio.
 const PROGRAMME_MIN: Duration = Duration::from_secs(1);
 /// The timeout for replicating a fallback's log to this node. The source's frames wait meanwhile.
 const COPY_TIMEOUT: Duration = Duration::from_millis(200);
@@ -46,7 +46,8 @@ impl GapFiller for FallbackFiller {
                 items.into_iter().filter_map(|item| if let FeedItem::Cut(cut) = item { Some(cut) } else { None }),
             );
         }
-        // If the fallback had too little audio, the remainder shows as a steady deficit and is filled later.
+        // If the fallback has too little audio for the whole gap, the rest is later detected as missing audio and
+        // filled then.
         if cuts.is_empty() { silence } else { cuts }
     }
 }

@@ -36,7 +36,8 @@ pub(super) struct MountReader {
 }
 
 impl MountReader {
-    /// Waits until this node has the current log; the caller sets the timeout.
+    /// Opens the log of the mount `other`, and waits until this node's copy is up to date. The caller must apply a
+    /// timeout.
     pub(super) async fn open(ctx: &Context, other: &MountName) -> Option<(Self, Format)> {
         let catalog = ctx.raft.catalog();
         let (listening, live) = (ctx.on_air.listen(other, &catalog).as_probe(), ctx.on_air.open(other, &catalog));
@@ -71,7 +72,8 @@ impl MountReader {
 
     /// See [`super::feed::Feed::seek`].
     pub(super) fn seek(&mut self, progress: Option<Progress>, deficit: Duration) -> Duration {
-        // Both logs then have the same lead, and the other mount's jitter becomes this one's.
+        // Start so that both logs are equally far ahead of real time. This mount then has the same jitter as the
+        // fallback mount.
         let wanted_us = (micros(deficit) + self.live.lead_us().unwrap_or(0)).max(0);
         let found = self.live.with_log(|log| {
             let is_resume_point = |at: Position| {

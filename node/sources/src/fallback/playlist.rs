@@ -137,7 +137,7 @@ impl Playlist {
     /// Reads at least `least` of audio, or up to the end of the file. `None` if no file is left or the file cannot be
     /// read.
     pub(super) fn next(&mut self, least: Duration) -> Option<Vec<FeedItem>> {
-        // The store logs a failed read, and stops the node.
+        // A read error needs no handling here, because the store logs it and stops the node.
         if self.track.peek().ok()?.is_none() {
             let (at, title, track) = self.upcoming().next()?;
             (self.at, self.title, self.track) = (at, Some(title), track);

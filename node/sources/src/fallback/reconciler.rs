@@ -19,24 +19,27 @@ use crate::relay::rules as relay;
 
 /// How often the mounts that are in use are checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The poll interval while no mount has a fallback. Polls then only detect pauses, so this must be well below `PAUSE_MIN`.
+/// The poll interval while no mount has a fallback. Polls then serve only to detect pauses of this process, so the
+/// interval must be well below `PAUSE_MIN`.
 const IDLE_EVERY: Duration = Duration::from_millis(250);
 /// The shortest time between two searches for transcoded files: a search visits every mount that has a file.
 const RENDITION_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Each node waits this much longer than the one ranked before it, so that usually only one node claims the mount.
 const TURN_DELAY: Duration = Duration::from_millis(400);
 
-/// A longer gap between two polls means that this process was paused. Sources and peers then get the same time to
-/// deliver their backlog.
+/// A gap of this length between two polls means that this process was paused. After a pause, no fallback starts for the
+/// same length of time, so that sources and peers can deliver their backlog.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// The delay after a fallback has ended or failed to start, during which a source can take the slot.
+/// The delay before a fallback is started again after it has ended or failed to start. A source can claim the mount
+/// meanwhile.
 const RETRY_AFTER: Duration = Duration::from_millis(300);
 
 /// The state of one mount that has a fallback.
 #[derive(Default)]
 struct MountState {
     clock: VacancyClock,
-    /// Copied from the last fallback's claim, whichever node held it.
+    /// When and why the mount lost its source. It is copied from the claim of the last fallback, whichever node played
+    /// it.
     outage: Outage,
     not_before: Duration,
 }
@@ -130,7 +133,8 @@ impl Reconciler {
     }
 }
 
-/// Whether one of the mount's fallbacks other than a file may have audio. Silence needs a log that shows the format.
+/// Whether one of the mount's fallback mounts, or its `silence` fallback, may have audio. Silence can be generated only
+/// if the mount's log shows which format to use.
 fn has_stream_to_play(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName, mount: &Mount) -> bool {
     mount.fallback.iter().any(|fallback| match fallback {
         Fallback::Mount(other) => fallback::has_audio_for(view, catalog, other, name),

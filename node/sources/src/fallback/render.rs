@@ -21,7 +21,7 @@ const RUN_TIMEOUT: Duration = Duration::from_secs(900);
 /// `cache:` lets ffmpeg seek in its input, because an MP4 file can have its index at the end.
 const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map 0:a:0 -map_metadata -1 -map_chapters -1";
 
-/// A rendition that is missing.
+/// A request to transcode a file into a mount's format.
 #[derive(Clone, Debug)]
 pub(super) struct RenditionRequest {
     pub(super) mount: MountName,
@@ -32,7 +32,7 @@ pub(super) struct RenditionRequest {
     pub(super) bitrate_bits_per_s: u64,
 }
 
-/// The format of a rendition that was stored.
+/// Whether a stored rendition matches the mount's format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RenderOutcome {
     InWantedFormat,
@@ -63,7 +63,7 @@ impl RenditionRequest {
     }
 }
 
-/// Whether a player that decodes `format` can continue with a file, whose format is `own`.
+/// Whether a player that is decoding `format` can continue with a file in the format `own`.
 pub(super) fn is_compatible(format: Option<&Format>, own: Option<&Format>) -> bool {
     own.is_some_and(|own| format.is_none_or(|format| format.is_compatible_with(own)))
 }
@@ -120,8 +120,8 @@ async fn encode_and_store(
     Ok(())
 }
 
-/// Returns the first encoding that is compatible with the mount's stream, and its format. If none is, returns the first
-/// that works.
+/// Returns the first encoding that is compatible with the mount's stream, and its format. If no encoding is compatible,
+/// returns the first one that ffmpeg can produce.
 async fn choose(wanted: &RenditionRequest, original: &[Value]) -> Result<(Encoding, Format), String> {
     let own = wanted.format.as_ref().map(|format| Encoding::candidates(format, wanted.bitrate_bits_per_s));
     let mut nearest = Err("the file has no audio; upload another with radioctl put-file".to_owned());

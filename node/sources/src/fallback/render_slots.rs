@@ -10,7 +10,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 /// The maximum number of concurrent runs, counted separately for long and short files. Each run is an ffmpeg process of
 /// about 50 MB.
 const RUNS_MAX: usize = 4;
-/// A file up to this size is transcoded within seconds, and never waits for a longer one.
+/// A file up to this size counts as short. Short files are transcoded within seconds, and never wait for long files.
 const SHORT_BYTES_MAX: usize = 4 << 20;
 
 /// The transcoding permits and the reserved storage. Clones share them.
@@ -37,7 +37,8 @@ impl Default for RenderSlots {
 }
 
 impl RenderSlots {
-    /// Waits until a file of this size may be transcoded. Each holder's ffmpeg has a timeout.
+    /// Waits for a permit to transcode a file of this size. The wait is bounded, because every ffmpeg run has a
+    /// timeout.
     pub(super) async fn acquire(&self, file_bytes: usize) -> SemaphorePermit<'_> {
         let slots = if file_bytes <= SHORT_BYTES_MAX { &self.0.short } else { &self.0.long };
         slots.acquire().await.expect("the semaphores are never closed")

@@ -1,4 +1,5 @@
-//! The formats of renditions. Each mount checks them every second, and parsing one reads the disk, so they are cached.
+//! Caches the formats of renditions (transcoded fallback files). Each mount checks these formats every second, and
+//! detecting a format reads from disk.
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +27,7 @@ impl RenditionFormats {
         if let Some((_, format)) = cached {
             return format;
         }
-        // The store logs a failed read, and stops the node.
+        // A read error needs no handling here, because the store logs it and stops the node.
         let format = Format::of_file(&rendition.content_type, &chunks.first()?.load().ok()?);
         self.lock().insert(rendition.file.content, (rendition.file, format.clone()));
         format

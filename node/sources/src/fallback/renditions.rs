@@ -1,6 +1,7 @@
-//! Transcodes each file that is a fallback into its mount's format before it is needed, and deletes unused content.
+//! Transcodes each fallback file into its mount's format ahead of time, and deletes file content that is no longer
+//! used.
 //!
-//! Each rendition is made in a task of its own, so a long or failing one does not delay other mounts.
+//! Each file is transcoded in its own task, so that a slow or failing file does not delay other mounts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,14 +24,16 @@ use crate::Context;
 
 /// How often to check for missing renditions.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Each node waits this long for the node ranked before it, which may lack ffmpeg. If two nodes transcode at once, they
-/// only waste CPU.
+/// Each node starts transcoding this much later than the node ranked before it, and so takes over if that node lacks
+/// ffmpeg. If two nodes transcode the same file at once, they only waste CPU.
 const TURN_DELAY: Duration = Duration::from_secs(30);
-/// Caps the wait. In a large cluster few nodes have the mount's log, and they may be ranked last.
+/// The maximum number of `TURN_DELAY` periods that a node waits. In a large cluster only a few nodes have the mount's
+/// log, and those nodes may be ranked last.
 const TURNS_MAX: u32 = 6;
 /// The first and the longest wait between two attempts.
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
-/// Content that belongs to no file and has not grown for this long is not an upload in flight.
+/// How often unused file content is deleted. Content that belongs to no file and has not grown for this long cannot be
+/// an upload in progress.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
 /// This node's attempts at one rendition. Dropping it stops ffmpeg and clears the problem.
@@ -42,7 +45,7 @@ struct Attempts {
     problem: Option<(String, Problem)>,
 }
 
-/// Makes the missing renditions. Never returns.
+/// Transcodes the fallback files whose renditions are missing. Never returns.
 pub(super) async fn reconcile(ctx: &Context) {
     let (mut pending, slots) = (BTreeMap::<(MountName, FileName), Attempts>::new(), RenderSlots::default());
     loop {
@@ -54,7 +57,8 @@ pub(super) async fn reconcile(ctx: &Context) {
                 (_, Some(wanted)) if is_stored(ctx, &wanted) => continue,
                 (Some(attempts), Some(wanted)) if attempts.wanted.satisfies(&wanted) => attempts,
                 (_, Some(wanted)) => Attempts::new(ctx, wanted),
-                // The source may only have stalled, or moved to another node.
+                // Keep a running attempt although the mount's format is unknown now. The source may only have stalled,
+                // or moved to another node.
                 (Some(attempts), None) if attempts.task.is_some() && !is_stored(ctx, &attempts.wanted) => attempts,
                 (_, None) => continue,
             };
@@ -75,7 +79,8 @@ impl Attempts {
         Self { wanted, due, backoff: Backoff::new(BACK_OFF.0, BACK_OFF.1), task: None, problem: None }
     }
 
-    /// Collects the result of a finished attempt, or starts an attempt that is due. Never blocks on a running one.
+    /// Collects the result of a finished attempt, or starts an attempt that is due. Does not wait for a running
+    /// attempt.
     async fn poll(&mut self, ctx: &Context, slots: &RenderSlots) {
         if let Some(task) = self.task.take_if(|task| task.is_finished()) {
             let result = task.await.unwrap_or_else(|error| Err(error.to_string()));
@@ -109,7 +114,7 @@ fn turn(ctx: &Context, mount: &MountName) -> u32 {
     }
 }
 
-/// The rendition that the mount needs now. `None` if this node cannot tell.
+/// The rendition that the mount needs now. `None` if this node cannot determine that.
 fn wanted(ctx: &Context, mount: &MountName, name: &FileName) -> Option<RenditionRequest> {
     let live = ctx.on_air.get(mount);
     if ctx.raft.catalog().origins.contains_key(mount) && !live.as_ref().is_some_and(|live| live.live()) {

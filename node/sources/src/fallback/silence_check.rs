@@ -1,5 +1,5 @@
-//! Reports a `silence` fallback that cannot play in its mount's format, while the source is still on air. `renditions.rs` does
-//! the same for files.
+//! Reports a problem if a mount has a `silence` fallback but silence cannot be generated in the mount's format. The
+//! check runs while the source is still on air, before the fallback is needed. `renditions.rs` checks file fallbacks.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,10 +9,11 @@ use autoradio_media::{Format, FrameKind, MountLog, Silence};
 use autoradio_runtime::aligned;
 use autoradio_stream::problems::Problem;
 
-/// How often the logs of this node are checked. A mount without a log costs nothing.
+/// How often this node's mount logs are checked. Mounts without a log on this node are not visited.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Never returns. Only a mount's origin reports, and it goes on reporting after its source has left.
+/// Checks the `silence` fallbacks periodically, and never returns. Only a mount's origin reports a problem, and the
+/// problem remains after the source has left.
 pub(super) async fn watch(ctx: &Context) {
     let mut problems: BTreeMap<MountName, (String, Problem)> = BTreeMap::new();
     loop {
@@ -35,7 +36,7 @@ pub(super) async fn watch(ctx: &Context) {
     }
 }
 
-/// `None` if silence can follow the log, or if its format is not known yet.
+/// Describes why silence cannot be generated for this mount. `None` if it can, or if the log's format is not known yet.
 fn problem(mount: &MountName, log: &MountLog) -> Option<String> {
     let has_audio = log.frames().any(|frame| frame.kind == FrameKind::Join);
     if !has_audio || Silence::after(log).is_some() {

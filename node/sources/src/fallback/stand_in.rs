@@ -35,13 +35,14 @@ const SKIPPED_RETRY_AFTER: Duration = Duration::from_secs(60);
 
 /// Why one fallback ended.
 enum EndReason {
-    /// A source has connected, or the mount is gone.
+    /// A source has connected, or the mount was deleted.
     Source,
     /// The fallback ran out of audio, or a better one is available. The mount is still claimed, with this epoch.
     Fallback(u64),
 }
 
-/// Since when and why the mount has had no source. It outlasts a change of fallback, and of the node that plays it.
+/// When and why the mount lost its source. The values stay the same when another fallback starts or another node takes
+/// over.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outage {
     pub(super) since_ms: Option<u64>,
@@ -69,7 +70,8 @@ pub(super) async fn play_fallbacks(
     while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
         let available = available(ctx, &live, &mount);
         let Some(choice) = Choice::best(ctx, &live, &mount, ctx.peers.consensus_timeout(COPY_TIMEOUT)).await else {
-            // Another node may be able to play a fallback, or this node may later.
+            // Release the claim, because another node may be able to play a fallback. This node can also try again
+            // later.
             if let Some(epoch) = held {
                 release(claims.context(), name.clone(), epoch);
             }
@@ -130,7 +132,7 @@ async fn play(
     };
     let begun = tokio::select! {
         begun = begun => begun,
-        // If the claim was made, the source takes it over.
+        // If the fallback has already claimed the mount, the new source takes over that claim.
         () = seat.displace.cancelled() => return EndReason::Source,
         () = seat.stop.cancelled() => return EndReason::Source,
     };
@@ -156,7 +158,7 @@ async fn play(
                 if !is_timed {
                     live.set_lead_us(0);
                 } else if trend.record(live.playout_time(), live.lead_us().unwrap_or(0)).is_some() {
-                    // The other mount has gaps of its own. Starting again fills them.
+                    // The fallback mount's stream has gaps. Restarting the fallback fills them.
                     break EndReason::Fallback(writer.epoch());
                 }
             }
@@ -178,7 +180,7 @@ async fn play(
     over
 }
 
-/// Begins the epoch, and positions the feed so that it makes up the audio that listeners have missed.
+/// Starts the fallback's epoch in the log, and positions the feed so that it fills the gap since the last frame.
 async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mut Choice) {
     let settings = ctx.raft.catalog().mounts.get(live.name()).cloned();
     if live.lead_us().is_none() {
@@ -226,7 +228,7 @@ fn available(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
 }
 
 impl CurrentFallback {
-    /// Whether a better fallback has audio now, or this one has none.
+    /// Whether the current fallback should end, because it has no audio or a better fallback has audio now.
     fn is_over(&self, ctx: &Context, live: &LiveMount) -> bool {
         let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return false };
         let is_skipped = |other: &Fallback| self.since.elapsed() < SKIPPED_RETRY_AFTER && self.skipped.contains(other);

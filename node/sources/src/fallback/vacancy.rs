@@ -11,12 +11,13 @@ use autoradio_stream::logs::LiveMount;
 /// Probing an unreachable origin and waiting for its last frames takes about this long, so the takeover starts that
 /// much earlier.
 const PROBE_TIME: Duration = Duration::from_millis(700);
-/// A source that has just gone on air is given this long for its first frames.
+/// How long a source that has just gone on air may take to send its first frames before the fallback is due.
 const NEW_SOURCE_TIME: Duration = Duration::from_millis(500);
-/// The time for the first frames of `radioctl send`, which resends what listeners missed. From another continent that
-/// takes several round trips.
+/// How long `radioctl send` may take to send its first frames before the fallback is due. It first resends the audio
+/// that listeners missed, which takes several round trips from another continent.
 const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
-/// A fallback is taken over from a node that may have died when the deficit reaches this plus one frame.
+/// If the node that plays a fallback may have died, another node takes over once listeners have missed this much audio
+/// plus one frame.
 const HANDOFF_DEFICIT: Duration = Duration::from_millis(1_200);
 
 /// Why a mount needs its fallback.
@@ -24,7 +25,7 @@ const HANDOFF_DEFICIT: Duration = Duration::from_millis(1_200);
 pub(super) enum Cause {
     NeverConnected,
     Disconnected,
-    /// The source is connected to this node, and too far behind.
+    /// The source is connected to this node, but has fallen too far behind real time.
     Stalled,
     /// The source's connection to this node broke. `radioctl send` reconnects and resends the missing audio.
     Interrupted,
@@ -35,7 +36,7 @@ pub(super) enum Cause {
 }
 
 impl Cause {
-    /// The text for [`autoradio_machine::Origin::reason`]; `None` if that of the previous fallback still holds.
+    /// The text for [`autoradio_machine::Origin::reason`]. `None` if the previous fallback's reason still applies.
     pub(super) fn reason(self) -> Option<&'static str> {
         Some(match self {
             Self::NeverConnected => "no source has connected",
@@ -47,7 +48,8 @@ impl Cause {
         })
     }
 
-    /// Whether only this node can see the cause. If so, the node does not wait for its turn.
+    /// Whether only this node can detect the cause. If so, this node starts the fallback without waiting for
+    /// higher-ranked nodes.
     pub(super) fn is_local(self) -> bool {
         matches!(self, Self::Stalled | Self::Interrupted | Self::DeadAir)
     }
@@ -60,7 +62,7 @@ impl Cause {
         }
     }
 
-    /// The deficit at which the fallback is due. `after` is the mount's `--fallback-after`.
+    /// How much audio listeners may miss before the fallback is due. `after` is the mount's `--fallback-after`.
     fn limit(self, after: Option<Duration>, buffer: PlayerBuffer) -> Duration {
         let stall_limit = buffer.stall_limit().max(after.unwrap_or_default());
         match self {
@@ -83,7 +85,8 @@ pub(super) struct Vacancy {
 }
 
 impl Vacancy {
-    /// `None` if the mount has a programme that another node or the source itself keeps going.
+    /// Determines why the mount may need its fallback. Returns `None` if a working source or another node supplies its
+    /// audio.
     pub(super) fn of(
         ctx: &Context,
         view: &ClusterView,
@@ -98,10 +101,10 @@ impl Vacancy {
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
         let start_time = if is_sender { NEW_SENDER_TIME } else { NEW_SOURCE_TIME };
         let cause = match (source, catalog.origins.get(name)) {
-            // The source is still claiming the mount, or has yet to make up the deficit that it found.
+            // The source is still claiming the mount, or is so new that it has had no time to fill the preceding gap.
             (Some(source), _) if source.epoch == 0 || source.held_for < start_time => return None,
             (Some(source), _) if source.is_dead_air => Cause::DeadAir,
-            // In FLAC, silence takes no bytes.
+            // A silent FLAC stream sends almost no data, so it cannot be told from a stalled one.
             (Some(_), _) if live.as_ref().is_some_and(|live| live.codec().contains("flac")) => return None,
             (Some(_), _) => Cause::Stalled,
             (None, None) if current.is_some_and(|live| live.ends_with_fallback()) => Cause::FallbackEnded(None),
@@ -147,7 +150,8 @@ impl VacancyClock {
         self.due_since.map(|since| now.saturating_sub(since))
     }
 
-    /// Called while no fallback has audio, so that the nodes' turns count from when one has.
+    /// Resets the time for which the fallback has been due. Called while no fallback has audio, so that each node's
+    /// rank delay starts only when a fallback has audio.
     pub(super) fn restart_turns(&mut self) {
         self.due_since = None;
     }

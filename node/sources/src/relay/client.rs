@@ -25,16 +25,17 @@ use url::{Host, Url};
 use super::{error::FetchError, stalled_playlists::StalledPlaylists};
 use crate::relay::rules::{PlaylistContents, read_playlist};
 
-/// Long enough for a response over TLS from another continent.
+/// The timeout for one upstream response. It allows for TLS to another continent.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The connect timeout for each address.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The maximum number of addresses that are tried per host name.
 const ADDRESSES_MAX: usize = 4;
-/// Stations usually redirect two or three times, for example to a specific server and from HTTP to HTTPS.
+/// The maximum number of redirects to follow. Stations usually redirect two or three times, for example to a specific
+/// server and from HTTP to HTTPS.
 const REDIRECTS_MAX: usize = 5;
 
-/// An HLS playlist lists a few hundred segments at most.
+/// The maximum size of a playlist. An HLS playlist lists a few hundred segments at most.
 const PLAYLIST_BYTES_MAX: usize = 256 * 1024;
 
 /// A TCP or TLS connection.
@@ -191,8 +192,8 @@ impl Client {
 /// Resolves a name. IPv6 and IPv4 addresses alternate, so that a broken family does not use up all attempts.
 async fn resolve(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
     let permit = DNS_LOOKUPS.acquire().await.map_err(|error| error.to_string())?;
-    // An unresponsive name server blocks the thread for 30 s even if the caller gives up, so the thread holds the
-    // permit.
+    // An unresponsive name server blocks the thread for 30 s, even if the caller times out. The permit therefore moves
+    // into the thread, and is released only when the lookup ends.
     let found = tokio::task::spawn_blocking(move || {
         let found = (host.as_str(), port).to_socket_addrs().map(Iterator::collect::<Vec<_>>);
         drop(permit);

@@ -20,7 +20,7 @@ use super::{
 
 /// The minimum idle time before an HLS stream counts as stalled, because segments can be late.
 const HLS_STALL_TIMEOUT: Duration = Duration::from_secs(3);
-/// The same for FLAC, whose pages are long during silence.
+/// The minimum idle time before a FLAC stream counts as stalled. During silence, one FLAC page covers a long time.
 const FLAC_STALL_TIMEOUT: Duration = Duration::from_secs(35);
 /// How far HLS audio may run ahead of real time. It equals a listener's burst.
 const HLS_LEAD_MAX: Duration = Duration::from_secs(5);
@@ -41,7 +41,8 @@ impl Puller<'_> {
             displace: CancellationToken::new(),
         };
         let origin = origin_of(&ctx, &station);
-        // A stalled station sends its old audio to each new connection, so a fallback plays on until new frames arrive.
+        // A stalled station sends its old audio to each new connection. A fallback that is playing therefore continues
+        // until new frames arrive.
         let is_covered = self.is_fallback_playing();
         let on_air = match is_covered {
             true => None,
@@ -110,7 +111,8 @@ impl Puller<'_> {
                 return NextStep::Stop;
             }
             if !self.claims.can_claim() {
-                // Another connection could not claim the mount now, so keep this one.
+                // This node cannot claim mounts at the moment, so a new connection could not go on air. Keep the
+                // current connection.
                 continue;
             }
             if self.is_stalled(station) {

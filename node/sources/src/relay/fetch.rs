@@ -156,7 +156,7 @@ impl FetchSink {
     }
 }
 
-/// Copies a response body to `outlet` until it ends, and separates the ICY titles from the audio.
+/// Copies a response body to `sink` until the body ends, and separates the ICY titles from the audio.
 async fn copy(mut response: UpstreamResponse, first: Bytes, mut icy: Option<IcyExtractor>, mut sink: FetchSink) {
     let mut next = Ok(Some(first));
     let mut title = None;

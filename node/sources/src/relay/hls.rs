@@ -23,9 +23,10 @@ const EMPTY_POLLS_MAX: usize = 6;
 pub(super) enum StartAt {
     /// Near the end of the playlist.
     Usual,
-    /// Further back, because the stream was playing a moment ago and continues where the log ends.
+    /// Earlier than usual, so that a stream that was playing a moment ago can continue where the log ends.
     Overlap,
-    /// At a segment that has appeared since the playlist was last read, because a fallback is playing.
+    /// At a segment that has appeared since the playlist was last read. Used while a fallback is playing, so that old
+    /// audio does not replace it.
     NewSegment,
 }
 

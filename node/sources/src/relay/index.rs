@@ -1,4 +1,5 @@
-//! Selects the relays that may have to be fetched. An on-demand relay without listeners is not among them. Pure.
+//! Selects the relays that may have to be fetched. On-demand relays without listeners are left out. This module does no
+//! IO.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +32,7 @@ impl Relays {
         self.permanent.is_empty() && self.on_demand.is_empty()
     }
 
-    /// The relays to check: the permanent ones, and those on demand that have a claim or a listener on any node.
+    /// The relays to check: all permanent relays, and the on-demand relays that have a claim or a listener on any node.
     pub(super) fn due(
         &self,
         view: &ClusterView,

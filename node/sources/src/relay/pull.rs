@@ -24,10 +24,10 @@ const FAILBACK_BACKOFF: (Duration, Duration) = (Duration::from_secs(20), Duratio
 /// The first and the longest idle time after which a second connection is tried in parallel. The time doubles whenever
 /// the new connection stalls too.
 const STALL_TIMEOUT: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
-/// If the mount had audio this recently, the upstream playlist may still list it, so the relay can resume without a
-/// gap.
+/// If the mount had audio this recently, the upstream HLS playlist may still list the segments that follow, so the
+/// relay can resume without a gap.
 const RECENT: Duration = Duration::from_secs(30);
-/// A relay that ends within this time waits about as long before it can start again.
+/// If a relay stops within this time after its start, it waits for about this time before it can start again.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// The index of a URL, and its open stream.

@@ -109,7 +109,8 @@ fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName
         let has_source = live.is_some_and(|live| live.source().is_some());
         return if has_source { Holder::Alive } else { Holder::Vacant };
     }
-    // An encoder's node gets more time, because the encoder will reconnect to another node.
+    // Idleness makes only a relaying node suspect. A node with an encoder gets more time, because the encoder will
+    // reconnect to another node by itself.
     let is_idle = || live.is_some_and(|live| is_idle(&live));
     // A node that is unreachable from here may still reach the others, which forward its frames.
     let may_be_dead = match is_alive(view, node) {

@@ -10,12 +10,12 @@ use url::Url;
 
 use crate::relay::rules::{MediaPlaylist, Segment};
 
-/// Larger than the number of URLs that a relay can have.
+/// The maximum number of stalled playlists to remember. It exceeds the number of URLs that a relay can have.
 const LISTS_MAX: usize = 32;
 const UNPOISONED: &str = "the playlist lock is never poisoned";
 
-/// A playlist's URL without its query, and its last segment's number and URL. The URL is needed because some servers
-/// number every playlist from zero.
+/// A playlist's URL without its query, and its last segment's number and URL. The segment's URL is needed because some
+/// servers number every playlist from zero.
 type PlaylistEnd = (String, (u64, String));
 
 /// The playlists that got no new segment after their last one was played. Clones share the state.
@@ -35,8 +35,8 @@ impl StalledPlaylists {
         playlist_end(url, list).is_some_and(|end| self.0.lock().expect(UNPOISONED).contains(&end))
     }
 
-    /// The first segment from `earliest` on that has appeared since the playlist was recorded. `None` if it was never
-    /// recorded.
+    /// The first segment, not before `earliest`, that has appeared since the playlist was recorded as stalled. `None`
+    /// if the playlist was never recorded.
     pub(super) fn first_new<'a>(
         &self,
         url: &Url,
@@ -46,7 +46,7 @@ impl StalledPlaylists {
         let url = redact::bare_url(url.as_str());
         let (_, (_, noted)) = self.0.lock().expect(UNPOISONED).iter().find(|(of, _)| *of == url)?.clone();
         let is_new = |segment: &&Segment| redact::bare_url(segment.url.as_str()) != noted;
-        // By URL, because some servers number each playlist from zero.
+        // Compare segments by URL, because some servers number each playlist from zero.
         list.segments.iter().rev().take_while(|segment| segment.sequence >= earliest.sequence).take_while(is_new).last()
     }
 }

@@ -1,5 +1,5 @@
-//! Detects the codecs that this node's liquidsoap can encode. That takes a real run, because `--check` accepts encoders
-//! that the build lacks.
+//! Detects the codecs that this node's liquidsoap can encode. The probe really encodes audio, because
+//! `liquidsoap --check` accepts encoders that the build lacks.
 
 use std::{
     collections::BTreeSet,

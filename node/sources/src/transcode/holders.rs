@@ -1,5 +1,5 @@
-//! Finds the nodes that hold transcoding leases and have died. Each is probed in the background, so that one that does not
-//! respond delays no other mount.
+//! Detects dead nodes that hold transcoding leases. Each node is probed in the background, so that an unresponsive node
+//! does not delay other mounts.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +16,7 @@ const LATE_MS: u64 = 1_300;
 /// The shortest time between two probes of one node.
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The holders whose reports are late.
+/// The lease holders whose load reports are overdue.
 #[derive(Default)]
 pub(super) struct Holders {
     late: BTreeMap<NodeId, LateHolder>,
@@ -25,7 +25,7 @@ pub(super) struct Holders {
 
 #[derive(Default)]
 struct LateHolder {
-    /// When the first unanswered probe began, by a clock that stands still while this process is paused.
+    /// When the first unanswered probe started. The clock excludes the time during which this process was paused.
     unanswered_since: Option<Duration>,
     probed: Option<Instant>,
     is_in_flight: bool,

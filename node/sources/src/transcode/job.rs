@@ -1,7 +1,8 @@
 //! One job of this node: a liquidsoap process and the leases of its outputs.
 //!
-//! Outputs end one by one. liquidsoap cannot drop an output while it runs, so an output that was edited, deleted or taken over
-//! is *retired*: the node discards what liquidsoap sends for it, and the other outputs are not interrupted.
+//! Each output can end separately. liquidsoap cannot drop an output while it runs, so an output that was edited,
+//! deleted or taken over is *retired*: the node discards what liquidsoap sends for it, and the other outputs are not
+//! interrupted.
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +20,8 @@ use crate::Context;
 
 /// How often a job checks its source and retries storing its leases.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// A job ends when its source has been gone this long. An idle liquidsoap uses memory, and restarts within a second.
+/// A job ends when its source has been gone this long. An idle liquidsoap wastes memory, and starting it again takes
+/// less than a second.
 const SOURCE_GONE_MAX: Duration = Duration::from_secs(60);
 
 /// The state that a job's task shares with the reconciler.
@@ -33,7 +35,7 @@ pub(super) struct Outputs {
 struct Output {
     settings: Transcode,
     retired: CancellationToken,
-    /// Set after a retired output's lease was released. From then on another job may have the mount.
+    /// Set after a retired output's lease was released. From then on, another job may transcode the mount.
     is_released: AtomicBool,
 }
 
@@ -92,7 +94,7 @@ impl Outputs {
 
 /// Why liquidsoap cannot run a job on this node.
 pub(super) struct Failure {
-    /// The outputs that the job had then.
+    /// The job, with the outputs that it had when liquidsoap failed.
     pub(super) job: Job,
     pub(super) why: String,
 }
@@ -115,7 +117,8 @@ pub(super) async fn work(ctx: &Context, vacancy: &Vacancy, stored: &Catalog, out
     };
     let (ended, _, ()) =
         tokio::join!(transcode, outputs.stop.run_until_cancelled(watch(ctx, outputs)), maintain_leases(ctx, outputs));
-    // After liquidsoap has exited, so that two never run at once.
+    // Release the leases only after liquidsoap has exited, so that two processes never transcode the same mount at
+    // once.
     outputs.release_retired(ctx).await;
     tracing::info!(source = %outputs.source, outputs = names, "transcoding has ended on this node");
     ended
@@ -152,7 +155,7 @@ fn retire_outdated(ctx: &Context, outputs: &Outputs) {
         return outputs.stop.cancel();
     }
     for (name, output) in outdated {
-        tracing::info!(mount = %name, "no longer transcoded by this process: it was edited, deleted or taken over");
+        tracing::info!(mount = %name, "stopped transcoding the mount: it was edited, deleted or taken over by another node");
         output.retired.cancel();
     }
 }

@@ -14,10 +14,10 @@ use autoradio_placement::{
 };
 use tokio::time::{sleep, timeout};
 
-/// How long a write may take before the node goes on without it.
+/// How long the node waits for a lease to be written to the store before it continues without the write.
 const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// How long a provisional lease is reported before liquidsoap starts. If two nodes take one at the same time, the loser
-/// usually learns of it by then.
+/// How long a node reports a provisional lease before it starts liquidsoap. If two nodes take the same lease at the
+/// same time, the losing node usually finds out within this time.
 const SETTLE: Duration = Duration::from_millis(250);
 
 #[derive(PartialEq, Eq)]
@@ -68,7 +68,8 @@ fn withdraw(ctx: &Context, mount: &MountName) {
 
 /// Tries to store this node's provisional leases of these mounts, and stops reporting those that are stored.
 pub(super) async fn store_provisional(ctx: &Context, mounts: Vec<&MountName>) {
-    // In this order: if a rival's lease is stored between the two reads, the comparison fails.
+    // Read the stored catalog first. If another node's lease is stored between the two reads, the transaction's
+    // comparison then fails.
     let (stored, in_force, me) = (ctx.raft.claims().stored(), ctx.raft.catalog(), ctx.raft.node_id());
     let mut due = Vec::new();
     for name in mounts {
@@ -85,7 +86,7 @@ pub(super) async fn store_provisional(ctx: &Context, mounts: Vec<&MountName>) {
     }
 }
 
-/// Releases this node's leases of these mounts. The reconciler finds a stored one that could not be deleted.
+/// Releases this node's leases of these mounts. If a stored lease cannot be deleted now, the reconciler retries later.
 pub(super) async fn release(ctx: &Context, mounts: Vec<&MountName>) {
     let mut txn = TxnRequest { compare: Vec::new(), success: Vec::new(), failure: Vec::new() };
     let stored = ctx.raft.claims().stored();
@@ -102,7 +103,7 @@ pub(super) async fn release(ctx: &Context, mounts: Vec<&MountName>) {
     }
 }
 
-/// Stores leases of this node, if their keys are still as in `stored`.
+/// Stores this node's leases of these mounts, provided that their keys have not changed since the catalog `stored`.
 async fn store(ctx: &Context, stored: &Catalog, mounts: Vec<&MountName>) -> Write {
     let Some(node_lease) = ctx.raft.node_lease() else { return Write::Unavailable };
     let transcoder = Transcoder { node: ctx.raft.node_id(), name: ctx.config.name.clone() };

@@ -9,9 +9,10 @@ use autoradio_runtime::child::{
 };
 use tokio::{io::AsyncWriteExt, process::Child, task::JoinSet, time::timeout};
 
-/// The name of the program, in log lines too, and of its user on Debian. liquidsoap refuses to run as root.
+/// The name of the executable, which is also used in log lines and is the name of its user on Debian. That user is
+/// needed because liquidsoap refuses to run as root.
 pub(super) const NAME: &str = "liquidsoap";
-/// The user that a root daemon runs liquidsoap as if the `liquidsoap` user does not exist.
+/// If the daemon runs as root and the user `liquidsoap` does not exist, liquidsoap runs as this user.
 const OTHER_USER: &str = "nobody";
 /// The timeout for liquidsoap to read its script or print its version.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
@@ -62,7 +63,7 @@ impl Liquidsoap {
         child.stdout.take().map(|pipe| readers.spawn(log_output(NAME, pipe, last.clone())));
         child.stderr.take().map(|pipe| readers.spawn(log_output(NAME, pipe, last.clone())));
         let mut input = child.stdin.take().ok_or_else(|| io::Error::other("liquidsoap has no standard input"))?;
-        // If liquidsoap exits immediately, its last output line explains why better than the pipe error does.
+        // Only log a write error. If liquidsoap exits immediately, its last output line explains the failure better.
         if let Ok(Err(error)) = timeout(IO_TIMEOUT, input.write_all(script.as_bytes())).await {
             tracing::debug!(%error, "liquidsoap did not read its script");
         }

@@ -30,7 +30,7 @@ use super::{
 };
 use crate::Context;
 
-/// How often vacancies are checked.
+/// How often to check for transcoding mounts that no node is transcoding.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A mount whose liquidsoap keeps exiting is left to other nodes for this long.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
@@ -51,8 +51,8 @@ struct Reconciler {
     tasks: Vec<Task>,
     holders: Holders,
     vacant_since: BTreeMap<MountName, Instant>,
-    /// The mounts of a process that kept exiting. Each gets a process of its own until it is edited, because any of them may be
-    /// the cause.
+    /// The mounts that shared a liquidsoap process that kept exiting. Any of them may be the cause, so each mount gets
+    /// its own process until it is edited.
     isolated: BTreeSet<MountName>,
     /// The mounts whose own process kept exiting, and when to retry them.
     failed: BTreeMap<MountName, (Instant, Problem)>,
@@ -117,7 +117,7 @@ impl Reconciler {
         };
         self.isolated.extend(job.outputs.keys().cloned());
         if job.outputs.len() > 1 {
-            return tracing::warn!(source = %job.source, %why, "liquidsoap keeps exiting; starting one for each output");
+            return tracing::warn!(source = %job.source, %why, "liquidsoap keeps exiting; starting a separate process for each output");
         }
         for mount in job.outputs.into_keys() {
             let problem = ctx.problems.raise(&format!("cannot transcode {mount} on this node: liquidsoap {why}"));
@@ -126,8 +126,8 @@ impl Reconciler {
     }
 
     fn fill_vacancies(&mut self, ctx: &Context, claims: &Claims, stop: &CancellationToken) {
-        // In this order: if a lease is stored between the two reads, the comparison with `stored` fails. The view's own
-        // catalog may be older than both.
+        // Read `stored` first. If a lease is stored between the two reads, the comparison with `stored` then fails. The
+        // view's own catalog is replaced, because it may be older than both reads.
         let stored = ctx.raft.claims().stored();
         let view = ClusterView { catalog: ctx.raft.catalog(), ..ClusterView::clone(&ctx.view.now()) };
         self.holders.poll(claims, &view);
@@ -151,14 +151,16 @@ impl Reconciler {
             let is_own = |name| view.catalog.transcoders.get(name).is_some_and(|lease| lease.node == view.me);
             match wait {
                 Some(wait) if since.elapsed() >= wait => self.spawn(ctx, vacancy, Some(stored.clone()), stop),
-                // No other node takes a lease from a node that is alive.
+                // This node cannot run the job, so it releases its leases. Other nodes never take a lease from a node
+                // that is alive.
                 None if names().any(is_own) && ctx.raft.has_majority() => self.spawn(ctx, vacancy, None, stop),
                 _ => self.vacant_since.extend(names().map(|name| (name.clone(), since))),
             }
         }
     }
 
-    /// With `stored`, runs the job. Without, only releases this node's leases of its mounts.
+    /// Spawns a task for a vacancy. If `stored` is given, the task runs the job. Otherwise it only releases this node's
+    /// leases of the job's mounts.
     fn spawn(&mut self, ctx: &Context, vacancy: Vacancy, stored: Option<Catalog>, stop: &CancellationToken) {
         let stop = stop.child_token();
         let outputs = Arc::new(Outputs::new(&vacancy.job, stop.clone()));

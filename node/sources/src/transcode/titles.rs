@@ -1,5 +1,5 @@
-//! Copies titles from a source to its transcoded mounts. liquidsoap forwards only the titles embedded in the audio, in
-//! its own interpretation. Most titles arrive separately, and the log has them all.
+//! Copies titles from a source mount to its transcoded mounts. liquidsoap forwards only the titles that are embedded in
+//! the audio, and may alter them. Most titles arrive separately from the audio, and the source's log has all of them.
 
 use crate::Context;
 use autoradio_machine::TRANSCODER_PRIORITY;
@@ -7,7 +7,7 @@ use autoradio_media::MountLog;
 use autoradio_placement::transcode::Job;
 use autoradio_stream::logs::LiveMount;
 
-/// Sets the source's title on each output whose title differs.
+/// Copies the source mount's title to each output that has a different title.
 pub(super) fn copy_titles(ctx: &Context, job: &Job) {
     let title_of = |live: &LiveMount| live.with_log(MountLog::title);
     let Some(title) = ctx.on_air.get(&job.source).and_then(|source| title_of(&source)) else { return };

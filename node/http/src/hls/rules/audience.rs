@@ -13,11 +13,12 @@ use autoradio_placement::{
     seeded_hash::{hash, mix},
 };
 
-/// A listener's id combines its client group with its index in the group, and fits a JavaScript number exactly.
-/// The index has enough bits for all listeners of a node.
+/// The width of a listener id, chosen so that a JavaScript number represents it exactly. The low `INDEX_BITS` bits hold
+/// the listener's index in its client group, and suffice for all listeners of a node. The other bits identify the
+/// group.
 const ID_BITS: u32 = 52;
 const INDEX_BITS: u32 = 15;
-/// Number of recent segments whose fetches are counted. This is more than a playlist lists.
+/// The number of recent segments whose fetches are counted. It exceeds the number of segments in a playlist.
 const SEGMENTS_MAX: usize = 12;
 
 /// The client group id for this address and user agent. Apple's players also send a `session` id.
@@ -40,15 +41,16 @@ pub struct CountingNodes {
 }
 
 impl CountingNodes {
-    /// Selects the nodes that are alive. A counted listener takes one of a node's `--max-clients` slots, so that limit
-    /// is the weight.
+    /// Selects the nodes that are alive. Each node's weight is its `--max-clients`, because a counted listener uses one
+    /// of those slots.
     #[must_use]
     pub fn of(view: &ClusterView) -> Self {
         let load = |id: &NodeId| view.loads.get(id).map(|report| &report.load);
         let counts = |id: &NodeId| *id == view.me || (is_alive(view, *id) && load(id).is_some_and(|it| it.counts_hls));
         let members = view.catalog.members.iter().filter(|(id, _)| counts(id));
         let mut nodes: Vec<_> = members.map(|(id, member)| (*id, member.public.max_clients.max(1))).collect();
-        // All nodes must agree. Older versions, which do not report `needed_bytes_per_s`, use no weights.
+        // All nodes must compute the same assignment. Older versions use no weights, and can be recognized because they
+        // do not report `needed_bytes_per_s`.
         if nodes.iter().any(|(id, _)| load(id).is_some_and(|it| it.needed_bytes_per_s.is_none())) {
             nodes.iter_mut().for_each(|(_, weight)| *weight = 1);
         }

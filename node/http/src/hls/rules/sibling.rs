@@ -3,7 +3,7 @@
 
 use autoradio_machine::{Catalog, Codec, Mount, MountName, Transcode};
 
-/// Sounds at least as good as a typical MP3 stream.
+/// The bit rate of an AAC sibling. AAC at this rate sounds at least as good as a typical MP3 stream.
 const KBIT_PER_S: u32 = 128;
 /// No password matches this hash, so only the transcoder can publish to a sibling.
 const NO_PASSWORD: &str = "$pbkdf2-sha256$none";
@@ -12,7 +12,8 @@ fn sibling_name(mount: &MountName) -> Result<MountName, String> {
     MountName::parse(&format!("{mount}.aac")).map_err(|why| format!("the name of the mount's AAC sibling {why}"))
 }
 
-/// Whether the cluster created this mount as an AAC sibling. It is deleted when its source no longer has `--hls-aac`.
+/// Whether the cluster created this mount as an AAC sibling. A sibling is deleted when its source mount no longer has
+/// `--hls-aac`.
 #[must_use]
 pub fn is_sibling(mount: &Mount) -> bool {
     mount.password_hash == NO_PASSWORD

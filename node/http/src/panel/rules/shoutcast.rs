@@ -10,8 +10,8 @@ use super::{Listener, SERVER_ID, Station};
 /// Field names and values. The names are those of the JSON form. The XML form uses them in upper case.
 type Fields = Vec<(&'static str, Value)>;
 
-/// `uniquelisteners` counts distinct addresses only if `listeners` is given. The list is not collected for every
-/// request.
+/// The statistics fields of a mount. `uniquelisteners` counts distinct addresses only if `listeners` is given, because
+/// the listener list is not collected for every request.
 fn fields(station: &Station<'_>, listeners: Option<&[Listener]>) -> Fields {
     let (mount, current, playing) = (station.mount, station.status.listeners, &station.status.playing);
     let duplicates = listeners.map_or(0, |all| all.len() - all.iter().map(|it| &it.ip).collect::<BTreeSet<_>>().len());
@@ -31,7 +31,7 @@ fn fields(station: &Station<'_>, listeners: Option<&[Listener]>) -> Fields {
         ("samplerate", station.sample_rate_and_channels().map_or(0, |(rate, _)| rate).into()),
         ("content", station.content_type().into()),
         ("version", SERVER_ID.into()),
-        // SHOUTcast does not have these.
+        // The remaining fields are autoradio's extensions. SHOUTcast does not have them.
         ("playing", playing.kind.to_string().into()),
         ("playingname", playing.name.as_deref().unwrap_or_default().into()),
         ("playingreason", playing.reason.as_str().into()),

@@ -18,10 +18,11 @@ use tokio::{
 use super::{Delivery, LIVENESS_INTERVAL, Listener, row::Row, table::Table};
 use crate::{context::Context, server::socket::Socket};
 
-/// More loops would not fill a network card any better, and each uses a descriptor.
+/// The maximum number of fan-out loops. More loops would not increase network throughput, and each loop uses a file
+/// descriptor.
 const LOOPS_MAX: usize = 16;
-/// Listeners that can queue for a busy loop; a surge brings a few thousand during one pass. Any others keep their task
-/// for another chunk.
+/// The number of listeners that can wait to join a busy loop. A surge brings a few thousand during one pass. If the
+/// queue is full, a listener stays in its own task for one more chunk.
 const QUEUE_MAX: usize = 8_192;
 /// How often to check for players that have disconnected.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

@@ -13,14 +13,14 @@ use crate::context::Context;
 /// New listeners are still admitted for this long after a source has left, because the source may be reconnecting to
 /// another node.
 pub(crate) const RECONNECT_GRACE: Duration = Duration::from_secs(3);
-/// Icecast's timeout for a source that sends nothing.
+/// A source counts as stalled after sending nothing for this long. The value is Icecast's source timeout.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long to wait before trusting a log that gets no frames from a remote source. By then the other nodes have
-/// reported their positions.
+/// How long a new listener waits before starting in a log that receives no frames from its remote origin. By then the
+/// other nodes have reported their positions, which show whether this log lags.
 const LAG_CHECK_DELAY: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Rejects the listeners of a mount that is starved here.
+/// Rejects a listener if this node is isolated and receives no audio for the mount.
 pub(crate) fn check_audio(ctx: &Context, mount: &MountName) -> Result<(), RefusalReason> {
     if ctx.logs.isolation().is_starved(mount) {
         return Err(RefusalReason::Busy(format!(
@@ -54,8 +54,9 @@ pub(crate) async fn is_on_air(ctx: &Context, mount: &MountName, settings: &Mount
     true
 }
 
-/// Whether the origin reports a stalled source and no frame has arrived here for long. A new listener would hear old
-/// audio, then nothing, and would not try its next URL. FLAC is exempt, because its silence looks the same.
+/// Whether the origin reports a stalled source, and this node has received no frame for a long time. A new listener
+/// would hear old audio and then nothing, and would not try its next URL. FLAC never counts as stalled, because a
+/// silent FLAC stream sends no frames either.
 fn is_stalled(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
     let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
     let at_origin = catalog.origins.get(mount).and_then(|claim| {
@@ -75,9 +76,9 @@ pub(crate) async fn until_current(ctx: &Context, live: &LiveMount) {
     }
 }
 
-/// Whether a listener that has waited for `waited` may start in this log. Never if the log is known to lag, or its show
-/// ended long ago. A log that only might lag is accepted after a short wait, because its source may just be sending
-/// nothing.
+/// Whether a listener that has waited for `waited` may start in this log. Returns false if the log is known to lag, or
+/// if its last source left long ago. If it is unclear whether the log lags, the log is accepted after a short wait,
+/// because the source may just be sending nothing.
 pub(crate) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> bool {
     if live.is_behind(&ctx.view.now()) {
         return false;
@@ -96,7 +97,7 @@ pub(crate) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> b
     }
 }
 
-/// Whether a show has ended and the mount's fallback has not started yet. New listeners then wait for the fallback.
+/// Whether the mount's source has left and its fallback has not started yet. New listeners then wait for the fallback.
 pub(crate) fn awaits_fallback(ctx: &Context, settings: &Mount, live: &LiveMount) -> bool {
     !settings.fallback.is_empty()
         && !ctx.logs.isolation().is_starved(live.name())
@@ -104,13 +105,13 @@ pub(crate) fn awaits_fallback(ctx: &Context, settings: &Mount, live: &LiveMount)
         && live.idle_for() < Some(hold_of(ctx, live.name()))
 }
 
-/// Whether the mount still has a source after `silent` without frames. The source timeout bounds this, because an
-/// isolated node never learns that a source has left.
+/// Whether the mount still has a source although no frame has arrived for the duration `silent`. Returns false after
+/// the source timeout, because an isolated node never learns that a source has left.
 fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
     has_source(ctx, mount) && ctx.raft.catalog().mounts.get(mount).is_some_and(|mount| silent < source_timeout(mount))
 }
 
-/// Whether listeners stay connected after `silent` without audio.
+/// Whether listeners stay connected when the mount has had no audio for the duration `silent`.
 pub(crate) fn is_held(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
     !ctx.logs.isolation().is_starved(mount) && (silent < hold_of(ctx, mount) || has_silent_source(ctx, mount, silent))
 }

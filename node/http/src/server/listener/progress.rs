@@ -57,7 +57,7 @@ impl Progress {
         progress
     }
 
-    /// Whether the open response and the player can continue with this chunk.
+    /// Whether this chunk can be sent on the current response, and the player can decode it.
     pub(crate) fn can_follow(&self, chunk: &Chunk) -> bool {
         chunk.change.is_none_or(|change| self.player.follows(change))
             && (chunk.content_type == self.content_type
@@ -96,7 +96,7 @@ impl Buf for Progress {
     fn advance(&mut self, count: usize) {
         let of_head = count.min(self.head.len());
         if of_head == self.head.len() {
-            // Advancing to the end would keep the allocation.
+            // Replace the buffer to free it. Advancing to its end would keep the allocation.
             self.head = Bytes::new();
         } else {
             self.head.advance(of_head);

@@ -1,5 +1,6 @@
-//! VLC reconnects automatically when a named stream ends, and feeds the new data to its old decoder. After a format
-//! change it would stutter forever. So the server rejects that one request, and VLC moves on in its playlist.
+//! Detects VLC's automatic reconnect after a format change. When a stream that has a name ends, VLC reconnects and
+//! feeds the new data to its old decoder, so it would stutter forever. The server therefore rejects the reconnect, and
+//! VLC moves to the next entry of its playlist.
 //!
 //! On a fresh start VLC sends two requests, the first without `Icy-MetaData`. On a reconnect it sends one, with that
 //! header.
@@ -9,9 +10,10 @@ use std::{collections::HashMap, net::IpAddr, time::Duration};
 use autoradio_machine::MountName;
 use tokio::time::Instant;
 
-/// VLC notices the disconnect after playing its buffer, which holds a burst of at most 30 s.
+/// How long a disconnected VLC is remembered. VLC reconnects only after playing its buffer, which holds a burst of at
+/// most 30 s.
 const ENTRY_TTL: Duration = Duration::from_secs(40);
-/// Five times the number of listeners that a node is designed for.
+/// The maximum number of remembered disconnects: five times the number of listeners that a node is designed for.
 const ENTRIES_MAX: usize = 100_000;
 
 /// The addresses at which a VLC was recently disconnected.

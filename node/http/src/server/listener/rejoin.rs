@@ -36,7 +36,7 @@ impl Progress {
         let ListenerStart { mut burst, start: (chain, header_bytes), number } = loop {
             match join_now(ctx, listening, Burst::Fixed(Duration::ZERO)).await {
                 Ok(joined) => break joined.ok_or(DisconnectReason::Deleted)?,
-                // Wait as long as listeners that have not paused.
+                // Keep waiting for as long as the mount's other listeners would stay connected.
                 Err(_) if is_held(ctx, listening.live().name(), began.elapsed()) => {}
                 Err(_) => return Err(DisconnectReason::NoSource),
             }

@@ -10,20 +10,20 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use super::{Delivery, Listener, task};
 use crate::server::{socket::Socket, transport::Transport};
 
-/// Slices per write. The largest chunk, with a title every 16,000 bytes, needs eleven.
+/// The maximum number of IO slices per write. The largest chunk, with a title every 16,000 bytes, needs eleven slices.
 const SLICES_MAX: usize = 12;
 
-/// A listener with no partly written chunk.
+/// A listener that a fan-out loop serves. It never has a partly written chunk.
 pub(crate) struct Row {
     pub(crate) socket: TcpStream,
     pub(crate) listener: Box<Listener>,
-    /// Replaces the handover token of the listener's former task.
+    /// Makes a handover wait for this row, as it waited for the listener's task before.
     pub(crate) request: TaskTrackerToken,
 }
 
 impl Row {
-    /// Sends chunk `number` with one system call. Returns false if the listener needs a task: the socket is full or
-    /// broken, or the player cannot follow.
+    /// Sends chunk `number` with one system call. Returns false if the listener must move to its own task, because the
+    /// socket is full or broken or the player cannot decode the chunk.
     pub(crate) fn send(&mut self, number: u64, chunk: &Chunk) -> bool {
         let progress = &mut self.listener.progress;
         if progress.number >= number {
@@ -50,7 +50,7 @@ impl Row {
         self.listener.attendance.as_ref().is_some_and(ListenerRegistration::has_command)
     }
 
-    /// Moves the listener to a task, which detects and handles the cause.
+    /// Moves the listener from the loop to its own task. The task finds out what needs handling, such as a full socket.
     pub(crate) fn into_task(self, delivery: &Delivery) {
         let (Self { socket, listener, request }, own) = (self, delivery.clone());
         let served = async move {

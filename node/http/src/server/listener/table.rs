@@ -17,10 +17,10 @@ use crate::server::liveness;
 
 /// Rows to process before yielding to other tasks: about a millisecond of work.
 const ROWS_PER_YIELD: usize = 128;
-/// Rows move to tasks this long before their hold ends, because they are checked only once a second.
+/// Rows move to tasks this long before the mount's hold time expires, because the loop checks them only once a second.
 const HOLD_MARGIN: Duration = Duration::from_millis(1_500);
 
-/// The rows that receive the same chunks. No row is behind the cursor.
+/// The rows that receive the same chunks. Every row has received all chunks up to the cursor.
 struct Group {
     cursor: Cursor,
     keys: BTreeSet<usize>,
@@ -33,8 +33,8 @@ pub(crate) struct Table {
     groups: BTreeMap<ChunkFeedId, Group>,
     /// Reports readable sockets by row key. Players send nothing, so a readable socket is usually a closed one.
     sockets: Poll,
-    /// Rows processed since the last yield, across all groups, so that many small groups block no longer than one large
-    /// group.
+    /// Rows processed since the last yield. The count spans all groups, so that many small groups do not block the
+    /// thread for longer than one large group.
     rows_since_yield: usize,
 }
 
@@ -56,8 +56,8 @@ impl Table {
         }
     }
 
-    /// A group's next chunk and its number. If no more chunks will come, or the hold is about to end, the group's rows
-    /// move to tasks.
+    /// Returns a group's next chunk and its number. If no more chunks will come, or the mount's hold time is about to
+    /// expire, moves the group's rows to tasks instead.
     async fn next_chunk(&mut self, id: ChunkFeedId) -> Option<(u64, Chunk)> {
         let cursor = &mut self.groups.get_mut(&id)?.cursor;
         let stays = match cursor.advance() {
@@ -74,7 +74,7 @@ impl Table {
         None
     }
 
-    /// Calls `is_usual` on these rows, and moves a row to a task if it returns false.
+    /// Calls `is_usual` on each of these rows. A row for which it returns false moves to its own task.
     async fn keep_where(&mut self, keys: Vec<usize>, mut is_usual: impl FnMut(&mut Row) -> bool) {
         for key in keys {
             if !is_usual(&mut self.rows[key]) {
@@ -87,7 +87,7 @@ impl Table {
         }
     }
 
-    /// Like `keep_where`, for all rows.
+    /// Calls `is_usual` on every row. A row for which it returns false moves to its own task.
     pub(crate) async fn keep_all_where(&mut self, is_usual: impl FnMut(&mut Row) -> bool) {
         self.keep_where(self.rows.iter().map(|(key, _)| key).collect(), is_usual).await;
     }

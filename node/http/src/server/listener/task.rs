@@ -1,4 +1,5 @@
-//! Serves a listener in its own task: at the start, during unusual events, and always over TLS.
+//! Serves a listener in its own task. A plain TCP listener has a task only at the start and while it needs special
+//! handling. A TLS listener always has a task.
 
 use std::time::Duration;
 
@@ -19,24 +20,23 @@ use crate::{
     server::{ConnectionError, carry_over, liveness, transport::Transport},
 };
 
-/// How long a paused player may read nothing.
+/// How long a paused player may go without reading before it is disconnected.
 const PAUSE_MAX: Duration = Duration::from_secs(15 * 60);
 /// How often to check whether a source that sends nothing still holds the mount.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a held listener checks whether its mount is starved. Chunks come more often, so a playing mount never
-/// does.
+/// How often a listener that is waiting for audio checks whether this node is isolated and has no audio for the mount.
+/// While a mount plays, chunks arrive more often than this, so the check never runs.
 const STARVED_POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// A player that closed only its sending side (`printf … | nc`) is served while chunks arrive. A disconnected player
-/// looks the same until a write fails, so a half-closed connection is dropped after this long without a chunk.
+/// A half-closed connection is dropped after this long without a chunk. A client that closed only its sending side (`printf … | nc`) is still served, but cannot be told from a disconnected client until a write fails.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(3);
 /// A player sends nothing after its request. A client that sends more than this is disconnected.
 const EXTRA_INPUT_BYTES_MAX: usize = 16 * 1024;
-/// How long a listener that cannot be handed over may take to read the rest of its chunk. All other listeners wait
-/// meanwhile.
+/// How long a listener that cannot be handed over may take to read the rest of its chunk. The handover of all other
+/// listeners waits meanwhile.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// Serves a listener until it ends or becomes a row. `is_usual` is false for a former row, which then keeps its task
-/// for at least one chunk.
+/// Serves a listener until it disconnects or moves to a fan-out loop as a row. `is_usual` is false for a listener that
+/// has just left a loop. Such a listener stays in this task for at least one chunk.
 pub(crate) async fn serve(
     delivery: Delivery,
     mut stream: Transport,
@@ -70,7 +70,7 @@ pub(crate) async fn serve(
             },
         };
         let ListenerCommand::MoveTo(other) = order else { break DisconnectReason::Killed };
-        // Drop the old entry first, because the target may be the same mount.
+        // Drop the listener's old registration first, because the target may be the same mount.
         drop(attendance);
         listener.move_to(ctx, other);
     };
@@ -129,7 +129,8 @@ impl Listener {
             {
                 return Ok(entry);
             }
-            // For a listener that joined a relay which is still starting, the hold counts from the join.
+            // If the listener joined a relay that is still starting, the hold time is measured from when the listener
+            // joined.
             let held = |silent: Duration| *is_transcoder || is_held(ctx, mount, silent.min(joined_at.elapsed()));
             match next(stream, listening, progress.number, hold_of(ctx, mount), held).await? {
                 Some(chunk) if progress.can_follow(&chunk) => progress.queue_next(&chunk),
@@ -144,8 +145,8 @@ impl Listener {
     }
 }
 
-/// Waits for the chunk after `number`, for as long as the mount's listeners are held. `None` if that chunk has left the
-/// buffer.
+/// Waits for the chunk after `number`, for as long as `held` allows. Returns `None` if that chunk has already been
+/// evicted from the buffer.
 async fn next(
     stream: &mut Transport,
     listening: &mut ListenerHandle,
@@ -153,7 +154,7 @@ async fn next(
     hold: Duration,
     held: impl Fn(Duration) -> bool,
 ) -> Result<Option<Chunk>, DisconnectReason> {
-    // Outside the loop: its wait is longer than one poll.
+    // Create this future outside the loop, because its timer must keep running across iterations.
     let mut disconnected = std::pin::pin!(wait_for_disconnect(stream));
     loop {
         let left = hold.saturating_sub(listening.idle_for());
@@ -198,7 +199,7 @@ async fn write(stream: &mut Transport, progress: &mut Progress) -> Result<(), Di
     Err(DisconnectReason::TooSlow("it paused for too long"))
 }
 
-/// Cancel safe: `progress` keeps the unwritten bytes.
+/// Writes the listener's pending bytes. Cancel safe, because `progress` keeps the unwritten bytes.
 async fn write_out(stream: &mut Transport, progress: &mut Progress) -> std::io::Result<()> {
     stream.write_all_buf(progress).await?;
     stream.flush().await

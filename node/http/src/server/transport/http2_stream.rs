@@ -15,8 +15,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 pub(crate) struct Http2Stream {
     /// The unread part of the latest DATA frame.
     unread: Bytes,
-    /// `None` for a request without a body. Its client is connected until it resets the stream, so reads must not
-    /// report the end of the input before then.
+    /// The request body, or `None` if the request has none. A client without a body counts as connected until it resets
+    /// the stream, so reads must not report the end of the input before then.
     body: Option<RecvStream>,
     response: ResponseState,
 }

@@ -114,7 +114,7 @@ impl MediaPlaylist {
         let last = self.segments.last()?.sequence;
         match played.checked_sub(last) {
             None | Some(0) => self.segments.iter().find(|segment| segment.sequence > played),
-            // A stale copy of the playlist.
+            // The playlist is slightly behind the last played segment, so it is a stale copy.
             Some(missing) if missing <= FROM_END as u64 => None,
             Some(_) => self.first(false),
         }
