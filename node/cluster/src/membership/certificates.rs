@@ -46,19 +46,20 @@ pub(crate) async fn handle_certify(
     let authority = authority(raft)?;
     let members = raft.catalog().members;
     let Some(member) = members.get(&request.node_id) else {
-        return Err(Status::not_found(format!("{:x} is not a member", request.node_id)));
+        return Err(Status::not_found(format!("node {:x} is not a member", request.node_id)));
     };
     if !members.contains_key(&from) {
-        return Err(Status::permission_denied(format!("{from:x} is not a member")));
+        return Err(Status::permission_denied(format!("node {from:x} is not a member")));
     }
     if from != request.node_id && member.started() {
-        let text = format!("{from:x} may not request a certificate for {:x}, which has started", request.node_id);
+        let text =
+            format!("node {from:x} may not request a certificate for node {:x}, which has started", request.node_id);
         return Err(Status::permission_denied(text));
     }
     let node_id = if from == request.node_id { from } else { 0 };
     let proof = KeyProof { cluster_id: raft.cluster_id(), node_id, public_key: &request.public_key };
     if !check_key(&proof, &request.key_proof) {
-        return Err(Status::permission_denied("the request is not signed with its key"));
+        return Err(Status::permission_denied("the signature does not match the public key in the request"));
     }
     issue(&authority, raft, request.node_id, &request.public_key).await
 }
@@ -72,14 +73,14 @@ pub(crate) async fn handle_certify_server(
     let authority = authority(raft)?;
     let members = raft.catalog().members;
     let member = members.get(&from);
-    let member = member.ok_or_else(|| Status::permission_denied(format!("{from:x} is not a member")))?;
+    let member = member.ok_or_else(|| Status::permission_denied(format!("node {from:x} is not a member")))?;
     let proof = KeyProof { cluster_id: raft.cluster_id(), node_id: from, public_key: &request.public_key };
     if !check_key(&proof, &request.key_proof) {
-        return Err(Status::permission_denied("the request is not signed with its key"));
+        return Err(Status::permission_denied("the signature does not match the public key in the request"));
     }
     let hosts: Vec<_> = request.hosts.iter().filter(|host| matches_host(member, host)).cloned().collect();
     if hosts.is_empty() {
-        let text = format!("{from:x} is known by none of these host names: {}", request.hosts.join(", "));
+        let text = format!("none of the requested host names belongs to node {from:x}: {}", request.hosts.join(", "));
         return Err(Status::permission_denied(text));
     }
     let issued = authority.issue_server(&hosts, &request.public_key, time_s(raft).await?, CERTIFICATE_LIFETIME);
@@ -127,7 +128,9 @@ pub(crate) fn handle_hand_over(raft: &RaftHandle, from: NodeId, is_tls: bool) ->
         return Err(Status::permission_denied("the CA key is only sent over TLS"));
     }
     if !raft.status().voters.contains(&from) {
-        return Err(Status::permission_denied(format!("{from:x} is not a voter; only voters may have the CA key")));
+        return Err(Status::permission_denied(format!(
+            "node {from:x} is not a voter; only voters may have the CA key"
+        )));
     }
     let authority = authority(raft)?;
     tracing::info!(to = %format_args!("{from:x}"), "sent the CA key to a voter");

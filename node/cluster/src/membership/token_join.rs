@@ -178,7 +178,7 @@ impl JoinService {
         }
         let proof = KeyProof { cluster_id, node_id: 0, public_key: &request.public_key };
         if !check_key(&proof, &request.key_proof) {
-            return Err(Status::permission_denied("the request is not signed with its key"));
+            return Err(Status::permission_denied("the signature does not match the public key in the request"));
         }
         Ok(())
     }

@@ -63,9 +63,9 @@ impl std::str::FromStr for PeerUrl {
         let tls = match uri.scheme_str() {
             Some("https") => true,
             Some("http") => false,
-            _ => return Err("it must begin with https:// (or http://, for a cluster without TLS)".into()),
+            _ => return Err("the URL must begin with https:// (or http://, for a cluster without TLS)".into()),
         };
-        let host = uri.host().filter(|host| !host.is_empty()).ok_or("it names no host")?.to_owned();
+        let host = uri.host().filter(|host| !host.is_empty()).ok_or("the URL has no host")?.to_owned();
         let port = uri.port_u16().unwrap_or(2380);
         // tonic always gets an `http` URI, because the connector adds TLS beneath it.
         let uri = Uri::builder().scheme("http").authority(format!("{host}:{port}")).path_and_query("/").build();

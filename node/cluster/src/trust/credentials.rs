@@ -51,7 +51,7 @@ impl Credentials {
     fn assemble(key_pem: String, issued: IssuedCertificate, ca: CertificateDer<'static>) -> Result<Self, TrustError> {
         let wrong = |reason: String| TrustError::Crypto { what: "reading this node's certificate", reason };
         let IssuedCertificate { certificate, validity } = issued;
-        let name = PeerName::of(&certificate).ok_or_else(|| wrong("it names no node".into()))?;
+        let name = PeerName::of(&certificate).ok_or_else(|| wrong("the certificate contains no node id".into()))?;
         let der = PrivatePkcs8KeyDer::from_pem_slice(key_pem.as_bytes()).map_err(|error| wrong(error.to_string()))?;
         let signer = rustls::crypto::ring::sign::any_ecdsa_type(&PrivateKeyDer::Pkcs8(der))
             .map_err(|error| wrong(error.to_string()))?;
