@@ -68,7 +68,8 @@ pub fn selected_mount(catalog: &Catalog, head: &RequestHead) -> Option<MountName
     }
 }
 
-/// The mount with this stream id. If no mount has id 1, that id selects the only mount, or the only mount on air.
+/// Returns the mount with this SHOUTcast stream id. If no mount has id 1, then id 1 selects the only mount that exists,
+/// or else the only mount that is on air.
 fn mount_with_sid(catalog: &Catalog, sid: u32) -> Option<MountName> {
     let set = catalog.mounts.iter().find(|(_, mount)| mount.sid == Some(sid)).map(|(name, _)| name);
     let only = match (sid, catalog.mounts.len(), catalog.origins.len()) {

@@ -39,9 +39,10 @@ pub(crate) fn detect(
     }
 }
 
-/// Whether text in the `declared` charset is valid UTF-8 only by chance. UTF-16 and ISO-2022-JP can look like ASCII.
-/// One in five GBK or EUC characters is also a valid two-byte UTF-8 sequence. Up to two such characters count as
-/// chance, unless they are part of a Latin word.
+/// Whether text in the `declared` charset is valid UTF-8 only by chance.
+///
+/// UTF-16 and ISO-2022-JP can look like ASCII. In GBK and EUC, one in five characters is also a valid two-byte UTF-8
+/// sequence. Text with up to two such characters counts as a chance match, unless they are part of a Latin word.
 fn is_utf_8_by_chance(text: &str, declared: &'static Encoding) -> bool {
     let non_ascii = || text.chars().filter(|letter| !letter.is_ascii());
     let is_in_word = |(one, next): (char, char)| {

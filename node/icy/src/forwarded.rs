@@ -50,8 +50,8 @@ impl Client {
 
     /// Applies the request's `Host` header and, if the peer is a trusted proxy, its forwarding headers.
     ///
-    /// `X-Forwarded-For` takes precedence over `Forwarded`. Nearly every proxy sets the former, and passes the latter
-    /// on unchanged even if the client forged it.
+    /// `X-Forwarded-For` takes precedence over `Forwarded`. Nearly every proxy sets `X-Forwarded-For`, but passes
+    /// `Forwarded` on unchanged even if the client forged it.
     #[must_use]
     pub fn with_head(mut self, head: &RequestHead, proxies: &[TrustedProxy]) -> Self {
         self.host = head.header("host").and_then(host);

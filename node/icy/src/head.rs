@@ -19,7 +19,8 @@ pub const MAX_HEAD_BYTES: usize = 16 * 1024;
 pub const MAX_HEADERS: usize = 64;
 /// Maximum length of an `Authorization` value. Real credentials are far shorter.
 pub const MAX_AUTHORIZATION_BYTES: usize = 1024;
-/// Longer `ice-*` values are truncated, because they are stored with the source's claim.
+/// Maximum length of an `ice-*` header value. Longer values are truncated, because they are stored with the source's
+/// claim.
 pub const MAX_ICE_VALUE_BYTES: usize = 512;
 /// Maximum number of `ice-*` headers kept per source.
 pub const MAX_ICE_HEADERS: usize = 24;

@@ -1,6 +1,7 @@
 //! The media types and headers that keep a browser from running a stream as a web page.
 
-/// The type of every stream whose own type is not in [`ALLOWED`]. Browsers download it.
+/// The media type served for a stream whose announced type is not in [`ALLOWED`]. Browsers download such a response
+/// instead of rendering it.
 const OPAQUE: &str = "application/octet-stream";
 
 /// Types that browsers play or download, and never render as a document. Playlist types are absent on purpose: a player

@@ -21,7 +21,8 @@ pub const RETRY_AFTER_S: u32 = 5;
 /// The name in `Server`.
 const SERVER: &str = "autoradio";
 
-/// The response to a source that sent `Expect: 100-continue`. Like Icecast, it sends the 100 and the 200 together.
+/// The response to a source that sent `Expect: 100-continue`. As in Icecast, the 100 and 200 responses are sent
+/// together.
 pub const SOURCE_CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\nContent-Length: 0\r\n\r\nHTTP/1.0 200 OK\r\n\r\n";
 /// The response to a source that did not send `Expect: 100-continue`.
 pub const SOURCE_OK: &[u8] = b"HTTP/1.0 200 OK\r\n\r\n";

@@ -13,10 +13,12 @@ use table::Handler;
 /// The maximum length of a mount name, in bytes. The store enforces the same limit.
 const MAX_MOUNT_BYTES: usize = 255;
 
-/// Marks a request for HLS or for the numbered stream that a node has redirected. Earlier versions ignore it.
+/// The query parameter that a node adds when it redirects a request for HLS or for the web player's numbered stream.
+/// Earlier versions ignore the parameter.
 const REDIRECTED: &str = "redirected";
 
-/// The path and query to which a full node redirects a request for HLS or for the numbered stream.
+/// Returns the path and query to use when a node at capacity redirects a request for HLS or for the web player's
+/// numbered stream.
 #[must_use]
 pub fn redirected_target(head: &RequestHead) -> String {
     let kept = ["v", "after", "packed"].into_iter().filter_map(|name| Some((name, head.parameter(name)?)));
@@ -24,8 +26,10 @@ pub fn redirected_target(head: &RequestHead) -> String {
     format!("{}?{REDIRECTED}=1{query}", encoded_path(&head.path))
 }
 
-/// Whether this node must serve or reject the request itself. Allowing one redirect at most rules out loops. A CDN (RFC
-/// 8586) would pass a redirect on to the player, which would then bypass the CDN.
+/// Whether this node must serve or reject the request itself instead of redirecting it.
+///
+/// A request is redirected at most once, which rules out loops. Requests from a CDN (`CDN-Loop`, RFC 8586) are never
+/// redirected: the CDN would pass the redirect on, and the player would then bypass the CDN.
 #[must_use]
 pub fn is_never_redirected(head: &RequestHead) -> bool {
     strip_stream(&head.path).1 || head.parameter(REDIRECTED).is_some() || head.header("cdn-loop").is_some()
@@ -106,8 +110,8 @@ pub fn route(head: &RequestHead) -> Route {
     route_among(head, &|_| false)
 }
 
-/// [`route`], except that a stored mount takes precedence over a built-in page with its path. Such a mount is older
-/// than the page.
+/// Like [`route`], but an existing mount takes precedence over a built-in page with the same path. Such a mount was
+/// created before the page was added.
 #[must_use]
 pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -> Route {
     let is_built_in = |path: &str| {

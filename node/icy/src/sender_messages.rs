@@ -20,8 +20,8 @@ pub const REPORT_BYTES_MAX: usize = 16 * 1024;
 /// The response to an accepted sender.
 pub const SWITCHING_PROTOCOLS: &[u8] =
     b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: autoradio-send/1\r\n\r\n";
-/// Maximum number of node addresses in a report. In IPv4 and IPv6, this covers more nodes than a cluster can lose while
-/// keeping its majority.
+/// Maximum number of node addresses in a report. Even with an IPv4 and an IPv6 address per node, the list covers more
+/// nodes than a cluster can lose while keeping its majority.
 pub const ADDRESSES_MAX: usize = 16;
 const PROTOCOL: &str = "autoradio-send/1";
 
@@ -29,11 +29,12 @@ const PROTOCOL: &str = "autoradio-send/1";
 /// treated as a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SenderOptions {
-    /// The input is live, so audio that another programme has covered is dropped.
+    /// The input is live, so the node drops the audio for any period in which a fallback or another source was playing.
     pub is_live: bool,
     /// The stream has been on air through an earlier connection.
     pub is_resumed: bool,
-    /// The sender has a working connection to a node without a majority. It moves only to a node that has one.
+    /// The sender is still connected to a node that has lost contact with the majority. It wants to move only to a node
+    /// that is part of the majority.
     pub needs_majority: bool,
 }
 
@@ -119,8 +120,8 @@ pub fn sender_of(head: &RequestHead) -> Option<SenderTurn> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
-    /// The sequence number of the first chunk that the node lacks. The first report takes it from the mount log, and
-    /// has `None` if the log holds nothing from this sender.
+    /// The sequence number of the first chunk that the node lacks. In the first report, the value comes from the mount
+    /// log, and is `None` if the log holds nothing from this sender.
     #[serde(skip_serializing_if = "is_default")]
     pub next: Option<u64>,
     /// Chunks below this number arrived while another source was on air, and must not be sent again.
@@ -138,7 +139,7 @@ pub struct Report {
     /// The nodes that the sender can fail over to, best first. Only some reports include them.
     #[serde(skip_serializing_if = "is_default")]
     pub nodes: Vec<Address>,
-    /// Set in the last report if the sender must not reconnect, with the reason.
+    /// The reason why the sender must not reconnect. Set only in the final report, and empty otherwise.
     #[serde(skip_serializing_if = "is_default")]
     pub refused: String,
 }

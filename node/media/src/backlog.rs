@@ -10,11 +10,11 @@ use crate::{Cut, FrameKind, NumberedItem, StreamItem};
 #[cfg(test)]
 mod tests;
 
-/// Less than a mount log retains: the whole backlog may arrive at once, and must stay in the log until other nodes
-/// fetch it.
+/// Maximum duration of the buffered audio, in microseconds. It is less than a mount log retains, because a node may
+/// receive the whole backlog at once and must keep it until the other nodes have fetched it.
 const BACKLOG_US_MAX: u64 = 30_000_000;
 const BACKLOG_BYTES_MAX: u64 = 12 * 1024 * 1024;
-/// Bookkeeping cost per item, so that the number of empty items is bounded too.
+/// Bytes counted for each item in addition to its data, so that the size limit also bounds the number of empty items.
 const OVERHEAD_BYTES: u64 = size_of::<(Totals, StreamItem)>() as u64;
 
 /// The stream's total duration and size up to some item.
@@ -135,8 +135,8 @@ impl Backlog {
         self.acknowledged == self.end()
     }
 
-    /// Whether an input that can pause should do so. Half of the backlog is reserved for items that are acknowledged
-    /// but not yet replicated.
+    /// Whether the backlog is full enough that reading from a file should pause. Half of the backlog is reserved for
+    /// items that a node has acknowledged but not yet replicated.
     #[must_use]
     pub fn is_full(&self) -> bool {
         self.exceeds(self.acknowledged, (BACKLOG_US_MAX / 2, BACKLOG_BYTES_MAX / 2))

@@ -64,8 +64,8 @@ impl Demuxer {
         };
         let Stream { track, codec, .. } = self.stream.as_ref()?;
         let timed = |data: Bytes| {
-            // Count a Vorbis packet as half its own block size. The total is the same, and the previous packet is not
-            // needed.
+            // Count a Vorbis packet as half its own block size. This gives the same total as the exact rule, which
+            // would need the previous packet's block size.
             let samples = u32::try_from(codec.units_of(&[&data], codec.block(&data))).ok()?;
             (samples > 0 && !data.is_empty()).then_some(Packet { data, samples })
         };

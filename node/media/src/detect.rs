@@ -18,8 +18,8 @@ mod tests;
 
 /// Consecutive frames needed to override the announced type. Fewer could be a chance match.
 const CONFIRMING_FRAMES: usize = 3;
-/// How much is buffered before deciding, when an unknown type is announced but the stream starts like a known one. Half
-/// a second at 128 kbit/s.
+/// Maximum bytes buffered for detection when the announced type is unknown but the stream starts like a known format.
+/// This is half a second at 128 kbit/s.
 const PROBE_BYTES_MAX: usize = 8 * 1024;
 /// A stream is rejected after this many bytes without a frame of any codec.
 const UNRECOGNIZED_BYTES_MAX: u64 = 64 * 1024;
@@ -37,8 +37,8 @@ pub enum UnplayableError {
     NoFrames,
 }
 
-/// Whether the type is specific but has no parser here. Such streams are passed through, because players support more
-/// formats.
+/// Whether the MIME type names a specific format that this crate cannot parse. Such streams are passed through
+/// unchanged, because players support more formats than this crate does.
 fn is_passthrough(content_type: &str) -> bool {
     const GENERIC_TYPES: [&str; 4] =
         ["text/", "image/", "application/octet-stream", "application/x-www-form-urlencoded"];

@@ -5,11 +5,11 @@
 
 use crate::Format;
 
-/// Used while the stream's bit rate is unknown.
+/// The bit rate to encode at while the stream's own bit rate is unknown.
 const DEFAULT_KBIT_PER_S: u64 = 128;
 /// Bounds for the measured bit rate, which is unreliable while a source is silent or has just started.
 const KBIT_PER_S: (u64, u64) = (32, 320);
-/// Below this, encoders of surround sound refuse to start or sound bad.
+/// Minimum bit rate per channel. Below it, surround encoders refuse to start or sound bad.
 const CHANNEL_KBIT_PER_S_MIN: u64 = 16;
 
 /// One candidate set of ffmpeg encoder options.
@@ -56,7 +56,7 @@ impl Encoding {
             more => more.parse().ok()?,
         };
         let (container, codec) = kind.split_once(' ').unwrap_or((kind, kind));
-        // Short pages and clusters, because a fallback can end only between two of them.
+        // Keep Ogg pages and WebM clusters short, because a fallback can end only at a page or cluster boundary.
         let (content_type, muxer) = match (container, codec) {
             ("mp3", _) => ("audio/mpeg", "-write_xing 0 -id3v2_version 0 -f mp3"),
             ("mp1" | "mp2", _) => ("audio/mpeg", "-f mp2"),
@@ -85,7 +85,8 @@ impl Encoding {
         let rate_hz = if codec == "opus" { 48_000 } else { rate_hz };
         let mut filters = format!("aformat=sample_rates={rate_hz}:channel_layouts={}", layout(codec, channels)?);
         if codec == "flac" {
-            // Only the last frame of a stream may be short, and a file is played in a loop.
+            // FLAC allows a short frame only at the end of a stream. Files are played in a loop, so pad every frame to
+            // the full block size.
             filters += &format!(",asetnsamples={}", flac_block(header));
         }
         let options = |encoder| format!("-af {filters} -c:a {encoder} {muxer}");
@@ -93,13 +94,15 @@ impl Encoding {
     }
 }
 
-/// The codec's standard layout for a number of channels. ffmpeg's default layouts for three and four are not among them.
+/// Returns the codec's standard channel layout for a channel count. ffmpeg's default layouts for three and four
+/// channels are not standard layouts.
 fn layout(codec: &str, channels: u8) -> Option<&'static str> {
     let four = if codec == "aac" { "4.0" } else { "quad" };
     ["mono", "stereo", "3.0", four, "5.0", "5.1", "6.1", "7.1"].get(usize::from(channels).checked_sub(1)?).copied()
 }
 
-/// Opus encoders: the default channel mapping first, then the two other families of `OpusHead` (RFC 7845 §5.1.1).
+/// Returns the Opus encoder options to try: the default channel mapping first, then mapping families 1 and 255 (RFC
+/// 7845 §5.1.1).
 fn opus(kbit_per_s: u64) -> Vec<String> {
     [-1, 1, 255].map(|family| format!("libopus -b:a {}k -mapping_family {family}", kbit_per_s.clamp(64, 256))).into()
 }
@@ -116,8 +119,8 @@ fn field<const N: usize>(header: &[u8], magic: &[u8], at: usize) -> Option<[u8; 
     header.get(start + at..)?.first_chunk().copied()
 }
 
-/// Vorbis encoders: the nominal bit rate (Vorbis I §4.2.2), unmanaged and managed, then each quality starting at the
-/// default.
+/// Returns the Vorbis encoder options to try, in order. The header's nominal bit rate (Vorbis I §4.2.2) comes first,
+/// without and with bit rate management. Every quality level follows, starting with the default.
 fn vorbis(header: &[u8]) -> Vec<String> {
     let nominal = field(header, b"\x01vorbis", 20).map(i32::from_le_bytes).filter(|bits| *bits > 0);
     let rates = nominal

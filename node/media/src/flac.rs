@@ -149,8 +149,8 @@ impl FlacParser {
                 self.searched = (0, 0);
                 return Some(());
             }
-            // The frame is truncated or followed by a tag. Skip it, but keep the frame or stream that clearly starts
-            // here.
+            // The checksum does not match, so the frame is truncated or followed by a tag. If the next frame or a new
+            // stream clearly starts here, skip only up to this point.
             let is_next = FrameHeader::parse(after).is_some_and(|next| next.number == header.number + header.step());
             if is_next || matches!(after.strip_prefix(MAGIC), Some([0 | LAST_BLOCK, 0, 0, 34, ..])) {
                 self.skip(end);

@@ -14,7 +14,7 @@ pub struct Position {
 }
 
 impl Position {
-    /// The position just before this one, whether or not a frame has it.
+    /// The position immediately before this position. No frame may exist there.
     #[must_use]
     pub fn before(self) -> Self {
         match self.seq.checked_sub(1) {

@@ -15,7 +15,8 @@ pub use mark::SegmentMark;
 pub use segment::{Segment, extension};
 pub use segmenter::Segmenter;
 
-/// Segment duration in seconds, give or take a packet, as Apple recommends. Each segment costs a listener two
-/// connections. Players buffer two or three segments, which covers a node failure and the encoder's reconnect. All
-/// nodes of a cluster must use the same value.
+/// Segment duration in seconds, as Apple recommends. Actual segments differ by up to one packet.
+///
+/// A listener opens two connections per segment. Players buffer two or three segments, which is enough to bridge a node
+/// failure and the encoder's reconnect. All nodes of a cluster must use the same value.
 pub const SEGMENT_S: u64 = 6;

@@ -69,7 +69,8 @@ impl IcyInserter {
 
 /// A metadata block: its length in units of 16 bytes, `StreamTitle='…';`, optionally `StreamUrl='…';`, and zero padding.
 ///
-/// Players keep a URL until they receive another, so an empty one is sent if the previous title `had_url`.
+/// Players keep showing a URL until they receive a new value. If the previous title had a URL (`had_url`) and this
+/// title has none, the block contains an empty `StreamUrl`.
 fn block(title: &Title, had_url: bool) -> Bytes {
     let mut fields = format!("StreamTitle='{}';", title.text());
     if had_url || !title.url().is_empty() {

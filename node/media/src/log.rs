@@ -25,10 +25,12 @@ use epoch::Epoch;
 use frames::Frames;
 pub use progress::Progress;
 
-/// Limit on epochs without frames. One is left each time a source connects and sends nothing. Beyond the limit the
-/// oldest are dropped, and a follower begins such an epoch again if its frames arrive.
+/// Maximum number of epochs without frames that the log remembers. Each source that connects and sends nothing leaves
+/// such an epoch. Beyond the limit, the oldest empty epochs are dropped. If frames of a dropped epoch arrive later, the
+/// replica begins that epoch again.
 const EMPTY_EPOCHS_MAX: usize = 64;
-/// Bookkeeping cost per frame, so that the number of empty frames (titles) is bounded too.
+/// Bytes counted for each frame in addition to its data, so that the size limit also bounds the number of empty frames
+/// (titles).
 const FRAME_OVERHEAD_BYTES: usize = size_of::<Frame>();
 
 /// Limits on how much a mount log retains.
@@ -54,8 +56,8 @@ pub struct EpochStart {
     pub epoch: u64,
     /// The source's MIME type.
     pub content_type: String,
-    /// The last frame before this epoch. `None` if the origin had no frames, and for a merge epoch, which may follow
-    /// any frame.
+    /// The last frame before this epoch. `None` if the origin had no frames. Also `None` for a *merge epoch*, which
+    /// reunites logs that diverged during a network partition and may follow any frame.
     pub continues: Option<Position>,
 }
 
@@ -190,8 +192,8 @@ impl MountLog {
         Ok(())
     }
 
-    /// Appends a frame even if earlier frames are missing, for when no node has them any more. Returns a lower bound on
-    /// their number.
+    /// Appends a frame even if earlier frames are missing. Use this when no node has the missing frames any more.
+    /// Returns a lower bound on the number of missing frames.
     ///
     /// # Errors
     /// As [`Self::append`], except that a gap is not an error.
@@ -229,8 +231,8 @@ impl MountLog {
         }
         let continues = self.epoch_start(position.epoch).and_then(|start| start.continues);
         let before = match continues {
-            // The new epoch continues either the newest epoch, whose tail is missing, or a later one that is missing
-            // entirely.
+            // The new epoch continues either the log's newest epoch, whose last frames are missing, or a later epoch
+            // that is missing entirely.
             Some(last) if last.epoch == newest.epoch => last.seq.saturating_sub(newest.seq),
             Some(last) if last.epoch > newest.epoch => last.seq.saturating_add(1),
             _ => 0,

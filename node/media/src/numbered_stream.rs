@@ -32,7 +32,7 @@ pub struct Chunk {
 /// Reads chunks from a mount log for one listener.
 #[derive(Debug)]
 pub struct ChunkReader {
-    /// The next frame to read. It may be an unused position just before that frame.
+    /// The position of the next frame to read, or an unused position just before that frame.
     next: Position,
     demuxer: Demuxer,
     /// The MIME types that the listener accepts as packed audio. Other codecs are wrapped in MP4 or WebM.
@@ -45,8 +45,8 @@ pub struct ChunkReader {
 
 impl ChunkReader {
     /// Creates a reader that starts after the frame `after`, which need not have arrived yet. If `after` is `None`,
-    /// evicted or outdated, it starts `burst_us` behind the newest frame. Returns `None` if there is no frame to start
-    /// at.
+    /// evicted or outdated, the reader starts `burst_us` behind the newest frame. Returns `None` if the log has no
+    /// frame to start at.
     #[must_use]
     pub fn new(log: &MountLog, after: Option<Position>, burst_us: u64, packed: Vec<String>) -> Option<Self> {
         let next = match after.filter(|after| log.after(Some(*after), 0).is_ok() && !log.is_outdated(*after)) {

@@ -24,10 +24,11 @@ pub(crate) use page::{Page, PageFields, packet_heads, packets, pages};
 
 use page::{PageMatch, find};
 
-/// Limit on a chain's headers. Vorbis needs 4 KiB, and 1 MB of cover art takes 1.4 MB as a comment. Larger headers are
-/// rebuilt without pictures, because every listener must download them before any audio.
+/// Maximum size of a chain's headers. Vorbis needs 4 KiB, and 1 MB of cover art takes 1.4 MB as a comment. Larger
+/// headers are rebuilt without pictures, because every listener must download the headers before any audio.
 const HEADER_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// FLAC's limit on the size of a picture. Header data beyond it counts as garbage.
+/// Maximum number of bytes dropped from oversized headers. Further header data counts as garbage. The value is FLAC's
+/// size limit for a picture.
 const OMITTED_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Limit on the pages (up to 64 KiB each) buffered until the packets that span them are complete. Enough for a 1 MiB
 /// video key frame.
@@ -145,7 +146,8 @@ impl Audio {
         let Some(granule) = own().filter_map(Page::granule).last() else { return 0 };
         let units = main.codec.units(granule);
         let Some(end_us) = main.codec.us_of(units) else { return 0 };
-        // An encoder that ran before it connected does not start at 0, so measure the first frame by its packets.
+        // If the encoder was running before it connected, its timestamps do not start at 0. The first frame is
+        // therefore measured by its packets.
         let started = || units.saturating_sub(main.codec.units_of(&packet_heads(own()), None)).max(0);
         let start_us = self.end_us.or_else(|| main.codec.us_of(started()));
         self.end_us = Some(end_us);
@@ -173,8 +175,8 @@ impl OggParser {
         }
     }
 
-    /// Ends the stream. An incomplete packet is dropped, because decoders would take the next source's data for its
-    /// remainder.
+    /// Ends the stream. An incomplete packet is dropped, because decoders would treat the next source's data as the
+    /// rest of that packet.
     pub(crate) fn finish(&mut self) -> Vec<Cut> {
         self.skipped += self.buffer.len() as u64;
         self.buffer.clear();

@@ -4,9 +4,9 @@
 //! so decoders see one stream. Within an epoch, a chain that changes only the comments is passed on, because that is
 //! how players learn the title.
 //!
-//! The EOS flag of a source's last page is cleared, since another source may continue the stream. When a new title
-//! starts a chain, an empty EOS page ends the old one. VLC shows no title without that page, and goes silent after it
-//! unless time restarts at 0.
+//! The end-of-stream (EOS) flag of a source's last page is cleared, since another source may continue the stream. When
+//! a new title starts a chain, an empty EOS page ends the previous chain. Without that page, VLC shows no title. With
+//! that page, VLC goes silent unless the new chain's time starts at 0.
 
 mod logical_stream;
 #[cfg(test)]
@@ -26,7 +26,8 @@ use crate::{
 
 use logical_stream::LogicalStream;
 
-/// How many recent serials a new chain avoids, because a listener's player may still remember them.
+/// How many recently used Ogg serial numbers are remembered. A new chain avoids them, because a listener's player may
+/// still associate them with an old stream.
 const USED_SERIALS_MAX: usize = 64;
 
 /// Splices one epoch.
@@ -52,7 +53,8 @@ pub(crate) struct OggSplice {
 }
 
 impl OggSplice {
-    /// Creates a splicer that continues `log`. `joint` is the splice kind that the content types suggest.
+    /// Creates a splicer that continues `log`. `joint` is the splice kind expected from comparing the old and new
+    /// content types.
     pub(crate) fn new(joint: SpliceKind, log: &MountLog) -> Self {
         let mut splice = Self { before: joint, titles: true, ..Self::single_chain() };
         let header = log.newest().and_then(|newest| log.header_for(newest));
@@ -216,7 +218,7 @@ impl OggSplice {
 
     fn rewrite(&mut self, data: Bytes) -> Bytes {
         let mut pages = pages(&data);
-        // Shorten the chain's first audio page. The very first stream passes unchanged.
+        // Shorten the chain's first audio page, except in the log's first chain, which is passed on unchanged.
         if let ([only], 2..) = (&mut self.lanes[..], self.used.len())
             && let Some(two) = pages.first().and_then(|first| only.split_first_page(first))
         {
@@ -240,7 +242,7 @@ fn is_last_page(data: &Bytes) -> bool {
     Page::new(data.clone()).is_some_and(|page| page.marks.eos && page.packet_parts().is_empty())
 }
 
-/// Whether `data` is a splicer's EOS page for a stream that these headers did not begin.
+/// Whether `data` is an end-of-stream page that a splicer inserted for a logical stream that is not in `header`.
 pub(crate) fn ends_other_stream(data: &Bytes, header: impl FnOnce() -> Option<Bytes>) -> bool {
     let serial = Page::new(data.clone()).filter(|_| is_last_page(data)).map(|page| page.marks.serial);
     serial.is_some_and(|serial| header().is_some_and(|it| pages(&it).iter().all(|page| page.marks.serial != serial)))

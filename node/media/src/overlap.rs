@@ -18,12 +18,12 @@ mod tests;
 
 /// How long unmatched audio is buffered in case a match follows. The burst arrives at line speed, so this can be short.
 const MATCH_WAIT: Duration = Duration::from_millis(500);
-/// How long duplicate audio is dropped at most. The new server may lag far behind the old one, and a repeat is better
-/// than silence.
+/// Maximum time spent dropping duplicate audio. The new upstream server may lag far behind the previous server, and
+/// repeating audio is better than silence.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 /// Buffer limit: half a minute of MP3 at the highest bit rate, or a few seconds of FLAC.
 const BUFFER_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Shorter packets are not matched, because they are silence or could match by chance.
+/// Minimum size of a packet used for matching. Shorter packets are silence or could match by chance.
 const MATCH_BYTES_MIN: usize = 16;
 /// Only the end of a WebM block is compared, because the time code at its start is rewritten.
 const BLOCK_END_BYTES: usize = 64;
@@ -76,7 +76,8 @@ impl Overlap {
         overlap
     }
 
-    /// Filters frames that arrived `at` after the connection's first bytes. Returns the frames to play.
+    /// Filters newly received frames and returns the frames to play. `at` is the time since the connection's first
+    /// bytes.
     pub fn push(&mut self, cuts: Vec<Cut>, at: Duration) -> Vec<Cut> {
         if self.is_over() {
             return cuts;

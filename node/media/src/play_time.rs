@@ -4,8 +4,8 @@
 
 use crate::{Cut, ts};
 
-/// Program clock references occur at least ten times per second (ISO/IEC 13818-1 §2.7.2). A step of over a second is a
-/// clock jump.
+/// The largest step between two MPEG-TS program clock references (PCR) that counts as play time: one second in 90 kHz
+/// ticks. References occur at least ten times per second (ISO/IEC 13818-1 §2.7.2), so a larger step is a clock jump.
 const PCR_STEP_MAX: u64 = 90_000;
 
 /// Estimates the play time of one source's frames.
@@ -16,9 +16,10 @@ pub struct PlayTime(Option<Clock>);
 enum Clock {
     /// Uses the durations that the parser provides.
     Frames,
-    /// Uses MPEG-TS clock references. Holds the first PID that had one, and its latest value in 90 kHz ticks.
+    /// Uses the MPEG-TS program clock reference (PCR). Holds the packet identifier (PID) of the first stream that
+    /// carried a PCR, and that stream's latest PCR in 90 kHz ticks.
     Pcr(Option<(u16, u64)>),
-    /// Counts the AC-3 sync frames that match the first one.
+    /// Counts the AC-3 sync frames whose header matches this header, which comes from the stream's first frame.
     Ac3(Ac3Header),
 }
 
@@ -55,7 +56,7 @@ fn pcr_ticks(bytes: &[u8], last: &mut Option<(u16, u64)>) -> u64 {
     ticks
 }
 
-/// A packet's PID, and the base of the clock reference in its adaptation field (§2.4.3.4).
+/// Returns an MPEG-TS packet's identifier (PID) and the base of its program clock reference (ISO/IEC 13818-1 §2.4.3.4).
 fn pcr(packet: &[u8]) -> Option<(u16, u64)> {
     let &[_, high, low, control, 7..=183, flags, a, b, c, d, e, ..] = packet else { return None };
     (control & 0x20 != 0 && flags & 0x10 != 0)

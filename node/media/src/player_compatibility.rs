@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::{Change, Container, Cut, FrameKind, MountLog, Parser, ogg::streams, webm::setup::Setup};
 
-/// How many frames are inspected. Enough for the parser to synchronize.
+/// How many frames are parsed to determine a stream's format. This is enough for the parser to synchronize.
 const FRAMES: usize = 4;
 /// Limit on the displayed length of a MIME type, which is untrusted input.
 const NAME_CHARS_MAX: usize = 64;
@@ -61,7 +61,8 @@ impl Format {
         }
     }
 
-    /// [`Format::describe`], or the MIME type of a stream that is not parsed. For messages.
+    /// Returns the format's name for use in messages: [`Format::describe`], or the MIME type if the stream is not
+    /// parsed.
     #[must_use]
     pub fn name(&self) -> String {
         let description = self.describe();

@@ -16,14 +16,15 @@ pub use fork_offset::ForkOffset;
 pub use regulator::{Regulator, SourceKind, Step};
 pub use trend::LeadTrend;
 
-/// How far the log may run ahead of the clock, and the shortest gap that is filled, in microseconds. Both together, with some
-/// jitter, keep listeners' buffers within 1.5 s of the burst.
+/// The playout tolerance, in microseconds. It is both how far the log may run ahead of the clock and the shortest gap
+/// that is filled. Even with both errors and some jitter, a listener's buffer stays within 1.5 s of the burst length.
 pub const TOLERANCE_US: i64 = 500_000;
 /// The part of a player's buffer that is reserved for starting a fallback and delivering its first frames.
 const SWITCH_TIME: Duration = Duration::from_millis(1_500);
-/// A subscriber that would be sent this much more than it lacks has played another programme, in microseconds.
+/// Threshold for detecting a forked log, in microseconds. If a subscribing node would be sent this much more audio than
+/// it lacks, it has played different audio in the meantime.
 const FORK_US: i64 = TOLERANCE_US;
-/// The round-trip time between continents, in microseconds.
+/// The longest expected round-trip time between two nodes, in microseconds. The value is typical between continents.
 const ROUND_TRIP_US_MAX: i64 = 300_000;
 
 /// A duration in microseconds.
@@ -38,8 +39,8 @@ pub fn duration(us: i64) -> Duration {
     Duration::from_micros(u64::try_from(us).unwrap_or(0))
 }
 
-/// Whether the durations of a stream's frames add up to its play time, judged by its description: `mp3 44100 Hz stereo`. That holds
-/// for a single audio track.
+/// Whether the durations of a stream's frames add up to its play time. This is true of streams with a single audio
+/// track. `codec` is the parser's description of the stream, such as `mp3 44100 Hz stereo`.
 #[must_use]
 pub fn is_timed(codec: &str) -> bool {
     codec.contains(" Hz") && !codec.contains(" + ")
@@ -68,13 +69,14 @@ impl PlayoutClock {
         self.lead_us(now).map(|lead| duration(lead.saturating_neg()))
     }
 
-    /// Sets the lead: from another node's clock, or to give up on a deficit.
+    /// Sets the lead. Callers use this to copy another node's clock, or to write off a deficit.
     pub fn set_lead(&mut self, now: Duration, lead_us: i64) {
         self.end_us = Some(micros(now).saturating_add(lead_us));
     }
 
-    /// Adopts an upstream's lead. The reported lead is too high by its transit time, and that error would accumulate
-    /// over many takeovers. So this clock keeps its own lead if that is slightly lower.
+    /// Adopts the lead that the upstream node reported. The reported value is too high by the message's transit time,
+    /// and that error would accumulate over many takeovers. This clock therefore keeps its own lead if its own is only
+    /// slightly lower.
     pub fn follow(&mut self, now: Duration, lead_us: i64) {
         let own_us = self.lead_us(now).unwrap_or(lead_us);
         self.set_lead(now, own_us.clamp(lead_us.saturating_sub(ROUND_TRIP_US_MAX), lead_us));
@@ -87,7 +89,8 @@ impl PlayoutClock {
         }
     }
 
-    /// Caps the deficit at `max`. Players that ran dry have paused, and more audio would only delay them.
+    /// Caps the deficit at `max`. A player whose buffer ran empty has paused, so sending it all the missed audio would
+    /// only add latency.
     pub fn limit_deficit(&mut self, now: Duration, max: Duration) {
         self.end_us = self.end_us.map(|end| end.max(micros(now).saturating_sub(micros(max))));
     }
@@ -96,17 +99,19 @@ impl PlayoutClock {
 /// The audio that the players of a mount have buffered while the lead is zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlayerBuffer {
-    /// The burst's play time, which every player has.
+    /// The play time of the initial burst. Every player has buffered at least this much.
     pub min: Duration,
-    /// The burst's play time, extended at low bit rates, where the burst is measured in bytes. Longer gaps are not
-    /// refilled.
+    /// The play time of the largest initial burst. It exceeds `min` at low bit rates, where the burst is measured in
+    /// bytes. At most this much of a gap is filled.
     pub max: Duration,
-    /// The length of the newest frame. Nothing arrives while an encoder fills an Ogg page.
+    /// The duration of the newest frame. Players receive no audio for this long while the encoder fills its next Ogg
+    /// page.
     pub frame: Duration,
 }
 
 impl PlayerBuffer {
-    /// The deficit at which another programme must replace a stalled source, so that no player runs dry.
+    /// The deficit at which a fallback or another source must replace a stalled source, before any player's buffer runs
+    /// empty.
     #[must_use]
     pub fn stall_limit(self) -> Duration {
         self.min.saturating_sub(SWITCH_TIME).max(SWITCH_TIME + self.frame)
@@ -116,8 +121,9 @@ impl PlayerBuffer {
 /// Returns how much audio to send to a subscriber whose newest frame is not in this log, or `None` to send all of
 /// `backlog_us`.
 ///
-/// After a partition the subscriber has played another programme for the same time. It lacks only the difference of the leads.
-/// If its lead is the higher one, it must be sent nothing until this log has caught up.
+/// During a network partition, the subscribing node has played different audio for the same period. It therefore lacks
+/// only the difference between the two leads. If the subscriber has the higher lead, it must receive no audio until
+/// this log has caught up.
 #[must_use]
 pub fn missing_after_fork(backlog_us: i64, own_lead_us: i64, subscriber_lead_us: i64) -> Option<Duration> {
     let missing_us = own_lead_us.saturating_sub(subscriber_lead_us);

@@ -9,7 +9,8 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crate::{Cut, FrameKind};
 
 const HEAD_BYTES: usize = 17;
-/// Twice the largest frame that a parser produces, which is an Ogg header with cover art.
+/// Maximum payload size of a message. This is twice the largest frame that a parser produces, an Ogg header with cover
+/// art.
 const DATA_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// One item of a sender's stream. Items are numbered consecutively.

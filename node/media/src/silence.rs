@@ -1,7 +1,8 @@
-//! Silence in a stream's own codec, made without an encoder.
+//! Generates silence in a stream's own codec, without an encoder.
 //!
-//! Silent frames are padded to about the stream's bit rate. Players and Icecast buffer by bytes, so frames of a few bytes would
-//! make them wait for tens of seconds, or start that far in the past.
+//! Silent frames are padded to about the stream's bit rate, because players and Icecast size their buffers in bytes.
+//! With frames of only a few bytes, they would wait tens of seconds to fill a buffer, or start tens of seconds in the
+//! past.
 
 mod aac;
 mod bits;
@@ -27,7 +28,7 @@ const FLAC_AT_STREAMINFO: usize = 8;
 /// Generates silent frames that continue a mount log.
 #[derive(Debug)]
 pub struct Silence {
-    /// The log's header, until it has been returned.
+    /// The log's codec header. Cleared once `next` has returned it.
     header: Option<Bytes>,
     frames: Frames,
 }

@@ -74,8 +74,9 @@ impl Splicer {
         (self.epoch, self.next_seq) = (epoch, 0);
     }
 
-    /// Starts a new splice within the epoch, after frames were dropped or another programme was inserted. As in a new
-    /// epoch, the next frames must start with their headers and a join point. `title` is the current title.
+    /// Starts a new splice within the epoch, after frames were dropped or other audio, such as a fallback, was
+    /// inserted. As in a new epoch, the next frames must start with their headers and a join point. `title` is the
+    /// current title.
     pub fn restart(&mut self, content_type: &str, log: &MountLog, title: Option<&Title>) {
         self.codec = Self::new(self.epoch, content_type, log).codec;
         if let (Codec::Ogg(splice), Some(title)) = (&mut self.codec, title) {
@@ -83,7 +84,8 @@ impl Splicer {
         }
     }
 
-    /// Begins a new Ogg chain at the next join point, for decoders that have been fed another stream. Other containers need none.
+    /// Begins a new Ogg chain at the next join point, to reset decoders that have been playing another stream. Does
+    /// nothing for other containers.
     pub fn force_chain(&mut self) {
         if let Codec::Ogg(splice) = &mut self.codec {
             splice.force_chain();

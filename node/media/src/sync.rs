@@ -14,8 +14,8 @@ use crate::{Cut, FrameKind};
 /// Buffer limit: the largest frame (ADTS has a 13-bit length) plus a header. Only a bug could exceed it, and the buffer
 /// is then discarded.
 const HELD_BYTES_MAX: usize = 8191 + 16;
-/// A tag that claims to be larger is treated as a chance match and searched for frames. The limit leaves room for cover
-/// art. Each MiB skipped by mistake is about a minute of a stream.
+/// Maximum size of an ID3v2 tag, with room for cover art. A tag header that claims more is treated as a chance match,
+/// and its bytes are searched for frames. Each MiB skipped by mistake would lose about a minute of audio.
 const TAG_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Size of an ID3v2 tag's header, and of its footer.
 pub(crate) const TAG_HEADER_BYTES: usize = 10;

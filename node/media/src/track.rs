@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// Packet times are measured in flicks. All common sample rates and MPEG's 90 kHz divide this number, so nothing is
-/// rounded.
+/// Flicks per second. A flick is the time unit for packets. All common sample rates and MPEG's 90 kHz clock divide this
+/// number, so packet times need no rounding.
 pub const FLICKS_PER_S: u64 = 705_600_000;
 
 /// The codecs that can be remuxed into another container.

@@ -12,7 +12,8 @@ const AUDIO_STREAM_TYPES: [u8; 3] = [0x03, 0x04, 0x0f];
 /// Size of a table section's header: table id, length, id extension, version and section numbers.
 const SECTION_HEAD_BYTES: usize = 8;
 const CRC_BYTES: usize = 4;
-/// Size of the fixed part of a PES header. Its last byte is the length of the rest.
+/// Size of the fixed part of a packetized elementary stream (PES) header. Its last byte gives the length of the rest of
+/// the header.
 const PES_HEAD_BYTES: usize = 9;
 
 /// Extracts the audio from consecutive HLS segments.
@@ -22,9 +23,9 @@ pub struct SegmentReader {
     buffer: BytesMut,
     /// Whether the segment is a transport stream; `None` before its first byte.
     is_ts: Option<bool>,
-    /// The PID of the programme map table.
+    /// The packet identifier (PID) of the programme map table.
     pmt_pid: Option<u16>,
-    /// The PID of the audio stream.
+    /// The packet identifier (PID) of the audio stream.
     audio_pid: Option<u16>,
 }
 

@@ -82,8 +82,8 @@ impl WebmSplice {
     }
 }
 
-/// Returns the end of the log's last cluster, in ticks of the current chain. That cluster belongs to the previous chain
-/// if the current one has only a header so far.
+/// Returns the end time of the log's last cluster, in ticks of the current chain. If the current chain has only a
+/// header so far, the last cluster belongs to the previous chain.
 fn end_of_log(log: &MountLog, chain: &Setup) -> Option<i64> {
     let mut audio = log.frames().rev().filter(|frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue));
     let last = audio.next()?;

@@ -8,7 +8,7 @@ use crate::{
     target::parse_target,
 };
 
-/// Empty lines that are skipped before the request line (RFC 9112 §2.2 asks for at least one).
+/// Maximum number of empty lines skipped before the request line. RFC 9112 §2.2 asks servers to skip at least one.
 const MAX_LEADING_NEWLINES: usize = 4;
 /// Maximum length of a method. `PROPPATCH` and `SOURCE` fit easily.
 const MAX_METHOD_BYTES: usize = 24;
@@ -43,8 +43,9 @@ pub fn parse_head_with_charset(bytes: &[u8], charset: Option<&str>) -> HeadResul
     }
 }
 
-/// Builds a head from the parts of an HTTP/2 request, with the checks and limits of [`parse_head_in`]. The version is
-/// HTTP/1.0, because a stream carries one request and has no chunked encoding.
+/// Builds a head from the parts of an HTTP/2 request, with the checks and limits of [`parse_head_with_charset`]. The
+/// head's version is set to HTTP/1.0, because an HTTP/2 stream also carries a single request and has no chunked
+/// encoding.
 ///
 /// # Errors
 /// The status and the reason with which to reject the request.

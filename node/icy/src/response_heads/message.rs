@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-/// Enough for the headers of every response, so that the list is allocated once.
+/// Initial capacity of the header list. It fits the headers of every response, so the list is allocated only once.
 const HEADERS_CAPACITY: usize = 24;
 
 /// A response with its headers in order and in their original case, because some players depend on both.

@@ -16,7 +16,8 @@ pub(crate) struct FlacSplice {
 }
 
 impl FlacSplice {
-    /// Creates a splicer that continues `log`. `joint` is the splice kind that the content types suggest.
+    /// Creates a splicer that continues `log`. `joint` is the splice kind expected from comparing the old and new
+    /// content types.
     pub(crate) fn new(joint: SpliceKind, log: &MountLog) -> Self {
         let header = log.newest().and_then(|newest| log.header_for(newest)).map(|header| header.data);
         let last = log.frames().rfind(|frame| frame.kind != FrameKind::Title);

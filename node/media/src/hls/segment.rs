@@ -34,7 +34,8 @@ pub struct Segment {
     pub track: Arc<Track>,
     /// The response body for the segment.
     pub data: Bytes,
-    /// Checksum of `data`. It is part of the URL, because both sides of a partition may use the same segment number.
+    /// Checksum of `data`. It is part of the URL, because during a network partition two origins may give the same
+    /// number to different segments.
     pub checksum: u32,
     /// The initialization section of fragmented MP4, and the checksum that names it.
     pub init: Option<(u32, Bytes)>,

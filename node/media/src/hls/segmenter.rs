@@ -39,15 +39,15 @@ impl Segmenter {
             title: log.title().unwrap_or_default(),
         };
         let Some(mark) = log.marks().next_back() else { return segmenter };
-        // Older versions cut shorter segments, so their timeline would need months to catch up with their segment
-        // numbers.
+        // Do not continue a timeline that lags behind its segment numbers. Older versions wrote shorter segments, so
+        // such a timeline would need months to catch up.
         let is_continuous = !was_off_air && mark.start_flicks / SEGMENT_FLICKS >= mark.number;
         if let Some((track, packets)) = log.packets_between(mark, None).filter(|_| is_continuous) {
             segmenter.time_flicks = mark.start_flicks.saturating_add(track.duration_flicks(&packets));
             (segmenter.open, segmenter.discontinuity) = (Some((mark.number, track)), mark.discontinuity);
         } else {
-            // Skip a number, also if frames of the open segment are missing, so that new audio is never taken for its
-            // remainder.
+            // The mount was off air, or the open segment cannot be continued. Skip a segment number, so that the new
+            // audio is never mistaken for the rest of the open segment.
             segmenter.time_flicks =
                 segmenter.time_flicks.max(mark.number.saturating_add(2).saturating_mul(SEGMENT_FLICKS));
             segmenter.discontinuity = mark.discontinuity.saturating_add(1);

@@ -14,7 +14,7 @@ pub(super) struct Epoch {
     pub(super) start: EpochStart,
     pub(super) container: Container,
     frames: usize,
-    /// Total duration of the frames that have one.
+    /// Total duration of the retained frames whose duration is known.
     duration_us: u64,
     /// Bytes of all audio.
     audio_bytes: u64,
@@ -45,7 +45,7 @@ impl Epoch {
         self.frames > 0
     }
 
-    /// Returns a frame's play time. If other frames of the epoch have durations, a frame without one counts as 0. An
+    /// Returns a frame's play time. In an epoch whose frames have durations, a frame without a duration counts as 0. An
     /// example is an Ogg page on which no packet ends.
     pub(super) fn play_time_us(&self, frame: &Frame) -> u64 {
         match audio(frame) {

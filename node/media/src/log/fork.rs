@@ -17,8 +17,9 @@ impl MountLog {
         after.map(|frame| i64::from(frame.duration_us)).sum()
     }
 
-    /// Whether this frame ends an Ogg chain that only the other side of a fork has played. Listeners must not receive
-    /// the frame, because ffmpeg stops at a page of an unknown stream.
+    /// Whether this frame ends an Ogg chain that this log never contained, because another origin wrote the chain
+    /// during a network partition. Listeners must not receive the frame, because ffmpeg stops at a page of an unknown
+    /// stream.
     #[must_use]
     pub fn ends_foreign_chain(&self, frame: &Frame) -> bool {
         frame.kind == FrameKind::Continue
@@ -27,7 +28,8 @@ impl MountLog {
             && ends_other_stream(&frame.data, || Some(self.header_for(frame.position)?.data))
     }
 
-    /// The first frame of the newest merge epoch. A log that ends with any earlier frame can continue there.
+    /// The first frame of the newest merge epoch, which is an epoch without a fixed predecessor. Any log that ends
+    /// before this frame can continue with it.
     #[must_use]
     pub fn merge_point(&self) -> Option<Position> {
         let merges = self.epochs.iter().rev().filter(|known| known.start.continues.is_none());

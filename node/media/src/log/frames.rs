@@ -13,9 +13,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{Frame, FrameKind, Position};
 
-/// Frames in a block. More would save little, and a block is freed only when its last frame has left the log.
+/// Maximum number of frames per block. Larger blocks would save little memory, and would be freed later, because a
+/// block lives until its last frame has left the log.
 const BLOCK_FRAMES_MAX: usize = 48;
-/// Bytes in a block of several frames. A frame's offset must fit in 16 bits.
+/// Maximum size of a block that holds several frames. A frame's offset in the block must fit in 16 bits.
 const BLOCK_BYTES_MAX: usize = 16 * 1024;
 /// Small unpacked frames share allocations of this size. Allocating per frame took a fifth of a mount's CPU time.
 const SHARED_BYTES: usize = 2 * 1024;
@@ -95,7 +96,8 @@ impl Frames {
         }
     }
 
-    /// Appends a copy of the frame. The original is a slice of a whole read, and would keep all of that in memory.
+    /// Appends a copy of the frame. The original is a slice of a read buffer, and would keep that whole buffer in
+    /// memory.
     pub(super) fn push(&mut self, frame: &Frame) {
         let follows = self.unpacked.last().is_none_or(|last| {
             last.position.epoch == frame.position.epoch && last.position.seq.checked_add(1) == Some(frame.position.seq)

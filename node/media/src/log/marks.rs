@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::MountLog;
 use crate::{Frame, Position, Track, demux::Demuxer, hls::SegmentMark, track::Packet};
 
-/// A log normally holds seven marks. It holds more only if the source keeps changing its format.
+/// Maximum number of segment marks in a log. A log normally holds seven, and more only if the source keeps changing its
+/// format.
 const MARKS_MAX: usize = 64;
 
 impl MountLog {
@@ -38,8 +39,8 @@ impl MountLog {
         position.epoch < self.joins_from
     }
 
-    /// Whether a later epoch continues from before this frame. The new origin could not fetch the frame, so other nodes
-    /// may lack it too.
+    /// Whether a later epoch continues from a position before this frame. In that case the new origin could not fetch
+    /// the frame, so other nodes may lack it too.
     fn is_orphaned(&self, frame: &Frame) -> bool {
         let later = self.epochs.iter().filter(|known| known.start.epoch > frame.position.epoch && known.has_frames());
         later.filter_map(|known| known.start.continues).any(|last| last < frame.position)

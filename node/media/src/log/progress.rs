@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::MountLog;
 use crate::Position;
 
-/// Limit on marks for frames that have not arrived yet. Enough for a few batches with a mark on every frame.
+/// Maximum number of progress marks stored for frames that have not arrived yet. This is enough for a few batches with
+/// a mark on every frame.
 const AHEAD_MAX: usize = 4_096;
 
 /// Records that the log, up to `position`, holds all of a sender's items below `next`. Each later frame of the epoch
@@ -22,7 +23,8 @@ pub struct Progress {
 }
 
 impl MountLog {
-    /// Records a mark before its frame is appended. A mark that earlier marks imply is not stored.
+    /// Records a progress mark before its frame is appended. The mark is not stored if it can be derived from earlier
+    /// marks.
     pub fn mark_progress(&mut self, mark: Progress) {
         let oldest = self.oldest();
         while self.progress.get(1).is_some_and(|second| Some(second.position) <= oldest) {

@@ -7,12 +7,13 @@ use autoradio_text::Title;
 use super::{EpochStart, JoinPoint, MountLog, epoch::Epoch};
 use crate::{Change, Container, Frame, FrameKind, LogError, Position};
 
-/// Frames below this rate are silence, in bytes a second (12 kbit/s).
+/// Frames whose data rate is below this many bytes per second (12 kbit/s) are treated as silence.
 const SILENCE_BYTES_PER_S: u64 = 1_500;
-/// In a burst, silence counts as 128 kbit/s. By its real size it would reach back over the whole log.
+/// The data rate (128 kbit/s) assumed for silent frames when a burst is measured in bytes. Silent frames are so small
+/// that the burst would otherwise span the whole log.
 const NOMINAL_BYTES_PER_S: u64 = 16_000;
 
-/// The bytes that a frame counts for in a burst.
+/// Returns how many bytes a frame contributes to the size of a burst.
 fn burst_bytes(frame: &Frame) -> usize {
     let at_rate =
         |bytes_per_s: u64| usize::try_from(u64::from(frame.duration_us) * bytes_per_s / 1_000_000).unwrap_or(0);
@@ -167,8 +168,8 @@ impl MountLog {
         Some(JoinPoint { first, header: self.header_for(first) })
     }
 
-    /// Measures a burst that ends at `upto` and has at least `min_us` and `min_bytes`. Returns the time from its start
-    /// to the newest frame, in microseconds.
+    /// Finds the shortest burst that ends at `upto` and holds at least `min_us` of audio and `min_bytes` of data.
+    /// Returns the play time from the start of that burst to the log's newest frame, in microseconds.
     #[must_use]
     pub fn burst_us(&self, upto: Position, min_us: u64, min_bytes: usize) -> u64 {
         let (mut after_us, mut us, mut bytes) = (0, 0, 0);

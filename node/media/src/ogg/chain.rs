@@ -36,7 +36,7 @@ pub(crate) struct InvalidHeader;
 pub(crate) struct Stream {
     pub(crate) serial: u32,
     pub(crate) codec: Codec,
-    /// The sequence number of its last header page.
+    /// The sequence number of the stream's last header page.
     pub(crate) sequence: u32,
     headers: Vec<Vec<u8>>,
     partial: Vec<u8>,
@@ -141,7 +141,8 @@ impl Stream {
         comments::title_of(self.comments()?)
     }
 
-    /// Whether its comment header has a title that must be replaced before players receive it.
+    /// Whether the stream's comment header has an unsafe title, which must be replaced before players receive the
+    /// header.
     pub(crate) fn has_unsafe_title(&self) -> bool {
         self.comments().is_some_and(comments::has_unsafe_title)
     }

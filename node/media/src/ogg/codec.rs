@@ -118,7 +118,7 @@ impl Codec {
             (Self::Theora { .. }, 1) => packet.starts_with(b"\x81theora"),
             (Self::Theora { .. }, _) => packet.starts_with(b"\x82theora"),
             (Self::Opus { .. }, _) => packet.starts_with(b"OpusTags"),
-            // An audio frame starts with a sync code, whose first byte no metadata block has.
+            // A FLAC audio frame starts with 0xff, and a metadata block never does.
             (Self::Flac { .. }, _) => packet.first().is_some_and(|first| *first != 0xff),
             (Self::Speex { .. } | Self::Skeleton | Self::Unknown, _) => true,
         }

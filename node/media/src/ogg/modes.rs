@@ -9,7 +9,8 @@ const COUNT_BITS: usize = 6;
 const MODES_MAX: usize = 1 << COUNT_BITS;
 const MAPPINGS_MAX: u32 = 64;
 
-/// The two block sizes and which one each mode uses. Until the setup header is read, all modes count as long.
+/// The two Vorbis block sizes, and the size that each mode uses. Until the setup header is read, all modes are assumed
+/// to use the long size.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Modes {
     short: u32,
@@ -25,7 +26,7 @@ fn bits(data: &[u8], at: usize, count: usize) -> Option<u32> {
 }
 
 impl Modes {
-    /// Takes the byte of the identification header that holds both block size exponents.
+    /// Creates the mode table. `blocks` is the byte of the identification header that holds both block size exponents.
     pub(super) fn new(blocks: u8) -> Self {
         Self { short: 1 << (blocks & 15), long: 1 << (blocks >> 4), is_long: Vec::new() }
     }
@@ -63,14 +64,14 @@ impl Modes {
     pub(crate) fn silent_packet(&self) -> Option<Vec<u8>> {
         let width = self.is_long.len().checked_sub(1)?.checked_ilog2().map_or(0, |log| log + 1);
         let mode = self.is_long.iter().position(|is_long| *is_long);
-        // The windows before and after it are long, too.
+        // Flag the previous and the next window as long too.
         let (mode, windows) = mode.map_or((0, 0), |mode| (mode, 3));
         let bits = u32::try_from(mode).ok()? << 1 | windows << (1 + width);
         Some(bits.to_le_bytes().to_vec())
     }
 
-    /// Counts the samples that packets yield after a packet of block size `before`. A stream's first packet yields
-    /// none.
+    /// Counts the samples that these packets decode to. `before` is the block size of the preceding packet. The first
+    /// packet of a stream decodes to no samples.
     pub(super) fn samples(&self, heads: &[&[u8]], before: Option<u32>) -> i64 {
         let (mut before, mut samples) = (before, 0);
         for head in heads {

@@ -227,8 +227,8 @@ pub(crate) fn pages(data: &Bytes) -> Vec<Page> {
     pages
 }
 
-/// For each packet that ends on `pages`, returns the part on its first page, which is enough to compute its duration.
-/// The result is empty for a packet that starts before `pages`.
+/// Returns the first bytes of each packet that ends on `pages`, which are enough to compute the packet's duration. The
+/// slice is empty for a packet that starts before `pages`.
 pub(crate) fn packet_heads<'a>(pages: impl Iterator<Item = &'a Page>) -> Vec<&'a [u8]> {
     let (mut heads, mut head): (Vec<&[u8]>, &[u8]) = (Vec::new(), &[]);
     for part in pages.flat_map(Page::packet_parts) {

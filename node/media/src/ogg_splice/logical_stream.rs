@@ -9,8 +9,8 @@ use crate::{
     ogg::{Codec, Page, PageFields, Stream, packet_heads},
 };
 
-/// Duration of a chain's first page. Measured with VLC 3.0: with a single packet, VLC resets its clock about half the
-/// time and drops a second of audio.
+/// Duration of a chain's first audio page, in microseconds. If that page has only a single packet, VLC 3.0 was measured
+/// to reset its clock in about half of all cases and drop a second of audio.
 const OPENING_US: i64 = 150_000;
 
 /// The rewriting state of one logical stream.
@@ -33,7 +33,8 @@ pub(super) struct LogicalStream {
     offset: Option<i64>,
     /// Start of the source's first packet, in samples or video frames.
     start: Option<i64>,
-    /// For a chain of several streams: the output time at which all continue, and the matching source time.
+    /// For a chain with several logical streams: the output time at which all streams continue. `origin_us` is the
+    /// matching time on the source's timeline.
     common_end_us: Option<i64>,
     origin_us: Option<i64>,
 }
@@ -175,7 +176,8 @@ impl LogicalStream {
         self.start.and_then(|start| self.stream.codec.us_of(start))
     }
 
-    /// Sets the source time that corresponds to the common end.
+    /// Sets the time on the source's timeline that maps to `common_end_us` in the output. Only the first call has an
+    /// effect.
     pub(super) fn set_origin(&mut self, us: i64) {
         self.origin_us.get_or_insert(us);
     }
@@ -189,7 +191,7 @@ impl LogicalStream {
             .common_end_us
             .zip(self.origin_us)
             .and_then(|(end, origin)| Some(codec.units_in(end)?.saturating_sub(codec.units_in(origin)?)));
-        // Never before the stream's own end: time does not go backward.
+        // Never continue before this stream's own end, because time must not go backwards.
         self.offset = Some(together.map_or(own, |together| together.max(own)));
     }
 
@@ -214,7 +216,8 @@ impl LogicalStream {
         let codec = &self.stream.codec;
         let out = codec.shifted(granule, self.offset.unwrap_or(0));
         let Some(end) = self.end.filter(|_| page.marks.eos) else { return out };
-        // An EOS page's granule position may trim samples. Without the flag, decoders play them, so count them in full.
+        // The granule position of an end-of-stream page may trim the last samples. The flag is cleared in the output,
+        // so decoders play those samples and they must be counted.
         let full =
             codec.units(end).saturating_add(codec.units_of(&packet_heads(std::iter::once(page)), self.last_block));
         codec.shifted(out, full.saturating_sub(codec.units(out)).max(0))

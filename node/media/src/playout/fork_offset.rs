@@ -1,27 +1,31 @@
-//! Keeps listeners' buffers at the burst when their node changes to the other side's log after a partition.
+//! Keeps listeners' buffers at the burst length when their node switches logs after a network partition.
+//!
+//! During a partition, each group of nodes may write its own version of a mount's log. This is called a *fork*.
 
 use std::time::Duration;
 
 use super::{PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
 
-/// A larger offset comes from a log that was out of date, whose listeners have left. In microseconds.
+/// The largest fork offset that is remembered, in microseconds. A larger offset means that the log was out of date and
+/// its listeners have already left.
 const OFFSET_US_MAX: i64 = 3 * TOLERANCE_US;
 
 /// How much more audio this node's listeners have received than its clock shows, in microseconds.
 ///
-/// A node adopts its upstream's lead. After a fork its listeners have a different lead, and the differences from
-/// several forks would add up.
+/// A node adopts the lead of its upstream node. After a fork, the lead of the node's listeners differs from the adopted
+/// lead. Without this offset, the differences from several forks would add up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ForkOffset(i64);
 
 impl ForkOffset {
-    /// The lead of this node's listeners, which it sends when it subscribes.
+    /// The lead of this node's listeners, in microseconds. The node sends this value when it subscribes to a mount.
     #[must_use]
     pub fn lead_us(self, clock: PlayoutClock, now: Duration) -> Option<i64> {
         clock.lead_us(now).map(|lead| lead.saturating_add(self.0))
     }
 
-    /// The audio to insert before a batch that does not continue the log. `start_lead_us` is the batch's lead less its play time.
+    /// Returns how much filler audio to insert before a batch of frames that does not continue the log. `start_lead_us`
+    /// is the batch's lead minus its play time.
     #[must_use]
     pub fn shortfall(
         self,
@@ -51,7 +55,8 @@ mod tests {
     const BUFFER: PlayerBuffer =
         PlayerBuffer { min: Duration::from_secs(5), max: Duration::from_secs(5), frame: Duration::ZERO };
 
-    /// Simulates a node that had this lead at each of two forks, while the other side had a lead of zero.
+    /// Simulates a node whose lead was `lead_us` at each of two forks, while the log that it switched to had a lead of
+    /// zero.
     fn at_second_fork(lead_us: i64) -> (ForkOffset, PlayoutClock) {
         let (mut offset, mut clock) = (ForkOffset::default(), PlayoutClock::default());
         clock.set_lead(NOW, lead_us);

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use crate::{Cut, FrameKind, NumberedItem, StreamItem};
 
-/// Bookkeeping cost per item, so that the number of empty items is bounded too.
+/// Bytes counted for each item in addition to its data, so that the size limit also bounds the number of empty items.
 const OVERHEAD_BYTES: usize = size_of::<NumberedItem>();
 
 /// A queue of stream items that can be trimmed at the front without losing the current headers or title.
@@ -109,7 +109,7 @@ impl Queue {
         items.map(|item| NumberedItem { next: self.next, item }).collect()
     }
 
-    /// Sets the current headers of a stream that another process began.
+    /// Sets the current codec headers of a stream that was handed over from the previous process.
     pub(super) fn set_header(&mut self, header: Option<Cut>) {
         self.header = header.map(StreamItem::Cut);
     }

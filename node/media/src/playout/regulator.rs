@@ -5,35 +5,44 @@ use std::time::Duration;
 use super::{LeadTrend, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros, queue::Queue};
 use crate::{Cut, NumberedItem, StreamItem};
 
-/// A source is not read while this much of it is queued, in microseconds: two long HLS segments.
+/// Maximum queued audio per source, in microseconds. Reading from the source pauses at this limit. The value fits two
+/// long HLS segments.
 const QUEUE_US_MAX: i64 = 20_000_000;
-/// A source that is ahead of time is read until this much is queued, in microseconds. That outlasts its longest pause.
+/// How much audio is read ahead from a source that sends faster than real time, in microseconds. The value exceeds the
+/// longest pause between two reads of such a source.
 const READ_AHEAD_US: i64 = 5_000_000;
-/// The queue limit for video, and for frames without a duration.
+/// Maximum size of the queue, in bytes. This limit matters for video and for frames without a duration.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
-/// A segmented source keeps this much in reserve, so that a late segment is not a stall, in microseconds.
+/// How much audio an HLS relay keeps queued, in microseconds, so that a late segment does not stall the stream.
 const SEGMENT_RESERVE_US: i64 = 12_000_000;
-/// On a mount without a clock, all audio of this first period is played at once. It becomes the first listeners' burst.
+/// For this long after a mount's first audio, frames are played as soon as they arrive. They form the initial burst for
+/// the first listeners.
 const START_PERIOD: Duration = Duration::from_secs(2);
 /// A source on air is considered to have delivered its backlog once it has sent in real time for this long.
 const SETTLE: Duration = Duration::from_millis(300);
-/// Like [`SETTLE`], for a source that is off air. Another programme is playing, so the wait can be longer.
+/// How long an off-air source must send in real time before its backlog counts as delivered. This can be longer than
+/// [`SETTLE`], because listeners hear other audio in the meantime.
 const SETTLE_WAITING: Duration = Duration::from_secs(1);
-/// After a pause of this length, the next frames may be a backlog.
+/// If a source sends nothing for this long, its next frames may be a backlog of delayed audio.
 const PAUSE: Duration = Duration::from_millis(1_500);
-/// The shortest queue in this period shows how much a source with a fast clock has gained.
+/// The period over which clock drift is measured. The shortest queue length in the period shows how much surplus audio
+/// a source with a fast clock has sent.
 const DRIFT_WINDOW: Duration = Duration::from_secs(10);
-/// A gain is dropped when it reaches this size, in microseconds: once in 83 minutes at 200 ppm.
+/// Surplus audio from a source with a fast clock is dropped when it reaches this duration, in microseconds. At a drift
+/// of 200 ppm, that happens once in 83 minutes.
 const GAIN_US_MAX: i64 = 1_000_000;
-/// A longer frame is played as soon as a frame of this length would be, in microseconds.
+/// Cap on the frame duration used to decide when a frame is due, in microseconds. Longer frames are scheduled as if
+/// they had this duration.
 const FRAME_US_MAX: i64 = 1_000_000;
 
 /// How a source's backlog is treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SourceKind {
-    /// An encoder or a relayed stream. It resumes live after any stall that is longer than the players' buffers.
+    /// An encoder or a relayed stream. After a stall that outlasts the players' buffers, playback skips to the source's
+    /// live audio.
     Live,
-    /// `radioctl send` with a live input. It loses only audio that another programme has covered.
+    /// `radioctl send` with a live input. Its audio is dropped only for periods in which a fallback or another source
+    /// was playing.
     LiveSender,
     /// `radioctl send` with a file. It resumes where it stopped.
     File,
@@ -48,7 +57,8 @@ pub enum Step {
     Play(Vec<NumberedItem>),
     /// Frames were dropped or inserted. Start a new splice, and append these headers and titles.
     Splice(Vec<NumberedItem>),
-    /// Append this much of another programme, if the mount has one, and then call [`Regulator::require_join_point`].
+    /// Fill a gap: append this much fallback audio, if the mount has any, and then call
+    /// [`Regulator::require_join_point`].
     Fill(Duration),
 }
 
@@ -71,7 +81,7 @@ struct Arrivals {
     /// The time since which the source has sent no faster than real time.
     steady_since: Duration,
     steady_audio_us: i64,
-    /// The start of the delivery since the last pause, and its audio.
+    /// The time at which the source resumed after its last pause, and the audio received since then, in microseconds.
     delivery: (Duration, i64),
 }
 
@@ -84,17 +94,19 @@ pub struct Regulator {
     arrivals: Option<Arrivals>,
     /// Whether the frames have reliable durations. If not, they are played as they arrive.
     is_timed: bool,
-    /// Whether the source is *covered*: it has missed air time, and must not play the audio for that time.
+    /// Whether the source is *covered*: it was off air or stalled for a while, so its audio for that period must be
+    /// dropped.
     is_covered: bool,
     /// Whether the queue does not directly continue the log.
     needs_splice: bool,
     /// Whether the source resends what the log lacks, so that a deficit need not be filled.
     resends: bool,
-    /// Whether the source was left unread since its last frame.
+    /// Whether the node has paused reading from the source since its last frame.
     was_throttled: bool,
-    /// Whether the source is joining again after a stall that nothing has covered.
+    /// Whether the source is resuming after a stall during which listeners received no audio at all.
     has_run_dry: bool,
-    /// The lead that the previous programme left, in microseconds. The queue that builds up behind it is delay, not a reserve.
+    /// The clock's lead when this source went on air, in microseconds. The source's queue grows by this much while the
+    /// earlier audio plays out, and that growth does not count as a reserve.
     inherited_us: i64,
     start_period_end: Duration,
     trend: LeadTrend,
@@ -141,7 +153,7 @@ impl Regulator {
         self.is_timed = is_timed;
     }
 
-    /// Sets the current headers of a stream that another process began.
+    /// Sets the current codec headers of a stream that was handed over from the previous process.
     pub fn set_header(&mut self, header: Option<Cut>) {
         self.queue.set_header(header);
     }
@@ -179,13 +191,14 @@ impl Regulator {
         let chunk = duration(before.delivery.1).saturating_sub(before.last.saturating_sub(before.delivery.0));
         let is_chunked = before.last < before.delivery.0 + PAUSE && chunk >= pause / 2;
         let has_stalled = !std::mem::take(&mut self.was_throttled) && !is_chunked && pause > buffer.max + PAUSE;
-        // The players have run dry. Sending them the whole backlog would add a permanent delay.
+        // The players' buffers have run empty. Sending the whole backlog now would add permanent latency.
         if has_stalled && self.state == State::Playing && self.kind != SourceKind::LiveSender {
             (self.state, self.is_covered, self.has_run_dry) = (State::Joining, self.kind != SourceKind::File, true);
         }
     }
 
-    /// The audio that a covered source keeps beyond the deficit.
+    /// How much audio stays queued beyond the deficit when the queue is trimmed, in microseconds. Only HLS relays keep
+    /// any.
     fn kept_us(&self) -> i64 {
         if self.kind == SourceKind::Segmented { SEGMENT_RESERVE_US } else { 0 }
     }
@@ -197,26 +210,30 @@ impl Regulator {
         !is_trimmed && (self.queue.audio_us() >= QUEUE_US_MAX || self.queue.bytes() >= QUEUE_BYTES_MAX)
     }
 
-    /// Notes that the source is read more slowly than it could send. It is a recording, so its queue is not drift.
+    /// Records that the node reads the source more slowly than the source could send. Such a source is a recording, so
+    /// its growing queue must not be treated as clock drift.
     pub fn note_throttled(&mut self) {
         (self.window, self.reserve_us, self.was_throttled) = (None, None, true);
     }
 
-    /// Whether the source should be read even if it is ahead of time, because the clock paces it and its queue is short. Pausing
-    /// it then would drain listeners' buffers between two reads.
+    /// Whether to keep reading from the source even though it is ahead of real time. This is the case while the playout
+    /// clock paces the source and the queue is short. Pausing reads in that state would drain listeners' buffers.
     #[must_use]
     pub fn wants_more(&self, now: Duration) -> bool {
         let is_paced = self.state == State::Playing && self.is_timed && now >= self.start_period_end;
         is_paced && self.queue.audio_us() < READ_AHEAD_US
     }
 
-    /// Records that another programme is playing instead of this source. Only its recent frames are kept from now on.
+    /// Records that a fallback or another source is playing instead of this source. From now on, the queue keeps only
+    /// recent frames.
     pub fn cover(&mut self) {
         (self.state, self.is_covered, self.needs_splice) = (State::OffAir, true, true);
     }
 
-    /// Whether a source that is off air has new frames to go on air with. A covered source must also have delivered its backlog,
-    /// and must still be sending after that: a stalled server sends its old burst to each new connection.
+    /// Whether an off-air source has new frames and can go on air.
+    ///
+    /// A source that was replaced by other audio must also have delivered its backlog and still be sending. The second
+    /// condition is needed because a stalled upstream server sends its old burst to each new connection.
     #[must_use]
     pub fn is_ready(&self, now: Duration) -> bool {
         let Some(arrivals) = self.arrivals.filter(|_| self.queue.has_join_point()) else { return false };
@@ -238,13 +255,13 @@ impl Regulator {
         self.resends = true;
     }
 
-    /// Makes the source resume at a join point, because another programme or a gap filler was appended after its last
-    /// item.
+    /// Makes the source resume at a join point. Call this after fallback audio, silence or another source's audio was
+    /// appended to the log.
     pub fn require_join_point(&mut self) {
         self.needs_splice = true;
     }
 
-    /// Whether the source has been covered, and has not been played since.
+    /// Whether the source has missed air time, because it was replaced or has stalled, and has not been played since.
     #[must_use]
     pub fn is_covered(&self) -> bool {
         self.is_covered
@@ -255,13 +272,14 @@ impl Regulator {
         self.state = State::Playing;
     }
 
-    /// Whether [`Regulator::step`] may have a step later, even if nothing arrives.
+    /// Whether any items are queued. If so, [`Regulator::step`] may return a step later even if no more frames arrive.
     #[must_use]
     pub fn has_queued(&self) -> bool {
         self.queue.front().is_some()
     }
 
-    /// The next step, if one is due. The caller performs it, which advances the clock, and calls again.
+    /// Returns the next step, if one is due. The caller must perform the step, which advances the clock, and then call
+    /// this method again.
     pub fn step(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         match self.state {
             State::OffAir => None,
@@ -278,8 +296,8 @@ impl Regulator {
         }
     }
 
-    /// Returns the steps that play the rest of the queue after the source has ended. The clock delays the next
-    /// programme accordingly.
+    /// Returns the steps that play the rest of the queue after the source has ended. This audio increases the clock's
+    /// lead, which delays the next source by the same amount.
     pub fn flush(&mut self) -> Vec<Step> {
         let is_spliced = self.needs_splice;
         if self.state == State::OffAir || (is_spliced && !self.queue.seek_join_point()) {
@@ -290,7 +308,8 @@ impl Regulator {
         splice.into_iter().chain([Step::Play(std::iter::from_fn(|| self.queue.pop()).collect())]).collect()
     }
 
-    /// Fits the queue to the deficit: drops covered audio, or asks for a gap to be filled.
+    /// Matches the queue to the clock's deficit when the source goes on air. Drops audio for the air time that the
+    /// source has missed, or requests filler for a gap.
     fn join(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         let arrivals = self.arrivals.filter(|_| self.has_queued())?;
         let resends = self.resends && !self.is_covered;
@@ -300,13 +319,14 @@ impl Regulator {
         let mut gap_us = 0;
         match clock.deficit(now) {
             None => {}
-            // A sender's backlog is on its way. Headers alone may be all that arrives for a long time.
+            // There is no gap to measure if a sender is about to resend its backlog, or if the queue has no timed
+            // audio. A source may send only headers for a long time.
             Some(_) if resends || !self.is_timed || self.queue.audio_us() == 0 => {}
             Some(deficit) => {
                 gap_us = micros(deficit) - self.queue.audio_us();
                 let is_settled = now >= arrivals.steady_since + SETTLE;
-                // Stop waiting when players are about to run dry. If they already have, wait, because the backlog will
-                // be dropped.
+                // Stop waiting for the backlog when the players' buffers are about to run empty. If the buffers are
+                // already empty, keep waiting, because the backlog will be dropped.
                 let may_wait = deficit + SETTLE * 2 < buffer.stall_limit() || self.has_run_dry;
                 if !is_settled && may_wait && (self.is_covered || gap_us > TOLERANCE_US) {
                     return None;
@@ -317,7 +337,8 @@ impl Regulator {
             }
         }
         let is_filled = gap_us > TOLERANCE_US;
-        // Audio for a period that is already covered does not count as a reserve.
+        // After missed air time or a filled gap, the queued audio belongs to a period that has passed. It does not
+        // count as a reserve.
         self.reserve_us = (self.is_covered || is_filled).then(|| self.kept_us());
         (self.state, self.has_run_dry) = (State::Splicing, false);
         self.inherited_us = clock.lead_us(now).unwrap_or(0).max(0);
@@ -339,7 +360,8 @@ impl Regulator {
         if now < *start + DRIFT_WINDOW {
             return None;
         }
-        // A stall shortens the queue only for a moment, so it must not lower the reserve. Segments have a fixed reserve for that.
+        // A stall shortens the queue only briefly and must not lower the reserve, so use the longest queue length. HLS
+        // relays use the shortest, because their fixed reserve already absorbs stalls.
         let (shortest_us, level_us) =
             (*shortest_us, if self.kind == SourceKind::Segmented { *shortest_us } else { *longest_us });
         self.window = None;

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use super::{TOLERANCE_US, duration};
 
-/// Longer than the jitter of a healthy connection.
+/// The length of one measurement window. It exceeds the jitter of a healthy connection.
 const WINDOW: Duration = Duration::from_millis(1_500);
 /// The lead is steady if it changes by less than this between two windows, in microseconds. A connection that is
 /// catching up changes it by more.
 const STEADY_US: u64 = 150_000;
-/// Smaller deficits are left alone, so that a slow encoder clock is corrected rarely, in microseconds.
+/// The smallest deficit that is reported, in microseconds. Ignoring smaller deficits keeps corrections of a slow
+/// encoder clock rare.
 const DEFICIT_MIN_US: i64 = TOLERANCE_US * 3 / 2;
 
 /// The highest lead in each of the last two windows in which audio was played.

@@ -18,7 +18,7 @@ const LFE: u32 = 3;
 const PROGRAM_CONFIG: u32 = 5;
 const FILL: u32 = 6;
 const END: u32 = 7;
-/// A decoder's input buffer holds 768 bytes for each channel.
+/// Maximum size of a padded frame. It stays below a decoder's input buffer of 768 bytes per channel.
 const PADDED_BYTES_MAX: usize = 700;
 /// The largest payload of a fill element whose length needs no escape.
 const FILL_BYTES: u32 = 14;
@@ -42,7 +42,7 @@ pub(super) fn adts<'a>(recent: impl Iterator<Item = &'a Bytes>, rate: BitRate) -
     let bytes = rate.bytes(BLOCK_SAMPLES, header.rate_hz).saturating_sub(HEADER_BYTES + config.len());
     let block = [config, &raw_block(&elements, bytes)].concat();
     let [high, low] = u16::try_from(HEADER_BYTES + block.len()).ok()?.to_be_bytes();
-    // No checksum; 13 bits of length; one block.
+    // Update the header: no checksum, the new 13-bit frame length, and one raw block per frame.
     head[1] |= 1;
     head[3] = head[3] & 0xfc | high >> 3 & 3;
     head[4] = high << 5 | low >> 3;
@@ -54,7 +54,7 @@ pub(super) fn adts<'a>(recent: impl Iterator<Item = &'a Bytes>, rate: BitRate) -
 /// A raw block for a stream with this `AudioSpecificConfig`.
 pub(super) fn raw(config: &[u8], rate: BitRate) -> Option<Packet> {
     let mut bits = BitReader::new(config);
-    // Main, LC, LTP, HE-AAC and HE-AAC v2. The rate is that of the core codec.
+    // Accept the object types Main, LC, LTP, HE-AAC and HE-AAC v2. The sample rate that follows is the core codec's.
     bits.take(5).filter(|object_type| matches!(object_type, 1 | 2 | 4 | 5 | 29))?;
     let rate_hz = *RATES_HZ.get(bits.take(4)? as usize)?;
     let elements = standard_elements(bits.take(4)?)?;
@@ -106,7 +106,8 @@ fn raw_block(elements: &[Element], bytes: usize) -> Vec<u8> {
         // The channels of a pair share no window.
         bits.put(3, id).put(4, tag).put((id == PAIR).into(), 0);
         for _ in 0..if id == PAIR { 2 } else { 1 } {
-            // The global gain, a long window without bands, and no tools.
+            // Write the global gain, then a long window with no scale factor bands, then flags that disable all coding
+            // tools.
             bits.put(8, 100).put(11, 0).put(3, 0);
         }
     }

@@ -24,7 +24,8 @@ pub(super) struct OggSilence {
 }
 
 impl OggSilence {
-    /// `None` unless the header has exactly one stream, of a known audio codec.
+    /// Creates a generator for the chain that `header` begins. Returns `None` unless the chain has exactly one stream,
+    /// of a known audio codec.
     pub(super) fn after(header: &Bytes, rate: BitRate) -> Option<Self> {
         let mut streams = streams(header).into_iter().filter(|stream| stream.codec != Codec::Skeleton);
         let (stream, None) = (streams.next()?, streams.next()) else { return None };
@@ -35,7 +36,7 @@ impl OggSilence {
             Codec::Speex { .. } => packet::speex(&stream.setup()?),
             Codec::Theora { .. } | Codec::Skeleton | Codec::Unknown => None,
         }?;
-        // The first packet of a Vorbis stream yields no samples, so a page has at least two.
+        // Put at least two packets on a page, because the first packet of a Vorbis stream yields no samples.
         let count = usize::try_from(PAGE_US_MAX / packet.us(1).max(1)).ok()?.clamp(2, PACKETS_MAX);
         let sequence = stream.sequence.wrapping_add(1);
         Some(Self { stream, packets: vec![packet.data; count], granule: 0, sequence, is_first: true })

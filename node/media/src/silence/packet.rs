@@ -11,9 +11,10 @@ use crate::{
     sync::{Codec as _, HeaderMatch},
 };
 
-/// At this rate the smallest bursts (64 KiB, in Ogg and WebM 80 KiB) last no longer than their usual time.
+/// Maximum bit rate to which silence is padded. At this rate, the minimum burst size (64 KiB, or 80 KiB in Ogg and
+/// WebM) plays no longer than a normal burst.
 const PADDED_BITS_PER_S_MAX: u64 = 128_000;
-/// Ten packets of this size fit into one Ogg page.
+/// Maximum size of a padded packet. Ten packets of this size fit into one Ogg page.
 const PADDED_BYTES_MAX: usize = 6_000;
 
 /// The bit rate to which silence is padded.
@@ -41,7 +42,7 @@ pub(super) struct Packet {
 }
 
 impl Packet {
-    /// `None` if the stream's header gives it no duration.
+    /// Creates a packet. Returns `None` if the sample count or the sample rate is zero.
     pub(super) fn new(data: Vec<u8>, samples: u32, rate_hz: u32) -> Option<Self> {
         (samples > 0 && rate_hz > 0).then(|| Self { data: data.into(), samples, rate_hz })
     }
@@ -59,8 +60,8 @@ impl Packet {
     }
 }
 
-/// An MPEG audio frame with the header of `frame`. Zeros mean "no data" in layer III and "no bits allocated" in layers I and II
-/// (ISO 11172-3 §2.4.1).
+/// Builds a silent MPEG audio frame with the header of `frame` and a body of zeros. Zeros mean "no data" in layer III
+/// and "no bits allocated" in layers I and II (ISO 11172-3 §2.4.1).
 pub(super) fn mpeg(frame: &[u8]) -> Option<Packet> {
     let HeaderMatch::Header(header) = MpegAudio::header(frame) else { return None };
     let mut head = *frame.first_chunk::<4>()?;
@@ -73,7 +74,8 @@ pub(super) fn mpeg(frame: &[u8]) -> Option<Packet> {
 
 /// 20 ms of Opus for a stream with this `OpusHead` (RFC 7845 §5.1).
 pub(super) fn opus(head: &[u8], rate: BitRate) -> Option<Packet> {
-    /// Full band CELT, 20 ms (RFC 6716 §3.1), and a frame whose silence flag is set.
+    /// The table-of-contents byte for 20 ms of full-band CELT (RFC 6716 §3.1). `FRAME` is a frame with the silence flag
+    /// set.
     const TOC: u8 = 0xf8;
     const FRAME: [u8; 2] = [0xff, 0xfe];
     const SAMPLES: u32 = 960;
@@ -81,7 +83,8 @@ pub(super) fn opus(head: &[u8], rate: BitRate) -> Option<Packet> {
     let streams = if *head.get(18)? == 0 { 1 } else { *head.get(19)? };
     // All streams but the last are self-delimited (RFC 6716 appendix B).
     let mut data = [TOC, 2, FRAME[0], FRAME[1]].repeat(usize::from(streams.checked_sub(1)?));
-    // Code 3 with one frame and padding. Each length byte of 255 stands for 254 bytes (§3.2.5).
+    // Write a code 3 packet, which allows padding, with one frame. Each padding length byte of 255 stands for 254 bytes
+    // (RFC 6716 §3.2.5).
     let padding = rate.bytes(SAMPLES, RATE_HZ).saturating_sub(data.len() + 5);
     data.extend([TOC | 3, 0x41]);
     data.extend(std::iter::repeat_n(255, padding / 254).chain([u8::try_from(padding % 254).ok()?]));
@@ -102,7 +105,7 @@ pub(super) fn vorbis(codec: &Codec, rate: BitRate) -> Option<Packet> {
 /// A Speex packet for a stream with this header. It uses the vocoder mode at its lowest gain: the empty mode would continue the
 /// last frame's level as comfort noise.
 pub(super) fn speex(header: &[u8]) -> Option<Packet> {
-    /// The most that Speex's encoder puts into a packet.
+    /// The maximum number of frames that the Speex encoder puts into one packet.
     const FRAMES_MAX: u32 = 10;
     let field = |at: usize| Some(u32::from_le_bytes(*header.get(at..)?.first_chunk()?));
     let (rate_hz, high_bands, samples, frames) = (field(36)?, field(40)?, field(56)?, field(64)?.max(1));
@@ -124,7 +127,7 @@ pub(super) fn speex(header: &[u8]) -> Option<Packet> {
     Packet::new(bits.finish(), samples.checked_mul(frames)?, rate_hz)
 }
 
-/// Frame 0 of a FLAC stream with this `STREAMINFO` (RFC 9639 §8.2, §9).
+/// Builds a silent frame, numbered 0, for a FLAC stream with this `STREAMINFO` (RFC 9639 §8.2, §9).
 pub(super) fn flac(info: &[u8], rate: BitRate) -> Option<Packet> {
     /// Sample rates by code, starting at 1. Parsers that look for frame boundaries expect every frame to state its rate
     /// and sample size.

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// A cluster plays about as long as those that the parser cuts.
+/// Target duration of a silent cluster, in microseconds. It matches the clusters that the WebM parser produces.
 const CLUSTER_US: u64 = 100_000;
 /// Bounds a cluster's size if a header claims very short packets.
 const BLOCKS_MAX: u64 = 64;
@@ -31,7 +31,8 @@ pub(super) struct WebmSilence {
 }
 
 impl WebmSilence {
-    /// `None` unless the header has exactly one track, of a known audio codec. `last` is the stream's newest cluster.
+    /// Creates a generator for the stream that `header` begins. `last` is the stream's newest cluster. Returns `None`
+    /// unless the header has exactly one track, of a known audio codec.
     pub(super) fn after(header: &Bytes, last: Option<&Bytes>, rate: BitRate) -> Option<Self> {
         let setup = Setup::of_header(header)?;
         let (track, codec, [private, vorbis_setup]) = setup.only_track()?;

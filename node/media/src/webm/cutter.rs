@@ -21,8 +21,8 @@ const STEP_US_MAX: u64 = 10_000_000;
 pub(crate) struct Cutter {
     setup: Setup,
     cluster: Option<Cluster>,
-    /// The end time of the emitted clusters. Block times may go backwards when video frames are reordered, but the sum
-    /// of the durations must still track them.
+    /// The time at which the clusters emitted so far end, in ticks. Durations are measured from here, so that their sum
+    /// follows the block times even when reordered video frames make those times go backwards.
     mark: i64,
     /// One entry per track that has had a block. Bounded by the number of tracks in the setup.
     seen: Vec<TrackTiming>,
@@ -46,7 +46,7 @@ impl Cutter {
         &self.setup
     }
 
-    /// Adds a block of a known track. Returns the previous cluster if the block starts a new one.
+    /// Adds a block of a known track. If the block starts a new cluster, returns the completed previous cluster.
     pub(crate) fn push(&mut self, block: Block) -> Option<Cut> {
         let video = self.setup.video_track();
         let full = self.cluster.as_ref().is_some_and(|cluster| {

@@ -41,7 +41,8 @@ impl Header {
         }
     }
 
-    /// Adds Info without its duration, which a live stream lacks, and without the checksum that this invalidates.
+    /// Adds the Info element without its Duration, because a live stream has no duration. The element's checksum would
+    /// then be wrong, so it is removed too.
     fn put_info(&mut self, whole: &[u8]) {
         let info = ebml::children(whole).next().map_or(&[][..], |info| info.payload);
         let keep = |child: &Child<'_>| ![id::DURATION, id::CRC32, id::VOID].contains(&child.id);

@@ -6,7 +6,8 @@ use crate::{
     track::{Packet, rescale},
 };
 
-/// Time codes are microseconds: with milliseconds packets would overlap, and browsers cut off what overlaps.
+/// Time codes are in microseconds. Rounding to milliseconds would make packets overlap, and browsers discard
+/// overlapping audio.
 const TICKS_PER_S: u32 = 1_000_000;
 
 fn element(id: u32, parts: &[&[u8]]) -> Vec<u8> {

@@ -7,7 +7,7 @@ use crate::ogg::Codec;
 
 /// Default length of a tick in nanoseconds (RFC 9559 §5.1.2.9).
 const TIMECODE_SCALE: u64 = 1_000_000;
-/// Further tracks are ignored, which bounds the per-track state. Live streams have far fewer.
+/// Maximum number of tracks that are read, which bounds the per-track state. Live streams have far fewer.
 const TRACKS_MAX: usize = 32;
 /// A video track's type (RFC 9559 §5.1.4.1.3).
 const TYPE_VIDEO: u64 = 1;
@@ -132,8 +132,8 @@ impl Setup {
 }
 
 impl PartialEq for Track {
-    /// As in Ogg, the delay and the input sample rate of Opus do not count: they differ between encoders, and do not change how
-    /// packets are decoded.
+    /// Compares two tracks, ignoring the Opus codec delay and input sample rate, as the Ogg splicer does. Both values
+    /// differ between encoders, and neither changes how packets are decoded.
     fn eq(&self, other: &Self) -> bool {
         let decodes_alike = match (self.opus_setup(), other.opus_setup()) {
             (Some(one), Some(another)) => one == another,
