@@ -14,7 +14,7 @@ pub struct Position {
 }
 
 impl Position {
-    /// The position immediately before this position. No frame may exist there.
+    /// Returns the preceding position, whether or not a frame exists at that position.
     #[must_use]
     pub fn before(self) -> Self {
         match self.seq.checked_sub(1) {

@@ -27,7 +27,7 @@ impl AcceptErrorHandler {
         Self { clients, last_logged: None }
     }
 
-    /// Handles an error and returns when `accept` should be retried.
+    /// Handles an `accept` error. The future completes when it is time to retry.
     pub async fn on_error(&mut self, error: &io::Error) {
         // The client aborted this connection. The next connection can be accepted at once.
         if error.kind() == io::ErrorKind::ConnectionAborted {

@@ -1,4 +1,4 @@
-//! Timers for periodic tasks that expire at instants which the whole process shares.
+//! Timers for periodic tasks, aligned so that all timers in the process expire at the same instants.
 //!
 //! Waking an idle process costs more than most periodic tasks do. Timers whose periods divide each other expire together here, so
 //! one wake-up serves them all. Use them for polling, not for timeouts: a wait may be much shorter than its period.
@@ -23,18 +23,20 @@ fn next_after(base: Instant, now: Instant, period: Duration) -> Instant {
     now + (period - since_last)
 }
 
-/// The next shared instant of this period. It is at most one period away.
+/// Returns the next aligned instant: the next multiple of `period`, counted from a process-wide base. It is at most one
+/// period away.
 #[must_use]
 pub fn next(period: Duration) -> Instant {
     next_after(*BASE, Instant::now(), period)
 }
 
-/// Waits until the next shared instant of this period.
+/// Waits until the next multiple of `period`, counted from a process-wide base.
 pub fn sleep(period: Duration) -> Sleep {
     sleep_until(next(period))
 }
 
-/// Ticks at once, and then at each shared instant of this period. Missed ticks are skipped.
+/// Returns an interval that ticks immediately, and then at each multiple of `period` from a process-wide base. Missed
+/// ticks are skipped.
 ///
 /// # Panics
 /// If the period is zero.

@@ -34,7 +34,7 @@ const BUFFER_BYTES: usize = 4 << 20;
 pub struct FdBundle {
     /// Serialized state for the next process.
     pub state: Vec<u8>,
-    /// The descriptors, in their original order. If not all of them fit, the last ones are missing.
+    /// The descriptors, in their original order. If the bundle could not hold them all, the end of the list is missing.
     pub descriptors: Vec<OwnedFd>,
 }
 

@@ -40,7 +40,7 @@ pub fn adopt() -> io::Result<()> {
     Ok(())
 }
 
-/// Registers a descriptor from another origin as if it had been inherited.
+/// Registers a descriptor that did not come from systemd, as if it had been inherited.
 pub fn add(name: &str, descriptor: OwnedFd) {
     with(|all| all.push((name.to_owned(), descriptor)));
 }
@@ -73,7 +73,8 @@ pub fn udp_socket(address: SocketAddr) -> io::Result<Option<UdpSocket>> {
     Ok(duplicate(address, SocketType::DGRAM)?.map(UdpSocket::from))
 }
 
-/// Duplicates the socket instead of taking it: a node may restart within a process that cannot bind the port itself.
+/// Duplicates the inherited socket. The original stays registered, because the node may restart within this process,
+/// which may lack the privilege to bind the port.
 fn duplicate(wanted: SocketAddr, kind: SocketType) -> io::Result<Option<OwnedFd>> {
     let fits = |socket: &&OwnedFd| address(socket) == Some(wanted) && socket_type(socket) == Ok(kind);
     let found = with(|all| all.iter().map(|(_, socket)| socket).find(fits).map(OwnedFd::try_clone)).transpose()?;

@@ -8,16 +8,16 @@ use std::{
 
 use encoding_rs::{Encoding, UTF_8};
 
-/// The limit for a file of certificates or a key. A bundle of all public CAs has about 200 KiB.
+/// Maximum size of a certificate or key file. A bundle of all public CAs is about 200 KiB.
 pub const PEM_BYTES_MAX: u64 = 1 << 20;
 
-/// The limit for the system's lists of users, groups and resolvers: room for 100,000 entries.
+/// Maximum size of the system files that list users, groups and resolvers. It allows 100,000 entries.
 pub const SYSTEM_FILE_BYTES_MAX: u64 = 16 << 20;
 
-/// Reads to the end. An input that never ends is read only one byte past the limit.
+/// Reads `from` to its end. Stops one byte past `bytes_max`, so that an endless input cannot exhaust memory.
 ///
 /// # Errors
-/// The reader's, or [`ErrorKind::FileTooLarge`].
+/// Any error from the reader, or [`ErrorKind::FileTooLarge`] if the input exceeds `bytes_max`.
 pub fn read(from: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     from.take(bytes_max.saturating_add(1)).read_to_end(&mut bytes)?;
@@ -30,18 +30,18 @@ pub fn read(from: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// [`read`] for a path, which may be a device or a named pipe.
+/// Opens `path` and reads it with [`read`]. The path may be a device or a named pipe.
 ///
 /// # Errors
-/// As [`read`].
+/// The file cannot be opened or read, or it exceeds `bytes_max`.
 pub fn read_file(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<Vec<u8>> {
     read(File::open(path)?, bytes_max)
 }
 
-/// [`read_file`], then [`decode`].
+/// Reads a file with [`read_file`] and converts it to text with [`decode`].
 ///
 /// # Errors
-/// As those.
+/// The file cannot be read, exceeds `bytes_max`, or is not valid text.
 pub fn read_text(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<String> {
     decode(&read_file(path, bytes_max)?)
 }
@@ -65,7 +65,7 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
     }
 }
 
-/// A limit as people read it: `16 MiB`.
+/// Formats a byte count for messages, such as `16 MiB`.
 #[must_use]
 pub fn size(bytes: u64) -> String {
     let unit = [(30, "GiB"), (20, "MiB"), (10, "KiB")]

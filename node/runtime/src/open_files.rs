@@ -14,28 +14,29 @@ pub const DEFAULT_MAX_CLIENTS: u32 = 1_000;
 /// connections that are being closed because a port is full (2 times 64).
 const RESERVED: u64 = 512;
 
-/// The limit for one kind of connection: its minimum, and its value when descriptors are plentiful.
+/// The connection limit for one kind of connection: its minimum, and its usual value when descriptors are plentiful.
 struct Quota {
     min: u64,
     usual: u64,
 }
 
-/// HTTP connections other than listeners: a source for each of 1,000 mounts, pages, incomplete requests, and clients
-/// about to be refused.
+/// Quota for HTTP connections other than listeners: one source for each of 1,000 mounts, page requests, incomplete
+/// requests, and clients that are about to be refused.
 const HTTP: Quota = Quota { min: 96, usual: 2_048 };
-/// etcd clients. A client library needs one connection.
+/// Quota for etcd clients. Each client library needs one connection.
 const CLIENTS: Quota = Quota { min: 64, usual: 2_048 };
-/// Connections from 50 nodes, with room for connections that are closing.
+/// Quota for connections from other nodes. It is sized for 50 nodes, with room for connections that are closing.
 const PEERS: Quota = Quota { min: 96, usual: 1_024 };
-/// DNS over TCP, which is used only after truncated responses and by tests.
+/// Quota for DNS over TCP, which is used only after truncated responses and by tests.
 const DNS: Quota = Quota { min: 16, usual: 256 };
 /// Connections to the admin socket, from administrators and their scripts.
 const ADMIN: Quota = Quota { min: 16, usual: 128 };
-/// One connection for each mount on the local Icecast.
+/// Quota for connections to the local Icecast. Each mount needs one.
 const FEEDS: Quota = Quota { min: 32, usual: 1_024 };
 
-/// Audio connections in a large cluster with lossy links: 32 to and from each of 50 nodes. They get the descriptors
-/// granted beyond [`ConnectionLimits::files_wanted`], half for each direction. A shortage causes no warning.
+/// Extra descriptors for audio connections between nodes. A large cluster with lossy links uses 32 to and from each of
+/// 50 nodes. These connections get the descriptors granted beyond [`ConnectionLimits::files_wanted`], half for each
+/// direction. A shortage causes no warning.
 const AUDIO: u64 = 2 * 1_600;
 
 const QUOTAS: [Quota; 6] = [HTTP, CLIENTS, PEERS, DNS, ADMIN, FEEDS];

@@ -6,13 +6,15 @@ use std::time::{Duration, Instant};
 /// How far a source may run ahead of real time, to allow for audio buffered while connecting or for an HLS segment.
 /// Listeners receive this audio at once.
 const AHEAD_US_MAX: i64 = 10_000_000;
-/// How much a source may catch up after a network stall. Equal to what a mount log retains.
+/// How much audio a source may send at once to catch up after a network stall, in microseconds. It equals the duration
+/// that a mount log retains.
 const BEHIND_US_MAX: i64 = 40_000_000;
 /// Cap on the duration counted for one frame, so that a timestamp jump does not count as audio.
 const FRAME_US_MAX: i64 = 2_000_000;
 /// Maximum delay between reads. One read of a stream with the lowest bitrate holds about this much audio.
 const WAIT_US_MAX: i64 = 4_000_000;
-/// Tolerated drift of a sound card's clock: a source that is up to 1/200 fast is never throttled.
+/// Tolerated drift of a sound card's clock, as one part in this many. A source that runs up to 0.5% fast is never
+/// throttled.
 const DRIFT: i64 = 200;
 
 /// Tracks how far a source is ahead of real time, and computes the delay before the next read.

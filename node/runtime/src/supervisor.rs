@@ -50,8 +50,8 @@ impl Supervisor {
         Self { tasks, stop, restarts }
     }
 
-    /// Returns a supervisor whose tasks end when `stop` is cancelled. That must happen no later than the node's
-    /// shutdown.
+    /// Returns a supervisor whose tasks end when `stop` is cancelled. The caller must cancel `stop` no later than the
+    /// node's shutdown.
     #[must_use]
     pub fn until(&self, stop: CancellationToken) -> Self {
         Self { stop, ..self.clone() }
@@ -87,7 +87,8 @@ impl Supervisor {
         loop {
             let began = Instant::now();
             let work = async { task.start(self.stop.clone()).await };
-            // A panic can leave only the task's own state half updated, and each run re-reads the node's state.
+            // Unwinding is safe here: a panic can leave only the task's own state half updated, and each run re-reads
+            // the node's state.
             let ended = AssertUnwindSafe(work).catch_unwind().await;
             if self.stop.is_cancelled() || (may_end && ended.is_ok()) {
                 return;

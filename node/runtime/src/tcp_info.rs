@@ -2,7 +2,7 @@
 
 use std::os::fd::AsRawFd;
 
-/// Reads `TCP_INFO`; `None` if the socket is not TCP. Fields that the kernel is too old for are zero.
+/// Reads `TCP_INFO`. Returns `None` if the socket is not TCP. Fields that the running kernel does not support are zero.
 #[allow(unsafe_code, reason = "neither socket2 nor rustix has TCP_INFO")]
 pub fn tcp_info(socket: &impl AsRawFd) -> Option<libc::tcp_info> {
     let mut len = size_of::<libc::tcp_info>() as libc::socklen_t;

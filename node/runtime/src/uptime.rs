@@ -50,9 +50,9 @@ impl Lifecycle {
     }
 }
 
-/// Returns the recorded start time, unless it differs from `now - uptime` by a week or more, which means the clock was
-/// wrong. The recorded time is preferred because restart monitors need a stable value, and `uptime` excludes time in
-/// suspend.
+/// Returns the node's start time. This is the recorded time, because restart monitors need a stable value and `uptime`
+/// excludes time in suspend. If the recorded time differs from `now - uptime` by a week or more, the clock was wrong at
+/// startup, and `now - uptime` is returned instead.
 fn start_time(recorded: Timestamp, now: Timestamp, uptime: Duration) -> Timestamp {
     const CLOCK_ERROR_MAX: SignedDuration = SignedDuration::from_hours(7 * 24);
     let computed = now - uptime;

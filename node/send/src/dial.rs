@@ -57,9 +57,9 @@ pub(crate) struct Dialer {
     pub(crate) options: Arc<Options>,
     id: u64,
     turn: Arc<AtomicU64>,
-    /// Whether a dial must end after the request that is in flight.
+    /// Set when the current dial is no longer needed. The dial then ends after the request that is in flight.
     is_outdated: Arc<AtomicBool>,
-    /// Sent with each request.
+    /// The options that are sent with each source request.
     pub(crate) sender_options: SenderOptions,
     /// The round-trip time of the last connection.
     pub(crate) round_trip: RoundTrip,
@@ -89,8 +89,9 @@ impl Dialer {
 
     /// Sends a source request to each node that responds. Requests are sequential, because each one claims the mount.
     ///
-    /// `is_link_silent` means that the first address has an open connection that has stopped reporting. If that node
-    /// responds, the connection gets time to recover. The caller drops this future if it does.
+    /// `is_link_silent` means that the sender is still connected to the first address, but that node has stopped
+    /// sending reports. If that node responds to a probe, the existing connection gets time to recover. The caller
+    /// drops this future if the connection recovers.
     pub(crate) async fn dial(
         self,
         nodes: Vec<Address>,
@@ -172,8 +173,8 @@ impl Dialer {
 
 fn refusal(host: String, is_node: bool, status: u16, reason: &str) -> DialError {
     match status {
-        // Not final: the address may have been reassigned, or a router that lost its uplink may respond for every
-        // address.
+        // A response from another kind of server is not fatal. The address may have been reassigned, or a router that
+        // lost its uplink may be responding for every address.
         _ if !is_node => DialError::Unreachable(format!("{host}: not an autoradio node (HTTP status {status})")),
         200 => DialError::Fatal(SendError::TooOld(host)),
         401 => DialError::Fatal(SendError::Unauthorized(host)),

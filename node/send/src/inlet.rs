@@ -34,13 +34,16 @@ use crate::{
     paced_input::{Event, Feed, StreamInfo, emit},
 };
 
-/// Enough for one encoder and its title updates. Further connections wait in the listen backlog.
+/// Maximum number of concurrent connections, enough for one encoder and its title updates. Further connections wait in
+/// the listen backlog.
 const CONNECTIONS_MAX: usize = 32;
-/// For reading a request head, and for writing a response. The encoder is on this machine or nearby.
+/// Timeout for reading a request head or writing a response. It is short because the encoder is on this machine or
+/// nearby.
 const IO_TIMEOUT: Duration = Duration::from_secs(5);
-/// An encoder that sends nothing for this long is replaced by a waiting one.
+/// An encoder that sends nothing for this long is disconnected if another encoder is waiting.
 const STALL_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS);
-/// How long a new encoder waits for the current one to stall. Encoders do not retry after a rejection.
+/// How long a new encoder waits for the current encoder to stall before it is rejected. Waiting matters because
+/// encoders do not retry after a rejection.
 const SLOT_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 500);
 /// Delay after `accept` fails, usually because file descriptors have run out.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -54,7 +57,7 @@ struct Inlet<'a> {
     waiter: Semaphore,
 }
 
-/// Serves encoders until it is dropped.
+/// Accepts and serves encoders until the future is dropped.
 pub(crate) async fn serve(
     listener: TcpListener,
     options: &Options,
@@ -172,7 +175,8 @@ impl Inlet<'_> {
         }
     }
 
-    /// Reads the encoder's next bytes. Returns none if it has disconnected, or has stalled while another encoder waits.
+    /// Reads the encoder's next bytes. Returns an empty buffer if the encoder has disconnected, or has stalled while
+    /// another encoder is waiting.
     async fn read(&self, stream: &mut TcpStream) -> Bytes {
         let mut read = BytesMut::with_capacity(READ_BYTES);
         let stalled = async {

@@ -10,7 +10,8 @@ use crate::{
     paced_input::{Event, Feed, StreamInfo},
 };
 
-/// Maximum size of one read. Pacing sleeps after each read, and this is one second of the slowest streams.
+/// Maximum size of one read. The pacer sleeps after each read, so a read must hold little audio: this is one second at
+/// the lowest bit rates.
 pub(crate) const READ_BYTES: usize = 4 * 1024;
 
 /// The audio input.

@@ -78,8 +78,8 @@ impl Link {
     /// Fills the output buffer from the backlog. Returns false if the next item has expired, because the uplink is
     /// slower than the stream.
     pub(crate) fn fill(&mut self, backlog: &Backlog) -> bool {
-        // Send nothing to a stalled node. If it was only paused, it would play audio that another node has received
-        // too.
+        // Send nothing to a stalled node. If that node was only paused, it would later play audio that the sender has
+        // since sent to another node.
         while self.next < backlog.end() && self.out.len() < OUT_BYTES && !self.is_silent() {
             let Some(piece) = backlog.get(self.next) else { return false };
             piece.encode(&mut self.out);
@@ -118,9 +118,9 @@ impl Link {
     pub(crate) async fn report(&mut self) -> io::Result<Report> {
         loop {
             while let Some(end) = self.read.iter().position(|byte| *byte == b'\n') {
-                // The node's final report follows an empty or incomplete line.
+                // Skip lines that do not parse. The node's final report is preceded by an empty or incomplete line.
                 let Some(report) = Report::from_line(&self.read.split_to(end + 1)) else { continue };
-                // The wait for the first report is the node's claim, not a stall.
+                // The delay before the first report is not a stall: the node is claiming the mount during that time.
                 if self.is_silent() && self.has_reported {
                     self.recovered = Some(Instant::now());
                 }

@@ -17,7 +17,8 @@ pub(crate) struct Nodes {
     pub(crate) resolved: Vec<Address>,
     /// The address of the previous connection.
     pub(crate) previous: Option<SocketAddr>,
-    /// The address to try first, because the fault may be in the sender's own uplink.
+    /// The address of a stalled connection. It is tried first, because the fault may be in the sender's own uplink and
+    /// not in the node.
     pub(crate) preferred: Option<Address>,
 }
 

@@ -1,4 +1,4 @@
-//! Finds out which nodes respond. A probe claims nothing, so it can be repeated and abandoned.
+//! Finds out which nodes respond. A probe does not claim the mount, so it is safe to repeat or abandon.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -13,9 +13,11 @@ use crate::{
     timeouts::RoundTrip,
 };
 
-/// Addresses that are probed at once, besides the first: two nodes with two addresses each.
+/// How many addresses each round probes in addition to the first address. This covers two nodes with two addresses
+/// each.
 const PER_ROUND: usize = 4;
-/// Probes of an address that has not responded. TCP would repeat a lost first packet only after a second.
+/// How many probes are sent to an address that has not responded. Only the first address may get more. A new probe is
+/// faster than TCP, which retransmits a lost first packet only after a second.
 const ATTEMPTS: u32 = 3;
 /// The shortest time between two rounds.
 const ROUND_INTERVAL: Duration = Duration::from_millis(250);
@@ -23,7 +25,7 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(250);
 /// A node that has responded, with a connection on which nothing has been sent.
 pub(crate) struct ProbeResult {
     pub(crate) connection: Box<dyn Connection>,
-    /// False for any other HTTP server.
+    /// Whether the server is an autoradio node and not some other HTTP server.
     pub(crate) is_node: bool,
     pub(crate) round_trip: RoundTrip,
 }
@@ -31,7 +33,7 @@ pub(crate) struct ProbeResult {
 enum State {
     Unknown,
     Reached(ProbeResult, Instant),
-    /// It has failed, or was returned by [`Probes::next`].
+    /// The probe has failed, or [`Probes::next`] has already returned its result.
     Done,
 }
 
@@ -62,10 +64,11 @@ impl Probes {
         Self { options, round_trip, candidates, running, next_round: Instant::now(), problem: None }
     }
 
-    /// The best address that responds, each at most once. `None` when all have failed or were returned.
+    /// Returns the most preferred address that responds. Each address is returned at most once. Returns `None` when all
+    /// addresses have failed or been returned.
     ///
-    /// An address is skipped only if it does not respond while a later one does. When the sender's own uplink stalls,
-    /// all addresses respond together afterwards, and the first is returned.
+    /// An address is skipped only if it does not respond while a less preferred address does. After a stall of the
+    /// sender's own uplink, all addresses respond together, so the first address is returned.
     pub(crate) async fn next(&mut self) -> Option<(Address, ProbeResult)> {
         loop {
             let preferred = self.candidates.iter().position(|it| !matches!(it.state, State::Done))?;
@@ -90,7 +93,7 @@ impl Probes {
         }
     }
 
-    /// Keeps probing while `work` runs, so that the next node is ready if it fails.
+    /// Keeps probing while `work` runs, so that the next node is ready if `work` fails.
     pub(crate) async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = std::pin::pin!(work);
         loop {
@@ -146,7 +149,8 @@ impl Probes {
     }
 }
 
-/// The kernel accepts connections for a frozen process too, so a request is made on a second connection.
+/// Opens a connection to the address, and checks with an `OPTIONS` request on a second connection that the server
+/// responds. Connecting alone proves nothing, because the kernel also accepts connections for a frozen process.
 async fn probe(options: Arc<Options>, address: Address) -> io::Result<ProbeResult> {
     let exchange_options = async {
         let (mut connection, handshake) = connect(&options, &address).await?;
@@ -156,6 +160,6 @@ async fn probe(options: Arc<Options>, address: Address) -> io::Result<ProbeResul
     };
     let ((connection, handshake), (is_node, exchange)) =
         tokio::try_join!(connect(&options, &address), exchange_options)?;
-    // The shortest of three samples, because a lost packet or a stall lengthens any one of them.
+    // Use the shortest of the three measured times, because a lost packet or a stall can lengthen any of them.
     Ok(ProbeResult { connection, is_node, round_trip: RoundTrip(handshake.min(exchange)) })
 }

@@ -1,5 +1,5 @@
-//! The sender's main loop. It keeps a stalled connection until another node has taken over, because that node may be
-//! the only one.
+//! The sender's main loop. It keeps a stalled connection open until another node has taken over, because the stalled
+//! node may be the only node available.
 
 use std::{future::pending, io, sync::Arc, time::Duration};
 
@@ -36,12 +36,12 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(2);
 const IN_USE_AFTER: Duration = Duration::from_secs(3);
 /// How long to keep trying to deliver the rest of a stream that has ended.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
-/// The same timeout after a stop request.
+/// How long to keep trying to deliver buffered audio after a stop request.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
 type Pending<T> = Option<BoxFuture<'static, T>>;
 
-/// Awaits and clears a pending future. Never completes if there is none.
+/// Awaits the future in `work`, and then clears `work`. Never completes if `work` is `None`.
 async fn complete<T>(work: &mut Pending<T>) -> T {
     let Some(running) = work else { return pending().await };
     let done = running.await;
@@ -69,7 +69,7 @@ pub(crate) struct SendLoop {
     next_dial: Instant,
     next_look_up: Instant,
     in_use_since: Option<Instant>,
-    /// Since when the node has had all of a stream that has ended.
+    /// The time at which the node had acknowledged the whole stream, after the input ended.
     delivered_since: Option<Instant>,
     stopped: Option<Instant>,
     /// The name of the current or last node.
@@ -151,7 +151,8 @@ impl SendLoop {
                 return Ok(());
             }
             Err(error) => {
-                // A node closes the connection when its fallback covers a long stall. That is no reason to leave it.
+                // Try the same node first if the connection had stalled. A node closes the connection when it switches
+                // to the fallback during a long stall, which does not mean that the node has failed.
                 self.nodes.preferred =
                     self.link.as_ref().filter(|link| link.has_stalled()).map(|link| link.address.clone());
                 (self.link, self.delivered_since, self.problem) = (None, None, format!("{}: {error}", self.node));
@@ -225,8 +226,9 @@ impl SendLoop {
             !stream.backlog.is_acknowledged() || stream.last_input.elapsed() < STALL_TIMEOUT || stream.has_ended;
         let working = self.link.as_ref().filter(|link| !link.is_silent() || link.ended.is_some());
         let is_healthy = working.is_some_and(|link| !link.is_cut_off() || link.ended.is_some());
-        // The connection has recovered, or it has failed and any node will do now. A request that was sent is awaited, because
-        // it may have claimed the mount.
+        // The current dial is outdated if the connection has recovered. It is also outdated if it requires a node with
+        // a majority but the connection has since failed, because any node is then acceptable. A dial that has already
+        // sent a request is not cancelled, because the request may have claimed the mount.
         let is_outdated = is_healthy || (working.is_none() && self.dialer.sender_options.needs_majority);
         if is_outdated && self.dialer.requests() == self.requests_before {
             self.dialing = None;

@@ -1,5 +1,5 @@
-//! The queue of streams to send. It usually has one, and has more if an encoder reconnects before its previous stream
-//! was delivered.
+//! The queue of streams to send. It usually holds one stream. It holds more if an encoder reconnects before its
+//! previous stream was delivered.
 
 use std::collections::VecDeque;
 
@@ -11,7 +11,7 @@ use crate::{
     paced_input::{Event, StreamInfo},
 };
 
-/// Beyond this number, the oldest stream is dropped.
+/// Maximum number of queued streams. Beyond it, the oldest stream is dropped.
 const STREAMS_MAX: usize = 4;
 
 /// One encoder's stream.
@@ -33,7 +33,7 @@ pub(crate) struct Streams {
     pub(crate) problem: String,
     /// The sequence number after the last closed stream.
     next: u64,
-    /// This and `left_out_us` are totals over the closed streams.
+    /// Total acknowledged audio of the closed streams. `left_out_us` is their total dropped audio.
     sent_us: u64,
     left_out_us: u64,
 }

@@ -4,20 +4,23 @@ use std::time::Duration;
 
 use autoradio_icy::sender_messages::REPORT_INTERVAL_MS;
 
-/// Three and a half report intervals.
+/// Base time without a report after which a node counts as stalled: three and a half report intervals.
 const SILENT: Duration = Duration::from_millis(REPORT_INTERVAL_MS * 7 / 2);
-/// During an election, a node may briefly report that it has no majority.
+/// Base time for which a node may report that it has no majority before the sender leaves it. Such reports occur
+/// briefly during an election.
 const ISOLATION: Duration = Duration::from_millis(300);
 /// How long to wait for a preferred node. It covers jitter and a busy machine.
 const PREFERENCE: Duration = Duration::from_millis(150);
-/// The first packet, its retransmission after a second, and a short request.
+/// Base timeout for a probe. It allows for a lost first packet, its retransmission after a second, and a short request.
 const PROBE: Duration = Duration::from_millis(2_500);
-/// A node may have to wait for an election, and for the other nodes' logs.
+/// Base timeout for a node to accept the stream. The node may have to wait for an election and for the other nodes'
+/// logs.
 const ADMISSION: Duration = Duration::from_secs(7);
-/// The time in which a node passes a frame on to the others.
+/// Base time that a node needs to replicate a frame to the other nodes.
 const SETTLE: Duration = Duration::from_millis(300);
 const CLOSE: Duration = Duration::from_secs(1);
-/// The longest round trip that delays a failover. It is measured once, perhaps while the uplink had seconds of queue.
+/// Cap on the round-trip time used in failover timeouts. The round trip is measured only once, possibly while the
+/// uplink had seconds of queueing delay.
 const FAILOVER_ROUND_TRIP_MAX: Duration = Duration::from_millis(600);
 
 /// The measured round trip to a node.
@@ -25,17 +28,19 @@ const FAILOVER_ROUND_TRIP_MAX: Duration = Duration::from_millis(600);
 pub(crate) struct RoundTrip(pub(crate) Duration);
 
 impl RoundTrip {
-    /// After this time without a report, the nodes are probed. TCP repairs one lost packet within it.
+    /// How long the sender waits for a report before it probes the nodes. This is long enough for TCP to retransmit one
+    /// lost packet.
     pub(crate) fn silent_after(self) -> Duration {
         SILENT + self.0.min(FAILOVER_ROUND_TRIP_MAX)
     }
 
-    /// The sender moves to another node if its own has reported no majority for this long.
+    /// How long the current node may report that it has no majority before the sender moves to another node.
     pub(crate) fn cut_off_after(self) -> Duration {
         ISOLATION + self.0 * 2
     }
 
-    /// How long a preferred node is waited for after `other` has responded. A probe takes two round trips.
+    /// How long to keep waiting for a preferred node after a node with round-trip time `other` has responded. A probe
+    /// takes two round trips.
     pub(crate) fn wait_after(self, other: Self) -> Duration {
         PREFERENCE + self.0.min(FAILOVER_ROUND_TRIP_MAX).saturating_sub(other.0) * 2
     }
@@ -50,7 +55,8 @@ impl RoundTrip {
         ADMISSION + self.0 * 8
     }
 
-    /// How long a node must live after a stream's last frame, so that the other nodes have that frame too.
+    /// How long the node must keep reporting after a stream's last frame before the sender assumes that the frame is
+    /// replicated.
     pub(crate) fn settle_time(self) -> Duration {
         SETTLE + self.0 * 2
     }

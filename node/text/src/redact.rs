@@ -15,7 +15,8 @@ mod tests;
 pub const HIDDEN: &str = "(hidden)";
 /// Replaces a secret part of a URL.
 const MARK: &str = "…";
-/// Parts of the names of secret fields. Hashes count, because they allow offline guessing.
+/// A field is secret if its name contains one of these words. Hashes are included, because they allow offline password
+/// guessing.
 const SECRET_NAMES: [&str; 5] = ["password", "secret", "hash", "token", "private"];
 
 /// The parts of a URL that are safe to show.
@@ -25,7 +26,7 @@ struct PublicParts<'a> {
     has_userinfo: bool,
     /// Host, port and path; `None` if they cannot be told apart from a password.
     location: Option<&'a str>,
-    /// The `?`, `#` or `;` at which the secret rest begins.
+    /// The `?`, `#` or `;` that starts the secret remainder of the URL.
     delimiter: Option<char>,
 }
 
@@ -66,7 +67,8 @@ fn is_host(authority: &str) -> bool {
     !authority.contains('@') && after_ipv6.split_once(':').is_none_or(|(_, port)| is_port(port))
 }
 
-/// Whether an `@` after this text belongs to a path. Otherwise it ends a login, possibly one with an unescaped `/`.
+/// Whether `text` is a host followed by a path, so that an `@` after it is part of the path. Otherwise the `@` ends the
+/// credentials, which may contain an unescaped `/`.
 fn is_host_and_path(text: &str) -> bool {
     text.contains('/') && !text.contains("://") && is_host(authority(text))
 }
@@ -95,7 +97,8 @@ pub fn origin(url: &str) -> String {
     [scheme, location.map_or(MARK, authority)].concat()
 }
 
-/// Whether a URL contains a mark that [`url`] wrote. Such a URL must not be stored in place of the real one.
+/// Whether a URL contains the `…` placeholder that [`url`] inserts. A redacted URL must never be stored in place of the
+/// real URL.
 #[must_use]
 pub fn is_redacted(url: &str) -> bool {
     // URL libraries percent-encode the mark.
@@ -120,14 +123,16 @@ pub fn urls_in(text: &str) -> String {
     redacted + rest
 }
 
-/// Whether a field with this name holds a secret, unless it is null or a switch such as `allow_private`.
+/// Whether a field with this name holds a secret. Callers must still exempt null values and booleans such as
+/// `allow_private`.
 #[must_use]
 pub fn is_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     SECRET_NAMES.iter().any(|part| name.contains(part))
 }
 
-/// Hides the secret fields and redacts the URLs in the value of the field `name`, at any depth.
+/// Redacts `value` in place, at any depth: hides secret fields and redacts URLs. `name` is the name of the field that
+/// holds `value`.
 pub fn json(name: &str, value: &mut Value) {
     match value {
         Value::Null | Value::Bool(_) => {}

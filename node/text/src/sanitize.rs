@@ -6,12 +6,13 @@ pub fn is_unsafe(c: char) -> bool {
     is_control_or_separator(c) || is_direction_control(c)
 }
 
-/// C0, DEL, C1, and Unicode's line and paragraph separators.
+/// Whether `c` is a control character (C0, DEL or C1), or Unicode's line or paragraph separator.
 pub(crate) fn is_control_or_separator(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}' | '\u{2029}')
 }
 
-/// Unicode's `Bidi_Control` property, the deprecated shaping controls that follow the isolates, and the byte order mark.
+/// Whether `c` is a bidirectional control (Unicode's `Bidi_Control`), a deprecated shaping control (U+206A to U+206F)
+/// or the byte order mark.
 fn is_direction_control(c: char) -> bool {
     matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{206f}' | '\u{feff}')
 }

@@ -6,8 +6,9 @@ use crate::sanitize::is_unsafe;
 
 /// One shell word that expands to `value`, and is safe to print.
 ///
-/// Characters that are unsafe on a terminal are written as a `printf` substitution, which quoting libraries do not do.
-/// A shell drops the line feeds at the end of a substitution; no name that autoradio accepts contains one.
+/// Characters that are unsafe on a terminal are written as a `printf` command substitution, which quoting libraries do
+/// not support. A shell drops trailing line feeds from a substitution. That is harmless, because autoradio accepts no
+/// name that contains a line feed.
 #[must_use]
 pub fn quote(value: impl Display) -> String {
     let text = value.to_string();

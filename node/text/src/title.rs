@@ -22,8 +22,8 @@ const APOSTROPHE: char = '\u{2019}';
 pub struct Title(Arc<str>);
 
 impl Title {
-    /// The limit for the text and for the URL. Both fit into one ICY block of 4,080 bytes, and the percent-encoded text fits
-    /// into the 4,096 bytes that Icecast reads of a request.
+    /// Maximum length of the text, and separately of the URL, in bytes. Together they fit into one ICY block of 4,080
+    /// bytes. The percent-encoded text also fits into the 4,096 bytes that Icecast reads of a request.
     pub const MAX_BYTES: usize = 1_024;
 
     /// Cleans a title. A text that is too long is truncated; a URL that is too long is dropped.
@@ -33,7 +33,8 @@ impl Title {
         Self(if url.is_empty() { text } else { format!("{text}{SEPARATOR}{url}") }.into())
     }
 
-    /// Reads the form of [`Title::encoded`]. It is cleaned again, because senders and older nodes may not have done so.
+    /// Parses the output of [`Title::encoded`]. The title is cleaned again, because senders and older nodes may not
+    /// have cleaned it.
     #[must_use]
     pub fn decode(encoded: &[u8]) -> Self {
         let encoded = String::from_utf8_lossy(encoded);
@@ -41,7 +42,8 @@ impl Title {
         Self::new(text, url)
     }
 
-    /// The form in frames, between nodes and in hand-over state: the text, then U+001F and the URL if there is one.
+    /// Returns the encoded title: the text, followed by U+001F and the URL if there is a URL. Frames, messages between
+    /// nodes and handover state use this form.
     #[must_use]
     pub fn encoded(&self) -> &str {
         &self.0
@@ -65,7 +67,7 @@ impl Title {
         if self.url().is_empty() { self.clone() } else { Self(self.text().into()) }
     }
 
-    /// Whether it has neither text nor URL.
+    /// Whether the title has neither text nor URL.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -123,7 +125,7 @@ impl Serialize for Title {
     }
 }
 
-/// Accepts strings and bytes: the hand-over state of earlier releases has both.
+/// Accepts a title as a string or as bytes, because the handover state of earlier releases uses both forms.
 impl<'de> Deserialize<'de> for Title {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_str(TitleVisitor)

@@ -20,7 +20,8 @@ pub struct User {
     pub gid: u32,
 }
 
-/// The path of the program with one of these names, according to `mode`; `None` if it is turned off or not installed.
+/// Finds the program's executable as `mode` specifies, trying each of `names`. Returns `None` if the program is turned
+/// off or not installed.
 pub fn find(mode: &ProgramMode, names: &[&str]) -> Option<PathBuf> {
     match mode {
         ProgramMode::Off => None,
@@ -51,8 +52,8 @@ pub fn create_private_dir(dir: &Path, user: Option<&User>) -> io::Result<()> {
     user.map_or(Ok(()), |user| chown(dir, Some(user.uid), Some(user.gid)))
 }
 
-/// Builds the command that runs a program. `dir` is its working directory, because its user may have no access to the
-/// parent directories.
+/// Builds the command that runs a program. `dir` becomes the working directory, because the program's user may have no
+/// access to the parents of `dir`.
 pub fn command(path: &Path, arguments: &[&str], dir: &Path, user: Option<&User>) -> Command {
     let mut argv: Vec<OsString> = Vec::new();
     if let Some(setpriv) = ["/usr/bin/setpriv", "/bin/setpriv"].map(Path::new).into_iter().find(|p| is_program(p)) {

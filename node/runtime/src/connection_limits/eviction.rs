@@ -15,8 +15,8 @@ use super::{
 /// The connections of one network.
 #[derive(Debug, Default)]
 struct Network {
-    /// Counted only if there is a per-network limit. Otherwise the table would hold an entry for every listener's
-    /// network.
+    /// The number of open connections. They are counted only if there is a per-network limit, so that the table does
+    /// not otherwise need an entry for every listener's network.
     connections: usize,
     /// Connections that were idle when last checked, oldest first.
     idle: BTreeMap<u64, Arc<Slot>>,

@@ -1,7 +1,8 @@
 //! A limit that no single network can exhaust, but that still admits many clients behind one address.
 //!
-//! A low per-address limit would shut out a school or a town behind carrier-grade NAT. A high one would let a few
-//! machines take every slot. Instead, the last quarter of the slots is reserved for networks that hold few.
+//! A low per-address limit would shut out a school or a town behind carrier-grade NAT. A high limit would let a few
+//! machines take every slot. Instead, the last quarter of the slots is reserved for networks that hold only a few
+//! slots.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +14,8 @@ use super::network_prefix::{NetworkPrefix, is_private};
 
 /// One slot in this many is reserved for networks that hold few slots.
 const RESERVED_DIVISOR: usize = 4;
-/// A home network, or a whole site, that holds this many slots cannot use the reserved ones.
+/// A home network that holds this many slots cannot use reserved slots. `SITE_THRESHOLD` is the equivalent for a whole
+/// site.
 const HOME_THRESHOLD: usize = 8;
 const SITE_THRESHOLD: usize = 64;
 
@@ -85,7 +87,8 @@ impl FairLimiter {
         Ok(FairPermit { limiter: self.clone(), address })
     }
 
-    /// Whether an address has more than a few slots. A private address never has.
+    /// Whether the address's network holds too many slots to use the reserved slots. Always false for a private
+    /// address.
     #[must_use]
     pub fn has_many(&self, address: IpAddr) -> bool {
         self.usage().has_many(&prefixes(address))

@@ -2,7 +2,8 @@
 //!
 //! The open-file limit bounds the connections of each port. An attacker could fill a port with idle connections and
 //! take a station off the air without sending a byte. A full port therefore evicts an idle connection to admit a new
-//! one. It picks the oldest idle connection of the network that has the most. Busy connections are never evicted.
+//! client. It picks the network with the most idle connections, and evicts that network's oldest. Busy connections are
+//! never evicted.
 
 mod activity;
 mod eviction;
@@ -131,8 +132,8 @@ impl ConnectionPermit {
         self.slot.evicted().await;
     }
 
-    /// Waits until no request has been in flight for `limit`, give or take an eighth. Polling keeps the cost per
-    /// request down to two counter updates.
+    /// Waits until no request has been in flight for `limit`. The wait is accurate to an eighth of `limit`, because the
+    /// state is polled. Polling keeps the cost per request down to two counter updates.
     pub async fn idle(&self, limit: Duration) {
         let (mut seen, mut idle_checks) = (self.slot.request_counts().1, 0);
         while idle_checks < IDLE_CHECKS {
@@ -161,7 +162,7 @@ pub struct RequestGuard {
 }
 
 impl RequestGuard {
-    /// The number of requests in flight on the connection when this one started, including this one.
+    /// The number of requests that were in flight on the connection when this request started, including this request.
     pub fn in_flight(&self) -> usize {
         self.in_flight
     }

@@ -23,7 +23,7 @@ impl NetworkPrefix {
         Self::of(address, HOME_BITS)
     }
 
-    /// Returns the IPv4 address itself, or the /48 of an IPv6 address. That is the largest common assignment, and its
+    /// Returns the IPv4 address itself, or the /48 of an IPv6 address. A /48 is the largest common assignment, and its
     /// owner could use a different /64 for each connection.
     pub fn site(address: IpAddr) -> Self {
         Self::of(address, SITE_BITS)

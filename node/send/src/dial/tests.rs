@@ -17,7 +17,7 @@ enum Server {
     Node(u64),
     /// Accepts the request, and closes the connection without a report.
     Lagging,
-    /// Only its kernel accepts connections.
+    /// A frozen process: the kernel accepts connections, but the server never responds.
     Frozen,
     Router,
 }
