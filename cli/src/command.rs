@@ -37,7 +37,7 @@ pub(crate) struct Session {
     pub(crate) target: Target,
     /// Credentials, if a user was specified.
     pub(crate) login: Option<Login>,
-    /// Covers connecting and waiting for the response together.
+    /// Timeout of one call. It covers both connecting and waiting for the response.
     pub(crate) timeout: Duration,
     pub(crate) output: Output,
     pub(crate) style: OutputStyle,
@@ -269,8 +269,8 @@ pub(crate) type Admin = AdminClient<Connection>;
 /// The largest response accepted, in bytes. Enough for tens of thousands of mounts.
 pub(crate) const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// Converts a failed RPC into an error. A `Status` has a source only if tonic created it locally for a transport error,
-/// which distinguishes a lost connection from the server's rejection.
+/// Converts a failed RPC into an error. `Status::source` is set only if tonic created the status locally for a
+/// transport error. This distinguishes a lost connection from a rejection by the server.
 pub(crate) fn rpc_error(what: String, effect: Effect, status: Status) -> CliError {
     match std::error::Error::source(&status) {
         Some(source) => {

@@ -1,7 +1,8 @@
 //! Confirmation of commands that cannot be undone.
 //!
-//! On a terminal, radioctl prompts. An answer piped to standard input also counts. With neither, the command needs
-//! `--yes`, unless an earlier release ran it without: scripts written for that release must keep working.
+//! On a terminal, radioctl prompts. An answer piped to standard input also counts. Without a terminal or a piped
+//! answer, the command needs `--yes`. Commands that an earlier release ran without `--yes` are exempt, because existing
+//! scripts must keep working.
 
 use std::{
     io::{self, BufRead, IsTerminal, Read, Write},
@@ -27,8 +28,7 @@ const TERMINAL_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long to wait for an answer on a pipe, which may come from a script or from a person (`ssh host radioctl …`).
 const PIPE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a command that can run unconfirmed waits for an answer on an open pipe. Long enough for `echo n | ssh …`, and
-/// short enough for a script whose input stays open and empty.
+/// How long to wait for an answer on an open pipe if the command may also run without confirmation. This is long enough for `echo n | ssh …`, and only briefly delays a script whose input stays open and empty.
 const OPTIONAL_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The longest answer that is read, in bytes.
@@ -100,8 +100,8 @@ fn question(command: &Command) -> Option<Question> {
             let text = "Switch the connections between nodes to TLS? This cannot be undone.";
             ("cluster secure".into(), text.into(), yes)
         }
-        // `raft recover` does nothing without the cluster id, `restore` does nothing on a cluster member, and a revoked
-        // token is easy to replace.
+        // These commands need no prompt: `raft recover` does nothing without the cluster id, `restore` does nothing on
+        // a cluster member, and a revoked token is easy to replace.
         Command::Raft(_)
         | Command::Restore { .. }
         | Command::Token { .. }
@@ -167,7 +167,8 @@ pub(crate) fn confirm(command: &Command) -> Result<(), CliError> {
     decide(yes, can_prompt, answer.as_deref(), what)
 }
 
-/// Goes ahead unless standard input says no. There is no prompt: scripts may parse standard error, and cron mails it.
+/// Lets the command run unless standard input contains a "no". No prompt is printed, because scripts may parse standard
+/// error and cron sends it by mail.
 fn unless_declined(what: String) -> Result<(), CliError> {
     match piped_answer::take(io::stdin().as_fd(), OPTIONAL_ANSWER_TIMEOUT) {
         Ok(Some(true) | None) => Ok(()),
@@ -196,7 +197,7 @@ fn prompt(question: &str, timeout: Duration) -> Result<Option<String>, CliError>
     let asked = write!(stderr, "{question} [y/N] ");
     asked.and_then(|()| stderr.flush()).map_err(CliError::Output)?;
     let (sender, receiver) = mpsc::channel();
-    // Reading standard input has no timeout, so it happens on a thread that ends with the process.
+    // A read from standard input cannot time out, so a separate thread reads. That thread ends with the process.
     thread::spawn(move || {
         let mut line = String::new();
         let read = io::stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut line);
@@ -205,7 +206,7 @@ fn prompt(question: &str, timeout: Duration) -> Result<Option<String>, CliError>
     });
     let answer = receiver.recv_timeout(timeout).ok().flatten();
     if !answer.as_ref().is_some_and(|line| line.ends_with('\n') && io::stdin().is_terminal()) {
-        // No echoed newline ended the prompt's line. A failure to write one is harmless.
+        // The terminal echoed no newline, so end the prompt's line here. A failed write is harmless.
         let _ = writeln!(stderr);
     }
     Ok(answer)

@@ -23,7 +23,7 @@ const SOCKET: &str = "/run/autoradio/admin.sock";
 /// Default client port, the same as etcd's.
 const PORT: u16 = 2379;
 
-/// Connect timeout for each server, so that a dead one does not use up the whole deadline.
+/// Connect timeout for each server, so that a dead server does not use up the command's whole deadline.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Interval of HTTP/2 pings. Without them, `events` would wait forever on a dead server.

@@ -91,7 +91,7 @@ fn parse_time(text: &str) -> Result<u64, String> {
 struct Dj {
     name: String,
     priority: i32,
-    /// Milliseconds since the Unix epoch.
+    /// When the DJ's access starts, in milliseconds since the Unix epoch.
     from_ms: Option<u64>,
     until_ms: Option<u64>,
     on_air: bool,

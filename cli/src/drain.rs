@@ -11,7 +11,7 @@ use crate::{
     progress,
 };
 
-/// Matches the interval of the nodes' load reports.
+/// How often the node's listener count is polled. Nodes report their load at the same interval.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Session {

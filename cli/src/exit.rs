@@ -63,7 +63,7 @@ impl Exit {
         match health {
             "healthy" => Self::Ok,
             "unavailable" => Self::Down,
-            // Includes unknown values from newer versions.
+            // This arm also covers health values that only newer versions send.
             _ => Self::Degraded,
         }
     }

@@ -1,5 +1,5 @@
-//! `radioctl generate DIR` writes the manual pages and shell completions for packaging. It must not appear in either,
-//! so it is parsed before clap runs.
+//! `radioctl generate DIR` writes the manual pages and shell completions for packaging. The command itself must not
+//! appear in those files, so it is parsed before clap runs.
 
 use std::{io, path::PathBuf};
 

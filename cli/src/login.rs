@@ -16,10 +16,10 @@ use tonic::{
 
 use crate::{args::LoginArgs, error::CliError};
 
-/// The limit for a typed password: eight times the longest password that a node accepts.
+/// Maximum length of a password typed at the prompt. This is eight times the longest password that a node accepts.
 const PASSWORD_BYTES_MAX: u64 = 4_096;
 
-/// The limit for a password file. Only its first line counts, but password managers put notes below it.
+/// Maximum size of a password file. Only the first line is used, but password managers put notes below that line.
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
 /// Login credentials. The `Debug` output omits the password.

@@ -59,7 +59,7 @@ use crate::{
 /// Refresh interval of `status --watch`.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Width of a terminal that does not report one.
+/// The width in columns that is assumed if the terminal does not report its size.
 const DEFAULT_WIDTH: u16 = 80;
 
 fn main() -> ExitCode {
@@ -82,7 +82,8 @@ fn is_check() -> bool {
     Args::command().ignore_errors(true).try_get_matches().is_ok_and(|line| line.subcommand_name() == Some("check"))
 }
 
-/// Reports a failure of `check` itself as UNKNOWN. The usual exit code for a usage error, 2, means CRITICAL to Nagios.
+/// Reports a failure of the `check` command itself with the Nagios state UNKNOWN. The usual exit code for a usage error
+/// is 2, which Nagios would read as CRITICAL.
 fn check_failed(error: &dyn std::error::Error) -> Exit {
     let outcome = ops::unknown(&redact::urls_in(&error.to_string()));
     let _ = print(&outcome.text);
@@ -148,7 +149,8 @@ fn print(text: &str) -> Result<(), CliError> {
     out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(CliError::Output)
 }
 
-/// Prints the error to standard error and returns its exit code. A failure to print has nowhere to be reported.
+/// Prints the error to standard error and returns its exit code. A failed write is ignored, because it cannot be
+/// reported.
 fn report(error: &CliError, output: Output) -> Exit {
     let exit = error.exit();
     if matches!(error, CliError::Output(error) if error.kind() == io::ErrorKind::BrokenPipe) {

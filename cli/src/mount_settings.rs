@@ -33,7 +33,7 @@ impl Message for TranscodeSettings {
     }
 }
 
-/// A message that is parsed from one option per setting.
+/// An API message that is filled from the command line, where each setting has its own option.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Options<M>(M);
 

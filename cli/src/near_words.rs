@@ -48,7 +48,7 @@ pub(crate) fn parse(line: &[OsString]) -> Result<Args, clap::Error> {
         known => return known,
     };
     let word = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string).unwrap_or_default();
-    // The same word may appear earlier as an option's value.
+    // Find the position of the unknown subcommand. The same word may also appear earlier as an option's value.
     let is_unknown_word =
         |at: &usize| line[*at] == *word && Args::try_parse_from(&line[..=*at]).is_err_and(|it| is_unknown(&it));
     let Some(at) = (1..line.len()).find(is_unknown_word) else { return Err(error) };

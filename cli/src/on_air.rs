@@ -7,7 +7,8 @@ pub(crate) fn is_on_air(mount: &MountInfo) -> bool {
     !mount.origin.is_empty() && !mount.waiting
 }
 
-/// Returns what the node reports. Older nodes omit that field, so it is then inferred from the other fields.
+/// Returns what the mount is playing, as reported by the node. Older nodes omit the `playing` field, so it is then
+/// inferred from the mount's other fields.
 pub(crate) fn playing_of(mount: &MountInfo) -> Playing {
     mount.playing.clone().unwrap_or_else(|| {
         let (kind, name) = match (mount.fallback.as_str(), mount.dj.as_str()) {

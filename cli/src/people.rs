@@ -55,7 +55,7 @@ struct Auth {
 #[derive(Debug, Serialize)]
 struct Entry {
     seq: u64,
-    /// Milliseconds since the Unix epoch.
+    /// When the change was made, in milliseconds since the Unix epoch.
     at_ms: u64,
     who: String,
     from: String,

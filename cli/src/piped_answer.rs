@@ -1,7 +1,7 @@
 //! Looks for a yes or no on a standard input that may belong to the calling script.
 //!
-//! In `while read m; do radioctl delete-mount "$m"; done <list`, standard input is the rest of the list. So the first line
-//! is only peeked at, and is consumed only if it is an answer.
+//! In `while read m; do radioctl delete-mount "$m"; done <list`, standard input is the rest of the list. This module
+//! therefore peeks at the first line, and consumes that line only if it is an answer.
 
 use std::{
     fs::File,

@@ -55,7 +55,7 @@ fn table(command: &Command) -> String {
     if rows.is_empty() { rows } else { format!("\n| Argument | Meaning |\n|---|---|\n{rows}") }
 }
 
-/// The text below the options in `--help`. Its last line is the same for all subcommands, and is omitted.
+/// The text below the options in `--help`. For a subcommand the last line is omitted, because all subcommands share it.
 fn notes(command: &Command, is_subcommand: bool) -> String {
     let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
     let text = if is_subcommand { text.rsplit_once('\n').map_or("", |(own, _)| own) } else { &text }.trim();

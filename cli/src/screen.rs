@@ -2,10 +2,10 @@
 
 use std::io::{self, IsTerminal};
 
-/// Height of a terminal that does not report one.
+/// The height in rows that is assumed if the terminal does not report its size.
 const DEFAULT_ROWS: u16 = 24;
 
-/// The height of the terminal; `None` if standard output is not one.
+/// The height of the terminal, or `None` if standard output is not a terminal.
 pub(crate) fn rows() -> Option<usize> {
     let reported = || crossterm::terminal::size().ok().map(|(_, rows)| rows).filter(|rows| *rows > 0);
     io::stdout().is_terminal().then(|| reported().unwrap_or(DEFAULT_ROWS).into())

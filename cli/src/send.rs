@@ -122,7 +122,7 @@ impl StatusPrinter {
         Self { output, is_tty: output == Output::Table && io::stdout().is_terminal(), shown: None }
     }
 
-    /// Keeps printing the status until the sender of `ended` is dropped.
+    /// Keeps printing the status until the `ended` channel is closed.
     fn run_until(mut self, status: &watch::Sender<Status>, ended: &mpsc::Receiver<()>) {
         while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             let now = status.value();

@@ -22,7 +22,7 @@ const DEFAULT_CA: &str = "/etc/autoradio/etcd_ca.pem";
 const DEFAULT_CERT: &str = "/etc/autoradio/etcd_client.pem";
 const DEFAULT_KEY: &str = "/etc/autoradio/etcd_client.key";
 
-/// The node's certificate and key, and the cluster's CA. Root can use them when running radioctl on a node.
+/// The file with the node's certificate and key and the cluster's CA. radioctl can use it when run as root on a node.
 const NODE_FILE: &str = "/var/lib/autoradio/tls/node.json";
 
 /// Paths of the TLS files.

@@ -31,15 +31,15 @@ type Trust = TrustClient<Channel>;
 /// JSON form of a join token.
 #[derive(Debug, Serialize)]
 struct Token {
-    /// Hexadecimal.
+    /// The token's id, in hexadecimal.
     id: String,
     /// `voter` or `learner`.
     role: String,
     /// `open`, `used`, `expired` or `revoked`.
     state: String,
-    /// Milliseconds since the Unix epoch.
+    /// When the token was created, in milliseconds since the Unix epoch.
     made_ms: u64,
-    /// Milliseconds since the Unix epoch.
+    /// When the token expires, in milliseconds since the Unix epoch.
     ends_ms: u64,
     /// Name of the node that joined with the token.
     used_by: Option<String>,
@@ -134,7 +134,7 @@ impl Session {
             }
             let progress = [waiting_for, advice].concat();
             if progress != last_progress {
-                // Progress is informational, and a failure to print it has nowhere to be reported.
+                // The progress line is only informational, so a failed write is ignored.
                 let _ = writeln!(io::stderr(), "waiting for: {}", sanitize::line(&progress.join("; ")));
                 last_progress = progress;
             }

@@ -39,7 +39,7 @@ pub struct Context {
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
-    /// Owns every task of the node; the node has stopped when it is empty.
+    /// Tracks every task of the node. The node has stopped when the tracker is empty.
     pub tasks: TaskTracker,
     /// Supervises the tasks that must run as long as the node does.
     pub supervisor: Supervisor,

@@ -1,8 +1,8 @@
 //! Non-blocking logging. Standard output and standard error each have a bounded queue and a writer thread.
 //!
-//! The reader can stall: a terminal after Ctrl-S, a hung journal, Docker's log driver. A runtime thread that wrote
-//! directly would block, and so would the audio. When a queue is full, lines are dropped and their count is logged
-//! instead. (`tracing-appender` does this too, but makes a blocking write when the process exits.)
+//! The program that reads the log can stall: a terminal after Ctrl-S, a hung journal, Docker's log driver. A direct
+//! write would then block a runtime thread and stop the audio. When a queue is full, lines are dropped and their count
+//! is logged. (`tracing-appender` does this too, but makes a blocking write when the process exits.)
 
 mod fields;
 mod filter;
@@ -37,7 +37,7 @@ const LINE_BYTES_MAX: usize = 8_192;
 /// How long an exiting process waits for the queue to drain.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How often a full queue at exit, or a full non-blocking descriptor, is retried.
+/// Delay before retrying a write to a full non-blocking descriptor, or a flush of a full queue at exit.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
 static OUTPUT: OnceLock<LineQueue> = OnceLock::new();
@@ -85,7 +85,7 @@ impl LineFormat {
     }
 }
 
-/// Further lines of a message are indented, so that none of them can pass for a log entry.
+/// Formats a message as text. Continuation lines are indented, so that they cannot be mistaken for log entries.
 fn text_message(text: &str) -> String {
     format!("autoradio-node: {}", sanitize::lines(&redact::urls_in(text)).replace('\n', "\n  "))
 }
@@ -126,7 +126,7 @@ impl LineQueue {
         }
     }
 
-    /// Waits until all is written, for [`LAST_LIMIT`] at most.
+    /// Waits until all queued lines are written, for at most [`FLUSH_TIMEOUT`].
     fn finish(&self) {
         let deadline = Instant::now() + FLUSH_TIMEOUT;
         let (done, written) = sync_channel(1);
@@ -160,7 +160,7 @@ fn write(queue: &Receiver<Message>, lost: &AtomicU64, form: LineFormat, mut out:
         let message = match queue.try_recv() {
             Ok(message) => message,
             Err(TryRecvError::Disconnected) => return,
-            // All lines before the dropped ones have been written.
+            // The queue is empty, so this is the right position for the notice about dropped lines.
             Err(TryRecvError::Empty) => {
                 let lost = lost.swap(0, Relaxed);
                 if lost > 0 {

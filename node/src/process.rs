@@ -32,13 +32,13 @@ use crate::{
 /// Exit code for all other failures.
 const EXIT_FAILURE: u8 = 1;
 
-/// Raft failed permanently. systemd restarts the process.
+/// Exit code after Raft failed permanently. systemd restarts the process.
 pub const EXIT_FATAL: u8 = 70;
 
-/// The disk failed or is full (`EX_IOERR`). systemd restarts the process, and the node recovers when the disk does.
+/// Exit code for a failed or full disk (`EX_IOERR`). systemd restarts the process until the disk works again.
 pub const EXIT_DISK: u8 = 74;
 
-/// The store is damaged or was copied (`EX_DATAERR`). A restart does not help: an operator must act.
+/// Exit code for a damaged or copied store (`EX_DATAERR`). A restart does not help: an operator must act.
 pub const EXIT_DAMAGED: u8 = 65;
 
 /// The exit code for an error from [`run`].
@@ -76,7 +76,7 @@ run radioctl token revoke on a member";
 /// Timeout for querying a running daemon's membership.
 const STATE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longer than the daemon's own timeouts for creating or joining a cluster.
+/// Timeout for an `init` or `join` request. It exceeds the daemon's own timeouts for those operations.
 const RPC_TIMEOUT: Duration = Duration::from_secs(140);
 
 /// Runs the command and returns when the process should exit. Starts the watchdog's shutdown deadline before stopping

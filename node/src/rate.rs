@@ -17,7 +17,7 @@ impl RateMeter {
     /// Records the counter's value at `now` (measured from any fixed time) and returns its growth per second over the
     /// window.
     pub(crate) fn rate(&mut self, now: Duration, value: u64) -> u64 {
-        // The sample at the window's far end stays, so that the average is over the whole window.
+        // Keep the last sample from before the window, so that the average covers the whole window.
         while self.samples.get(1).is_some_and(|(at, _)| *at + RATE_WINDOW <= now) || self.samples.len() >= MAX_SAMPLES {
             self.samples.pop_front();
         }

@@ -7,8 +7,8 @@ use tokio::{signal::unix::Signal, sync::watch};
 
 use crate::{admin::NodeState, daemon::restart_turn};
 
-/// Returns when the process should exit for a restart. The result is true if it has a node whose connections can be
-/// handed over.
+/// Returns when the process should exit for a restart. The result is true if a node is running, so that its connections
+/// can be handed over.
 pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<NodeState>) -> bool {
     while let Some(signal) = &mut signal
         && signal.recv().await.is_some()

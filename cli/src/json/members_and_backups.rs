@@ -5,14 +5,14 @@ use serde::Serialize;
 
 use super::Node;
 
-/// `node list`.
+/// JSON output of `node list`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Nodes {
     /// All nodes.
     pub(crate) nodes: Vec<Node>,
 }
 
-/// `node remove` and `node leave`.
+/// JSON output of `node remove` and `node leave`.
 #[derive(Debug, Serialize)]
 pub(crate) struct NodeRemoval {
     /// The node's id, in hexadecimal.
@@ -29,7 +29,7 @@ impl From<wire::RemoveNodeReply> for NodeRemoval {
     }
 }
 
-/// `restore`.
+/// JSON output of `restore`.
 #[derive(Debug, Serialize)]
 pub(crate) struct RestoreResult {
     /// The new cluster's id, hexadecimal.
@@ -49,7 +49,7 @@ impl From<wire::RestoreReply> for RestoreResult {
     }
 }
 
-/// `raft recover`.
+/// JSON output of `raft recover`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Recovery {
     /// Whether the recovery was performed. `false` for a preview.

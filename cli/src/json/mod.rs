@@ -1,4 +1,5 @@
-//! The output of `-o json`. Programs depend on it, so it is separate from the API's messages and each can change alone.
+//! The output of `-o json`. Programs depend on this format, so its types are separate from the API messages, which can
+//! change independently.
 //!
 //! Field names are snake_case and end in their unit. Numbers are JSON numbers, and absent values are `null`.
 
@@ -12,7 +13,7 @@ use serde::Serialize;
 
 use crate::sanitize;
 
-/// `status`.
+/// JSON output of `status`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Status {
     /// `healthy`, `degraded` or `unavailable`.
@@ -33,7 +34,7 @@ pub(crate) struct Status {
     pub(crate) domain: Option<String>,
     /// The name of the node that responded.
     pub(crate) answered_by: String,
-    /// The store's revision on that node.
+    /// The store's revision on the node that responded.
     pub(crate) revision: i64,
     /// All nodes.
     pub(crate) nodes: Vec<Node>,
@@ -84,13 +85,13 @@ pub(crate) struct Node {
     unreached_by: Vec<String>,
     /// The round-trip time between this node and the node that responded.
     rtt_ms: Option<u32>,
-    /// Packets lost per million between the two, in the worse direction.
+    /// Packets lost per million between this node and the node that responded, in the direction with more loss.
     loss_ppm: Option<u32>,
     /// How far the node's slowest copy of a mount lags behind the origin.
     replication_lag_ms: Option<u32>,
     /// How many Raft log entries the node lags behind the most advanced node.
     log_lag_entries: Option<u64>,
-    /// The links to this node that cannot carry their streams.
+    /// Describes each network link to this node that is too slow for the streams that it must carry.
     link_problems: Vec<String>,
 }
 
@@ -129,7 +130,7 @@ pub(crate) struct Mount {
     playing: Playing,
     /// The configured settings. `null` means that the default applies.
     settings: autoradio_settings::Json,
-    /// Names of the nodes that hold a copy.
+    /// Names of the nodes that hold a copy of the mount's stream.
     followers: Vec<String>,
     /// The stream URLs for listeners.
     listen_urls: Vec<String>,
@@ -146,26 +147,26 @@ pub(crate) struct Playing {
     kind: String,
     /// The DJ, the fallback, or the mount that is transcoded.
     name: Option<String>,
-    /// Milliseconds since 1970.
+    /// When this state began, in milliseconds since the Unix epoch.
     since_ms: Option<u64>,
     for_s: Option<u64>,
     reason: Option<String>,
-    /// The error behind the reason.
+    /// The underlying error message for `reason`, if there is one.
     detail: Option<String>,
     /// Whether a fallback plays, the relay fails, or the mount is claimed and has no audio.
     impaired: bool,
-    /// Names of the nodes at which a source waits for the mount.
+    /// Names of the nodes where another source is connected and waiting to take over the mount.
     waiting_sources: Vec<String>,
 }
 
-/// `list-mounts`.
+/// JSON output of `list-mounts`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Mounts {
     /// All mounts, sorted by name.
     pub(crate) mounts: Vec<Mount>,
 }
 
-/// `show-mount` and `edit-mount`; with a password, `create-mount` and `reset-password`.
+/// JSON output of `show-mount`, `edit-mount`, `create-mount` and `reset-password`. The last two include a password.
 #[derive(Debug, Serialize)]
 pub(crate) struct OneMount {
     /// The mount.
@@ -175,14 +176,14 @@ pub(crate) struct OneMount {
     pub(crate) password: Option<String>,
 }
 
-/// `delete-mount`, `dj delete`, `user delete`.
+/// JSON output of `delete-mount`, `dj delete` and `user delete`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Deletion {
     /// The mount's path, or the name of the DJ or user.
     pub(crate) deleted: String,
 }
 
-/// `drain` and `undrain`.
+/// JSON output of `drain` and `undrain`.
 #[derive(Debug, Serialize)]
 pub(crate) struct DrainState {
     /// The node's name or id, as given on the command line.
@@ -191,7 +192,7 @@ pub(crate) struct DrainState {
     pub(crate) drained: bool,
 }
 
-/// `version`.
+/// JSON output of `version`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Version {
     /// radioctl's version.

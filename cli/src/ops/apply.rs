@@ -15,9 +15,10 @@ use crate::{
     input, render,
 };
 
-/// The limit for a mounts file or an `icecast.xml`: 10,000 mounts of 1,600 bytes each.
+/// Maximum size of a mounts file or an `icecast.xml`. It allows for 10,000 mounts of 1,600 bytes each.
 const FILE_BYTES_MAX: u64 = 16 << 20;
-/// Added to the timeout for each mount: a slow disk takes a third of a second for a transaction of 64.
+/// Added to the request timeout for each mount. A slow disk takes a third of a second to commit a transaction of 64
+/// mounts.
 const TIME_PER_MOUNT: Duration = Duration::from_millis(5);
 /// Added to the timeout for each distinct password, because password hashing is deliberately slow.
 const TIME_PER_PASSWORD: Duration = Duration::from_millis(200);

@@ -13,7 +13,8 @@ use crate::{
     input, render, sanitize,
 };
 
-/// The limit for a URL on standard input: twice what a node accepts, so that the node explains most mistakes.
+/// Maximum length of a URL read from standard input. This is twice a node's limit, so that most overlong URLs reach the
+/// node and get its more specific error.
 const URL_INPUT_BYTES_MAX: u64 = 4 << 10;
 
 #[derive(Debug, Subcommand)]

@@ -21,11 +21,13 @@ omitted is reset to its default. Passwords and DJs are not changed.
 
 Example: radioctl apply -f mounts.toml --dry-run"#;
 
-/// The parser needs up to 150 bytes for each token. 10,000 mounts with 30 settings each have 1.9 million.
+/// Maximum TOML tokens in a file, because the parser needs up to 150 bytes per token. A file of 10,000 mounts with 30
+/// settings each has 1.9 million tokens.
 const TOKENS_MAX: usize = 2_500_000;
-/// The parser needs up to 2 KiB for each table, so brackets, braces and the dots of keys are counted separately.
+/// Maximum TOML tables in a file, because the parser needs up to 2 KiB per table. Brackets, braces and the dots in keys
+/// all count toward this limit.
 const TABLES_MAX: usize = 200_000;
-/// The most values in a list. No setting takes more than eight.
+/// Maximum number of values in a list. No setting takes more than eight.
 const VALUES_MAX: usize = 1_000;
 
 /// Parses the mounts in a file.
@@ -49,8 +51,8 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
     all.into_iter().map(parse_entry).collect()
 }
 
-/// A hint about characters that are common in text pasted from a web page or chat, and that the parser's error does not
-/// show.
+/// Returns a hint if the line has characters that are common in text pasted from a web page or chat. The parser's error
+/// does not point these characters out.
 fn paste_hint(line: &str) -> &'static str {
     if line.contains('\u{a0}') {
         "; the line has a no-break space: replace it with a plain space"
@@ -125,7 +127,7 @@ fn options<T: Args>(table: &Table) -> Result<T, String> {
         }
     }
     command.try_get_matches_from(words).and_then(|matches| T::from_arg_matches(&matches)).map_err(|error| {
-        // Keep only the first paragraph. The rest is advice about command lines.
+        // Keep only the first paragraph of clap's error. The rest is advice about command lines.
         let error = error.to_string();
         let reason = error.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
         reason.split_whitespace().collect::<Vec<_>>().join(" ")

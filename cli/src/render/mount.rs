@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{json::playlist_urls, on_air::playing_of, sanitize};
 
-/// All mounts, and a sentence for each that is impaired or has a waiting source.
+/// The table of all mounts, followed by a sentence for each mount that is impaired or has a waiting source.
 pub(crate) fn list(mounts: &[MountInfo], look: OutputStyle) -> String {
     let is_notable = |mount: &&MountInfo| {
         let playing = playing_of(mount);
@@ -66,7 +66,7 @@ pub(crate) fn show(mount: &MountInfo) -> String {
     out + &urls(mount)
 }
 
-/// A new mount with its password.
+/// The output of `create-mount`, including the new password.
 pub(crate) fn created(mount: &MountInfo, password: &str) -> String {
     let headline =
         format!("{} is ready. Encoders and listeners can connect to any node.\n", sanitize::line(&mount.name));
@@ -76,7 +76,8 @@ pub(crate) fn created(mount: &MountInfo, password: &str) -> String {
     headline + &encoder(mount, password, &reset_command(mount)) + &listeners(mount) + &delegation_hint(mount)
 }
 
-/// A hint to use a node's address. Most people create their first mount before they delegate the domain.
+/// A hint to use a node's address instead of the domain. Most people create their first mount before they delegate the
+/// domain.
 fn delegation_hint(mount: &MountInfo) -> String {
     let server = |url| host_and_port(url).map(|(host, _)| host);
     match (server(&mount.source_url), server(&mount.node_url)) {
@@ -89,7 +90,7 @@ fn delegation_hint(mount: &MountInfo) -> String {
     }
 }
 
-/// A mount with its new password.
+/// The output of `reset-password`, including the new password.
 pub(crate) fn reset(mount: &MountInfo, password: &str) -> String {
     let name = sanitize::line(&mount.name);
     format!("{name} has a new password; the old one no longer works.\n")
@@ -100,7 +101,7 @@ fn reset_command(mount: &MountInfo) -> String {
     format!("radioctl reset-password {}", shell::quote(&mount.name))
 }
 
-/// The settings to enter in an encoder. `lost` is the command that replaces a lost password.
+/// The settings to enter in an encoder. `reset_hint` is the command that replaces a lost password.
 pub(super) fn encoder(mount: &MountInfo, password: &str, reset_hint: &str) -> String {
     let mut rows = vec![("user", mount.username.clone()), ("password", password.to_owned())];
     if let Some((server, port)) = host_and_port(&mount.source_url) {

@@ -24,7 +24,7 @@ pub(crate) fn findings(findings: &[FindingInfo], style: OutputStyle) -> String {
         };
         out += &format!("{word}  {:12}  {}\n", sanitize::line(topic), style.wrap(&sanitize::line(text), INDENT));
         for (n, line) in cure.lines().map(sanitize::line).enumerate() {
-            // Later lines are meant to be copied, so they are not wrapped.
+            // Only the first line of a fix is wrapped. The user is meant to copy the other lines.
             let line = if n == 0 { format!("→ {}", style.wrap(&line, INDENT + 2)) } else { format!("  {line}") };
             out += &format!("{:INDENT$}{line}\n", "");
         }
@@ -32,7 +32,7 @@ pub(crate) fn findings(findings: &[FindingInfo], style: OutputStyle) -> String {
     format!("{out}\n{}.\n", plural(findings.iter().filter(|it| it.severity == "problem").count(), "problem"))
 }
 
-/// The changes that were applied or, in a dry run, would be.
+/// Lists the changes that were applied, or that a dry run would apply.
 pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool, style: OutputStyle) -> String {
     let line = |colour, text: String| style.paint(colour, &sanitize::line(&text)) + "\n";
     let mut out = String::new();

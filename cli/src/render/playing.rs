@@ -7,7 +7,7 @@ use autoradio_proto::admin::{MountInfo, Playing};
 use super::{Colour, OutputStyle};
 use crate::{duration, on_air::playing_of, sanitize};
 
-/// `check` names this many impaired mounts and counts the rest.
+/// Maximum number of impaired mounts that `check` lists by name. Further mounts are only counted.
 const NAMED_MAX: usize = 5;
 
 fn prefixed(separator: &str, text: &str) -> String {
@@ -37,7 +37,7 @@ pub(super) fn full(playing: &Playing) -> String {
     .concat()
 }
 
-/// `/live.mp3 plays fallback silence for 3 min: the source stalled.`
+/// Describes a mount in one sentence, such as `/live.mp3 plays fallback silence for 3 min: the source stalled.`
 pub(crate) fn playing_sentence(mount: &MountInfo) -> String {
     let playing = playing_of(mount);
     format!(

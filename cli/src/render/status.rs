@@ -25,7 +25,8 @@ const ROWS_MIN: usize = 3;
 /// items and counts the rest.
 pub(crate) fn status(reply: &StatusReply, style: OutputStyle, rows: Option<usize>) -> String {
     let headline = headline(reply, style);
-    // Without a majority, the first problem already reports that, in more detail.
+    // Without a majority, omit the fault tolerance line, because the first problem already says the same in more
+    // detail.
     let is_reported = !reply.quorum && !reply.problems.is_empty();
     let fault_tolerance =
         if is_reported { String::new() } else { format!("{}\n", style.wrap(&fault_tolerance(reply), 0)) };
@@ -54,8 +55,8 @@ pub(crate) fn status(reply: &StatusReply, style: OutputStyle, rows: Option<usize
 }
 
 /// Computes how many problems, nodes and mounts fit into `lines`, given the height of each item. Each section shows at
-/// least one item.
-/// Problems get space first, then nodes and mounts take turns. A truncated section needs an extra line for its count.
+/// least one item. Problems get space first, then nodes and mounts take turns. A truncated section needs an extra line
+/// for the number of hidden items.
 fn share_lines(heights: &[Vec<usize>; 3], lines: usize) -> [usize; 3] {
     let height = |part: usize, shown: usize| {
         heights[part][..shown].iter().sum::<usize>() + usize::from(shown < heights[part].len())
@@ -85,7 +86,8 @@ fn share_lines(heights: &[Vec<usize>; 3], lines: usize) -> [usize; 3] {
     }
 }
 
-/// The cluster's problems, then the impaired mounts, busiest first. Each ends with a line feed.
+/// Warnings for the cluster's problems, then for the impaired mounts, busiest first. Each warning ends with a line
+/// feed.
 fn warnings(reply: &StatusReply, style: OutputStyle) -> Vec<String> {
     let sign = style.paint(if reply.quorum { Colour::Warning } else { Colour::Bad }, "!");
     let problems = reply.problems.iter().map(|problem| format!("{sign} {}\n", style.wrap(&sanitize::line(problem), 2)));
@@ -93,7 +95,7 @@ fn warnings(reply: &StatusReply, style: OutputStyle) -> Vec<String> {
     problems.chain(impaired.map(|mount| playing::warnings([playing::playing_sentence(mount)], style))).collect()
 }
 
-/// Impaired mounts first, then the busiest, then those that are on air.
+/// Sorts the mounts: impaired mounts first, then by listener count, then mounts that are on air.
 fn mounts_by_urgency(reply: &StatusReply) -> Vec<&MountInfo> {
     let mut mounts: Vec<_> = reply.mounts.iter().collect();
     mounts.sort_by(|a, b| alphanumeric_sort::compare_str(&a.name, &b.name));
@@ -101,7 +103,7 @@ fn mounts_by_urgency(reply: &StatusReply) -> Vec<&MountInfo> {
     mounts
 }
 
-/// Unreachable nodes first, then others that need attention, then the leader, then the busiest.
+/// Sorts the nodes: unreachable nodes first, then others that need attention, then the leader, then by listener count.
 fn nodes_by_urgency(reply: &StatusReply) -> Vec<&NodeInfo> {
     let mut nodes: Vec<_> = reply.nodes.iter().collect();
     nodes.sort_by(|a, b| alphanumeric_sort::compare_str(&a.name, &b.name));

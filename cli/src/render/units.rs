@@ -24,7 +24,7 @@ pub(super) fn kbit(bits_per_s: u64) -> String {
     format!("{}k", bits_per_s.saturating_add(500) / 1_000)
 }
 
-/// `1 node`, `3 nodes`.
+/// Formats a number with a singular or plural noun: `1 node`, `3 nodes`.
 pub(super) fn plural(number: usize, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }

@@ -1,4 +1,5 @@
-//! The demo's encoder: sends the loop in real time to one node, and to another when that one dies.
+//! The demo's encoder. It sends the audio loop to one node in real time, and switches to another node if that node
+//! dies.
 
 use std::{
     collections::VecDeque,
@@ -22,10 +23,10 @@ use super::audio_loop::AudioLoop;
 
 /// Timeout for connecting, reading the response, or one write.
 const IO_TIMEOUT: Duration = Duration::from_secs(2);
-/// Delay before trying the next node. Real encoders wait a second or more. A short delay shows the cluster's own
-/// failover time.
+/// Delay before trying the next node. Real encoders wait a second or more. This delay is shorter so that the demo
+/// measures the cluster's failover time, not the encoder's.
 const RECONNECT: Duration = Duration::from_millis(200);
-/// Audio sent per write, short enough that listeners do not notice.
+/// Duration of the audio sent per write. It is short enough that listeners do not notice the batching.
 const BATCH: Duration = Duration::from_millis(100);
 
 /// A source client that sends the loop to one mount.
@@ -131,7 +132,8 @@ impl Encoder {
     }
 }
 
-/// Chooses the next node to try: each node once in order of preference, with the node that just failed last.
+/// Chooses the next node to try. Each round tries every node once in order of preference, except that a node that just
+/// failed comes last.
 #[derive(Debug)]
 pub struct NodeRotation {
     nodes: Vec<SocketAddr>,

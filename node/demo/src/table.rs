@@ -20,7 +20,7 @@ pub struct Kill {
 pub struct Table {
     /// Each node's name and state.
     pub nodes: Vec<(String, String)>,
-    /// Mount, origin's name, the listener's counts and its connections.
+    /// For each mount: its name, its origin node, its listener's counts, and how often that listener has connected.
     pub mounts: Vec<(String, Option<String>, Counts, u64)>,
     /// The nodes killed so far, oldest first.
     pub kills: Vec<Kill>,

@@ -107,8 +107,8 @@ impl Tally {
         let expected = self.expected.unwrap_or(index);
         let ahead = (index + round - expected) % round;
         let time = self.sound.chunk_duration();
-        // A jump of more than half the loop counts as a repeat. A listener that lost that much would have been
-        // disconnected.
+        // A forward jump of more than half the loop is treated as a backward jump, that is, as repeated audio. A
+        // listener that really lost that much would have been disconnected.
         if ahead > round / 2 {
             self.counts.repeated += time;
             return;

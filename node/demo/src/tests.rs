@@ -82,7 +82,7 @@ async fn encoder_fails_over_and_listener_measures_the_loss() {
         let (before, connections) = stats.counts();
         let none = Duration::ZERO;
         assert_eq!((before.lost, before.repeated, connections), (none, none, 1), "{before:?}");
-        // In real time, not faster: a batch ahead at most.
+        // The encoder must send in real time, at most one batch ahead.
         assert!(before.heard < began.elapsed() + half, "{:?} in {:?}", before.heard, began.elapsed());
 
         deaths[0].cancel();

@@ -9,7 +9,7 @@ use tonic::Status;
 
 use super::error::from_raft;
 
-/// A setting's effective value: the stored one, else the one from this node's options, else the default.
+/// Describes a setting. The stored value takes precedence over this node's options, and those over the default.
 fn info(setting: Setting, stored: &Settings, options: &Settings) -> SettingInfo {
     let configured = stored.get(&setting).or_else(|| options.get(&setting));
     SettingInfo {

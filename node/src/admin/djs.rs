@@ -56,7 +56,7 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &MountNam
     deleted.await.map(drop)
 }
 
-/// Disconnects the current source, on whichever node it is. Returns a description of that source.
+/// Disconnects the current source, whichever node it is connected to. Returns a description of that source.
 pub(super) async fn kick(raft: &RaftHandle, asker: &Requester, name: &MountName) -> Result<String, Status> {
     raft.barrier().await.map_err(|error| super::error::from_raft(&error))?;
     let claim = raft.catalog().origins.get(name).cloned().filter(|claim| !claim.origin.is_fallback());
@@ -70,7 +70,7 @@ pub(super) async fn kick(raft: &RaftHandle, asker: &Requester, name: &MountName)
     Ok(format!("{who}{} ({})", claim.origin.source, claim.origin.user_agent))
 }
 
-/// Gives the mount to a DJ or to the mount's own user. A waiting source takes over at once, any other when it connects.
+/// Gives the mount to a DJ or to the mount's own user, immediately or as soon as that user's source connects.
 pub(super) async fn take_over(
     raft: &RaftHandle,
     asker: &Requester,

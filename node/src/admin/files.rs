@@ -11,7 +11,7 @@ use tonic::Status;
 
 use super::error::from_raft;
 
-/// Below the limit of 128 operations per transaction.
+/// Deletes per transaction. A transaction may have at most 128 operations.
 const DELETES_PER_COMMAND: usize = 100;
 
 /// Stores one chunk of an upload. The last chunk also creates the file. Returns the upload id.
@@ -51,11 +51,11 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Requester, request: PutFileRe
     Ok(content)
 }
 
-/// Checks only the first bytes. A file that merely looks like audio fails when it is transcoded, and the status reports
-/// that.
+/// Guesses from its first bytes whether a file is audio. A file that only looks like audio fails later, during
+/// transcoding, and `radioctl status` reports that failure.
 fn is_audio(start: &[u8]) -> bool {
     let signatures: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
-    // A recording of a stream begins in the middle of a frame.
+    // A recorded stream may begin in the middle of a frame, so search for a sync word.
     let has_sync = || start.windows(2).take(8_192).any(|pair| matches!(pair, [0xff, 0xe2 | 0xe3 | 0xf0..=0xfd]));
     signatures.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp") || has_sync()
 }
@@ -64,7 +64,7 @@ async fn propose(raft: &RaftHandle, asker: &Requester, command: Command) -> Resu
     raft.propose_as(asker, command).await.map(drop).map_err(|error| from_raft(&error))
 }
 
-/// Frees the space of a file that was deleted or replaced. The leader's sweep deletes what is left after a failure.
+/// Deletes the content of a deleted or replaced file. If this fails, the leader's cleanup sweep deletes the rest.
 async fn delete_leftovers(raft: &RaftHandle, name: &FileName, old: StoredFile) {
     let deletes = raft.read(|machine| machine.leftovers_of(name, old));
     for batch in deletes.chunks(DELETES_PER_COMMAND) {

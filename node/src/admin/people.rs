@@ -63,7 +63,7 @@ async fn change(context: &Context, asker: &Requester, command: AuthCommand) -> R
     context.raft.propose_as(asker, Command::Auth(command)).await.map(drop).map_err(|error| from_raft(&error))
 }
 
-/// Builds the command that enables auth. etcd requires a root user, so one without a password is added if missing.
+/// Builds the command that enables auth. etcd requires a root user, so a missing root is added without a password.
 fn enable(machine: &Machine) -> AuthCommand {
     let mut commands = Vec::new();
     let root = machine.auth_user(ROOT);

@@ -174,7 +174,7 @@ fn url_at_node(name: &MountName) -> impl Fn(&Arc<Member>) -> String {
     move |member| format!("{}{name}", base_url(member))
 }
 
-/// The mount's URLs: one with the cluster's domain if it has one, otherwise one per node.
+/// The mount's URLs: a single URL with the cluster's domain, or one URL per node if there is no domain.
 fn urls(view: &ClusterView, name: &MountName) -> Vec<String> {
     match view.settings.domain() {
         Some(domain) => {

@@ -26,7 +26,7 @@ use super::{
 };
 use crate::context::Context;
 
-/// radioctl's service.
+/// The gRPC service that handles radioctl's requests.
 pub struct AdminService {
     context: watch::Receiver<NodeState>,
 }
@@ -106,7 +106,7 @@ impl Admin for AdminService {
     async fn get_mount(&self, request: Request<GetMountRequest>) -> Result<Response<MountInfo>, Status> {
         let context = self.for_viewer(&Requester::of(&request)).await?;
         let name = parse(&request.into_inner().name)?;
-        // It is a status view, so a node without a majority answers from its last known configuration.
+        // This call only reports status, so a node without a majority responds from its last known configuration.
         let known = context.raft.catalog().mounts.get(&name).cloned();
         if let Some(mount) = known.filter(|_| !context.raft.has_majority()) {
             return Ok(Response::new(info(&context, &name, &mount)));

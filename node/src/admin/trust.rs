@@ -22,7 +22,7 @@ use super::{
 };
 use crate::context::Context;
 
-/// Default lifetime of a token: enough time to get to the other machine.
+/// Default lifetime of a join token. It gives the operator time to log in to the new node and use the token.
 const TTL_DEFAULT_MS: u64 = 60 * 60 * 1_000;
 
 /// The Trust service. Calls fail while the daemon has no running node.

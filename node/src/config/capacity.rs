@@ -7,14 +7,14 @@ use autoradio_runtime::{
 
 use super::args::Options;
 
-/// The number of listeners that the unit's `LimitNOFILE=` is sized for.
+/// Upper bound on the default of `--max-clients`. The systemd unit's `LimitNOFILE=` is sized for it.
 const CLIENTS_MAX: u64 = 100_000;
-/// Memory budget per listener. A listener that keeps up needs a tenth of this. A stalled one needs four times as much,
-/// in the kernel's send buffer.
+/// Memory budget per listener. A listener that keeps up with the stream needs a tenth of this. A stalled listener needs
+/// four times the budget, in the kernel's send buffer.
 const LISTENER_BYTES: u64 = 128 << 10;
-/// The lowest common bitrate. At higher bitrates, `--bwlimit` is reached first.
+/// Bitrate assumed per listener: the lowest in common use. At higher bitrates, `--bwlimit` is reached first.
 const LISTENER_KBIT_PER_S: u64 = 32;
-/// Used when the device reports no speed. Most virtual servers have this speed.
+/// Link speed assumed when the network device reports none. Most virtual servers have this speed.
 const ASSUMED_MBIT_PER_S: u32 = 1_000;
 
 /// The machine's network, memory and file descriptor resources.
@@ -68,7 +68,8 @@ impl Capacity {
     /// The effective `--max-clients`. The scarcest resource sets the default.
     pub(super) fn clients(&self, options: &Options) -> Limit {
         let mbit_per_s = u64::from(self.bandwidth(options).value);
-        // With very few file descriptors, the other ports get fewer connections, and `ConnectionLimits` reports that.
+        // With few file descriptors, keep the default and let `ConnectionLimits` reduce the other ports' limits and
+        // warn.
         let by_files = self.files.saturating_sub(ConnectionLimits::files_wanted(0)).max(DEFAULT_MAX_CLIENTS.into());
         let by_memory =
             |bytes| (bytes / 2 / LISTENER_BYTES, format!("limited by half of {} MiB of memory", bytes >> 20));

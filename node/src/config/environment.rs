@@ -1,7 +1,7 @@
 //! Appends options from the environment to the command line.
 //!
-//! clap's own support is not used: etcd's options have two variable names, and an empty variable counts as unset (as in
-//! `/etc/default` files). This way it can also be tested without starting a process.
+//! clap's `env` feature is not used, because etcd's options have two variable names and an empty variable must count as
+//! unset (as in `/etc/default` files). This module can also be tested without starting a process.
 
 use clap::CommandFactory;
 
@@ -33,7 +33,7 @@ pub(super) const ETCD: [&str; 19] = [
 /// Subcommands that take options.
 const WITH_OPTIONS: [&str; 3] = ["run", "init", "join"];
 
-/// Whether options are added to this command line. `--help` gets none, so that it works even with invalid files.
+/// Whether to add options to this command line. `--help` is left alone, so that it works even with invalid files.
 pub(super) fn takes_options(arguments: &[String]) -> bool {
     arguments.get(1).is_some_and(|word| WITH_OPTIONS.contains(&word.as_str()))
         && !arguments.iter().any(|word| word == "--help" || word == "-h")

@@ -1,17 +1,17 @@
-//! Parses `/etc/default/autoradio` and `/etc/default/etcd`. The daemon reads them instead of systemd, so that it can
-//! reload them while running. The format is that of systemd.exec(5): `KEY=value` lines, no shell.
+//! Parses `/etc/default/autoradio` and `/etc/default/etcd`. The daemon reads these files itself, not through systemd,
+//! so that it can reload them. The format is that of systemd.exec(5): `KEY=value` lines, no shell.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
 use autoradio_runtime::input;
 
-/// Variable with a colon-separated list of files to read instead, or `none`.
+/// Environment variable that replaces the default files with a colon-separated list of paths, or with `none`.
 const OVERRIDE: &str = "AUTORADIO_ENVIRONMENT_FILES";
 
-/// The first file that sets a variable wins.
+/// The default environment files. The first file that sets a variable wins.
 const FILES: &str = "/etc/default/autoradio:/etc/default/etcd";
 
-/// A file of a few dozen options is far smaller.
+/// Maximum size of a configuration file. A file with a few dozen options is far smaller.
 pub(super) const FILE_BYTES_MAX: u64 = 64 << 10;
 
 /// The variables set in the environment files.
@@ -87,7 +87,7 @@ fn assignment(line: &str) -> Result<Option<(String, String)>, String> {
         return Ok(None);
     }
     let Some((name, value)) = line.split_once('=') else { return Err("expected NAME=value".into()) };
-    // People copy these files from shells and from etcdctl's output.
+    // Accept an `export` prefix, because people copy these lines from shells and from etcdctl's output.
     let name = name.trim_end().strip_prefix("export ").unwrap_or(name).trim();
     let is_name_char = |c: char| c.is_ascii_alphanumeric() || c == '_';
     if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) || !name.chars().all(is_name_char) {

@@ -38,7 +38,7 @@ pub struct HostFacts {
     pub host_ips: Vec<IpAddr>,
     /// Source addresses of the default route, on `--interface` if that is set.
     pub route_ips: Vec<IpAddr>,
-    /// The addresses that a socket can bind to. The others belong to a NAT router.
+    /// The addresses that a socket on this host can bind to. Any other public address belongs to a NAT router.
     pub local_ips: Vec<IpAddr>,
     /// Whether IPv6 is available.
     pub ipv6: bool,
@@ -53,7 +53,7 @@ pub struct HostFacts {
 }
 
 impl HostFacts {
-    /// Like [`Facts::gather`], but waits for the network. At boot it may come up late, and the node chooses its
+    /// Like [`Self::gather`], but waits for the network. The network may come up late at boot, and the node chooses its
     /// advertised and listen addresses only once.
     #[must_use]
     pub fn gather_at_boot(options: &Options) -> Self {

@@ -45,7 +45,7 @@ pub(super) fn public_addresses(name: &str, known: &[IpAddr], data_dir: &Path) ->
     found
 }
 
-/// Uses getent(1), because no C library call bypasses `/etc/hosts`.
+/// Looks up the host's full name in DNS only. Uses getent(1), because no C library call bypasses `/etc/hosts`.
 fn in_dns(name: &str) -> Vec<IpAddr> {
     let getent = |arguments: &[&str]| match Command::new("getent").args(arguments).output() {
         Ok(output) => String::from_utf8_lossy(&output.stdout).into_owned(),

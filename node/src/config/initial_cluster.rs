@@ -26,8 +26,8 @@ pub(super) fn initial_cluster(text: &str) -> Result<Vec<(String, String)>, Confi
     Ok(list)
 }
 
-/// Determines this node's name and peer URLs: from the options, else from the list, else from the host name and the
-/// default URL. etcd environment files often lack `ETCD_NAME`, so the peer URL identifies the entry.
+/// Determines this node's name and peer URLs from the options, else from `--initial-cluster`, else from the host name
+/// and the default URL. etcd environment files often lack `ETCD_NAME`, so the peer URL identifies the entry.
 pub(super) fn find_self(
     options: &Options,
     facts: &HostFacts,

@@ -45,7 +45,7 @@ impl Layers {
         // The directory named in /etc/default/etcd belongs to etcd. A service with its own state directory cannot
         // access it.
         let is_foreign = |name: &str| name == "ETCD_DATA_DIR" && variable("STATE_DIRECTORY").is_some();
-        // A variable that is set but empty also hides the value in these files.
+        // An environment variable overrides the `/etc/default` files even if its value is empty.
         let lookup = |name: &str| variable(name).or(files.get(name).filter(|_| !is_foreign(name)));
         let timing_complaint = raft_timing::etcd_complaint(lookup);
         let is_ignored = |name: &str| timing_complaint.is_some() && raft_timing::ETCD_VARIABLES.contains(&name);

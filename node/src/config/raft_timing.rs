@@ -8,21 +8,21 @@ use super::resolve::{ConfigError, invalid_option};
 
 /// As in etcd: an election timeout spans at least this many heartbeats.
 const HEARTBEATS_PER_TIMEOUT: u32 = 5;
-/// etcd's upper limit.
+/// The longest election timeout accepted, as in etcd.
 const ELECTION_MAX: Duration = Duration::from_secs(50);
-/// More frequent heartbeats only cost CPU time: the election timeout is at least 50 times as long.
+/// The shortest heartbeat interval. Faster heartbeats only waste CPU time: elections take at least 50 times as long.
 const HEARTBEAT_MIN: Duration = Duration::from_millis(10);
 
-/// The variables that earlier releases ignored.
+/// etcd's environment variables for Raft timing. Earlier releases ignored them.
 pub(super) const ETCD_VARIABLES: [&str; 2] = ["ETCD_HEARTBEAT_INTERVAL", "ETCD_ELECTION_TIMEOUT"];
 
-/// The checked values.
+/// The validated heartbeat interval and election timeout.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct RaftTiming {
     pub(super) heartbeat: Duration,
     /// Minimum and maximum election timeout.
     pub(super) election: (Duration, Duration),
-    /// For the log, if either option was given.
+    /// A log message with the effective values, if either option was given.
     pub(super) note: Option<String>,
 }
 
@@ -43,7 +43,7 @@ pub(super) fn resolve(heartbeat_ms: Option<u32>, election_ms: Option<u32>) -> Re
             format!("give {needed} to {most} ms: at least {HEARTBEATS_PER_TIMEOUT} times --heartbeat-interval");
         return Err(invalid_option("election-timeout", &election.as_millis().to_string(), reason));
     }
-    // Leaders of every release rely on voters waiting this long.
+    // Never go below the shortest election timeout: leaders of every release rely on voters waiting that long.
     let (heartbeat, election) = (heartbeat.max(HEARTBEAT_MIN), election.max(shortest));
     let spread = (longest - shortest).max(election * 3 / 10);
     let note = heartbeat_ms.or(election_ms).map(|_| {
@@ -58,7 +58,8 @@ pub(super) fn resolve(heartbeat_ms: Option<u32>, election_ms: Option<u32>) -> Re
     Ok(RaftTiming { heartbeat, election: (election, election + spread), note })
 }
 
-/// Why [`ETCD_VARIABLES`] are ignored, if they are. A node that started with invalid values must still start.
+/// Returns a warning if [`ETCD_VARIABLES`] are invalid. They are then ignored, as in earlier releases, so that the node
+/// still starts.
 pub(super) fn etcd_complaint(variable: impl Fn(&str) -> Option<String>) -> Option<String> {
     let [heartbeat, election] = ETCD_VARIABLES.map(|name| {
         let value = variable(name).filter(|value| !value.trim().is_empty());

@@ -52,7 +52,7 @@ pub fn resolve(options: &Options, facts: &HostFacts) -> Result<Config, ConfigErr
     let peer_port = peer_listen.first().map_or(2380, SocketAddr::port);
     let given_peer_urls = urls("initial-advertise-peer-urls", &options.initial_advertise_peer_urls, &PEERS)?;
     let list = options.initial_cluster.as_deref().unwrap_or_default();
-    // The list's URLs show whether the cluster uses TLS. For an initialized node, its certificate decides instead.
+    // The URLs in `--initial-cluster` show whether the cluster uses TLS. An initialized node goes by its certificate.
     let scheme = if list.contains("=http://") { Scheme::Http } else { Scheme::Https };
     let default_peer_urls = vec![scheme.of(&SocketAddr::new(peer_ip, peer_port).to_string())];
     let clients = client_tls::resolve(options, facts, peer_ip)?;
@@ -155,7 +155,7 @@ fn public_ips(options: &Options, facts: &HostFacts) -> (Vec<IpAddr>, Option<Stri
     (ips, Some(format!("using --public-ip {list}: the address of {source}{remark}")))
 }
 
-/// Substitutes systemd's addresses for every socket-activated port, because the service could not bind others.
+/// For each socket-activated port, uses systemd's addresses instead of `wanted`. The service could not bind others.
 pub(super) fn activated(facts: &HostFacts, wanted: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut all = Vec::new();
     for address in wanted {

@@ -43,7 +43,7 @@ fn retention(mode: &str, kept: Option<&str>) -> Result<Retention, ConfigError> {
     const OPTION: &str = "auto-compaction-retention";
     match (mode, kept.map(str::trim)) {
         ("periodic", None) => Ok(Retention::default()),
-        // A number of revisions cannot be guessed.
+        // Revision mode has no default, because no number of revisions suits every cluster.
         ("revision", None) => Err(invalid_option(
             OPTION,
             "",

@@ -55,7 +55,7 @@ fn word(value: &Value) -> Result<String, String> {
     }
 }
 
-/// Validates one value now. After merging with the command line, an error could no longer name this file.
+/// Validates one value early. After the merge with the command line, an error could not name the TOML file.
 fn check(name: &str, word: String) -> Result<String, String> {
     if Setting::from_name(name).is_ok() {
         return Err(format!(

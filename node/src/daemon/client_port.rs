@@ -86,7 +86,7 @@ impl Listeners {
         let bind = async |addrs: &[SocketAddr]| ports::bind_all(addrs, "clients", "--listen-client-urls").await;
         let follower = match config.client_tls.files.clone() {
             None => None,
-            // Disks may be slow.
+            // Load the files on a blocking thread, because the disk may be slow.
             Some(files) => {
                 let opened = tokio::task::spawn_blocking(|| ReloadableTls::open(files)).await;
                 Some(opened.map_err(|_| StartError::Stopped)??)
@@ -133,14 +133,14 @@ async fn metrics(State(PageState { context, calls, by_label }): State<PageState>
     ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()
 }
 
-/// The versions that etcd's clients look for, and our own.
+/// Serves `/version`: the etcd versions that etcd's clients expect, and autoradio's version.
 async fn version() -> Response {
     let ours = env!("CARGO_PKG_VERSION");
     let (server, cluster) = (etcd::SERVER_VERSION, etcd::CLUSTER_VERSION);
     Json(serde_json::json!({ "etcdserver": server, "etcdcluster": cluster, "autoradio": ours })).into_response()
 }
 
-/// tonic's own fallback would answer any unknown path with 200.
+/// Rejects a request for an unknown path. tonic's default fallback would respond with status 200.
 pub(super) async fn unknown(uri: Uri, headers: HeaderMap) -> Response {
     if is_grpc(&headers) {
         let service = uri.path().trim_start_matches('/').split('/').next().unwrap_or_default();

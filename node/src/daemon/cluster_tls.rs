@@ -29,7 +29,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Initial and maximum delay after a failure.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
-/// Renews a certificate after two thirds of its lifetime. It is issued locally, so renewals need no random spread.
+/// Fixed jitter value that schedules renewal at two thirds of a certificate's lifetime. The cluster issues this
+/// certificate itself, so renewals need not be spread out.
 const RENEWAL_JITTER: u8 = 128;
 
 /// Why a certificate could not be obtained.

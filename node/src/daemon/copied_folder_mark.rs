@@ -1,6 +1,6 @@
 //! Marks a data directory that was copied and ran on two machines, so that it never starts again.
 //!
-//! Neither copy may keep the node id: each has acknowledged entries and voted in the other's name.
+//! Neither copy may keep the node id, because both have acknowledged log entries and voted under that id.
 
 use std::{
     io::{ErrorKind, Write},

@@ -80,7 +80,8 @@ impl CoreTasks<'_> {
         self.supervisor.supervise("member entry publisher", own, |(raft, entry), stop| {
             membership::publish_self(raft.clone(), entry.clone(), stop)
         });
-        // Stops before the core: origins are attached to this lease, and revoking it needs Raft.
+        // This task stops before the core tasks, because it needs Raft to revoke the lease that holds the node's
+        // claims.
         self.context.supervisor.supervise("node lease", raft(), |raft, stop| raft::hold_node_lease(raft.clone(), stop));
     }
 
@@ -115,7 +116,7 @@ impl CoreTasks<'_> {
         self.supervisor.supervise("cluster view", (raft(), self.loads.clone(), views), |(raft, loads, views), stop| {
             view::publish_views(raft.clone(), loads.clone(), views.clone(), stop)
         });
-        // Stops before the core, so that a stopping node does not log its peers as unreachable.
+        // This task stops before the core tasks, so that a stopping node does not log its peers as unreachable.
         let logging = (context.view.clone(), raft(), ClusterLog::default());
         context.supervisor.supervise("cluster change logger", logging, |(view, raft, chronicle), stop| {
             view::log_cluster_changes(view.clone(), raft.clone(), chronicle, stop)
@@ -149,7 +150,7 @@ fn fatal_reason(over: Result<RaftStatus, RecvError>) -> String {
 mod tests {
     use super::*;
 
-    /// Otherwise the node would keep running and believe that it is the leader.
+    /// If a closed channel were ignored, the node would keep running and believe that it is the leader.
     #[tokio::test]
     async fn closed_status_channel_is_fatal() {
         let (sender, mut status) = watch::channel(RaftStatus::default());

@@ -28,7 +28,7 @@ pub enum StartError {
         addr: SocketAddr,
         /// The clients that the port serves.
         what: &'static str,
-        /// The option that sets it.
+        /// The option that sets the address.
         option: &'static str,
         /// The cause and a suggested fix.
         reason: String,
@@ -80,7 +80,7 @@ pub enum StartError {
          unchanged, and the old version can be started on it again"
     )]
     FirstReleasePeers {
-        /// Their peer URLs.
+        /// The peer URLs of the nodes that run the old release.
         urls: String,
     },
     /// The node's keys or certificates cannot be created or loaded.
@@ -102,7 +102,7 @@ pub enum StartError {
     JoinTimedOut {
         /// The peer URLs that were tried.
         urls: String,
-        /// How long they were tried.
+        /// How long this node kept trying.
         limit: Duration,
         /// The last error.
         last: String,

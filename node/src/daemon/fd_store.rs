@@ -23,7 +23,7 @@ use crate::context::Context;
 const BUNDLE_NAME: &str = "handover";
 /// The name under which listening sockets from the bundle are registered.
 const LISTENING: &str = "handed-over";
-/// Older connections are closed. By then, players' buffers are empty and the other nodes' mount logs have moved on.
+/// Maximum age of handed-over connections. After that, players' buffers are empty and the missed audio is gone.
 const AGE_MAX_S: i64 = 40;
 /// How long to wait for the store to reach the previous process's revision. The entries are on disk, but a leader must
 /// confirm that they are committed.
@@ -42,7 +42,7 @@ struct Manifest {
 pub(super) async fn save(context: &Context) -> io::Result<()> {
     let mut air = context.http.handover.collect(context.http.logs.clone(), || context.raft.catalog()).await?;
     let (listeners, sources) = (air.count(Role::Listener), air.count(Role::Source));
-    // Sockets of a socket unit stay open anyway.
+    // Skip sockets that come from a systemd socket unit, because systemd keeps them open anyway.
     let own = air.listening.drain(..).filter(|(address, _)| matches!(inherited::tcp_listener(*address), Ok(None)));
     let (listening, mut descriptors): (_, Vec<_>) = own.unzip();
     descriptors.append(&mut air.sockets);
@@ -57,8 +57,8 @@ pub(super) async fn save(context: &Context) -> io::Result<()> {
     Ok(())
 }
 
-/// Loads the previous process's state, if any. Its listening sockets on `wanted` are added to the [`inherited`]
-/// sockets.
+/// Loads the previous process's state, if any. Listening sockets whose address is in `wanted` are added to the
+/// [`inherited`] sockets.
 pub(super) async fn receive(wanted: Vec<SocketAddr>) -> HandoverState {
     let Some(parcel) = inherited::take(BUNDLE_NAME).pop() else { return HandoverState::default() };
     let opened = spawn_blocking(move || open(&parcel, &wanted)).await;

@@ -1,5 +1,5 @@
-//! Refuses a node-by-node upgrade from the first release, before the Raft folder is opened. The old program can then be
-//! started again. A peer of the first release that starts later is kept out by the calls' envelope.
+//! Refuses to start while a peer runs the first release. The check precedes opening the Raft directory, so the old
+//! binary can still be restarted. If such a peer starts later, the `Envelope` check on peer RPCs rejects it.
 
 use std::io;
 
@@ -10,7 +10,8 @@ use autoradio_store::{Consensus, Identity};
 use super::{StartError, identity};
 use crate::config::Config;
 
-/// Exists once no member can be running the first release, so that later starts do not wait for a peer that is down.
+/// Marker file that disables the check, so that later starts do not wait for a peer that is down. It is written once no
+/// member can be running the first release.
 const CHECKED_FILE: &str = "peers-checked";
 
 fn failed(config: &Config, source: io::Error) -> StartError {

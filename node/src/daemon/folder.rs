@@ -25,7 +25,7 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(17);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Owner only. Any user who can open the file could lock it and keep the daemon from starting.
+/// Mode of the lock file: owner only. Any user who can open it could lock it and keep the daemon from starting.
 const MODE: u32 = 0o600;
 
 /// The most bytes read for the holder's process id.

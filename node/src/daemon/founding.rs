@@ -1,5 +1,5 @@
-//! A new node's bootstrap record. It is stored before the first start and deleted once the Raft log holds the same
-//! facts, so a restart recovers from a crash in between.
+//! A new node's bootstrap record. The record is stored before the first start and deleted once the Raft log holds the
+//! same data. It lets a node that crashed in between resume its bootstrap.
 
 use std::{
     collections::BTreeMap,
@@ -17,11 +17,11 @@ const FILE: &str = "birth.json";
 /// A member as known at bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct FirstMember {
-    /// Its id.
+    /// The member's node id.
     pub id: NodeId,
-    /// Its name.
+    /// The member's name.
     pub name: String,
-    /// Its peer URL.
+    /// The member's peer URL.
     pub peer_url: String,
 }
 
@@ -37,7 +37,7 @@ pub struct Bootstrap {
 }
 
 impl Bootstrap {
-    /// A new cluster of one, with an id from `random`.
+    /// A new single-node cluster, with an id derived from `random`.
     #[must_use]
     pub fn alone(random: [u8; 16], name: &str, peer_url: &str) -> Self {
         let cluster_id = derive_id(&[b"cluster", &random]);

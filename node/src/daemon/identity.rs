@@ -20,15 +20,15 @@ use crate::config::{ClusterState, Config};
 /// How long a join is retried.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Rounds of probes while a listed member does not respond. That happens when founders start together. It also happens
-/// on a busy host, whose cluster must not be created a second time.
+/// How many times to probe a listed member that does not respond. The member may still be starting. It may also be busy
+/// in a running cluster, which this node must not create a second time.
 const PROBE_ROUNDS: u32 = 2;
 
 /// How long to retry when the cluster still lists this node although its data directory is empty. An operator may be
 /// stopping, wiping and restarting all listed nodes in turn, and a node needs up to 15 seconds to stop.
 const FORMER_MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long a cluster that just responded must stay away before this node creates a new one. It may be restarting.
+/// How long to wait for a cluster that has stopped responding, and may be restarting, before creating a new cluster.
 const QUIET: Duration = Duration::from_secs(3);
 
 /// The subdirectory for the Raft log, snapshots and identity.
@@ -37,7 +37,7 @@ const RAFT_DIR: &str = "raft";
 /// The node's identity and its bootstrap record.
 pub(crate) struct NodeIdentity {
     pub(crate) identity: Identity,
-    /// Present until the Raft log holds the same facts.
+    /// The bootstrap record, present until the Raft log holds the same data.
     pub(super) bootstrap: Option<Bootstrap>,
 }
 
@@ -55,7 +55,7 @@ pub(super) fn on_disk(config: &Config) -> Result<Option<NodeIdentity>, StartErro
     let bootstrap = Bootstrap::load(&config.data_dir).map_err(io)?;
     // The bootstrap record is written before the identity, so after a crash only the record may exist.
     let stored = match Consensus::identity(&raft_dir(config)) {
-        // The node rejoined after its directory was moved aside, and crashed before it created the new one.
+        // The node rejoined after its Raft directory was moved aside, then crashed before creating a new directory.
         Err(StoreError::MovedAside { node_id, .. })
             if bootstrap.as_ref().is_some_and(|bootstrap| bootstrap.identity.node_id != node_id) =>
         {
@@ -128,9 +128,9 @@ fn own_url(config: &Config) -> String {
     config.peer_urls.first().cloned().unwrap_or_default()
 }
 
-/// Bootstraps from `--initial-cluster`. If no listed member belongs to a running cluster, this node creates one.
-/// Otherwise it joins as an added member (see etcd's runtime reconfiguration guide). etcd rejects that join when the
-/// state is `new`, but operators often leave that value in the file.
+/// Bootstraps from `--initial-cluster`. If no listed member belongs to a running cluster, this node creates the
+/// cluster. Otherwise it joins as an added member (see etcd's runtime reconfiguration guide). Unlike etcd, it does so
+/// even with `--initial-cluster-state=new`, because operators often leave that value in the file.
 async fn listed(config: &Config) -> Result<Bootstrap, StartError> {
     if config.initial_cluster.is_empty() {
         return Err(StartError::NotInitialised);
@@ -153,8 +153,8 @@ async fn listed(config: &Config) -> Result<Bootstrap, StartError> {
         .ok_or_else(|| StartError::NotListed { name: config.name.clone() })
 }
 
-/// Joins the cluster of the other listed members while it is running. Returns `None` if this node must create the
-/// cluster. Every attempt probes again: the others may be wiped at any time, and would then wait for this node to
+/// Joins the running cluster of the other listed members. Returns `None` if this node must create the cluster. Each
+/// attempt probes the members again: their data may be wiped at any time, and they would then wait for this node to
 /// create the cluster with them.
 async fn join_running_cluster(config: &Config, others: &[String]) -> Result<Option<Bootstrap>, StartError> {
     let applicant = applicant(config, true);
@@ -214,7 +214,7 @@ async fn join(config: &Config, urls: Vec<String>, must_be_added: bool) -> Result
 /// Joins with a token, retrying until the member at `url` accepts or permanently rejects this node.
 async fn join_by_token(config: &Config, url: &str, token: &JoinToken) -> Result<Bootstrap, StartError> {
     let applicant = applicant(config, false);
-    // All attempts use one key: the first consumes the token, and only the same key gets the same response again.
+    // All attempts use the same key. The first attempt consumes the token, and a retry is accepted only with that key.
     let key = Keyring::joining_key(&config.data_dir)?;
     let mut retry = JoinRetry::new(JOIN_TIMEOUT);
     loop {

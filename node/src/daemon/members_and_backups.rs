@@ -20,7 +20,7 @@ use crate::{admin, context::Context};
 /// How long a leaving node waits for the leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The service of one daemon.
+/// The Keep gRPC service: member removal, backup, restore and recovery.
 pub(super) struct KeepService {
     pub(super) daemon: Daemon,
 }
@@ -64,8 +64,8 @@ impl Keep for KeepService {
         Ok(Response::new(self.remove(&context, &asker, id).await?))
     }
 
-    /// Drains this node, transfers leadership, then removes the node. It stops once the others have dropped it. That
-    /// disconnects its sources, whose encoders reconnect to another node.
+    /// Drains this node, transfers leadership, then removes the node. The node stops once the other members have
+    /// applied the removal. Its sources are then disconnected, and their encoders reconnect to another node.
     async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<RemoveNodeReply>, Status> {
         let (asker, context) = (Requester::of(&request), self.context()?);
         let (raft, id) = (&context.raft, context.raft.node_id());
@@ -88,7 +88,7 @@ impl Keep for KeepService {
 
     async fn restore(&self, request: Request<Streaming<Piece>>) -> Result<Response<RestoreReply>, Status> {
         let upload = Upload::begin(request.into_inner()).await?;
-        // A running node must not spend its memory on a state that it will not use.
+        // Reject before receiving the backup, so that a running node spends no memory on data that it will not use.
         if let Ok(context) = self.context() {
             return Err(setup_status(&StartError::AlreadyMember { cluster_id: context.raft.cluster_id() }.into()));
         }

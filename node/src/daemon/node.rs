@@ -33,8 +33,8 @@ use crate::{config::Config, context::Context};
 
 /// Entries between snapshots (raft-store's default).
 const SNAPSHOT_EVERY_ENTRIES: u64 = 5_000;
-/// Up to this many entries are added, depending on the node id, so that nodes snapshot at different times. A snapshot
-/// loads the disk, and a failure must not hit all nodes at once.
+/// Maximum offset added to the snapshot interval, derived from the node id. It makes nodes snapshot at different times,
+/// so that the disk load or a failure during a snapshot does not hit all nodes at once.
 const SNAPSHOTS_APART_ENTRIES: u64 = 2_500;
 /// Entries kept behind a snapshot for lagging followers (raft-store's default).
 const KEEP_ENTRIES: u64 = 2_000;
@@ -54,8 +54,8 @@ const PARTS_STOP: Duration = Duration::from_secs(4);
 /// How long the core tasks get to stop.
 const CORE_STOP: Duration = Duration::from_secs(1);
 
-/// Replaces both timeouts above after a connection handover, because listeners get no audio until the next process
-/// runs.
+/// Replaces `PARTS_STOP` and `CORE_STOP` after a connection handover, because listeners get no audio until the next
+/// process runs.
 const HURRIED_STOP: Duration = Duration::from_millis(500);
 
 /// How long Raft gets to flush and close.
@@ -109,7 +109,7 @@ impl Node {
         let saved = fd_store::receive([&config.http_listen[..], &config.https.listen].concat()).await;
         let http_listeners = ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?;
         let found = identity::find(&config, &start).await?;
-        // Handed-over listeners must not wait for a probe, and the first release hands nothing over.
+        // Skip the version probe after a handover: it would delay listeners, and the first release has no handover.
         if saved.revision == 0 {
             first_release::check_peers(&config, &found.identity).await?;
         }
@@ -189,7 +189,7 @@ impl Node {
         if !raft.is_leader() || raft.status().voters.len() < 2 {
             return;
         }
-        // Prefer a node that the others can reach. If that is unknown, choose the one with the longest log.
+        // Prefer a successor that the other nodes can reach. If reachability is unknown, choose the longest log.
         let to = successor(&self.context.view.now(), &raft.status().matched);
         match raft.transfer_leadership(to, TRANSFER_TIMEOUT).await {
             Ok(to) => tracing::info!(to = %format_args!("{to:x}"), "transferred leadership"),

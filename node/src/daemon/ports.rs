@@ -8,7 +8,7 @@ use tokio::{net::TcpListener, time::Instant};
 
 use super::StartError;
 
-/// How long to wait for a port in use. A daemon that was just killed frees its ports when it is gone.
+/// How long to wait for a port that is in use. A killed daemon holds its ports until it has fully exited.
 const BIND_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 

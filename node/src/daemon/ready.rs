@@ -30,7 +30,7 @@ pub(super) async fn announce(context: Context) {
             tracing::warn!("no majority: serving from the last known configuration");
             catch_up(&context).await;
         }
-        // A node that is restarted again right away keeps its restart lock.
+        // Release the restart lock, unless another restart of this node has already started.
         context.http.handover.until_begun(super::restart_turn::release(&context.raft, &context.config.name)).await;
     };
     context.stop.run_until_cancelled(announce).await;
@@ -53,8 +53,8 @@ async fn isolated_with_configuration(context: &Context) {
     }
 }
 
-/// Whether the member list has this node's addresses. Until it does, other nodes send no clients here. They also treat
-/// this node as never started, so another machine could join under its id.
+/// Whether the member list has this node's addresses. Until then, other nodes send no clients to this node. They also
+/// treat it as never started, so another machine could join under its id.
 fn is_published(context: &Context, catalog: &Catalog) -> bool {
     context.config.client_urls.is_empty()
         || catalog.members.get(&context.raft.node_id()).is_some_and(|member| !member.client_urls.is_empty())

@@ -2,7 +2,7 @@
 //! The cluster and the node get new ids, so old and new nodes cannot accept each other by mistake.
 //!
 //! The new node is built in a staging directory. Renaming that directory is the commit point: until then nothing has
-//! changed. Afterwards the new node is moved into place, at the next start if a crash interrupts that.
+//! changed. The new node is then moved into place. If a crash interrupts the move, the next start completes it.
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -88,7 +88,7 @@ pub(super) fn put_in_place(config: &Config) -> Result<Option<PathBuf>, StartErro
         Bootstrap::forget(&config.data_dir).map_err(&io)?;
         // The previous cluster's certificates are useless in the new one.
         Keyring::replace(&config.data_dir, &made)?;
-        // This rename comes last, so its result proves that the other steps are done.
+        // This rename comes last, so a renamed directory proves that the other steps are done.
         fs::rename(&new, &own).and_then(|()| sync(&config.data_dir)).map_err(&io)?;
     }
     clear(&made).map_err(&io)?;

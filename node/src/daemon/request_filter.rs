@@ -52,7 +52,7 @@ impl Rejection {
         }
         let code = match self {
             Self::Page => StatusCode::FORBIDDEN,
-            // As etcd's `--host-whitelist`.
+            // etcd returns the same status for a host that is not in its `--host-whitelist`.
             Self::Name(_) => StatusCode::MISDIRECTED_REQUEST,
             Self::NoGrpc => StatusCode::UNSUPPORTED_MEDIA_TYPE,
         };
@@ -125,8 +125,8 @@ impl RequestInfo<'_> {
         }
     }
 
-    /// Whether the request could be DNS rebinding, which would let a page read the response. With TLS, the certificate
-    /// would not match. Without TLS, browsers do not use HTTP/2.
+    /// Whether the request could come from a DNS rebinding attack, which would let a page read the response. TLS rules
+    /// that out (the certificate would not match), and so does HTTP/2 without TLS (browsers do not use it).
     fn may_be_rebinding(&self) -> bool {
         let is_browser =
             self.headers.contains_key(ACCEPT_LANGUAGE) || self.header(USER_AGENT.as_str()).starts_with("Mozilla/");
@@ -141,7 +141,7 @@ impl RequestInfo<'_> {
     }
 }
 
-/// Whether an attacker cannot control `host`: it is an address, a name without a dot, or one of this node's names.
+/// Whether `host` is safe from DNS rebinding: an IP address, a name without a dot, or one of this node's names.
 fn is_known(host: &str, names: &[String], domain: &str) -> bool {
     let host = host.trim_end_matches('.');
     let is_address = host.starts_with('[') || host.parse::<std::net::IpAddr>().is_ok();

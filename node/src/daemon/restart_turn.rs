@@ -13,23 +13,23 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// The lock's key. Its value is the name of the holder.
 const KEY: Bytes = Bytes::from_static(autoradio_placement::takeover::RESTART_KEY);
-/// How long a node that never comes back can block the others.
+/// Lifetime of the lock's lease. It limits how long a node that never comes back can block other restarts.
 const TTL_S: i64 = 120;
 /// How long to wait for the lock. Fifty nodes take a few seconds each.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
-/// How long to wait for a majority, which the lock needs. Longer than an election, or the restart of the other voter in
-/// a two-voter cluster.
+/// How long to wait for a majority, which the lock needs. This outlasts an election, and also the restart of the other
+/// voter in a two-voter cluster.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for one attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay between attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
-/// Delay between readiness and releasing the lock. By then the node's sources hold their claims and the other nodes
-/// have seen it.
+/// Delay between becoming ready and releasing the lock. It lets this node's sources reclaim their mounts, and lets the
+/// other nodes see that this node is back.
 const SETTLING: Duration = Duration::from_secs(2);
 
-/// Returns when this node holds the lock or waiting is pointless. At least every few seconds, `waiting` is called with
-/// what the node is waiting for.
+/// Returns when this node holds the restart lock or has given up. Calls `waiting` at least every few seconds with a
+/// description of what the node is waiting for.
 pub(crate) async fn acquire(raft: &RaftHandle, name: &str, mut waiting: impl FnMut(&str)) {
     let (began, mut answered) = (Instant::now(), Instant::now());
     while began.elapsed() < LOCK_TIMEOUT {

@@ -59,7 +59,7 @@ const SOCKET_STOP: Duration = Duration::from_secs(1);
 /// How often a new node's progress is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// With this many voters, a new node may stay a learner, because the number of voters is kept odd and bounded.
+/// From this many voters on, a learner counts as fully joined, because the number of voters is kept odd and bounded.
 const VOTERS_ENOUGH: usize = 3;
 
 /// Why the daemon could not set up its node.
@@ -97,7 +97,7 @@ struct Inner {
     stop: CancellationToken,
     tasks: TaskTracker,
     socket: Option<OwnSocket>,
-    /// Declared last, so that everything else is dropped before the next daemon gets the lock.
+    /// The data directory's lock. Declared last, so that all other fields are dropped before it is released.
     _folder: DataDirLock,
 }
 
@@ -184,7 +184,7 @@ impl Daemon {
         if let Some(node) = &*slot {
             return Ok(reply(node.context(), true, began));
         }
-        // Joining can take a minute, and shutdown must not wait for it. Progress so far is on disk.
+        // Joining can take a minute, so shutdown cancels it. The progress made so far is already on disk.
         let mut config = self.config();
         config.given.extend(overrides);
         self.publish(Err(NoNode::Starting));

@@ -1,5 +1,5 @@
-//! The admin socket. Only its owner and the group `autoradio-admin` can use it. A daemon replaces only a stale socket,
-//! and at shutdown removes only its own.
+//! The admin socket. Only its owner and the group `autoradio-admin` can use it. A daemon replaces an existing socket
+//! only if it is stale. At shutdown, a daemon removes only the socket that it created.
 
 use std::{
     os::unix::fs::{MetadataExt, PermissionsExt, chown},
@@ -16,9 +16,9 @@ use super::StartError;
 
 /// Members of this group may administer the cluster, if the group exists.
 const GROUP: &str = "autoradio-admin";
-/// The owner and the group.
+/// Socket mode that gives access to the owner and the group.
 const MODE: u32 = 0o660;
-/// The owner alone.
+/// Socket mode that gives access to the owner only.
 const MODE_OWNER_ONLY: u32 = 0o600;
 
 /// How long to wait for a stale socket. A killed daemon's socket accepts connections until the kernel has closed it.

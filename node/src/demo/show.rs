@@ -160,7 +160,7 @@ impl Demo {
                 Some('q') => break,
                 _ => continue,
             };
-            // Keep running after an error. It is worth showing that the last of three nodes rejects changes.
+            // Show the error and keep running, so that the user can see a node without a majority reject changes.
             self.note = done.err().map(|error| error.to_string());
         }
         Ok(())
@@ -192,7 +192,7 @@ impl Demo {
         }
     }
 
-    /// Ends the open gaps once the mount's origin is a running node.
+    /// Records the failover time of each pending kill once the mount's origin is a running node again.
     fn measure_gaps(&mut self) {
         let holder = self.stats.first().and_then(|(mount, _)| self.origin(mount));
         let lives = holder.and_then(|index| self.members.get(index)).is_some_and(|member| member.context().is_some());

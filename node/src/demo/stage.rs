@@ -21,7 +21,7 @@ use crate::{
     daemon::{Node, Start},
 };
 
-/// The first port. Each node has a block of ten.
+/// The first port that the demo uses. Each node has a block of ten ports.
 const FIRST_PORT: u16 = 8_700;
 /// Ports used per node: HTTP, clients and peers.
 const PORTS: u16 = 3;
@@ -62,7 +62,7 @@ pub(super) async fn check_ports() -> Result<(), DemoError> {
     Ok(())
 }
 
-/// A runtime must not be dropped by a task: it would wait for itself.
+/// Avoids a plain drop of the node's runtime, which blocks and is not allowed inside an async task.
 impl Drop for DemoNode {
     fn drop(&mut self) {
         self.kill();

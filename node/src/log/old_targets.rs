@@ -7,7 +7,7 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 
 const OLD_CRATES: [&str; 3] = ["autoradio_air", "autoradio_policy", "autoradio_process"];
 
-/// Old and current module paths. A submodule without its own row kept its path below the parent.
+/// Pairs of old and current module paths. An unlisted submodule moved together with its parent.
 const MOVES: &[(&str, &str)] = &[
     ("autoradio_air", "autoradio_http"),
     ("autoradio_air", "autoradio_sources"),
@@ -54,7 +54,7 @@ pub(super) fn with_aliases(targets: Targets) -> Targets {
     let default = targets.default_level().unwrap_or(LevelFilter::OFF);
     let mut aliased = targets.clone();
     for &(from, to) in MOVES {
-        // Every row gets a level, so that a module does not inherit one from a parent that it has moved into.
+        // Set a level for every moved module, so that it does not inherit the level of its new parent.
         let level = level_of(&old, from).or_else(|| level_of(&current, to)).unwrap_or(default);
         let submodules = old.iter().filter_map(|(module, level)| Some((module.strip_prefix(from)?, *level)));
         aliased = aliased.with_target(to, level);

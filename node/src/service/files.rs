@@ -17,8 +17,8 @@ use crate::{
     daemon::{Daemon, SetupError, Start, StartError},
 };
 
-/// Polling three small files is cheap. A change applies only after two identical reads, because a script may write line
-/// by line.
+/// How often the three configuration files are read. A change applies only after two identical reads, because a script
+/// may write a file line by line.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum delay between retries.
 const RETRY_MAX: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! The line of `systemctl status`, and the warning that a limit turns listeners away.
+//! Updates the status line of `systemctl status`, and warns when a limit turns listeners away.
 
 use std::time::{Duration, Instant};
 
@@ -15,9 +15,9 @@ use crate::{
     daemon::{Daemon, StartError},
 };
 
-/// The same interval as load reports.
+/// How often the status line is updated. Load reports have the same interval.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Limits the warning, because a node at its limit alternates between full and not full.
+/// Minimum time between warnings. A node at its limit alternates between full and not full.
 const WARN_EVERY: Duration = Duration::from_secs(300);
 
 /// The status of a daemon that is not a cluster member: the next command to run, and any port conflicts.

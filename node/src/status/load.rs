@@ -26,7 +26,7 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         uptime_s: metrics.life.uptime().as_secs(),
         listeners: u32::try_from(metrics.http.listeners.get() + metrics.icecast.icecast_listeners.get()).unwrap_or(0),
-        // Listeners may be served by another device than the one that is measured.
+        // Take the larger rate, because listeners may be served through a network device that is not measured.
         sent_bytes_per_s: metrics.sent_rate().max(metrics.device_rate(ctx.config.detected.device.as_deref())),
         needed_bytes_per_s: Some(ctx.http.bandwidth.refresh(&ctx.http.logs, &mounts, metrics.replication_rate())),
         bwlimit_is_guess: ctx.config.detected.bwlimit_is_guess,

@@ -157,7 +157,7 @@ fn unhealthy(pages: &Pages, view: &ClusterView) -> Option<String> {
     if let Some(own) = view.loads.get(&view.me).filter(|_| isolation::fails_health_check(view)) {
         return Some(format!("this node gets no new listeners: {}", isolation::reason(&own.load.starved)));
     }
-    // A node without a majority is healthy while it has audio (invariant 5). So is a full one.
+    // A node without a majority is healthy while it has audio (invariant 5). A node at its limits is healthy too.
     match fitness::eligibility(view, view.me) {
         Ok(())
         | Err(

@@ -1,5 +1,5 @@
-//! Gauges derived from the cluster view. Their labels are mounts and nodes, so the catalog bounds their number. There
-//! can be thousands, so their text is cached.
+//! Gauges derived from the cluster view. Their labels are mount and node names, so the catalog bounds the number of
+//! series. There can be thousands of series, so the rendered text is cached.
 
 use std::sync::Arc;
 
@@ -185,7 +185,8 @@ fn playing(registry: &mut Registry, view: &ClusterView) {
     registry.register("relays_failing", "Relayed mounts whose URLs all fail", ConstGauge::new(number(failing as u64)));
 }
 
-/// Reads the mount logs directly, because this node's own report may be a second older than the origin's.
+/// Registers replication lag and gaps. Reads the mount logs directly, because this node's load report may be a second
+/// older than the origin's.
 fn logs(registry: &mut Registry, view: &ClusterView, mount_logs: &MountLogs) {
     let (mut lag, mut gaps, reported) = (ByMount::new(), ByMount::new(), LogHolders::of(view));
     for name in view.catalog.mounts.keys() {

@@ -26,7 +26,7 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 /// The counter values at the last send. statsd expects increments.
 type LastCounters = BTreeMap<String, u64>;
 
-/// Sends until the node stops, unless statsd is turned off.
+/// Starts the task that sends metrics to statsd until the node stops. Does nothing if statsd is turned off.
 pub(crate) fn start(context: &Context) {
     let Statsd::At(address) = context.config.reporting.statsd.clone() else { return };
     context.supervisor.supervise("statsd sender", (context.clone(), address), |(context, address), stop| {
@@ -58,8 +58,8 @@ async fn run(context: &Context, address: &str) {
     }
 }
 
-/// Resolves the name on every send, because collectors move. Prefers IPv4, because most collectors listen only there,
-/// even on `localhost`.
+/// Creates the client for one send. The name is resolved each time, because a collector's address can change. IPv4 is
+/// preferred, because most collectors listen only on IPv4, even on `localhost`.
 fn connect(address: &str, node: &str) -> MetricResult<StatsdClient> {
     let to = address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6);
     let to = to.ok_or_else(|| io::Error::other("the name has no address"))?;

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 
 const INDEX: &str = include_str!("web/index.html");
 const FRAME: &str = include_str!("web/frame.html");
-/// Wrapped in a block, so that the embedding page gains one custom element and no global names.
+/// The player script. It is wrapped in a block, so that it adds no global names to the embedding page.
 const PLAYER: &str = concat!(
     "\"use strict\";\n{\n",
     include_str!("web/numbered.js"),
@@ -33,7 +33,7 @@ fn policy(page: &str, ancestors: &str) -> String {
     )
 }
 
-/// The CSP source of an inline element, by its text's hash.
+/// The content security policy source for an inline element: the hash of the element's text.
 fn hash_of(page: &str, element: &str) -> String {
     let (open, close) = (format!("<{element}>"), format!("</{element}>"));
     let text = page.split_once(&open).and_then(|(_, rest)| rest.split_once(&close)).map_or("", |(text, _)| text);

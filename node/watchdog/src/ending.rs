@@ -24,13 +24,13 @@ pub fn signals() -> Vec<c_int> {
     [SIGTERM, SIGINT, SIGHUP].into_iter().filter(|signal| *signal != SIGHUP || !ignores(&status, *signal)).collect()
 }
 
-/// Whether a process ignores a signal, by its status (proc(5)).
+/// Whether a process ignores `signal`, according to the text of its `/proc/PID/status` file (proc(5)).
 fn ignores(status: &str, signal: c_int) -> bool {
     let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
     ignored.is_some_and(|ignored| ignored >> (signal - 1) & 1 == 1)
 }
 
-/// Starts the watchdog's shutdown deadline (see [`super::Patience`]). Clones share their state.
+/// A handle that starts the watchdog's shutdown deadline (see [`super::Timeouts`]). Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct Shutdown {
     signalled: Arc<AtomicBool>,
@@ -39,7 +39,7 @@ pub struct Shutdown {
 }
 
 impl Shutdown {
-    /// Installs handlers for these [`signals`]. The first signal starts a graceful shutdown. A second one kills the
+    /// Installs handlers for these [`signals`]. The first signal starts a graceful shutdown. A second signal kills the
     /// process at once, through the default action.
     ///
     /// # Errors

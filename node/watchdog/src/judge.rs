@@ -18,7 +18,7 @@ pub(super) enum ThreadState {
     Sleeping,
     /// Running, or waiting for a CPU.
     Running,
-    /// Waiting for a disk, or stopped. This may pass, and exiting would not help.
+    /// Waiting for a disk, or stopped. This state may be temporary, and exiting the process would not help.
     Suspended,
 }
 
@@ -36,13 +36,13 @@ pub(super) enum Verdict {
 #[derive(Debug, Default)]
 struct Worker {
     turn: WorkerProgress,
-    /// Consecutive checks at which the thread slept inside the same task.
+    /// Number of consecutive checks that found the thread sleeping inside the same task.
     waited: u32,
-    /// Checks at which the thread was running inside the same task.
+    /// Number of checks that found the thread running inside the same task.
     computed: u32,
 }
 
-/// Keeps the history of earlier checks.
+/// Detects a frozen runtime by comparing each check with earlier checks.
 #[derive(Debug)]
 pub(super) struct FreezeDetector {
     frozen: u32,
@@ -53,7 +53,7 @@ pub(super) struct FreezeDetector {
 }
 
 impl FreezeDetector {
-    /// `frozen` and `computing` are the numbers of checks after which a blocked or a busy thread counts as stuck.
+    /// A blocked thread counts as stuck after `frozen` checks, and a busy thread after `computing` checks.
     pub(super) fn new(frozen: u32, computing: u32) -> Self {
         Self { frozen, computing, beats: 0, missed_beats: 0, workers: Vec::new() }
     }
@@ -80,7 +80,8 @@ impl FreezeDetector {
         if self.beats != beats {
             (self.beats, self.missed_beats) = (beats, 0);
         } else if !(0..turns.len()).any(|number| doing(number) == ThreadState::Running) {
-            // A thread that is running or waiting for a CPU may still reach the heartbeat task.
+            // Count a missed heartbeat only if no thread is runnable. A runnable thread may still get to the heartbeat
+            // task.
             self.missed_beats += 1;
         }
         self.verdict()
@@ -114,7 +115,7 @@ mod tests {
     const IDLE: WorkerProgress = WorkerProgress { parks: 1, busy: Duration::ZERO };
     const WITHIN: WorkerProgress = WorkerProgress { parks: 2, busy: Duration::ZERO };
 
-    /// The first of 100 checks at which a runtime with two workers is found frozen.
+    /// Runs 100 checks on a runtime with two workers, and returns the first check that finds it frozen.
     fn frozen_at(
         beats: bool,
         turns: impl Fn(u32) -> [WorkerProgress; 2],

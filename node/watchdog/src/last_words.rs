@@ -12,13 +12,14 @@ use rustix::{
     process::{PidfdFlags, PidfdGetfdFlags, getpid, pidfd_getfd, pidfd_open},
 };
 
-/// Timeout for both steps.
+/// Total time allowed for closing the connections and printing the final message.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The highest descriptor of standard input, output and error.
+/// The highest standard file descriptor (standard error).
 const STANDARD: i32 = 2;
 
-/// A thread started in advance. Writing to the log may block, and spawning a thread may be impossible by then.
+/// The thread that closes the connections and prints the final message. It is a separate thread because writing to the
+/// log may block. It is started in advance because a frozen process may be unable to spawn threads.
 pub(super) struct ExitReporter {
     message: SyncSender<String>,
     finished: Receiver<()>,
@@ -37,7 +38,7 @@ impl ExitReporter {
         Ok(Self { message, finished })
     }
 
-    /// Closes the connections and prints the message, waiting at most for the timeout.
+    /// Closes the connections and prints the message. Waits at most `TIMEOUT`.
     pub(super) fn report(&self, message: String) {
         if self.message.try_send(message).is_ok() {
             let _finished = self.finished.recv_timeout(TIMEOUT);
@@ -45,8 +46,8 @@ impl ExitReporter {
     }
 }
 
-/// Shuts down all connections. The kernel does this at exit too, but a thread blocked on a hung disk delays the exit,
-/// and encoders and players would wait with it.
+/// Shuts down all connections. The kernel also closes them at exit, but a thread blocked on a hung disk delays the
+/// exit. Encoders and players would stay connected during that delay.
 fn close_connections() {
     let (Ok(me), Ok(open)) = (pidfd_open(getpid(), PidfdFlags::empty()), fs::read_dir("/proc/self/fd")) else { return };
     for file in open.flatten() {
@@ -55,7 +56,7 @@ fn close_connections() {
         if is_socket
             && number > STANDARD
             && let Ok(socket) = pidfd_getfd(&me, number, PidfdGetfdFlags::empty())
-            // The runtime has an internal Unix socket and panics if it closes.
+            // Skip Unix sockets: the runtime uses one internally and panics if it is closed.
             && getsockname(&socket).is_ok_and(|at| at.address_family() != AddressFamily::UNIX)
             // Shutting down systemd's listening sockets would break them for the next process.
             && (std::env::var_os("LISTEN_FDS").is_none() || rustix::net::getpeername(&socket).is_ok())

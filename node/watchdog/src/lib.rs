@@ -1,12 +1,13 @@
 //! A thread outside the runtime that exits the process when the runtime stops running tasks.
 //!
 //! A frozen process keeps its ports open, so its sources and listeners wait forever. A process that exits is noticed at
-//! once and restarted. The same thread enforces the shutdown deadline ([`Ending`]) and pings systemd's watchdog while
+//! once and restarted. The same thread enforces the shutdown deadline ([`Shutdown`]) and pings systemd's watchdog while
 //! the runtime is healthy.
 //!
-//! A deadlock blocks the workers one by one, and some tasks still run while one worker is left. So the watchdog checks
-//! every worker. It also checks a heartbeat task, which needs the IO and timer drivers. It counts checks instead of
-//! time, so that a stopped process or a suspended machine is not mistaken for a freeze.
+//! A deadlock blocks the worker threads one by one, and some tasks keep running as long as one worker is free. The
+//! watchdog therefore checks every worker. It also checks a heartbeat task, which depends on the IO and timer drivers.
+//! Timeouts are measured in checks instead of clock time, so that a stopped process or a suspended machine is not
+//! mistaken for a freeze.
 //!
 //! Start with [`runtime`] and [`Timeouts`]. [`notify`] reports the state of the process to systemd.
 
@@ -37,7 +38,7 @@ use self::{
     threads::Threads,
 };
 
-/// The runtime froze or the shutdown timed out (`EX_TEMPFAIL`). systemd restarts the process.
+/// Exit code after the runtime froze or the shutdown timed out (`EX_TEMPFAIL`). systemd restarts the process.
 pub const EXIT_FROZEN: u8 = 75;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -48,7 +49,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);
 /// The watchdog's timeouts.
 #[derive(Clone, Copy, Debug)]
 pub struct Timeouts {
-    /// How long the runtime may run no task, or a worker may sleep inside one task.
+    /// How long the runtime may go without running any task, and how long a worker may stay blocked inside one task.
     pub frozen: Duration,
     /// How long a worker may compute inside one task.
     pub computing: Duration,
@@ -57,9 +58,9 @@ pub struct Timeouts {
 }
 
 impl Timeouts {
-    /// A task normally runs for milliseconds, so ten seconds blocked or a minute of computing means that it is stuck.
-    /// The shutdown's own timeouts add up to 13 seconds. With one more check and the final message, the process is gone
-    /// within 15.
+    /// The daemon's timeouts. A task normally runs for milliseconds, so a task that blocks for ten seconds or computes
+    /// for a minute is stuck. The shutdown's own timeouts add up to 13 seconds. After one more check and the final
+    /// message, the process has exited within 15 seconds.
     pub const DEFAULT: Self = Self {
         frozen: Duration::from_secs(10),
         computing: Duration::from_secs(60),
@@ -98,7 +99,8 @@ async fn beat(beats: Arc<AtomicU64>) {
     }
 }
 
-/// Blocks only on its own timer, because anything else may be stuck, including the log.
+/// The state of the watchdog thread. The thread blocks only on its own timer, because anything else may be stuck,
+/// including the log.
 struct Watchdog {
     beats: Arc<AtomicU64>,
     runtime: RuntimeMetrics,

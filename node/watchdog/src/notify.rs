@@ -86,7 +86,7 @@ fn try_send(state: &[NotifyState<'_>]) -> io::Result<()> {
     socket.send_to_addr(text.as_bytes(), &address(&path)?).map(drop)
 }
 
-/// A path, or a name that begins with `@`.
+/// Parses the address of systemd's socket: a path, or an abstract socket name that begins with `@`.
 fn address(path: &OsStr) -> io::Result<SocketAddr> {
     match path.as_bytes().strip_prefix(b"@") {
         Some(name) => SocketAddr::from_abstract_name(name),

@@ -13,14 +13,15 @@ use std::{
 
 use super::judge::ThreadState;
 
-/// Maximum threads listed: enough for the runtime's, the store's and some that wait for a disk.
+/// Maximum number of threads listed in the final message. This covers the runtime's threads, the store's threads and
+/// some threads that wait for a disk.
 const DESCRIBED_MAX: usize = 64;
 
 /// Maps the runtime's worker indices to kernel thread ids. Clones share the map.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Threads(Arc<Mutex<BTreeMap<usize, String>>>);
 
-/// How often a worker has moved to another thread, which `block_in_place` causes.
+/// How many times any worker has moved to another thread. `block_in_place` causes such moves.
 static MOVES: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
@@ -44,8 +45,8 @@ impl Threads {
         }
     }
 
-    /// The state of a worker. A worker is registered when it first parks. Until then, it gets the most active state
-    /// among the unregistered threads.
+    /// Returns the kernel state of a worker's thread. The thread is known only after the worker has parked once. Until
+    /// then, the most active state among the unregistered threads is returned.
     pub(super) fn doing(&self, number: usize) -> ThreadState {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let states = match known.get(&number) {
@@ -64,7 +65,7 @@ impl Threads {
             .unwrap_or(ThreadState::Sleeping)
     }
 
-    /// A line for each thread: its name, its state, and the kernel's function in which it waits.
+    /// Returns a line for each thread with its name, its state, and the kernel function in which it waits.
     pub(super) fn describe(&self) -> String {
         let mut text = String::new();
         let Ok(threads) = fs::read_dir("/proc/self/task") else { return text };
@@ -90,7 +91,8 @@ fn others(known: &BTreeMap<usize, String>) -> Vec<Option<char>> {
     ids.filter(is_the_runtimes).map(|id| state(&id)).collect()
 }
 
-/// A thread's state letter (proc(5)). It follows the thread's name, which may contain any character.
+/// Reads a thread's state letter from its `stat` file (proc(5)). The letter follows the thread's name, which may
+/// contain any character.
 fn state(id: &str) -> Option<char> {
     let stat = fs::read_to_string(format!("/proc/self/task/{id}/stat")).ok()?;
     stat.rsplit_once(") ")?.1.chars().next()

@@ -1,4 +1,4 @@
-//! An index of `icecast.xml`, so that importing a mount does not search the whole file. Pure.
+//! An index of `icecast.xml`, so that importing a mount does not search the whole file. No IO.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,8 +9,8 @@ use super::{
     xml::{Element, children, is_default, is_true, text},
 };
 
-/// The total size of all default and pattern `<mount>` elements, which are read again for every mount. Real files have
-/// one or two.
+/// Maximum total size of the `<mount>` elements that are defaults or patterns. These elements are read again for every
+/// mount. Real files have one or two of them.
 const SHARED_BYTES_MAX: usize = 64 << 10;
 
 /// The characters that make a mount name a pattern.
@@ -23,7 +23,7 @@ pub(super) struct Config<'a> {
     shared: Vec<(Option<glob::Pattern>, Element<'a>)>,
     pub(super) relays: BTreeMap<String, Element<'a>>,
     pub(super) fallbacks: BTreeSet<String>,
-    /// Every mount that is mentioned.
+    /// The name of every mount that the file mentions.
     pub(super) names: BTreeSet<String>,
     pub(super) restricts_listeners: bool,
     pub(super) has_external_auth: bool,

@@ -1,4 +1,4 @@
-//! From bytes to an XML document, within limits that bound the parser's memory and time. Pure.
+//! Decodes and parses an XML file, within limits that bound the parser's memory and time. No IO.
 
 use std::{borrow::Cow, collections::HashMap};
 
@@ -10,17 +10,17 @@ use super::{
     tree::Document,
 };
 
-/// The parser compares each attribute of an element with all the others. Icecast's elements have fewer than 20.
+/// Maximum attributes per element, because the parser compares every pair. Icecast's elements have fewer than 20.
 const ATTRIBUTES_MAX: usize = 256;
-/// The parser searches the declared namespaces for each prefixed name. Icecast uses none.
+/// Maximum namespace declarations, because the parser searches them for each prefixed name. Icecast uses none.
 const NAMESPACES_MAX: usize = 100;
-/// The size of each entity is computed once per level of nesting.
+/// Maximum entity declarations, because the size of each entity is computed once per level of nesting.
 const ENTITIES_MAX: usize = 256;
-/// The text that all entity references may expand to.
+/// Maximum total size of the text that the entity references expand to.
 const EXPANDED_BYTES_MAX: usize = 16 << 20;
 
-/// Decodes the file. The encoding is the first that applies: the byte order mark, valid UTF-8, the XML declaration,
-/// Latin-1.
+/// Decodes the file to text. A byte order mark determines the encoding. Without one, the order of preference is UTF-8
+/// (if valid), the encoding in the XML declaration, and Latin-1.
 pub(super) fn decode(bytes: &[u8]) -> Cow<'_, str> {
     if let (None, Ok(text)) = (Encoding::for_bom(bytes), std::str::from_utf8(bytes)) {
         return text.into();
@@ -51,14 +51,14 @@ fn check_markup(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Computes the size of the expansion beforehand, because the parser has no limit on it.
+/// Rejects a file whose entities would expand to too much text. The parser itself does not limit the expansion.
 fn check_entities(text: &str) -> Result<(), String> {
     let declarations = text.match_indices("<!ENTITY").take(ENTITIES_MAX + 1);
     let entities: Vec<_> = declarations.map(|(at, keyword)| name_and_value(&text[at + keyword.len()..])).collect();
     if entities.len() > ENTITIES_MAX {
         return Err(format!("the file declares more than {ENTITIES_MAX} XML entities"));
     }
-    // The first condition bounds the work for the second.
+    // Check the declared size first, because it bounds the work of computing the expanded size.
     let declared_bytes: usize = entities.iter().map(|(name, value)| name.len() + value.len()).sum();
     if declared_bytes > EXPANDED_BYTES_MAX || referenced_bytes(text, &expanded_sizes(&entities)) > EXPANDED_BYTES_MAX {
         let limit = size(EXPANDED_BYTES_MAX as u64);

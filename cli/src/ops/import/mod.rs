@@ -56,7 +56,7 @@ pub(super) struct Import {
     pub(super) notes: Vec<String>,
 }
 
-/// Imports the mounts that the file mentions and those in `more`, without those in `except`.
+/// Imports the mounts that the file mentions and the mounts named in `more`. Mounts named in `except` are skipped.
 pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<Import, String> {
     let file = document::decode(bytes);
     let document = document::parse(&file)?;

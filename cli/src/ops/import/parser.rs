@@ -1,7 +1,7 @@
 //! Builds a [`Document`] from the events of quick-xml.
 //!
 //! quick-xml only splits its input into events. This module expands entities and rejects XML that is not well-formed.
-//! Of the document type declaration it reads only the entities, and does not check the rest.
+//! It reads the entities in the document type declaration, and does not check the rest of that declaration.
 
 use std::{collections::HashMap, fmt::Display, ops::Range};
 
@@ -14,11 +14,12 @@ use quick_xml::{
 
 use super::tree::{Document, Node};
 
-/// The limit on elements, texts and comments together. 10,000 mounts with 30 settings each have 900,000.
+/// Maximum total number of elements, text nodes and comments. A file of 10,000 mounts with 30 settings each has
+/// 900,000.
 const NODES_MAX: usize = 1_500_000;
-/// Entities that are nested more deeply are taken to be a loop.
+/// Maximum nesting depth of entities. Deeper nesting is treated as a reference loop.
 pub(super) const ENTITY_DEPTH_MAX: usize = 10;
-/// The limit on the references that one reference in the document may expand to.
+/// Maximum number of nested entity references that one reference in the document may expand to.
 const NESTED_REFERENCES_MAX: usize = 255;
 
 /// Parses `text`. The caller must have bounded the size to which its entities expand.
@@ -195,7 +196,7 @@ impl Parser<'_> {
 
     fn count_node(&mut self) -> Result<(), String> {
         self.node_count += 1;
-        // The document itself is one more node.
+        // The comparison is strict because the document itself counts as one more node.
         if self.node_count < NODES_MAX {
             return Ok(());
         }
@@ -211,8 +212,8 @@ impl Parser<'_> {
     }
 }
 
-/// Finds the value of each internal entity in the document type declaration at `range`. The first declaration of a
-/// name counts. External entities and parameter entities are skipped, so a reference to one is an error.
+/// Finds the value of each internal entity in the document type declaration at `range`. If a name is declared twice,
+/// the first declaration wins. External entities and parameter entities are skipped, so referring to them is an error.
 fn declared_entities(text: &str, range: Range<usize>) -> HashMap<&str, Range<usize>> {
     let (mut entities, mut rest) = (HashMap::new(), text.get(range.clone()).unwrap_or_default());
     while let Some(found) = rest.find(['<', '"', '\'']) {

@@ -5,7 +5,8 @@ use url::{Host, Url};
 
 use super::xml::{Element, children, is_default, is_true, text};
 
-/// Each upstream is combined with every default one. A node accepts eight URLs for a relay.
+/// Maximum `<upstream>` elements in a relay. This bounds the work of combining each upstream with every default
+/// upstream. A node accepts only eight URLs per relay.
 const UPSTREAMS_MAX: usize = 16;
 
 /// The local mount that the relay feeds.

@@ -11,7 +11,8 @@ pub(super) fn text<'a>(parent: Element<'a>, name: &'a str) -> Option<&'a str> {
     Some(children(parent, name).last()?.text().trim()).filter(|text| !text.is_empty())
 }
 
-/// Parses a boolean. Icecast 2.4 uses numbers, where -1 leaves the choice to the source. 2.5 also accepts words.
+/// Parses a boolean. Icecast 2.4 uses numbers, where -1 leaves the choice to the source. Icecast 2.5 also accepts
+/// words.
 pub(super) fn is_true(text: &str) -> bool {
     ["true", "yes", "on"].iter().any(|word| text.eq_ignore_ascii_case(word)) || text.parse().is_ok_and(|n: i64| n > 0)
 }

@@ -23,7 +23,7 @@ use crate::{
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const BATCH_CHANGES_MAX: usize = 64;
-/// The total size of the values in one transaction, unless a single mount is larger: half the limit for a command.
+/// Maximum size of the values in a transaction: half the limit of a Raft command. One larger mount may exceed it.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// The planned change to one mount.
@@ -143,7 +143,7 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
     Ok(steps)
 }
 
-/// Resets the `known` settings and applies the wanted ones. Passwords and DJs are kept.
+/// Resets the settings named in `known`, then applies the settings in `wanted`. Passwords and DJs are kept.
 fn with_wanted_settings(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result<Mount, String> {
     let mut wanted_settings = wanted.settings.clone().unwrap_or_default();
     relay_urls::restore(&mount, &mut wanted_settings)?;
@@ -156,7 +156,7 @@ fn with_wanted_settings(mut mount: Mount, wanted: &WantedMount, known: &[String]
     Ok(mount)
 }
 
-/// The stream ids that more than one mount has. Only these need a search for the other mount.
+/// The SHOUTcast stream ids that several mounts use. Only these ids need a search for the conflicting mount.
 fn shared_sids(catalog: &Catalog) -> BTreeSet<u32> {
     let mut seen = BTreeSet::new();
     catalog.mounts.values().filter_map(|mount| mount.sid).filter(|sid| !seen.insert(*sid)).collect()

@@ -27,10 +27,10 @@ use crate::{
     context::Context,
 };
 
-/// Limits concurrent subscribers. Each one holds a stream from every node.
+/// Limits concurrent subscribers, because each subscriber opens an event stream from every node.
 static SUBSCRIBERS: Semaphore = Semaphore::const_new(16);
-/// Events queued for one subscriber. Further events are dropped and counted in a notice. Backpressure would fill the
-/// flow-control window of a connection that also carries audio.
+/// Maximum events queued for one subscriber. Further events are dropped and counted in a notice. Applying backpressure
+/// instead would fill the flow-control window of a connection that also carries audio.
 const QUEUED_EVENTS_MAX: usize = 4_096;
 /// How often the member list and the subscriber's permission are checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

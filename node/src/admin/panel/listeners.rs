@@ -13,7 +13,7 @@ use tonic::Status;
 
 use super::PanelRequest;
 
-/// Timeout for one node to return all its pages.
+/// Timeout for one node to return all pages of its listener list.
 const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Lists the listeners, longest connected first. A node that does not respond is skipped: it has probably died, and its

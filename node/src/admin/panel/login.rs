@@ -10,8 +10,8 @@ use tonic::Status;
 use super::{PanelRequest, no_source};
 use crate::admin::error::{from_raft, from_refusal};
 
-/// Slow password hashes tried when a request names no mount. Without a limit, one request could trigger a thousand
-/// checks.
+/// Maximum number of slow password hashes that are checked when a request names no mount. Without a limit, one request
+/// could trigger a thousand checks.
 const SLOW_HASHES_MAX: usize = 2;
 
 /// The authenticated caller and the mounts that they may manage.
@@ -26,8 +26,8 @@ fn unauthenticated() -> Status {
     )
 }
 
-/// The mounts that a mount's password may use: those with the same password, those that the mount already names, and
-/// those that are transcoded from it.
+/// The mounts that a caller with this mount's password may refer to: mounts with the same password, mounts that this
+/// mount's settings already name, and mounts that are transcoded from this mount.
 fn scope_of(catalog: &Catalog, name: &MountName, mount: &Mount) -> Vec<MountName> {
     let is_related = |other: &Mount| {
         other.password_hash == mount.password_hash || other.transcode.as_ref().is_some_and(|made| made.source == *name)

@@ -57,8 +57,8 @@ impl PanelRequest {
     fn may_change(&self) -> Result<(), Status> {
         let is_from_a_page = match self.head.header("sec-fetch-site") {
             Some(site) => site != "none",
-            // Over plain HTTP, browsers need not send the referring site. They are recognized by headers that only
-            // browsers send.
+            // Over plain HTTP, browsers may omit `Sec-Fetch-Site`. Detect a browser by other headers that only browsers
+            // send.
             None => {
                 let has = |name| self.head.header(name).is_some();
                 let is_browser = has("upgrade-insecure-requests")

@@ -7,7 +7,7 @@ use std::time::Duration;
 pub(in crate::daemon) struct Limits {
     /// Concurrent connections, over all listeners.
     pub(in crate::daemon) connections: usize,
-    /// Concurrent connections from one address or one IPv6 site.
+    /// Concurrent connections from one IPv4 address or one IPv6 site prefix.
     pub(in crate::daemon) connections_per_address: usize,
     /// Concurrent streams on one HTTP/2 connection. Further requests wait in the client.
     pub(in crate::daemon) streams: u32,
@@ -28,16 +28,17 @@ pub(in crate::daemon) struct Limits {
 }
 
 impl Limits {
-    /// - 2,048 connections: a client library needs one; each costs a descriptor and some ten kilobytes.
-    /// - Half of them per address: a benchmark or a host with many services must not lock out other clients.
-    /// - 1,024 streams: etcd's gRPC allowed 250 for years, while a thousand watches in a process are not unheard of.
+    /// The default limits, and the reason for each:
+    /// - 2,048 connections: a client library needs one. Each costs a descriptor and some tens of kilobytes.
+    /// - 1,024 connections per address: a benchmark or a host with many services must not lock out other clients.
+    /// - 1,024 streams per connection: etcd long allowed 250, but one process can have a thousand watches.
     /// - 16,384 requests in flight: nearly all are watch streams, each a task of a few kilobytes.
-    /// - 256 MiB of request bodies: 170 of the largest. A thousand per connection would exceed a node's memory.
+    /// - 256 MiB of bodies: 170 maximum-size requests. A thousand per connection would exhaust a node's memory.
     /// - 10 s for the first byte: three intercontinental round trips, with some packet loss.
-    /// - 30 s per request: the largest request at 400 kbit/s.
-    /// - 60 s per unread chunk: the 400 kB that may be in transit, at 50 kbit/s.
+    /// - 30 s per request: the time to send the largest request at 400 kbit/s.
+    /// - 60 s per unread chunk: the time to read the 400 kB that may be in transit, at 50 kbit/s.
     /// - 10 min idle: twice the usual proxy timeout. Client libraries reconnect transparently.
-    /// - 10 s per overflow connection: a write without a majority fails after five.
+    /// - 10 s per overflow connection: a write without a majority fails after 5 s.
     pub(in crate::daemon) const DEFAULT: Self = Self {
         connections: 2_048,
         connections_per_address: 1_024,
@@ -75,6 +76,6 @@ pub(super) const EVICTION_GRACE: Duration = Duration::from_millis(20);
 /// Overflow connections allowed beyond the regular limit, so that `/health`, radioctl and etcdctl still work.
 pub(super) const OVERFLOW_MAX: usize = 64;
 
-/// Requests in flight reserved for every connection: a watch, a keep-alive and two short requests. A connection gets
-/// more only while the reserve of all connections stays free, so greedy clients cannot starve a new one.
+/// Request slots reserved for every connection: enough for a watch, a keep-alive and two short requests. A connection
+/// gets more slots only if all reserved slots remain available, so busy clients cannot starve new ones.
 pub(super) const RESERVED_REQUESTS: usize = 4;

@@ -92,8 +92,8 @@ impl hyper::service::Service<Request<Incoming>> for ConnectionService {
 /// A response body sent in chunks. The request stays in flight until all chunks are sent.
 pub(super) struct TrackedBody {
     body: Body,
-    /// `None` for streaming responses such as watches. Their clients may read at any pace, and their queues are
-    /// bounded.
+    /// Tracks unread chunks. `None` for streaming responses such as watches, whose clients may read at any pace because
+    /// their queues are bounded.
     watched: Option<(Arc<UnreadTracker>, Arc<RequestPermit>)>,
     rest: Bytes,
     _held: (Option<Arc<RequestPermit>>, Option<ResponseGuard>),

@@ -26,7 +26,7 @@ pub(super) struct DeadlineBody {
     body: Incoming,
     in_flight: Arc<RequestPermit>,
     limit: Option<Duration>,
-    /// Started when the body is first pending.
+    /// The deadline timer. It starts the first time that the body has no data ready.
     time: Option<Pin<Box<Sleep>>>,
 }
 

@@ -77,7 +77,7 @@ impl RawConnection {
         }
     }
 
-    /// Prepares the connection for HTTP. A TCP client must send first. Until then, it costs only a slot.
+    /// Prepares the connection for HTTP. Waits for a TCP client's first byte, so a silent client costs only a slot.
     pub(super) async fn open(self) -> Result<ReadyConnection, tls::HandshakeError> {
         let address = self.address();
         match self {

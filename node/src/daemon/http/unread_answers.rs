@@ -1,8 +1,8 @@
 //! Detects clients that do not read their responses. An HTTP/2 client can withhold flow-control credit and still
 //! acknowledge pings, which would keep the response in memory forever.
 //!
-//! So a request stays in flight until its response is sent, and a connection that leaves a chunk unread for too long is
-//! closed.
+//! A request therefore counts as in flight until its response is sent. A connection that leaves a chunk unread for too
+//! long is closed.
 
 use std::{
     collections::BTreeMap,
@@ -18,7 +18,7 @@ use super::request_limits::RequestPermit;
 /// Responses are sent in chunks of this size, to track progress. A client must read about 10 kbit/s to keep up.
 pub(super) const CHUNK_BYTES: usize = 64 << 10;
 
-/// Checks per timeout period.
+/// How many times per timeout period the tracker checks for unread chunks.
 const CHECKS: u32 = 8;
 
 /// The response chunks that a connection has not sent yet.
@@ -72,7 +72,7 @@ impl UnreadTracker {
         Bytes::from_owner(TrackedChunk { data, number, tracker: self.clone(), _in_flight: in_flight.clone() })
     }
 
-    /// Returns when a chunk has been unread for `limit`, up to an eighth of `limit` late.
+    /// Returns once a chunk has been unread for `limit`. Detection may take up to an eighth of `limit` longer.
     pub(super) async fn timed_out(&self, limit: Duration) {
         loop {
             sleep(limit / CHECKS).await;
