@@ -16,8 +16,8 @@ use crate::{
 /// A cluster on a testbed.
 #[derive(Debug)]
 pub struct Cluster {
-    // Drop order matters: disks first, because a node that writes to a frozen disk cannot exit. Then nodes, then the
-    // testbed.
+    // Drop order matters. The disks come first, because a node that writes to a frozen disk cannot exit. The nodes come
+    // next, and the testbed last.
     disks: BTreeMap<usize, Disk>,
     nodes: Vec<Option<Job>>,
     clocks: BTreeMap<usize, Clock>,
@@ -36,7 +36,7 @@ impl Cluster {
         Self::up_with(hosts, &["--icecast", "off"])
     }
 
-    /// As [`Cluster::up`], with other options than `--icecast off`.
+    /// Like [`Cluster::up`], but starts the nodes with `options` instead of `--icecast off`.
     #[must_use]
     pub fn up_with(hosts: usize, options: &[&str]) -> Self {
         let mut cluster = Self::idle(hosts, options);
@@ -125,7 +125,7 @@ impl Cluster {
         split_output(&self.testbed.exec(Host::Node(n), &[&before[..], command].concat()))
     }
 
-    /// `init` on host 1.
+    /// Runs `autoradio-node init` on host 1.
     pub fn init(&mut self) {
         self.start(1, &["init"]);
         self.wait_log(1, "created");
@@ -169,7 +169,7 @@ impl Cluster {
         line
     }
 
-    /// The first release has no `--liquidsoap` option.
+    /// Whether node `n`'s version has the `--liquidsoap` option. The first release does not.
     fn has_liquidsoap_option(&self, n: usize) -> bool {
         self.versions.get(&n).is_none_or(|folder| {
             let help = self.exec(n, &[&folder.join("autoradio-node").display().to_string(), "run", "--help"]).1;
@@ -260,7 +260,7 @@ impl Cluster {
         self.nodes[n - 1].as_mut().is_some_and(Job::running)
     }
 
-    /// `kill -9`.
+    /// Kills node `n` with `SIGKILL`.
     pub fn kill(&mut self, n: usize) {
         self.nodes[n - 1].take().expect("the node runs").kill();
     }
@@ -286,7 +286,7 @@ impl Cluster {
         self.nodes[n - 1].iter().for_each(|job| job.signal("-CONT"));
     }
 
-    /// `kill -9` of all nodes at once.
+    /// Kills all nodes at once with `SIGKILL`.
     pub fn kill_all(&mut self) {
         self.nodes.iter().flatten().for_each(|job| job.signal("-KILL"));
         self.nodes.iter_mut().for_each(|node| *node = None);

@@ -43,7 +43,7 @@ pub fn mpv_complaints(path: &Path) -> String {
         .output()
         .expect("mpv runs");
     let stderr_text = String::from_utf8_lossy(&output.stderr);
-    // The log file holds every level: keep warnings, errors and fatal ones.
+    // mpv's log file has messages of every level. Keep only warnings, errors and fatal errors.
     stderr_text
         .lines()
         .filter(|l| ["][w][", "][e][", "][f]["].iter().any(|mark| l.contains(mark)))

@@ -8,7 +8,7 @@ use std::{
 
 use crate::undo::Undo;
 
-/// Enough for a store and its snapshots. The file is sparse.
+/// The size of the disk image, enough for a store and its snapshots. The file is sparse.
 const BYTES: u64 = 2 << 30;
 
 /// A file with a file system in it, mounted at a folder until dropped.

@@ -87,7 +87,7 @@ impl Encoding {
         }
     }
 
-    /// Makes a file of `seconds` whose every frame differs from every other (noise over a sweep).
+    /// Creates an audio file that is `seconds` long. It contains noise over a sweep, so that every frame is unique.
     ///
     /// # Panics
     /// When ffmpeg fails.

@@ -15,11 +15,12 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 
 use crate::{Credentials, Host};
 
-/// 48 kHz at 128 kbit/s needs no padding, so all frames have the same size and length.
+/// The MP3 frame header. 48 kHz at 128 kbit/s needs no padding, so all frames have the same size and duration.
 const HEADER: [u8; 4] = [0xff, 0xfb, 0x94, 0x44];
 const FRAME_BYTES: usize = 384;
 const FRAME: Duration = Duration::from_millis(24);
-/// The tag and the number follow the side information, which says that the frame is silent.
+/// The byte offset of the tag and the number in a frame. They follow the MP3 side information, which marks the frame as
+/// silent.
 const TAG_AT: usize = 36;
 
 fn connect(host: Host, head: &str) -> BufReader<TcpStream> {
@@ -69,12 +70,12 @@ impl NumberedSource {
         Self { stream, began, is_stalled, thread: Some(thread) }
     }
 
-    /// Holds all frames back, as a stalled line does. They are sent at once when the stall ends.
+    /// Starts or ends a simulated network stall. Frames are held back during the stall, and sent at once when it ends.
     pub fn set_stalled(&self, is_stalled: bool) {
         self.is_stalled.store(is_stalled, Ordering::Relaxed);
     }
 
-    /// How long ago the frame with this number was made.
+    /// How long ago the frame with this number was generated.
     #[must_use]
     pub fn age_of(&self, number: u32) -> Duration {
         self.began.elapsed().saturating_sub(FRAME * number)
@@ -84,7 +85,7 @@ impl NumberedSource {
 impl Drop for NumberedSource {
     fn drop(&mut self) {
         self.set_stalled(false);
-        // It fails if the node has closed the connection already.
+        // The shutdown fails if the node has already closed the connection.
         let _closed = self.stream.shutdown(Shutdown::Both);
         let _ended = self.thread.take().map(JoinHandle::join);
     }
@@ -104,7 +105,8 @@ pub struct Run {
 #[derive(Debug, Default)]
 struct Received {
     runs: Vec<Run>,
-    /// The audio received minus the time since the first frame, when the last frame arrived. In seconds.
+    /// The duration of the received audio minus the time since the first frame, in seconds. It is updated with each
+    /// frame.
     buffer_s: f64,
 }
 
@@ -135,13 +137,14 @@ impl NumberedListener {
         Self { stream, received, thread: Some(thread) }
     }
 
-    /// What it has received.
+    /// The runs of consecutive frames that the listener has received so far.
     #[must_use]
     pub fn runs(&self) -> Vec<Run> {
         self.received.lock().expect("no panic").runs.clone()
     }
 
-    /// The seconds that a player had buffered when the last frame arrived, if it began with the first and never paused.
+    /// The seconds of audio that a player would have had buffered when the last frame arrived. This assumes that the
+    /// player started with the first frame and never paused.
     #[must_use]
     pub fn buffer_s(&self) -> f64 {
         self.received.lock().expect("no panic").buffer_s
@@ -161,7 +164,7 @@ impl Received {
 
 impl Drop for NumberedListener {
     fn drop(&mut self) {
-        // It fails if the node has closed the connection already.
+        // The shutdown fails if the node has already closed the connection.
         let _closed = self.stream.shutdown(Shutdown::Both);
         let _ended = self.thread.take().map(JoinHandle::join);
     }

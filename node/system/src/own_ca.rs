@@ -28,7 +28,7 @@ impl OwnCa {
         ca
     }
 
-    /// The path of one of its files.
+    /// The path of a file in the CA's folder.
     #[must_use]
     pub fn path(&self, name: &str) -> String {
         self.folder.join(name).display().to_string()

@@ -17,8 +17,8 @@ pub fn open_files(pid: u32) -> usize {
     std::fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, Iterator::count)
 }
 
-/// Raises the priority of this thread and its children above other tests. Use it if nodes must keep their leader and
-/// leases.
+/// Raises the scheduling priority of this thread and its child processes above that of other tests. Use this in tests
+/// whose nodes must not lose their leader or their leases for lack of CPU time.
 pub fn raise_priority() {
     if let Err(error) = rustix::process::setpriority_process(None, -15) {
         println!("the test runs without a higher priority: {error}");

@@ -19,7 +19,8 @@ use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg}
 /// The kernel's limit on descriptors in one message (`SCM_MAX_FD`).
 pub(crate) const DESCRIPTORS_MAX: usize = 253;
 
-/// A node stores its descriptor before it exits, so this only covers the reader's delay.
+/// The timeout for receiving a stored descriptor. A node sends the descriptor before it exits, so only the reader
+/// thread's delay matters.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Reads a node's notifications until it is dropped.

@@ -60,7 +60,7 @@ pub struct Testbed {
     id: String,
     down: Undo,
     folder: tempfile::TempDir,
-    /// The network that a thread left by [`Testbed::enter`].
+    /// The network namespace that the thread was in before [`Testbed::enter`].
     outside: OnceLock<File>,
 }
 
@@ -81,7 +81,7 @@ fn script() -> PathBuf {
     root().join("scripts/testbed")
 }
 
-/// A program under test (`AUTORADIO_BIN_DIR`, else `target/release`).
+/// The path of a program under test, in `AUTORADIO_BIN_DIR` or by default in `target/release`.
 #[must_use]
 pub fn program(name: &str) -> PathBuf {
     let folder = std::env::var_os("AUTORADIO_BIN_DIR").map_or_else(|| root().join("target/release"), PathBuf::from);
@@ -159,8 +159,9 @@ impl Testbed {
         if output.status.success() { Ok(()) } else { Err(said()) }
     }
 
-    /// Sets a node's link with the other nodes, or the client's link with all nodes. Between two delayed nodes the
-    /// larger of each value applies. The setting outlasts `cut`, `unplug`, `kill` and `heal`.
+    /// Sets the delay, jitter and loss of a host's link. For a node this affects traffic with the other nodes, and for
+    /// the client host it affects traffic with all nodes. Between two delayed nodes, the larger of each value applies.
+    /// The setting is not reset by `cut`, `unplug`, `kill` or `heal`.
     pub fn delay(&self, host: Host, link: Link) {
         let [rtt, jitter, loss] = [link.rtt_ms.into(), link.jitter_ms.into(), link.loss_percent].map(|n| n.to_string());
         self.script(&["delay", &host.argument(), &rtt, &jitter, &loss]);
@@ -204,7 +205,7 @@ impl Testbed {
         Job { child }
     }
 
-    /// What a [`Testbed::spawn`]ed program wrote.
+    /// The output of a program that was started with [`Testbed::spawn`].
     #[must_use]
     pub fn log(&self, log: &str) -> String {
         std::fs::read_to_string(self.folder("logs").join(log)).unwrap_or_default()

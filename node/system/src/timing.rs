@@ -1,4 +1,4 @@
-//! Times that tests measure and that only the benchmark `scripts/bench-timing` judges.
+//! Reports times that tests measure. Only the benchmark `scripts/bench-timing` compares them with their goals.
 
 use std::time::Duration;
 

@@ -16,8 +16,8 @@ pub(crate) struct Undo(Child);
 impl Undo {
     /// `arguments` are the script's `$1` and so on.
     pub(crate) fn by(script: &str, arguments: &[&OsStr]) -> Self {
-        // The shell waits until its input closes, which happens when this process dies. It needs its own process group,
-        // because ours is killed as a whole.
+        // The shell waits until its input closes, which happens when this process dies. The shell needs its own process
+        // group, because the test's process group is killed as a whole.
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("read -r _; {script}"), "undo"]).args(arguments).process_group(0);
         // Discard the output, because the test runner may have exited by then.

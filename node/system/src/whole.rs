@@ -37,7 +37,7 @@ pub fn whole_frames_len(encoding: Encoding, bytes: &[u8]) -> usize {
 fn mp3(bytes: &[u8]) -> Option<usize> {
     const KBIT: [usize; 15] = [0, 32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320];
     const HZ: [usize; 3] = [44_100, 48_000, 32_000];
-    // MPEG 1, layer III: what our encoders make.
+    // Only MPEG-1 Layer III is recognized, because the test encoders produce nothing else.
     (bytes[0] == 0xff && bytes[1] & 0xfe == 0xfa).then_some(())?;
     let kbit = *KBIT.get(usize::from(bytes[2] >> 4))?;
     let hz = *HZ.get(usize::from(bytes[2] >> 2 & 3))?;

@@ -14,7 +14,7 @@ use std::{
 
 use crate::support::free_addr;
 
-/// Long enough for all nodes to become healthy on a busy machine.
+/// The timeout of each wait. It is long enough for all nodes to become healthy on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {

@@ -76,7 +76,8 @@ async fn cluster_recovers_after_all_certificates_expired() {
     node0.stop().await;
 }
 
-/// A one-hour token from a clock that was ahead would otherwise stay valid for as long as the clock's error.
+/// A token issued by a clock that was ahead must be rejected. Otherwise the clock's error would extend the token's
+/// one-hour lifetime.
 #[tokio::test(flavor = "multi_thread")]
 async fn token_from_the_future_is_rejected() {
     let dir = tempfile::tempdir().unwrap();

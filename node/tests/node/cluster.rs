@@ -132,9 +132,8 @@ async fn node_holds_a_lease_and_revokes_it_on_shutdown() {
     cluster.shutdown().await;
 }
 
-/// Regression test: nodes dropped their leases after one TTL without a leader, although nothing could have revoked
-/// them.
-/// All sources then had to claim their mounts again.
+/// Regression test: nodes dropped their leases after one TTL without a leader, although only a leader can revoke a
+/// lease. All sources then had to claim their mounts again.
 #[tokio::test(flavor = "multi_thread")]
 async fn node_keeps_its_lease_while_there_is_no_leader() {
     let mut cluster = Cluster::start(2).await;
@@ -142,7 +141,7 @@ async fn node_keeps_its_lease_while_there_is_no_leader() {
     let mut leases = cluster.context(0).raft.watch_node_lease();
     leases.mark_unchanged();
     cluster.stop(1).await;
-    // Longer than the lease's TTL.
+    // Wait longer than the lease's TTL.
     let lost = tokio::time::timeout(Duration::from_secs(12), leases.changed()).await;
     assert!(lost.is_err() && cluster.context(0).raft.barrier().await.is_err());
     cluster.restart(1).await;

@@ -97,8 +97,8 @@ async fn join_request_cannot_be_replayed() {
     let let_in = JoinClient::new(mine).join(captured.clone()).await.unwrap().into_inner();
     assert!(let_in.certificate.is_some());
     assert_eq!(theirs.join(captured.clone()).await.unwrap_err().code(), Code::PermissionDenied);
-    // Requests signed for their own connection with the used token: first with a new key, then with the first node's
-    // public key.
+    // Reuse the spent token in requests that are correctly signed for their own connection. The first request has a new
+    // key, and the second has the public key of the node that joined.
     let thief = rcgen::KeyPair::generate().unwrap();
     let again = theirs.join(request(cluster_id, &token, &thief, &other)).await.unwrap_err();
     assert!(again.message().contains("was used"), "{again}");
@@ -179,8 +179,8 @@ async fn non_voter_gets_neither_the_ca_key_nor_another_nodes_certificate() {
     };
     let certify = peer.certify(for_another).await.unwrap_err();
     assert!(certify.code() == Code::PermissionDenied && certify.message().contains("has started"), "{certify}");
-    // A removed member still has its certificate, but gets nothing: not even a certificate for a member that is about
-    // to start.
+    // A removed member still has its certificate, but all its requests are rejected. That includes requesting a
+    // certificate for a member that has not started yet.
     let add = MemberAdd { peer_urls: vec!["https://127.0.0.1:8".into()], ..MemberAdd::default() };
     let added = context.raft.propose(Command::MemberAdd(add)).await.unwrap().response;
     let autoradio_machine::Response::Member(announced) = added else { panic!("a member was added") };

@@ -5,8 +5,8 @@ use autoradio_node::daemon::{Node, Start};
 
 use crate::support::{Cluster, config, eventually, get, http_get, put};
 
-/// An unknown command would stop a node and its streams, and a rule that only some nodes know would make their states
-/// diverge.
+/// The feature level must rise only once every member supports it. An unknown command would stop a node and its
+/// streams, and a rule that only some nodes know would make their states diverge.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn level_rises_with_the_last_member_and_older_nodes_are_refused() {
     let next = Level::LATEST.next();

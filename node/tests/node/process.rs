@@ -156,7 +156,7 @@ fn full_ports_leave_descriptors_for_the_node_and_the_limit_is_reported() {
         let now = daemon.open_files();
         let same = now == std::mem::replace(&mut before, now);
         sleep(Duration::from_millis(300));
-        // The node accepts a connection that sends nothing one second late.
+        // The node accepts a connection only after one second if the client sends nothing.
         (same && now > 300).then_some(now)
     });
     assert!(open as u64 + 200 < FILES, "{open} of {FILES} are open");

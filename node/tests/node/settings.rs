@@ -55,7 +55,7 @@ async fn cluster_domain_overrides_each_nodes_options() {
         })
         .await;
     }
-    // Change the domain at run time: to another one, to none, and back.
+    // Change the domain at run time: set another domain, unset it, and restore the original.
     for (text, served) in [("new.test", Some("new.test.")), ("", None), ("radio.test", Some("radio.test."))] {
         put(cluster.context(0), "autoradio/cluster/domain", text).await;
         for (context, config) in cluster.running().zip(&cluster.configs) {

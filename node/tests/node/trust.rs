@@ -27,7 +27,7 @@ pub(crate) fn secure(dir: &Path, name: &str) -> Config {
     config
 }
 
-/// `init` with TLS.
+/// Creates a one-node cluster that uses TLS, as `init` does.
 pub(crate) async fn first(dir: &Path) -> (Config, Node) {
     let config = secure(dir, "n0");
     let node = Node::start_as(config.clone(), Start::Init).await.expect("the node starts");
@@ -35,7 +35,7 @@ pub(crate) async fn first(dir: &Path) -> (Config, Node) {
     (config, node)
 }
 
-/// `radioctl token create`.
+/// Creates a join token, as `radioctl token create` does.
 pub(crate) async fn token(context: &Context, ttl_ms: u64) -> JoinToken {
     let credentials = context.peers.keyring().credentials().expect("the cluster speaks TLS");
     let token = JoinToken::create(credentials.ca()).expect("tokens can be made");
@@ -73,7 +73,7 @@ async fn nodes_join_by_token_speak_tls_and_come_back() {
     let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.unwrap();
     wait_for_voters(&node1, 2).await;
     put(node1.context(), "a", "1").await;
-    // Voters get the CA's key, and can let others in.
+    // Voters get the CA's key, so they can admit new nodes.
     eventually("it has the CA's key", async || node1.context().peers.keyring().authority()).await;
     let node2 = join(&two, &three, token(node1.context(), MINUTE_MS).await).await.unwrap();
     wait_for_voters(&node2, 3).await;
@@ -183,7 +183,7 @@ async fn peer_calls_need_the_right_certificate() {
     let old = own.issue(name(7), right_key().public_key_raw(), 0, Duration::from_secs(1)).unwrap();
     assert!(!old.validity.contains_time(now_ms() / 1_000));
 
-    // A plain client on the TLS port.
+    // A client without TLS connects to the TLS port.
     let plain: PeerUrl = one.peer_urls[0].replace("https", "http").parse().unwrap();
     let mut client = PeerClient::with_interceptor(
         plain.plain(),
@@ -311,7 +311,7 @@ async fn a_plain_cluster_changes_to_tls_while_it_is_written_to() {
     cluster.restart(2).await;
     let back = cluster.context(2).clone();
     eventually("it is back", async || back.raft.barrier().await.ok()).await;
-    // A fourth joins by a token.
+    // A fourth node joins with a token.
     let dir = tempfile::tempdir().unwrap();
     let mut at = cluster.configs[1].clone();
     at.peer_urls[0] = at.peer_urls[0].replace("http://", "https://");

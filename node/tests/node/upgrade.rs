@@ -70,7 +70,7 @@ impl Source {
         );
         let mut source = Self(send(service.http, &request).await.expect("it answers"), all.clone());
         assert!(is_ok(&mut source.0).await);
-        // Less than a burst: all listeners start at the beginning.
+        // Send less than a burst, so that all listeners start at the beginning of the stream.
         source.send(length / 8).await;
         source
     }

@@ -115,7 +115,7 @@ fn imports(text: &str) -> BTreeSet<String> {
             found.insert(name(code));
             continue;
         };
-        // Names at the first level of braces.
+        // Collect the names at the first level of braces.
         let (mut depth, mut begins) = (0, true);
         for (at, letter) in group.char_indices() {
             match letter {
@@ -195,7 +195,8 @@ fn imports_are_found_in_every_form() {
     assert_eq!(dependencies(manifest), BTreeSet::from(["proto"]));
 }
 
-/// The pure crates have a `clippy.toml` for this. A `rules` module shares its crate with code that does IO.
+/// A `rules` module must be pure, but shares its crate with code that does IO. It therefore cannot use a `clippy.toml`
+/// to forbid IO, as the pure crates do.
 #[test]
 fn rules_modules_use_no_clock_files_or_runtime() {
     let mut paths = Vec::new();

@@ -24,7 +24,7 @@ const SCENARIO: &str = "AUTORADIO_TEST_PART";
 const TIMEOUTS: Timeouts =
     Timeouts { frozen: Duration::from_secs(2), computing: Duration::from_secs(60), ending: Duration::from_secs(2) };
 
-/// Longer than the `frozen` and `ending` timeouts.
+/// A wait that is longer than the watchdog's `frozen` and `ending` timeouts.
 const LONG: Duration = Duration::from_secs(5);
 
 /// Not a test: the entry point of the child processes.

@@ -66,7 +66,8 @@ struct Search<'a> {
     best: Option<(usize, Option<Value>, Vec<usize>)>,
 }
 
-/// Returns the key's value after `op` runs on the value `held`. `None` if the recorded response contradicts `held`.
+/// Returns the key's value after `op` runs on the value `held`. Returns `None` if the recorded response contradicts
+/// `held`.
 fn step(op: &Op, held: Option<Value>) -> Option<Option<Value>> {
     match (op.action, op.outcome) {
         (Action::Read, Outcome::Saw(value)) | (Action::Swap { .. }, Outcome::NotSwapped(value)) => {
@@ -116,7 +117,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Appends an operation to the linearization. Returns false if it does not fit or this state was already explored.
+    /// Appends an operation to the linearization. Returns false if its response contradicts the key's value, or if the
+    /// resulting state was already explored.
     fn place(&mut self, op: usize) -> bool {
         let Some(held) = step(self.ops[op].op, self.held) else { return false };
         self.placed.insert(op);
@@ -142,7 +144,8 @@ impl<'a> Search<'a> {
         Some(self.list.after(self.list.call(op)))
     }
 
-    /// The unplaced operations that were called before the earliest unplaced return.
+    /// The operations that could be placed next: those not yet placed that were called before any unplaced operation
+    /// returned.
     fn candidates(&self) -> Vec<usize> {
         let places = std::iter::successors(Some(self.list.first()), |place| Some(self.list.after(*place)));
         let moments = places.map_while(|place| self.list.at(place));

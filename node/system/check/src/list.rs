@@ -15,7 +15,7 @@ pub(crate) struct List {
     events: Vec<Event>,
     next: Vec<Position>,
     before: Vec<Position>,
-    /// The positions of each operation's call and return, or 0 if it has none.
+    /// The list positions of each operation's call and return. The position is 0 if the operation has no such event.
     positions: Vec<[Position; 2]>,
 }
 

@@ -8,7 +8,8 @@ use crate::{Action, Op, Outcome, TimeUs, Value};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BoundedOp<'a> {
     pub(crate) op: &'a Op,
-    /// The latest time at which the operation can have taken effect. `None` if it may never have.
+    /// The latest time at which the operation can have taken effect. `None` if the operation may never have taken
+    /// effect.
     pub(crate) deadline_us: Option<TimeUs>,
 }
 
@@ -16,8 +17,8 @@ pub(crate) struct BoundedOp<'a> {
 ///
 /// Each value is written only once, which settles most writes with an unknown outcome:
 /// - If some operation observed the value, the write was applied before that operation returned.
-/// - If none did, the write is dropped. Reads and swaps both report the value that they find, so only an unconditional
-///   write can have followed it, and that write hides it.
+/// - If no operation observed the value, the write is dropped. Reads and swaps both report the value that they find, so
+///   only an unconditional write can have come next, and it overwrote the value.
 ///
 /// Only deletions with an unknown outcome remain without a deadline.
 pub(crate) fn resolve<'a>(ops: &[&'a Op]) -> Vec<BoundedOp<'a>> {
@@ -43,15 +44,15 @@ pub(crate) fn resolve<'a>(ops: &[&'a Op]) -> Vec<BoundedOp<'a>> {
     ops.iter().filter_map(open).collect()
 }
 
-/// If the result of an unknown swap was observed, the swap was applied. Its expected value then counts as observed by
-/// the same time.
+/// Marks the expected values of swaps with an unknown outcome as observed. If some operation observed a swap's new
+/// value, the swap was applied. The key therefore held the swap's expected value no later than that observation.
 fn propagate_through_unknown_swaps(ops: &[&Op], seen: &mut BTreeMap<Value, TimeUs>) {
     let unknown = |op: &&Op| match (op.outcome, op.action) {
         (Outcome::Unknown, Action::Swap { from: Some(from), to }) => Some((from, to)),
         _ => None,
     };
     let swaps: Vec<_> = ops.iter().filter_map(unknown).collect();
-    // A chain of such swaps needs at most one pass per swap.
+    // One such swap can prove that another was applied. A chain of them needs at most one pass per swap.
     for _ in 0..=swaps.len() {
         let mut changed = false;
         for (from, to) in &swaps {

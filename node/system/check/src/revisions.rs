@@ -6,8 +6,8 @@ use crate::{Action, Op, Outcome, Revision, Value, Violation};
 
 /// Checks the revisions in all responses of a store, across all keys:
 /// - No two writes have the same revision.
-/// - If a request is sent after a response arrived, its revision is greater (a write) or not less (a read).
-/// - A read reports the same revision for a value as the write of that value did.
+/// - An operation that starts after another has ended has a greater revision. A read may also have the same revision.
+/// - A read and the write of a value agree on the revision at which the value was written.
 ///
 /// # Errors
 /// The first [`Violation`] found.

@@ -2,7 +2,7 @@
 
 use crate::{Key, LockHold, Op, Revision, TimeUs, Value};
 
-/// A guarantee that a history shows to be broken.
+/// A consistency guarantee that the recorded history violates.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
     /// No order of the operations explains the responses that the clients received.
@@ -17,9 +17,9 @@ pub enum Violation {
         total: usize,
         /// The number of operations in the longest valid order.
         placed: usize,
-        /// The key's value after that order.
+        /// The key's value at the end of the longest valid order.
         held: Option<Value>,
-        /// The operations that were in flight at that point, one per line.
+        /// The operations that were in flight at the end of the longest valid order, one per line.
         stuck: String,
     },
     /// The revision decreased, or a write did not increase it.

@@ -22,7 +22,7 @@ pub struct WatchHistory {
     pub watcher: String,
     /// The revision from which the watcher requested events.
     pub from: Revision,
-    /// The revision up to which the events must be complete: that of the last event or progress notification.
+    /// The revision of the last event or progress notification. `changes` must be complete up to this revision.
     pub through: Revision,
     /// The events, in the order of their arrival.
     pub changes: Vec<Change>,

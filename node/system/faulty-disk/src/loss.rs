@@ -16,8 +16,8 @@ pub enum Loss {
     Ordered,
     /// Like `Ordered`, but part of the first lost write survives too.
     Torn,
-    /// Each page of each file keeps its own random prefix of writes. Directory changes keep a single prefix, because
-    /// filesystems journal them in order.
+    /// A random prefix of the unsynced writes survives, chosen separately for each page of each file. Directory changes
+    /// are not reordered, because filesystems journal them in order.
     Reordered,
 }
 

@@ -66,7 +66,7 @@ impl MountGuard {
 /// Aborts the FUSE connection and detaches the mount, even if it is still in use.
 fn force_unmount(dir: &Path) {
     if let Err(error) = unmount(dir, UnmountFlags::FORCE | UnmountFlags::DETACH)
-        // EINVAL means that it is already unmounted.
+        // EINVAL means that the directory is already unmounted.
         && error != rustix::io::Errno::INVAL
     {
         eprintln!("faulty-disk: {} could not be unmounted: {error}", dir.display());

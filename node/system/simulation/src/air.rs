@@ -1,5 +1,5 @@
 //! Simulates claims and mount logs, to check invariants 2 and 3 (`docs/architecture.md`).
-//! It covers claims below feature level 4; [`crate::continuity`] simulates the others.
+//! This module covers claims below feature level 4. [`crate::continuity`] simulates claims from level 4 on.
 //!
 //! Claims, takeover rules and mount logs are the product's code. Replication is a model, and is deliberately cruder
 //! than the real one: an origin pushes to every node until a node rejects its epoch.
@@ -29,7 +29,7 @@ const PUSH: Duration = Duration::from_millis(60);
 const SOURCE_TIMEOUT: Duration = Duration::from_millis(1_200);
 /// The timeout of a request to another node.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(300);
-/// The delay before an unanswered request to the holder is repeated.
+/// The delay before an unanswered request to the node that holds the mount's claim is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 const PUSH_BYTES_MAX: usize = 4 * 1024;
 const CONTENT_TYPE: &str = "audio/mpeg";
@@ -51,7 +51,7 @@ impl SharedLedger {
     }
 }
 
-/// One mount on one node.
+/// One node's state for one mount.
 struct MountState {
     log: MountLog,
     /// The newest epoch that this node knows.
@@ -60,10 +60,10 @@ struct MountState {
     source: Option<Source>,
 }
 
-/// A source that is connected here.
+/// A source that is connected to this node.
 #[derive(Clone, Copy)]
 struct Source {
-    /// `None` while the claim is being made.
+    /// The epoch of the source's claim. `None` while the claim is still pending.
     epoch: Option<u64>,
     next: u64,
     last_chunk: Instant,
@@ -77,7 +77,7 @@ pub(crate) struct Mounts {
     findings: Findings,
     planted: Planted,
     mounts: Mutex<BTreeMap<MountName, MountState>>,
-    /// The last position that each other node has reported.
+    /// The last position in each mount log that each other node has reported.
     followers: Mutex<BTreeMap<(MountName, NodeId), Position>>,
     lease: Mutex<Option<LeaseId>>,
 }
@@ -94,7 +94,7 @@ impl Mounts {
         f(mounts.entry(mount.clone()).or_insert_with(fresh))
     }
 
-    /// Whether a source is connected here, or about to be.
+    /// Whether a source of the mount is connected to this node, or is being admitted by it.
     pub(crate) fn has_source(&self, mount: &MountName) -> bool {
         self.mount_state(mount, |mount_state| {
             mount_state.source.is_some_and(|source| source.last_chunk.elapsed() < SOURCE_TIMEOUT)

@@ -11,7 +11,8 @@ use crate::{
 
 /// The duration of a single fault: longer than any timeout.
 const DURATION_MS: std::ops::RangeInclusive<u64> = 3_000..=7_000;
-/// The duration of a fault that ends during the failover. `OLD_DISK_SYNC_MS` is the sync time in that case.
+/// The duration of a fault that ends while the failover is still in progress. During such a fault, each disk sync takes
+/// `OLD_DISK_SYNC_MS`.
 const SHORT_MS: std::ops::RangeInclusive<u64> = 500..=3_500;
 const OLD_DISK_SYNC_MS: std::ops::RangeInclusive<u64> = 90..=110;
 /// The fault-free time between two faults.

@@ -25,7 +25,8 @@ use crate::{
 
 /// The prefix of the clients' keys.
 pub(crate) const KEYS: &str = "key/";
-/// Clients share this many keys and move to new ones every `KEYS_FOR_MS`, because short histories are quick to check.
+/// The number of keys that the clients use at a time. The clients move to new keys every `KEYS_FOR_MS`, because a short
+/// history per key is quick to check.
 const KEYS_AT_ONCE: u64 = 3;
 const KEYS_FOR_MS: u64 = 2_500;
 /// A client's request timeout.
@@ -33,7 +34,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
 const THINK_MS: std::ops::RangeInclusive<u64> = 0..=12;
 /// The interval between an encoder's chunks.
 const CHUNK_MS: u64 = 80;
-/// The chance per chunk that an encoder moves to another node without a reason.
+/// The chance, per chunk, that an encoder moves to another node although nothing has failed.
 const ENCODER_LEAVES_PER_MILLE: u64 = 20;
 const ENCODER_TIMEOUT: Duration = Duration::from_millis(600);
 
@@ -46,14 +47,14 @@ pub(crate) fn value(bytes: &[u8]) -> Option<Value> {
 #[derive(Clone)]
 pub(crate) struct Clients {
     pub(crate) net: Net,
-    /// The slot of each node.
+    /// Maps each node id to the node's slot in the simulated network.
     pub(crate) directory: Arc<Mutex<BTreeMap<NodeId, usize>>>,
     pub(crate) stop: Arc<AtomicBool>,
     /// The number of clients that are still running.
     pub(crate) running: Arc<AtomicU64>,
     /// The periods in which clients held locks.
     pub(crate) holds: Arc<Mutex<Vec<LockHold>>>,
-    /// The times at which probes were acknowledged.
+    /// The times at which probe writes were acknowledged.
     pub(crate) acknowledged_ms: Arc<Mutex<Vec<u64>>>,
     history: Arc<Mutex<Vec<Op>>>,
     next_value: Arc<AtomicU64>,
@@ -147,7 +148,7 @@ impl Clients {
         }
     }
 
-    /// Runs a source that sends chunks to a node, and moves to another node if they are rejected.
+    /// Runs an encoder that sends chunks to a node. The encoder moves to another node if a chunk is rejected.
     pub(crate) async fn encoder(self, mount: MountName, number: u64, mut rng: Rng) {
         let mut guess = LeaderGuess { place: self.random_node(&mut rng) };
         let mut piece = 0u64;
@@ -216,7 +217,7 @@ fn to_operation(client: u32, key: String, asked: Action, ms: (u64, u64), answer:
                 _ => Outcome::Done,
             }
         }
-        // Nothing was sent, or the node confirmed that it applied nothing.
+        // The request was never sent, or the node confirmed that it did not apply the request.
         Err(Failure::Unreachable | Failure::NotLeader(_) | Failure::NoQuorum | Failure::Refused(_)) => Outcome::Refused,
         _ => Outcome::Unknown,
     };

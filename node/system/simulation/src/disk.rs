@@ -61,10 +61,10 @@ struct Inner {
     seen: Trees,
     /// The data that survives a crash.
     durable: Trees,
-    /// Written, and not durable yet.
+    /// The writes that are not durable yet.
     pending: VecDeque<(Tree, Vec<Cell>)>,
     waiting: Vec<SyncCallback>,
-    /// Snapshots: they are synced before the write returns.
+    /// The snapshot files. A snapshot is synced before its write returns.
     files: BTreeMap<String, Vec<u8>>,
     /// Whether syncs are blocked.
     hangs: bool,

@@ -11,7 +11,7 @@ pub(crate) struct Findings {
     histories_only: bool,
 }
 
-/// Further findings would add no information.
+/// The most findings that a run records. Further findings would add no information.
 const FINDINGS_MAX: usize = 20;
 
 impl Findings {
@@ -67,7 +67,7 @@ pub struct Report {
     pub longest_outage_ms: u64,
     /// The number of events in the trace.
     pub events: u64,
-    /// The trace's hash: equal for equal runs.
+    /// The hash of the trace. Identical runs have the same hash.
     pub trace: u64,
     /// With `Events::Kept`, one line per event: the time, the hash so far, and a description.
     pub lines: Vec<String>,

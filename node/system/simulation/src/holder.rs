@@ -18,9 +18,9 @@ use crate::{
 
 const LOCKS: u32 = 2;
 const TTL_S: i64 = 2;
-/// Slightly less than the TTL, because the leader's clock may run fast.
+/// How long a client relies on its lease. This is slightly less than the TTL, because the leader's clock may run fast.
 const VALID_FOR_US: TimeUs = 1_900_000;
-/// Long enough to receive the late responses of a node that was paused.
+/// The timeout of a lease renewal. It is long enough to receive the late response of a node that was paused.
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(6);
 const HOLD_MS: std::ops::RangeInclusive<u64> = 0..=6_000;
 

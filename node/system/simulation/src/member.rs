@@ -18,7 +18,7 @@ use crate::{
     wire::{Failure, Reply, Request},
 };
 
-/// How often the administrator tries a change.
+/// How many times the administrator attempts a change.
 const TRIES: usize = 12;
 
 /// An instruction from the administrator's task to the simulation loop.
@@ -84,7 +84,7 @@ impl Admin {
             let Member { name, client_urls, .. } = started(id, place);
             let update =
                 MemberUpdate { id, name: Some(name), client_urls: Some(client_urls), ..MemberUpdate::default() };
-            // A real node publishes this itself, and retries until it succeeds or has been removed.
+            // A real node sends this update itself, and retries until the update succeeds or the node has been removed.
             let _refused = self.propose_until_decided(Command::MemberUpdate(update)).await;
         }
         self.order(Order::Over);

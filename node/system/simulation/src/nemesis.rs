@@ -15,7 +15,8 @@ const CUT_MS: RangeInclusive<u64> = 300..=3_500;
 const DEAD_MS: RangeInclusive<u64> = 50..=2_500;
 const PAUSED_MS: RangeInclusive<u64> = 100..=4_000;
 const HANGS_MS: RangeInclusive<u64> = 200..=5_000;
-/// The bandwidth of slow links: 0.6 to 1.2 Mbit/s. It is scaled down like the simulation's values.
+/// The bandwidth of slow links: 0.6 to 1.2 Mbit/s. It is lower than in reality, because the simulation also writes
+/// smaller values.
 const SLOW_BYTES_PER_MS: RangeInclusive<u64> = 75..=150;
 /// The sync time of slow disks: longer than a heartbeat, but too short to count as a hung disk.
 pub(crate) const SLOW_SYNC_MS: RangeInclusive<u64> = 100..=600;
@@ -145,7 +146,7 @@ impl Nemesis {
             0 | 1 => others.for_each(|other| both(&mut ways, victim, other)),
             2 => ways.extend(others.map(|other| (Address::Node(victim), Address::Node(other)))),
             3 => ways.extend(others.map(|other| (Address::Node(other), Address::Node(victim)))),
-            // Two halves.
+            // Split the nodes into two halves.
             4 => {
                 let mut shuffled = all.clone();
                 self.rng.shuffle(&mut shuffled);

@@ -96,7 +96,7 @@ pub(crate) struct Process {
     pub(crate) server: Arc<Server>,
 }
 
-/// A network address and the node that currently has it.
+/// A network address, and the node that currently uses the address.
 pub(crate) struct Slot {
     pub(crate) place: usize,
     pub(crate) id: Option<NodeId>,

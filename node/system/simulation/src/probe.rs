@@ -12,7 +12,7 @@ use crate::{
     wire::{Address, Reply, Request},
 };
 
-/// The interval between probes. They rotate through the nodes, and only the leader accepts them.
+/// The interval between probe writes. The probes go to each node in turn, and only the leader accepts them.
 const PROBE_EVERY: Duration = Duration::from_millis(40);
 /// The size of a large value. Sending one over a slow link takes longer than the election timeout.
 const LARGE_BYTES: std::ops::RangeInclusive<u64> = 30_000..=60_000;

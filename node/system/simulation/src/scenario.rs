@@ -1,7 +1,7 @@
 //! The parameters of a run.
 
-/// Deliberate bugs in the simulation's storage, network or clients, which show that the checkers can fail. None is in
-/// the product.
+/// Deliberate bugs in the simulation's storage, network or clients, used to show that the checkers can fail. None of
+/// these bugs is in the product.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Planted {
     /// The disk acknowledges a sync before the data is durable.
@@ -68,7 +68,7 @@ pub enum Events {
     Kept,
 }
 
-/// One run.
+/// The parameters of one simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scenario {
     /// Determines all random choices.
@@ -87,7 +87,7 @@ impl Scenario {
     /// The usual length of a run.
     pub const FAULTS_MS: u64 = 20_000;
 
-    /// The usual run of a seed.
+    /// The default scenario for a seed.
     #[must_use]
     pub fn of_seed(seed: u64) -> Self {
         Self { seed, faults_ms: Self::FAULTS_MS, single: None, planted: Planted::default(), events: Events::default() }

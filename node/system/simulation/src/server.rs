@@ -22,7 +22,7 @@ use crate::{
     wire::{Address, Envelope, Failure, Reply, Request},
 };
 
-/// The time that a node spends on a client's request at most.
+/// The longest time that a node spends on a client's request.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The append timeout with `Planted::short_append_timeout`: one heartbeat interval.
 const SHORT_APPEND_TIMEOUT: Duration = Duration::from_millis(200);

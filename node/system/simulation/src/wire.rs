@@ -39,7 +39,7 @@ pub(crate) enum Request {
     Read { key: String },
     /// A source's next chunk.
     Source { mount: MountName, piece: Bytes },
-    /// The id of the member with this peer URL.
+    /// Requests the id of the member with this peer URL.
     MemberAt { url: String },
 }
 

@@ -29,9 +29,9 @@ const TICK_MS: u64 = 4;
 const SLOTS: usize = 7;
 const CLIENTS: u32 = 5;
 const ENCODERS: u64 = 2;
-/// Clients that want locks.
+/// The number of clients that compete for locks.
 const HOLDERS: u32 = 4;
-/// The probe writer and the writer of large values.
+/// The number of extra writers: one for probe writes and one for large values.
 const WRITERS: u64 = 2;
 /// How long the cluster may take to form. `CONVERGENCE_TIMEOUT_MS` applies after the last fault.
 const BOOTSTRAP_TIMEOUT_MS: u64 = 20_000;
@@ -238,7 +238,7 @@ impl World {
         }
     }
 
-    /// Restarts, resumptions and stops that are due.
+    /// Restarts, resumes or stops the node in this slot, if that is due.
     fn due(&mut self, place: usize) {
         let (now_ms, slot) = (self.now_ms, &mut self.slots[place]);
         if slot.stop_ms.is_some_and(|at| at <= now_ms) {

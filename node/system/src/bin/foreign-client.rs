@@ -199,7 +199,7 @@ async fn count_under_a_lock(mut client: Client) {
         retry("put", async || client.put("count", (count + 1).to_string(), None).await).await;
         retry("unlock", async || client.unlock(held.key()).await).await;
         retry("revoke", async || match client.lease_revoke(lease).await {
-            // Revoked by a call whose answer was lost.
+            // An earlier attempt revoked the lease, but its response was lost.
             Err(Error::GRpcStatus(status)) if status.message().contains("lease not found") => Ok(()),
             other => other.map(drop),
         })

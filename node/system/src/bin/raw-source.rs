@@ -1,5 +1,6 @@
-//! An encoder for tests: `raw-source MIME FILE MOUNT USER PASSWORD HOST…` sends the file's frames in real time by
-//! PUT, and goes on with the next frame at the next HOST or HOST:PORT when a connection dies. Prints what it does.
+//! An encoder for tests. `raw-source MIME FILE MOUNT USER PASSWORD HOST…` sends the file's frames in real time with an
+//! HTTP PUT. When a connection fails, it continues with the next frame at the next HOST or HOST:PORT. It prints its
+//! progress.
 
 use std::{
     io::{Read, Write},

@@ -1,4 +1,5 @@
-//! Writes a release's fixtures with its binaries. `scripts/record-release` builds both and runs this.
+//! Records a release's test fixtures by running that release's binaries. `scripts/record-release` builds the binaries
+//! and runs this program.
 
 use std::{path::Path, process::ExitCode};
 

@@ -1,4 +1,5 @@
-//! Hand-over state: what a release left to its next process in the middle of streams of every format.
+//! The hand-over fixture: the state that a release passed to its next process during a restart, with streams of every
+//! format on air.
 //!
 //! The archive holds the data folder, the state, the rest of each source's stream, and the bytes that each listener
 //! received when the release itself resumed from that state.
@@ -20,13 +21,13 @@ use crate::{Cluster, Encoding, TIMEOUT, wait_until};
 
 const ARCHIVE: &str = "handover.tar.xz";
 
-/// Short and at a low bit rate, to keep the fixture small.
+/// ffmpeg options for the test audio. It is short and has a low bit rate, to keep the fixture small.
 const AUDIO: [&str; 6] = ["-t", "5", "-ac", "1", "-b:a", "32k"];
 
 /// While recording, a listener has received everything once nothing has arrived for this long.
 const QUIET: Duration = Duration::from_secs(8);
 
-/// The sockets of the parcel, in order.
+/// Describes the sockets that the node handed over, in their order.
 #[derive(Serialize, Deserialize)]
 struct Index {
     recorded_at_s: u64,
@@ -39,7 +40,7 @@ struct Index {
 struct Client {
     name: String,
     stream: TcpStream,
-    /// What a source has yet to send.
+    /// For a source: the bytes that it has not sent yet.
     unsent: Vec<u8>,
 }
 
@@ -76,7 +77,7 @@ pub fn check(release: &Release) {
     }
 }
 
-/// Runs the release with sources and listeners, restarts it, and writes what it left into `folder`.
+/// Runs the release with sources and listeners, signals it to restart, and writes the handed-over state into `folder`.
 fn park(binaries: &Path, folder: &Path) {
     let mut cluster = super::single_host(Some(binaries));
     cluster.supervise(1);
@@ -92,7 +93,7 @@ fn park(binaries: &Path, folder: &Path) {
         };
         let client = clients.iter().find(|client| client.stream.local_addr().is_ok_and(|address| address == peer));
         let client = client.expect("the connection is one of ours");
-        // What the node had not read yet is part of what the source must send again.
+        // The source must resend the bytes that the node had not read yet.
         let unread = read_until_quiet(&mut socket, Duration::from_millis(100));
         write(&folder.join(&client.name), &[unread, client.unsent.clone()].concat());
         index.connections.push(client.name.clone());
@@ -103,7 +104,8 @@ fn park(binaries: &Path, folder: &Path) {
     copy_folder(&cluster.data_dir(1), &folder.join("data"));
 }
 
-/// Starts a source that stops in the middle of its stream, a plain listener, and one that gets a rewritten stream.
+/// Connects a source that stops in the middle of its stream, and two listeners. One listener gets the plain stream, and
+/// the other gets a rewritten stream.
 fn connect(cluster: &Cluster, encoding: Encoding) -> Vec<Client> {
     let (ending, media_type) = (encoding.ending(), encoding.mime());
     let login = cluster.create_mount(1, &format!("/live.{ending}"));
@@ -127,7 +129,7 @@ fn connect(cluster: &Cluster, encoding: Encoding) -> Vec<Client> {
     clients
 }
 
-/// Noise, so that no two frames are equal.
+/// Encodes noise, so that no two frames are equal.
 fn encode(encoding: Encoding) -> Vec<u8> {
     let mut ffmpeg = Command::new("ffmpeg");
     ffmpeg.args(["-v", "error", "-nostdin", "-f", "lavfi", "-i", "anoisesrc=c=pink:r=44100:a=0.3:s=7"]);

@@ -18,7 +18,7 @@ pub(super) const CLIENT_PORT: &str = "10.77.0.1:2379";
 /// A response whose body has not been read.
 pub(super) struct Response {
     pub(super) status: u16,
-    /// Names are in lower case.
+    /// The response headers. Their names are in lower case.
     pub(super) headers: BTreeMap<String, String>,
     pub(super) stream: TcpStream,
 }

@@ -69,7 +69,7 @@ pub fn check_old_radioctl(release: &Release, binaries: &Path) {
     assert!(lost.is_empty(), "radioctl of {} fails with this version:\n{}", release.commit, lost.join("\n"));
 }
 
-/// The sections of `probes.txt` up to and including the release's own.
+/// The probes in `probes.txt`, from the first section through the section of this release.
 fn listed_probes(release: &Release) -> Vec<String> {
     let later: Vec<_> = Release::all().into_iter().skip_while(|other| other.commit != release.commit).skip(1).collect();
     let is_later = |line: &String| later.iter().any(|other| *line == format!("[{}]", other.commit));
@@ -88,7 +88,8 @@ impl Station {
         let source = Tone::start(&cluster.testbed, Encoding::Mp3, &login, Host::Node(1), 400);
         wait_until("the mount is on air", TIMEOUT, || cluster.origin(1, &login.mount));
         let listener = Recording::start(&cluster.testbed, "live.mp3", Host::Node(1), &login.mount);
-        // A title reaches the status with the next load report, so the probes cannot rely on the titles that they set.
+        // A title only appears in the status with the next load report. Set a title here, because a probe would not see
+        // a title that it had just set.
         let set_title = format!("GET /admin/metadata?mode=updinfo&mount={}&song=First", login.mount);
         let authorization = http::basic_auth(&login.username, &login.password);
         let response = http::request(http::HTTP_PORT, &set_title, &[&authorization], "").expect("the node answers");
@@ -147,8 +148,9 @@ impl Station {
         }
     }
 
-    /// A variable is read if an invalid value in it is reported under its flag. Another invalid option, which is checked
-    /// last, keeps the daemon from starting if the value is accepted.
+    /// Probes whether the daemon reads an environment variable. The daemon does if it reports an invalid value of the
+    /// variable under the matching flag. A second invalid option, which is checked last, keeps the daemon from starting
+    /// if the value is accepted.
     fn variable_facts(&self, probe: &str) -> Facts {
         let (variable, flag) = probe.split_once(' ').expect("a variable and a flag");
         let guard =
@@ -206,7 +208,7 @@ impl Station {
     }
 }
 
-/// A JSON field that was null has no recorded type, and may have any.
+/// Whether a recorded fact still holds. A JSON field that was null has no recorded type, so any type matches.
 fn holds(current: &Facts, fact: &str) -> bool {
     current.contains(fact) || current.iter().any(|other| other.strip_prefix(fact).is_some_and(|it| it.starts_with(':')))
 }

@@ -27,7 +27,8 @@ use crate::{Cluster, Host, TIMEOUT, testbed::root, wait_until};
 pub struct Release {
     /// The commit, abbreviated.
     pub commit: String,
-    /// Whether its nodes can share a cluster with the current version, and hand their connections over to it.
+    /// Whether nodes of this release can share a cluster with the current version, and hand their connections over to
+    /// the current version.
     pub is_rolling: bool,
 }
 
@@ -44,7 +45,7 @@ impl Release {
         lines(&root().join("scripts/releases.txt")).into_iter().map(parse).collect()
     }
 
-    /// The path of one of its fixtures.
+    /// The path of one of this release's fixtures.
     #[must_use]
     pub fn fixture(&self, name: &str) -> PathBuf {
         input(&self.commit).join(name)
@@ -104,7 +105,8 @@ fn now_s() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970").as_secs()
 }
 
-/// One host with the given binaries (`None`: the current build). The calling thread moves into its network.
+/// Creates a testbed of one host that runs `binaries`, or the current build if `None`. The calling thread moves into
+/// the host's network namespace.
 fn single_host(binaries: Option<&Path>) -> Cluster {
     let mut cluster = Cluster::idle(1, &["--icecast", "off", "--http-listen", http::HTTP_PORT]);
     cluster.install(1, binaries.map(Path::to_owned));

@@ -40,7 +40,8 @@ impl Grpc {
         Self { client_port, admin_socket, runtime }
     }
 
-    /// Where a method is routed. The call carries no message, so it has no effect.
+    /// The endpoints (client port, admin socket) that serve a method. The probing call carries no message, so it has no
+    /// effect.
     pub(super) fn served_at(&self, method: &str) -> Vec<String> {
         let is_served = async |endpoint: &Endpoint| {
             let mut client = tonic::client::Grpc::new(connect(endpoint).await);
@@ -88,7 +89,8 @@ impl Grpc {
     }
 }
 
-/// Each call gets its own connection, because the runtime does not answer pings between calls.
+/// Opens a connection. Each call needs its own, because the runtime is not driven between calls and would miss HTTP/2
+/// pings.
 async fn connect(endpoint: &Endpoint) -> Channel {
     endpoint.connect().await.expect("the node accepts connections")
 }

@@ -25,13 +25,13 @@ const STORED_IN_MOUNT: [&str; 3] = ["name", "username", "settings"];
 #[derive(Debug, Serialize, Deserialize)]
 pub struct State {
     recorded_at_s: u64,
-    /// The store's revision at that time; `$REVISION` in the commands.
+    /// The store's revision when the state was recorded. The commands get it as `$REVISION`.
     revision: u64,
     /// Mount, user and password of each source.
     logins: Vec<[String; 3]>,
-    /// The output of commands whose result a restored backup shares.
+    /// The output of commands that must give the same result in a cluster restored from a backup.
     everywhere: BTreeMap<String, Value>,
-    /// The output of commands whose result belongs to the cluster's identity.
+    /// The output of commands whose result depends on the cluster's identity, and so changes with a restore.
     same_cluster: BTreeMap<String, Value>,
 }
 
@@ -56,7 +56,8 @@ pub fn record(release: &Release, binaries: &Path) {
     super::pack(&cluster.data_dir(1), &release.fixture(DATA));
 }
 
-/// Starts the current build on the release's data folder, and again on what the current build made of it.
+/// Starts the current build on the release's data folder. Then restarts it on the same folder, which the current build
+/// has now written to.
 pub fn check_data_folder(release: &Release) {
     let state: State = read_json(&release.fixture(STATE));
     let mut cluster = super::single_host(None);

@@ -19,7 +19,8 @@ pub fn every_command(cluster: &Cluster, n: usize, round: usize) {
 pub fn wait_alike(cluster: &Cluster, hosts: usize) {
     let alike = || {
         let states: Vec<_> = (1..=hosts).map(|n| state(cluster, n)).collect::<Option<_>>()?;
-        // Versions may differ in how they display an audit entry's values, so only equal versions are compared on those.
+        // Versions may display an audit entry's values differently, so complete entries are only compared between nodes
+        // of the same version.
         let mut by_version = BTreeMap::new();
         let same_audit = states
             .iter()
@@ -30,7 +31,7 @@ pub fn wait_alike(cluster: &Cluster, hosts: usize) {
     wait_until("all members have the same state", TIMEOUT, alike);
 }
 
-/// What every version must agree on, and the complete audit log.
+/// Returns the part of node `n`'s state that all versions must agree on, and the node's complete audit log.
 fn state(cluster: &Cluster, n: usize) -> Option<(String, Value)> {
     let (code, hash, _) = shell(cluster, n, "etcdctl endpoint hashkv && etcdctl user list && etcdctl role list");
     let audit = cluster.json(n, &["audit", "-n", "0"]);
@@ -48,7 +49,7 @@ pub fn move_leader(cluster: &Cluster, hosts: usize, n: usize) {
             return Some(());
         }
         let command = format!("etcdctl move-leader {}", member["id"].as_str()?);
-        // Only the leader accepts it. The next poll shows whether it worked.
+        // Only the leader accepts the command, so try every other node. The next poll shows whether the move worked.
         let _accepted = (1..=hosts).any(|other| other != n && shell(cluster, other, &command).0 == 0);
         None
     });

@@ -19,7 +19,8 @@ mod perf;
 const SECONDS: u64 = 90;
 /// The run starts with this many leader kills in a healthy cluster.
 const LEADERS: usize = 3;
-/// How long writes may pause after a single fault. Only `scripts/chaos`, which sets `AUTORADIO_CHAOS_OUTAGE_MS`, fails on it.
+/// The goal for the write outage after a single fault. Exceeding it fails the test only under `scripts/chaos`, which
+/// sets `AUTORADIO_CHAOS_OUTAGE_MS`.
 const OUTAGE_GOAL: Duration = Duration::from_secs(4);
 /// The clients keep running for this long after the last fault.
 const QUIET: Duration = Duration::from_secs(4);

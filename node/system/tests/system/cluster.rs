@@ -91,7 +91,7 @@ fn majority_continues_without_the_leader_and_histories_converge() {
     there.wait_more(60_000, TIMEOUT);
     let newcomer = Recording::start(&cluster.testbed, "newcomer.mp3", Host::Node(leader), "/live.mp3");
     newcomer.wait_more(20_000, TIMEOUT);
-    // It rejects changes and gives the reason.
+    // The minority rejects changes and gives the reason.
     let (code, out, err) = cluster.radioctl(leader, &["create-mount", "/in-the-minority.mp3"]);
     assert!(code == 6 || code == 7, "{code} {out}{err}");
     assert!(err.contains("majority"), "{err}");

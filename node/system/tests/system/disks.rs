@@ -14,7 +14,7 @@ use autoradio_system::{
 
 use crate::cluster::leader;
 
-/// The longest write outage while a leader with a full disk hands over.
+/// The goal for the write outage while a leader with a full disk transfers its leadership.
 const HANDED_OVER_MAX: Duration = Duration::from_secs(2);
 /// The size of a node's small disk: enough for its store and the reserve of free space.
 const DISK_MIB: u64 = 160;

@@ -34,7 +34,7 @@ fn spawn(testbed: &Testbed, line: &[&str]) -> Job {
     testbed.spawn(Host::Client, "encoder.log", line)
 }
 
-/// A minute of audio.
+/// Creates a file with one minute of audio, and returns its path.
 fn file(testbed: &Testbed, encoding: Encoding) -> String {
     encoding.make_file(&testbed.folder("audio"), 60).display().to_string()
 }

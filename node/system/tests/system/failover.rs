@@ -12,7 +12,8 @@ use autoradio_system::{
 
 /// The most audio that may be lost: what was in flight to the killed node, plus its last unreplicated batch.
 const LOST_MS_MAX: i64 = 1_000;
-/// The goal for a new claim, from the encoder's next write. It includes half a second for polling.
+/// The goal for the time from the encoder's next write until another node has claimed the mount. It includes half a
+/// second for polling.
 const CLAIM_GOAL: Duration = Duration::from_millis(2_500);
 
 /// The encoder sends a file of unique packets, so that each received packet can be identified.

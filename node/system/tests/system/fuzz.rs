@@ -11,7 +11,8 @@ const HOSTS: usize = 3;
 const SECONDS: u64 = 120;
 /// Additional time for the fuzzer to compare the members.
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(120);
-/// The name sorts before all names that the fuzzer uses, so that no generated range includes it.
+/// The mount that the listener plays. Its name sorts before all names that the fuzzer uses, so no generated range
+/// includes it.
 const MOUNT: &str = "/a-stream";
 /// Extra audio for the time before and after the fuzzing.
 const MARGIN_S: u64 = 180;
@@ -61,7 +62,7 @@ fn no_request_ends_or_freezes_a_node_or_parts_the_members() {
         std::fs::read(&file).expect("it was made"),
         std::fs::read(listener.finish(encoding)).expect("it was recorded"),
     );
-    // Every frame differs from every other.
+    // Every frame is unique, so the first received bytes identify where the listener started.
     let first = &heard[..heard.len().min(2_000)];
     let from = sent.windows(first.len()).position(|piece| piece == first).expect("what was heard was sent");
     let same = heard.iter().zip(&sent[from..]).take_while(|(heard, sent)| heard == sent).count();

@@ -1,8 +1,8 @@
-//! Gets ACME certificates from pebble. This is a short run of `scripts/try-https`.
+//! Gets ACME certificates from Pebble, the test server of Let's Encrypt. This is a short run of `scripts/try-https`.
 
 use std::process::{Command, Stdio};
 
-/// Certificates live long enough for a busy machine.
+/// The options for `scripts/try-https`. The certificate lifetime is long enough for a busy machine.
 const OPTIONS: [&str; 4] = ["--renewals=2", "--life=18", "--listeners=12", "--strangers=20"];
 
 #[test]

@@ -13,7 +13,8 @@ fn local_icecast_plays_the_mount_and_restarts_after_a_crash() {
     for n in 1..=3 {
         heard_at_icecast(&cluster, n);
     }
-    // Kill Icecast repeatedly until the status shows it, because it restarts faster than a single crash is reported.
+    // Kill Icecast repeatedly until the status shows the crash. After a single kill, Icecast would be back before the
+    // next status report.
     // `--ns` limits the kill to this host's network namespace.
     let script = "pkill -KILL --exact icecast2 --ns $$ --nslist net";
     let kill = || cluster.testbed.exec(Host::Node(3), &["bash", "-c", script]).status.success();

@@ -206,7 +206,7 @@ fn recovery_from_a_lost_majority_keeps_acknowledged_writes() {
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn a_dead_voter_is_replaced_by_a_learner_after_a_minute() {
-    /// The least time that the leader waits, and the most that it may take to complete the replacement.
+    /// The shortest and the longest allowed time until the leader has replaced a dead voter.
     const GRACE: (Duration, Duration) = (Duration::from_secs(55), Duration::from_secs(80));
     let mut cluster = Cluster::idle(4, &["--icecast", "off"]);
     cluster.init();

@@ -8,12 +8,12 @@ use std::{
 
 use autoradio_system::{Cluster, Host, TIMEOUT, Writer, record_time, wait_until};
 
-/// From a moved node's start until the others reach it.
+/// The goal for the time from a moved node's start until the other nodes reach it.
 const FOUND_MAX: Duration = Duration::from_secs(3);
 /// The goal for the write outage while a follower moves.
 const UNTOUCHED_MAX: Duration = Duration::from_secs(1);
-/// The goal for the write outage while two nodes have the same id. The one that gets no heartbeats may start an
-/// election.
+/// The goal for the write outage while two nodes have the same id. Only one of the two gets heartbeats, so the other
+/// may start an election.
 const DISTURBED_MAX: Duration = Duration::from_secs(4);
 
 /// Copies the data folder of a stopped node, as an administrator would.
@@ -46,7 +46,7 @@ fn a_node_that_moved_is_found_at_its_new_address_and_a_copy_of_it_stops_both() {
     cluster.restart(4);
     let moved = ("https://10.77.0.4:2380".to_owned(), "ok".to_owned());
     let (_, took) = wait_until("reached at host4", TIMEOUT, || (reached_at(&cluster, &id)? == moved).then_some(()));
-    // It must be found before it misses its leader and starts an election.
+    // The other nodes must find the moved node before its election timeout expires.
     record_time("a moved node is reached at its new address", took, FOUND_MAX);
     cluster.wait_voters(4, 3);
     wait_until("it takes writes", TIMEOUT, || (cluster.etcdctl(4, &["put", "k", "v"]).0 == 0).then_some(()));

@@ -33,7 +33,8 @@ fn make_leader(cluster: &Cluster, n: usize) {
     });
 }
 
-/// `AUTORADIO_DEATHS` sets the number of power cuts. The node that has the sources dies, as the leader and as the follower.
+/// Cuts the power of the node that has the sources, both while it is the leader and while it is the follower.
+/// `AUTORADIO_DEATHS` sets the number of power cuts.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn two_nodes_lose_no_frame_when_each_loses_its_power_in_turn() {
@@ -124,7 +125,8 @@ fn node_that_reboots_alone_admits_sources_unless_they_need_a_majority() {
     assert!(refused.contains(" 503 ") && refused.contains("sources-need-majority"), "{refused}");
 }
 
-/// Node 1 is cut off. It has the sources of `/a` and `/ogg`, and node 2 has that of `/b`.
+/// Cuts node 1 off from the other nodes. The sources of `/a` and `/ogg` are on node 1, and the source of `/b` is on
+/// node 2.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn after_a_partition_the_live_source_wins_and_nobody_hears_a_backlog() {

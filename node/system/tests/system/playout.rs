@@ -1,6 +1,6 @@
 //! Stalls, reconnects and takeovers neither add delay nor drain listeners' buffers (invariant 13).
 //!
-//! The tests wait for a buffer to return, so a busy machine only makes them slower.
+//! The tests wait until a listener's buffer is back at its earlier level, so a busy machine only makes them slower.
 
 use std::{thread::sleep, time::Duration};
 
@@ -14,13 +14,13 @@ const DJ: u8 = b'D';
 /// The documented tolerance of a listener's buffer.
 const BUFFER_TOLERANCE_S: f64 = 1.5;
 
-/// The run that is playing, once it has this tag and has lasted for `seconds`.
+/// Waits until the listener has received `seconds` of consecutive frames with this tag, and returns that run of frames.
 pub(super) fn wait_run(listener: &NumberedListener, tag: u8, seconds: u64) -> Run {
     let playing = || listener.runs().pop().filter(|run| run.tag == tag && run.length >= Duration::from_secs(seconds));
     wait_until(&format!("{seconds} s of {:?}", char::from(tag)), TIMEOUT, playing).0
 }
 
-/// Waits until the listener hears this source live, with the buffer that it had before.
+/// Waits until the listener receives this source's live audio and its buffer is back at `buffer_s`.
 pub(super) fn wait_recovered(listener: &NumberedListener, source: &NumberedSource, tag: u8, buffer_s: f64) {
     let is_live = |run: &Run| run.tag == tag && source.age_of(run.last) < Duration::from_secs(2);
     let has_recovered =
@@ -28,13 +28,13 @@ pub(super) fn wait_recovered(listener: &NumberedListener, source: &NumberedSourc
     wait_until(&format!("live audio and a buffer of {buffer_s:.1} s"), TIMEOUT, || has_recovered().then_some(()));
 }
 
-/// A source on node 1, a listener on node 2, and that listener's buffer.
+/// Starts a source on node 1 and a listener on node 2. Returns both, and the listener's buffer in seconds.
 fn on_air(cluster: &Cluster, live: &Credentials) -> (NumberedSource, NumberedListener, f64) {
     let source = NumberedSource::start(Host::Node(1), live, LIVE);
     wait_playing(cluster, &live.mount, None);
     let listener = NumberedListener::start(Host::Node(2), &live.mount);
     wait_run(&listener, LIVE, 4);
-    // The highest value: a read may end in the middle of a chunk.
+    // Take the highest of several samples, because a read may end in the middle of a chunk.
     let samples = (0..15).map(|_| {
         sleep(Duration::from_millis(100));
         listener.buffer_s()
@@ -120,7 +120,7 @@ fn fallback_loses_and_repeats_no_frame_when_its_node_stops_or_dies() {
     let mut cluster = Cluster::up(3);
     cluster.testbed.enter(Host::Client);
     let _fallback = NumberedSource::start(Host::Node(3), &mount(&cluster, "/loop", &[]), LOOP);
-    // Only nodes 1 and 2 take turns, so that the listener's node stays up.
+    // Drain node 3, so that only nodes 1 and 2 play the fallback. The test then never kills the listener's node.
     let _drained = cluster.radioctl_ok(1, &["drain", "host3"]);
     let live = mount(&cluster, "/live", &["--fallback", "/loop"]);
     wait_playing(&cluster, &live.mount, Some("/loop"));

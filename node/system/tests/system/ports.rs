@@ -53,7 +53,7 @@ fn leader_behind_a_closed_port_hands_over_and_all_nodes_report_it() {
     writer.wait_more(200);
     let gap = writer.longest_gap(since);
     record_time("writes pause when the leader's port is closed", gap, Duration::from_secs(4));
-    // Twice the goal: other tests share the machine.
+    // Allow twice the goal, because other tests share the machine.
     assert!(gap < Duration::from_secs(8), "{gap:?}");
 
     let said =

@@ -11,12 +11,12 @@ use serde_json::Value;
 
 /// How often the source disconnects and returns, unless `AUTORADIO_FALLBACK_TIMES` is set.
 const TIMES: usize = 2;
-/// `--fallback-after` plus half a second.
+/// The goal for the silence before a fallback starts: `--fallback-after` plus half a second.
 const SILENCE_MAX: Duration = Duration::from_millis(2_500);
-/// From the deletion of a DJ until their source is disconnected.
+/// The goal for the time from deleting a DJ until the DJ's source is disconnected.
 const CUT_OFF_MAX: Duration = Duration::from_secs(2);
-/// Three seconds of a tone in Vorbis. A pure tone needs a third of the nominal bit rate, and half as much as in any
-/// other codec.
+/// The size of three seconds of a tone in Vorbis. Vorbis encodes a pure tone with a third of its nominal bit rate,
+/// which is half of what any other codec needs.
 const VORBIS_BYTES: u64 = 11_000;
 /// The tone of each programme, in Hz.
 const LIVE: u32 = 400;

@@ -9,7 +9,7 @@ use std::{
 
 use autoradio_system::{Host, Job, Testbed, program, wait_until};
 
-/// Long enough for a cluster to form and play on a busy machine.
+/// The timeout of each wait. It is long enough for a cluster to form and play on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The code blocks of the README and the getting-started page.
@@ -95,7 +95,7 @@ impl Machines {
             .expect("a file is written");
         let script = format!("export MPV_HOME={}; while sleep 1; do {}; done", home.display(), line.trim());
         let _player = self.testbed.spawn(Host::Client, &format!("mpv{round}.log"), &["bash", "-c", &script]);
-        // Three seconds in stereo, of 16 bits each.
+        // Wait for three seconds of 16-bit stereo audio.
         let size = || fs::metadata(&heard).map_or(0, |file| file.len());
         wait_until("the player hears it", TIMEOUT, || (size() > 3 * 4 * 44_100).then_some(()));
     }
@@ -185,7 +185,8 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     assert!(heard.is_some_and(|heard| heard > 15.0), "{sum}");
 
     let first = testbed.spawn(Host::Node(1), "first.log", &["bash", "-c", &script]);
-    // Wait first. Two demos that start at the same time would each get only some of the ports.
+    // Wait until the first demo has all its ports. Two demos that start at the same time would each get only some of
+    // them.
     wait_until("the first demo's last node is there", TIMEOUT, || {
         let asked = testbed.exec(Host::Node(1), &["curl", "-sf", "http://127.0.0.1:8720/healthz"]);
         asked.status.success().then_some(())

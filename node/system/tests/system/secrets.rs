@@ -90,7 +90,7 @@ fn processes(cluster: &Cluster) -> Vec<(String, Vec<u8>)> {
 
 fn nothing_leaks(cluster: &Cluster, secrets: &[(&str, String)]) {
     let running = processes(cluster);
-    // Two daemons and two Icecasts.
+    // Expect two files each for at least two daemons and two Icecasts.
     assert!(running.len() >= 8, "{:?}", running.iter().map(|(path, _)| path).collect::<Vec<_>>());
     for (what, secret) in secrets {
         assert!(secret.len() >= 16, "{what} is no secret: {secret}");

@@ -9,9 +9,10 @@ use autoradio_system::{
 };
 use serde_json::Value;
 
-/// Generous enough for any step on a busy machine.
+/// The timeout of each test step. It is generous enough for a busy machine.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(40);
-/// More than a second of any of the streams, because a node writes to listeners once per second.
+/// The bytes that a listener must receive to show progress. This is more than one second of any stream, because a node
+/// writes to listeners once per second.
 pub(super) const PROGRESS_BYTES: u64 = 17_000;
 /// The data rate of the MP3 stream.
 const BYTES_PER_S: usize = 16_000;
@@ -133,13 +134,13 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
     let (all, lost, doubled) = count(&made, &recordings);
     println!("{deaths} deaths, {all} frames at {} listeners: {lost} lost, {doubled} doubled", recordings.len());
     assert_eq!((lost, doubled), (0, 0));
-    // A burst has five seconds; the other nodes' logs have more than twelve.
+    // A burst is five seconds long, while the other nodes' logs hold more than twelve seconds.
     let (behind, goal) = (Duration::from_secs(oldest_s as u64), Duration::from_secs(11));
     record_time("the first listener of a restarted node starts behind the source", behind, goal);
 }
 
-/// The studio's line stalls first, which must not move the sender. The mount has no fallback, so a slow machine can delay frames
-/// but not drop them.
+/// The studio's network link stalls first, and the sender must stay at its node during the stall. The mount has no
+/// fallback, so a slow machine can delay frames but not drop them.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn distant_origin_loses_power_and_no_frame_is_lost_or_repeated() {
@@ -225,8 +226,8 @@ fn undisturbed(made: &Path) -> (Vec<u8>, Vec<u8>) {
     [headers, sound].map(|frames| frames.into_iter().flat_map(|frame| frame.data).collect()).into()
 }
 
-/// Each stream reaches `radioctl send` through its Icecast-compatible port: slowly at first, and the rest while the
-/// studio is offline.
+/// Each stream reaches `radioctl send` through its Icecast-compatible port. The first part arrives slowly, and the rest
+/// arrives while the studio is cut off from the cluster.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn every_format_is_lossless_after_a_studio_outage_and_origin_death() {

@@ -12,7 +12,7 @@ use std::{
 use autoradio_system::{Host, Link, Testbed, wait_until};
 use rustix::process::{Pid, Signal, kill_process_group};
 
-/// Set for the copy of this test that is killed.
+/// The environment variable that marks the child copy of this test, which the parent kills.
 const VICTIM: &str = "AUTORADIO_TEST_VICTIM";
 const SOON: Duration = Duration::from_secs(30);
 
@@ -61,7 +61,7 @@ fn transit(from: &UdpSocket, to: &UdpSocket, timeout: Duration) -> Option<Durati
     to.recv(&mut [0]).ok().map(|_| start.elapsed())
 }
 
-/// Times have only lower bounds, because a busy machine can add any delay.
+/// The test checks only lower bounds on the delays, because a busy machine can add any delay.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn links_are_delayed_and_stalled_and_stay_so_after_faults() {
@@ -100,7 +100,7 @@ fn a_lossy_link_drops_its_share_and_keeps_the_order() {
     testbed.delay(Host::Node(1), Link { rtt_ms: 40, jitter_ms: 20, loss_percent: 50.0 });
     one.connect(two.local_addr().unwrap()).unwrap();
     (0..200).for_each(|n| assert_eq!(one.send(&[n]).unwrap(), 1));
-    // At least one of these end marks arrives.
+    // Send many end markers, so that at least one arrives despite the packet loss.
     (0..40).for_each(|_| assert_eq!(one.send(&[u8::MAX]).unwrap(), 1));
 
     two.set_read_timeout(Some(SOON)).unwrap();
@@ -110,7 +110,7 @@ fn a_lossy_link_drops_its_share_and_keeps_the_order() {
         number[0]
     };
     let received: Vec<u8> = std::iter::repeat_with(receive).take_while(|&n| n != u8::MAX).collect();
-    // Seven standard deviations around 100.
+    // The expected count is 100. Allow seven standard deviations on either side.
     assert!((50..=150).contains(&received.len()) && received.is_sorted(), "{received:?}");
 }
 

@@ -15,7 +15,7 @@ use autoradio_system::{
 const KILLS: usize = 20;
 /// The goal for the time from a node's death until another node's transcoder is on air.
 const MOVE_GOAL: Duration = Duration::from_secs(5);
-/// How long the transcoders are counted after each restart.
+/// How long after each restart the test keeps checking that only one transcoder runs.
 const COUNTED: Duration = Duration::from_secs(4);
 
 /// The node of each running liquidsoap, identified by the process's working directory.

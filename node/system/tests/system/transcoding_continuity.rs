@@ -4,7 +4,7 @@ use std::fs;
 
 use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, decoder_complaints, wait_until};
 
-/// Two seconds of an output.
+/// The size of two seconds of a transcoded stream.
 const BYTES: u64 = 16_000;
 
 /// The process ids of a node's liquidsoaps, which run in a folder of that node.
@@ -62,7 +62,7 @@ fn creating_editing_and_deleting_an_output_does_not_interrupt_its_sibling() {
             .contains("audio/aac")
             .then_some(())
     });
-    // Longer than liquidsoap waits before it reconnects the two retired outputs.
+    // Listen for longer than liquidsoap's reconnect delay, so that it retries the two retired outputs during the test.
     listener.wait_more(2 * BYTES, TIMEOUT);
     assert!(listener.connected() && liquidsoaps(&cluster, 1).contains(&shared[0]));
     assert!(!cluster.log(1).contains("source refused"));

@@ -9,7 +9,7 @@ use crate::{
     programmes::{mount, wait_playing},
 };
 
-/// The origin and its five children, and two nodes below those.
+/// The cluster size: the origin, the five nodes that it feeds, and two more nodes that those five feed.
 const NODES: usize = 8;
 const LIVE: u8 = b'A';
 
@@ -19,7 +19,8 @@ fn sent_to_nodes(cluster: &Cluster, n: usize) -> u64 {
     value.and_then(|value| value.parse().ok()).expect("the metric is there")
 }
 
-/// How many copies each node sends while the listener hears three seconds. Together they send one for each node but the origin.
+/// The number of stream copies that each node sends, measured over three seconds of audio. In total there is one copy
+/// for each node except the origin.
 fn copies(cluster: &Cluster, listener: &NumberedListener) -> BTreeMap<usize, u64> {
     let before: Vec<_> = (1..=NODES).map(|n| sent_to_nodes(cluster, n)).collect();
     wait_run(listener, LIVE, wait_run(listener, LIVE, 0).length.as_secs() + 3);

@@ -64,8 +64,8 @@ fn call_peer(cluster: &Cluster, method: &str, pair: Option<(&str, &str)>) -> (i3
     if let Some((cert, key)) = pair {
         line.extend(["--cert", cert, "--key", key]);
     }
-    // Send no body. The node rejects a caller before reading one, and curl fails on a response that arrives during the
-    // upload.
+    // Send no body. The node rejects a caller before it reads the body, and curl fails if the response arrives during
+    // the upload.
     line.extend(["--request", "POST", &url]);
     at_client(cluster, &line)
 }

@@ -1,4 +1,5 @@
-//! Every kind of command leads to the same state on all members, whichever of them leads and whichever receives it.
+//! Every kind of command leads to the same state on all members, whichever member is the leader and whichever receives
+//! the command.
 //!
 //! `scripts/test upgrade` runs the same commands on clusters that include earlier releases.
 

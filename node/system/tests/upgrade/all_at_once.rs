@@ -1,4 +1,5 @@
-//! Upgrades that stop every node first, and the refusal to do otherwise where a release cannot share a cluster.
+//! Upgrades that stop every node first. Also tests that a rolling upgrade is refused if the old release cannot share a
+//! cluster with the current build.
 
 use autoradio_system::{
     Cluster, Host,
@@ -12,7 +13,7 @@ use autoradio_system::{
 
 use crate::{broadcast::Broadcast, old_cluster, releases};
 
-/// The checksum of every file in node `n`'s data folder. The lock only holds a process id.
+/// The checksum of every file in node `n`'s data folder. The lock file is left out, because it only holds a process id.
 fn checksums(cluster: &Cluster, n: usize) -> String {
     let folder = cluster.data_dir(n);
     shell_ok(cluster, n, &format!("find '{}' -type f ! -name lock -exec sha256sum {{}} + | sort", folder.display()))

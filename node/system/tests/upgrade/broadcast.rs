@@ -1,13 +1,13 @@
-//! Real sources that never reconnect, with a listener of each on every node.
+//! Real sources that never reconnect. Every node has one listener for each source.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
 use autoradio_system::{Cluster, Encoding, Host, Job, Recording, TIMEOUT, packets, wait_until};
 
-/// Longer than any test. A source that reaches the end of its file fails the test.
+/// The length of each source's audio file. It must outlast any test, because a source that ends fails the test.
 const FILE_SECONDS: u32 = 600;
 
-/// More than a second of each stream.
+/// The bytes that a listener must receive to show progress: more than one second of each stream.
 const PROGRESS_BYTES: u64 = 17_000;
 
 struct Stream {
@@ -21,7 +21,8 @@ struct Stream {
 pub(crate) struct Broadcast(Vec<Stream>);
 
 impl Broadcast {
-    /// Starts ffmpeg towards the first and the last host, and the first host's `radioctl send` towards that host.
+    /// Starts three sources: ffmpeg sending to the first host, ffmpeg sending to the last host, and the first host's
+    /// version of `radioctl send` sending to the first host.
     pub(crate) fn start(cluster: &Cluster, hosts: usize) -> Self {
         let studio = cluster.testbed.folder("studio");
         let [mp3, opus] = [Encoding::Mp3, Encoding::Opus].map(|encoding| encoding.make_file(&studio, FILE_SECONDS));

@@ -1,4 +1,5 @@
-//! The binaries of earlier releases beside the current build. Run as root by `scripts/test upgrade`, outside CI.
+//! Runs the binaries of earlier releases together with the current build. `scripts/test upgrade` runs these tests as
+//! root. CI does not run them.
 
 mod all_at_once;
 mod broadcast;

@@ -13,7 +13,7 @@ use autoradio_system::{
 
 use crate::{broadcast::Broadcast, old_cluster, releases};
 
-/// More entries than a node keeps behind its snapshot for followers that lag.
+/// A number of log entries that exceeds what a node retains before its snapshot for lagging followers.
 const KEPT_ENTRIES: u64 = 2_100;
 
 fn rolling_releases() -> Vec<PathBuf> {

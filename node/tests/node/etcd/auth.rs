@@ -224,7 +224,8 @@ async fn tokens_survive_role_changes_but_not_a_new_password_or_deletion() {
     tokio::join!(writes, changes);
     let change = AuthUserChangePasswordRequest { name: "u".into(), password: "new".into(), ..Default::default() };
     auth(&cluster, 2).user_change_password(with(&root, change)).await.unwrap();
-    // A node that has applied the change rejects the token at once. Otherwise the write fails when it is applied.
+    // A node that has applied the password change rejects the token at once. On any other node, the write fails when it
+    // is applied.
     for index in 0..3 {
         assert_eq!(error_of(kv(&cluster, index).put(with(&user, put("m", ""))).await), owned(BAD_TOKEN));
     }
@@ -252,7 +253,7 @@ async fn idle_tokens_expire_and_use_at_any_node_renews_them() {
     eventually("the idle one has ended and the other lives", async || {
         let kept = kv(&cluster, follower).range(with(&used, range("m", ""))).await;
         assert!(kept.is_ok(), "one that is used lives: {kept:?}");
-        // Count the tokens in the state machine, because a request would renew the idle one.
+        // Count the tokens in the state machine, because a request with the idle token would renew it.
         (cluster.context(follower).raft.read(|machine| machine.auth_tokens().count()) == 1).then_some(())
     })
     .await;

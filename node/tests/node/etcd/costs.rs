@@ -26,7 +26,8 @@ fn last_entry(cluster: &Cluster) -> u64 {
     cluster.context(0).raft.status().last_log_index
 }
 
-/// The number of rejected requests. It exceeds the entries that a node appends by itself in that time.
+/// The number of rejected requests to send. It exceeds the number of log entries that a node appends on its own during
+/// the test.
 const MANY: u64 = 20;
 
 /// Regression test: a 612 KB transaction of ranges and one put needed 6 GB on each node. All three crashed, and crashed

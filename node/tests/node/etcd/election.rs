@@ -125,7 +125,7 @@ async fn candidate_that_disconnects_or_loses_its_lease_is_skipped() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_observer_gets_every_proclamation_in_order() {
-    // More than the watch hub and the connection can buffer.
+    // The number of proclaimed values: more than the watch hub and the connection can buffer.
     const PROCLAIMED: usize = 600;
     let cluster = Cluster::start(1).await;
     grant(&cluster, 1).await;

@@ -1,5 +1,5 @@
-//! Bugs from the table of etcd's robustness suite that involve restarts, leader changes or streams. The state machine's
-//! tests cover those that only concern state, and the system tests cover paused processes.
+//! Regression tests for the bugs listed by etcd's robustness suite that involve restarts, leader changes or streams.
+//! The state machine's tests cover the bugs that only concern state, and the system tests cover paused processes.
 
 use std::sync::{
     Arc,
@@ -47,7 +47,8 @@ async fn write_and_compact(mut client: KvClient<Channel>, name: usize, stop: Arc
     last
 }
 
-/// etcd #13766 (under load), #17780 (during compaction), #14370 (a single node acknowledged a write before syncing it).
+/// Covers etcd bugs #13766 (restart under load), #17780 (restart during compaction) and #14370 (a single node
+/// acknowledged a write before syncing it).
 #[tokio::test(flavor = "multi_thread")]
 async fn the_revision_never_goes_back_over_restarts() {
     for count in [1, 3] {

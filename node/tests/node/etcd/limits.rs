@@ -55,7 +55,7 @@ async fn unread_responses_share_a_memory_budget() {
             tokio::spawn(async move { stalled.range(range("large", "")).await.map(drop) })
         })
         .collect();
-    // Larger than the space that the unread responses leave in the budget.
+    // The response to this put is larger than the part of the memory budget that the unread responses leave free.
     let swap = PutRequest { prev_kv: true, ..put("other", &"x".repeat(400_000)) };
     let refused = eventually("there is no room", async || kv(&cluster, 0).put(swap.clone()).await.err()).await;
     assert_eq!((refused.code(), refused.message()), (Code::Unavailable, "etcdserver: request timed out"));
@@ -96,7 +96,7 @@ async fn large_reads_return_the_same_results_as_small_ones() {
         client.put(put(&format!("large{some}"), &"x".repeat(1 << 20))).await.unwrap();
     }
     let at = cluster.configs[0].client_listen[0];
-    // From "k" to "l", and to "m".
+    // The keys are in base64. The first range is from "k" to "l", and the second from "k" to "m".
     let found = call(at, "/v3/kv/range", r#"{"key":"aw==","range_end":"bA=="}"#).await;
     assert_eq!((found.code, &found.json()["count"]), (200, &"10800".into()));
     let refused = call(at, "/v3/kv/range", r#"{"key":"aw==","range_end":"bQ=="}"#).await;

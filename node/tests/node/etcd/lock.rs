@@ -91,7 +91,7 @@ async fn contender_that_disconnects_or_loses_its_lease_leaves_the_queue() {
     late.set_timeout(Duration::from_millis(300));
     assert!(locks(&cluster, 0).lock(late).await.is_err());
     eventually("its key is deleted", async || (count(&cluster, "l/3").await == 0).then_some(())).await;
-    // A request without a lease is given one.
+    // The server grants a lease for a lock request that has none.
     let own = locks(&cluster, 0).lock(lock("own", 0)).await.unwrap().into_inner().key;
     let id = std::str::from_utf8(&own).unwrap().strip_prefix("own/").unwrap();
     let ask = LeaseTimeToLiveRequest { id: i64::from_str_radix(id, 16).unwrap(), keys: true };

@@ -131,7 +131,7 @@ async fn snapshot_transfer_ends_when_its_user_is_deleted() {
     auth(&cluster, 0).user_add(with(&root, add("keeper", "pw"))).await.unwrap();
     let give = AuthUserGrantRoleRequest { user: "keeper".into(), role: "root".into() };
     auth(&cluster, 0).user_grant_role(with(&root, give)).await.unwrap();
-    // More data than the buffers hold, so that the transfer is still in progress.
+    // Store more data than the buffers hold, so that the transfer is still in progress when access is revoked.
     for key in 0..8 {
         let large = "x".repeat(1 << 20);
         kv(&cluster, 0).put(with(&root, put(&key.to_string(), &large))).await.unwrap();

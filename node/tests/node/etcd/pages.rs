@@ -1,5 +1,6 @@
-//! Web pages must not reach the client port through a browser. Any page could once write to the local store, because
-//! only the JSON gateway checked the origin and the gRPC paths accepted HTTP/1.1 with any content type.
+//! Web pages must not reach the client port through a browser. These are regression tests: any page was able to write
+//! to the local store. Only the JSON gateway checked the `Origin` header, and the gRPC paths accepted HTTP/1.1 with any
+//! content type.
 
 use super::{
     http::{call, get_with_host, request},
@@ -31,7 +32,7 @@ async fn web_page_cannot_write_through_any_path_or_content_type() {
         assert_eq!(request(at, "POST", path, json, PUT_JSON).await.code, 403, "{path}");
     }
     assert_eq!(kv(&cluster, 0).range(range("a", "")).await.unwrap().into_inner().count, 0, "nothing was written");
-    // As `curl -d` sends it.
+    // A request with the headers that `curl -d` sends is accepted.
     let curls = "User-Agent: curl/8.5\r\nAccept: */*\r\nContent-Type: application/x-www-form-urlencoded\r\n";
     assert_eq!(request(at, "POST", "/v3/kv/put", curls, PUT_JSON).await.code, 200);
     assert_eq!(call(at, "/v3/kv/put", PUT_JSON).await.code, 200);

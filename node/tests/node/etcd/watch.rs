@@ -108,7 +108,8 @@ async fn watch_on_a_future_revision_waits_for_it() {
     cluster.shutdown().await;
 }
 
-/// More events than a stream's queue, the connection's window and the watch hub can buffer together.
+/// The number of events to write: more than a stream's queue, the connection's window and the watch hub can buffer
+/// together.
 const MANY: usize = 1_500;
 
 #[tokio::test(flavor = "multi_thread")]

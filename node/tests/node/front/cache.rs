@@ -8,10 +8,10 @@ use tokio::process::{Child, Command};
 use super::{hls::get, sender::frames, *};
 use crate::support::free_addr;
 
-/// Debian installs it outside the `PATH` of ordinary users.
+/// The full path of nginx, because Debian installs it outside the `PATH` of ordinary users.
 const NGINX: &str = "/usr/sbin/nginx";
 const PLAYERS: usize = 1_000;
-/// Keeps the test and nginx within 1,024 open files.
+/// The number of concurrent players. It keeps the test and nginx within the limit of 1,024 open files.
 const PLAYERS_AT_ONCE: usize = 200;
 
 /// Starts nginx in front of the cluster, with the configuration that the manual shows.
@@ -80,7 +80,7 @@ async fn a_thousand_players_behind_nginx_cause_about_one_request_per_segment() {
     let sent: u64 = at_nodes().map(|metrics| metrics.sent_bytes_total.get()).sum();
     let once: u64 = played[0].values().sum();
     assert!((once..=2 * once).contains(&sent), "the nodes sent {sent} bytes for segments of {once}");
-    // The source, each segment at most twice, and one playlist a second.
+    // Expect one response to the source, at most two for each segment, and one playlist per second.
     let responses: u64 = at_nodes().map(|metrics| metrics.responses_total.get_or_create(&[("code", 200)]).get()).sum();
     assert!((3..=7 + began.elapsed().as_secs()).contains(&responses), "{responses} in {:?}", began.elapsed());
     println!("{PLAYERS} players: {responses} responses and {sent} bytes for segments of {once} bytes");

@@ -1,4 +1,4 @@
-//! Admission by bandwidth. One Mbit/s carries seven listeners of the tests' 128 kbit/s.
+//! Admission of listeners by bandwidth. The tests stream at 128 kbit/s, so 1 Mbit/s is enough for seven listeners.
 
 use autoradio_placement::fitness::eligibility;
 use futures_util::future::join_all;
@@ -83,7 +83,7 @@ async fn a_crowd_on_a_slow_link_gets_short_bursts() {
     for (stream, _) in crowd(cluster.context(0)).await.iter_mut().filter(|(_, head)| head.contains(" 200 ")) {
         bursts.push(read_numbers(stream, 460).await.len());
     }
-    // Five seconds are 191 frames.
+    // A full five-second burst has 191 frames.
     assert!(bursts.iter().any(|frames| *frames > 150) && bursts.iter().any(|frames| *frames < 100), "{bursts:?}");
     cluster.shutdown().await;
 }
@@ -111,7 +111,7 @@ async fn one_address_cannot_take_the_last_quarter_of_the_bandwidth() {
     for _ in 0..14 {
         listeners.push(listener(context, "/live", "X-Forwarded-For: 192.0.2.1\r\n").await);
     }
-    // Only nine fit if the player that fetched the first playlist is still counted.
+    // Ten listeners fit, or nine if the player that fetched the first playlist is still counted.
     assert!((9..=10).contains(&count(&listeners, " 200 ")), "{listeners:?}");
     assert!(listener(context, "/live", "X-Forwarded-For: 192.0.2.2\r\n").await.1.contains(" 200 "));
     cluster.shutdown().await;

@@ -66,7 +66,8 @@ async fn listener_over_the_limit_is_refused_with_the_reason() {
     cluster.shutdown().await;
 }
 
-/// This also holds after a listener has sent data, which gives it a task again for a moment.
+/// A plain listener is served without a task of its own. A listener that sends data gets a task briefly, and must still
+/// receive every byte once.
 #[tokio::test(flavor = "multi_thread")]
 async fn plain_listeners_need_no_tasks_and_get_every_byte_once() {
     const MANY: usize = 300;

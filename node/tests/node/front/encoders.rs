@@ -67,7 +67,8 @@ async fn title_waits_for_its_source_and_is_cleared_for_another() {
     cluster.shutdown().await;
 }
 
-/// The listeners connect while the log has only headers. With lossless silence, that can last half a minute.
+/// The listeners connect while the mount log holds only the Ogg headers. With silence in a lossless codec, that state
+/// can last half a minute.
 #[tokio::test(flavor = "multi_thread")]
 async fn ogg_players_get_titles_and_browsers_get_one_chain() {
     let cluster = Cluster::start(1).await;

@@ -1,5 +1,5 @@
-//! The Icecast and SHOUTcast pages that control panels use, requested from a different node than the one with the
-//! clients.
+//! The Icecast and SHOUTcast admin pages that control panels use. The tests request them from one node, while the
+//! sources and listeners are on another.
 
 use autoradio_proto::admin::{AddUserRequest, SetAuthRequest, people_client::PeopleClient};
 

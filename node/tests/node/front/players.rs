@@ -31,7 +31,8 @@ async fn probes_do_not_count_as_listeners_and_old_links_play() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn paused_player_affects_no_others_and_skips_ahead() {
-    /// The total exceeds what the node and the kernel buffer for a listener. Each write fits into the mount log.
+    /// The number of writes of `WRITE_BYTES` each. Their total exceeds what the node and the kernel buffer for a
+    /// listener, while each write fits into the mount log.
     const WRITES: usize = 5;
     const WRITE_BYTES: usize = 6 << 20;
     let cluster = Cluster::start(1).await;

@@ -1,11 +1,11 @@
-//! What sources and relayed stations send cannot become a web page, an ICY field or a terminal command.
+//! Data from sources and relayed stations must not be interpreted as a web page, an ICY field or a terminal command.
 
 use super::*;
 
 const PAGE: &[u8] = b"<html><script>console.log(1)</script></html>;";
 const SEND_PROTOCOL: &str = "Connection: Upgrade\r\nUpgrade: autoradio-send/1\r\nAutoradio-Sender: 1.1\r\n";
 
-/// A connected source, by PUT or with the headers of the send protocol.
+/// Connects a source with a PUT request. `headers` may select the protocol of `radioctl send`.
 async fn connect(context: &Context, mount: &str, content_type: &str, headers: &str) -> TcpStream {
     let login = create(context, mount, MountSettings::default()).await.login;
     let request = format!(
@@ -17,7 +17,7 @@ async fn connect(context: &Context, mount: &str, content_type: &str, headers: &s
     stream
 }
 
-/// A message of the send protocol, built by hand so that nothing cleans it.
+/// Builds a message of the `radioctl send` protocol by hand, so that the sender's code does not sanitize it.
 fn message(kind: u8, next: u64, data: &[u8]) -> Vec<u8> {
     let length = u32::try_from(data.len()).expect("it is short");
     [&[kind][..], &next.to_be_bytes(), &26_122_u32.to_be_bytes(), &length.to_be_bytes(), data].concat()

@@ -164,7 +164,7 @@ fn correct_history(requests: Vec<(u64, u64, u64, u8, bool)>) -> Vec<Op> {
     history
 }
 
-// A history with many unknown outcomes may exhaust the steps. These tests accept an undecided verdict.
+// A history with many unknown outcomes may exhaust the search's step limit, so these tests accept `Verdict::Undecided`.
 proptest::proptest! {
     #[test]
     fn correct_history_is_never_a_violation(

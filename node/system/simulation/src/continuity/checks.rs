@@ -1,4 +1,5 @@
-//! Checks what each side of a partition plays (invariant 5), and what the listeners hear (invariant 13).
+//! Checks what each side of a network partition plays (invariant 5), and what audio the listeners receive (invariant
+//! 13).
 
 use super::{
     BURST, Check,
@@ -10,19 +11,21 @@ use super::{
     player::Player,
 };
 
-/// The cluster has recovered this long after a fault began or ended.
+/// The time that the cluster is given to recover after a fault begins or ends.
 pub(super) const RECOVERY_MS: u64 = 8_000;
-/// A source is on air, or waits, this long after it has connected.
+/// The time that a newly connected source is given to go on air or to become a waiting source.
 const ADMITTED_MS: u64 = 5_000;
-/// A node that has audio has received a frame within this time.
+/// A node counts as having audio if it has received a frame within this time.
 const FRESH_MS: u64 = 1_000;
-/// How far a player's buffer may be from the burst.
+/// The largest allowed difference between a player's buffered audio and the burst length.
 const BUFFER_ERROR_MS: u64 = 1_500;
-/// The longest stall that must lose nothing: the stall limit, less a deficit that is not corrected and a waiting source's head start.
+/// The longest source stall after which no frame may be missing. It is shorter than the stall limit for two reasons: a
+/// small deficit is never corrected, and a waiting source takes over early.
 const COVERED_STALL_MS: u64 = 2_200;
-/// The regulator may need two drift windows to drop a backlog that another programme has covered.
+/// How long the studio's frames may be skipped after a fallback or another source has played in their place. The
+/// regulator may need two drift windows to drop the backlog.
 const DROP_COVERED_MS: u64 = 25_000;
-/// A player that has been dry for this long in all disconnects.
+/// A player disconnects once its buffer has been empty for this long in total.
 const RELEASE_MS: u64 = 1_000;
 
 #[derive(Default)]
@@ -30,20 +33,21 @@ pub(super) struct Checker {
     players: Vec<Option<Player>>,
     /// When the last fault of any kind began or ended.
     changed_ms: u64,
-    /// The same for faults of nodes and of the network.
+    /// When the last node fault or network fault began or ended.
     cluster_changed_ms: u64,
-    /// When the last fault began, and whether it hit the cluster.
+    /// The time of the last fault, and whether it affected the cluster rather than a source.
     last_fault: Option<(u64, bool)>,
-    /// Two faults have overlapped, so a player may run dry until then.
+    /// Until this time a player's buffer may run empty, because two faults have overlapped.
     overlap_until_ms: u64,
-    /// From this time on, the studio's own node must play all of its frames.
+    /// From this time on, the node that the studio (the main source) is connected to must play every frame of the
+    /// studio.
     studio_works_ms: u64,
-    /// The end of the studio's last stall that the buffer covers.
+    /// When the studio's last short stall ended. A short stall is one that the players' buffers can bridge.
     covered_stall_ms: Option<u64>,
     has_forked: bool,
     /// Whether the mount has a fallback, or a waiting source that no fault has touched.
     has_cover: bool,
-    /// The revision that the store had when each node lost its majority.
+    /// For each node without a majority: the store's revision when the node lost the majority.
     frozen: Vec<Option<i64>>,
 }
 
@@ -183,14 +187,15 @@ impl Checker {
         env.ledger.fail(check, format_args!("node {node} played {audio:?} after {last:?}"));
     }
 
-    /// Checks the side whose first node is `first`, once it has had time to recover.
+    /// Checks the side of a partition whose lowest-numbered node is `first`. Call this once the cluster has had time to
+    /// recover.
     fn check_side(&self, first: usize, nodes: &[Node], encoders: &[Encoder], env: &mut Env) {
         let side: Vec<_> = env.net.side_of(first).map(|index| &nodes[index]).collect();
         let best_after = |connected_ms: u64| {
             let is_here = |link: Link| env.net.connects(first, link.node) && env.now >= link.since_ms + connected_ms;
             encoders.iter().filter(|it| it.link.is_some_and(is_here)).map(|it| it.plan.priority).max()
         };
-        // A better source that has just connected may be taking over.
+        // A source of a higher priority that has just connected may still be taking over.
         let best = best_after(ADMITTED_MS);
         if (best.is_none() && !env.plan.has_fallback) || best_after(0) > best {
             return;

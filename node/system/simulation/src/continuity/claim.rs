@@ -1,4 +1,5 @@
-//! Claims the mount: asks the holder, stores the claim or makes it provisional, and fetches the end of the previous epoch.
+//! The steps by which a node claims the mount. The node queries the current holder, stores its claim (or keeps the
+//! claim provisional), and fetches the last frames of the previous epoch.
 
 use std::sync::Arc;
 
@@ -19,15 +20,16 @@ use super::{
 
 /// The wall clock at the start of a run: 2027-01-01.
 const START_MS: u64 = 1_798_761_600_000;
-/// How far ahead `epoch-limit` is set, in seconds.
+/// How far ahead of the current epoch a node sets its `epoch-limit` file, in seconds.
 const EPOCH_LIMIT_S: u64 = 2;
 /// The delay before an unanswered request is repeated.
 const RETRY_MS: u64 = 250;
-/// A claim that is not stored by then is provisional.
+/// The timeout for storing a claim. After the timeout, the claim becomes provisional.
 const STORE_TIMEOUT_MS: u64 = 1_500;
-/// How long the previous holder, and any node that has not reported lately, is given to report the end of its log.
+/// The timeout for a possibly dead node to report the end of its log. It applies to the previous holder, and to any
+/// node without a recent load report.
 const HEAD_TIMEOUT_MS: u64 = 300;
-/// The longest wait for the other nodes' log ends, and for fetching the frames.
+/// The longest time that a new origin waits for the other nodes to report their log ends and to send missing frames.
 const TAIL_TIMEOUT_MS: u64 = 2_000;
 
 /// Why a node claims the mount.
@@ -35,13 +37,14 @@ const TAIL_TIMEOUT_MS: u64 = 2_000;
 pub(super) enum Purpose {
     /// A source has connected.
     Admit,
-    /// A waiting source finds the mount free for it.
+    /// A waiting source is allowed to go back on air.
     Return,
     /// A fallback or a waiting source takes over, because the listeners' buffers are running out.
     Replace,
     /// The holder has found a higher epoch from the other side of a partition.
     Contest,
-    /// The holder begins a merge epoch, above this epoch of a subscriber's log.
+    /// The holder starts a merge epoch for a subscriber whose log has forked. The new epoch must be higher than the
+    /// given epoch, in which the subscriber's log ends.
     Merge(u64),
 }
 
@@ -50,7 +53,8 @@ enum Phase {
     Store {
         expected: Revision,
     },
-    /// The nodes that have not responded, each with its deadline, and the longest log so far.
+    /// Waiting for the other nodes to report the ends of their logs. Holds the nodes that have not responded, each with
+    /// its deadline, and the longest log reported so far.
     Heads {
         pending: Vec<(usize, u64)>,
         longest: Option<(Position, usize)>,
@@ -61,7 +65,7 @@ enum Phase {
 pub(super) struct Attempt {
     pub(super) programme: Programme,
     pub(super) purpose: Purpose,
-    /// Its epoch is set when the claim is in force.
+    /// The origin that the claim names. Its epoch is set once the claim takes effect.
     pub(super) origin: Origin,
     present: Option<Claim>,
     phase: Phase,
@@ -74,7 +78,8 @@ impl Attempt {
         (self.phase, self.phase_ms, self.retry_ms) = (phase, now, now);
     }
 
-    /// Whether the node tells others that it has a source.
+    /// Whether the attempt is past querying the holder. From then on, this node reports to other nodes that it has a
+    /// source.
     pub(super) fn is_decided(&self) -> bool {
         !matches!(self.phase, Phase::Ask)
     }
@@ -197,11 +202,13 @@ impl Node {
         self.follow_store(env);
         self.report(env);
         if is_renewal {
-            // The source continues its own log. Another node's end would be the other side's programme.
+            // The source continues this node's own log. Another node's log could end with audio from the other side of
+            // a partition.
             return self.finish(attempt, env);
         }
         let holder = attempt.present.as_ref().map(|claim| claim.origin.node);
-        // A node that has only just become unreachable must not be waited for until the players run dry.
+        // A node may have become unreachable a moment ago. Limit the wait, so that the players' buffers do not run
+        // empty.
         let spare = BUFFER.stall_limit().saturating_sub(self.clock.deficit(at(env.now)).unwrap_or_default());
         let longest_ms = (spare.as_millis() as u64).clamp(HEAD_TIMEOUT_MS, TAIL_TIMEOUT_MS);
         let deadline = |other: usize| {
@@ -295,7 +302,8 @@ impl Node {
         self.report(env);
     }
 
-    /// Stores a provisional claim once there is a majority, and releases a claim that has no programme any more.
+    /// Stores this node's provisional claim once a majority is reachable. Releases the claim if no source or fallback
+    /// uses it any more.
     pub(super) fn store_own_claim(&mut self, env: &mut Env) {
         let is_held = self.writer.is_some() || self.attempt.as_ref().is_some_and(|it| it.origin.epoch.is_some());
         let own_in_force =

@@ -15,7 +15,7 @@ pub(super) struct Link {
     pub(super) node: usize,
     pub(super) id: u64,
     pub(super) since_ms: u64,
-    /// A sender first waits to be told where to continue.
+    /// Whether the source may send frames. `radioctl send` first waits for the node to report where to resume.
     may_send: bool,
 }
 
@@ -23,7 +23,7 @@ pub(super) struct Encoder {
     index: u8,
     pub(super) plan: EncoderPlan,
     pub(super) link: Option<Link>,
-    /// It neither sends nor connects before this time.
+    /// The encoder neither sends nor connects before this time.
     pub(super) idle_until_ms: u64,
     next: u64,
     rng: Rng,
@@ -31,7 +31,7 @@ pub(super) struct Encoder {
 
 impl Encoder {
     pub(super) fn new(index: usize, plan: EncoderPlan, rng: Rng) -> Self {
-        // The studio connects first.
+        // Encoder 0, the studio, connects first.
         Self { index: index as u8, plan, link: None, idle_until_ms: 500 + 1_500 * index as u64, next: 0, rng }
     }
 

@@ -15,7 +15,7 @@ pub(super) enum Audio {
         encoder: u8,
         number: u64,
     },
-    /// A frame of the fallback or of silence, which no other node produces.
+    /// A frame of the fallback or of silence. Its content is unique to the node that produced it.
     Filler {
         node: u8,
         number: u64,
@@ -75,7 +75,7 @@ impl Ledger {
         }
     }
 
-    /// A node has accepted a frame after the one at `previous`.
+    /// Records and checks a frame that a node has accepted. `previous` is the position of the node's preceding frame.
     pub(super) fn accepted(&mut self, node: usize, previous: Option<Position>, position: Position, audio: Audio) {
         self.report.trace = mix(self.report.trace ^ self.now ^ position.epoch).wrapping_add(audio.code());
         if previous >= Some(position) {

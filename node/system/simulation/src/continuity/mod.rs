@@ -27,35 +27,35 @@ const TICK_MS: u64 = 50;
 /// The play time of every frame.
 const FRAME_MS: u64 = 100;
 const FRAME_US: u32 = 100_000;
-/// The default burst.
+/// The default length of the burst, the audio that a new listener receives at once.
 const BURST: Duration = Duration::from_secs(5);
 const BUFFER: PlayerBuffer = PlayerBuffer { min: BURST, max: BURST, frame: Duration::from_millis(FRAME_MS) };
 
-/// One run.
+/// The parameters of one simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scenario {
     /// Determines the cluster, its sources and all faults.
     pub seed: u64,
-    /// A part of the design that is left out.
+    /// A deliberate bug to enable, if any.
     pub planted: Option<Planted>,
     /// Whether to print each event.
     pub is_printed: bool,
 }
 
 impl Scenario {
-    /// The run of a seed with the whole design.
+    /// The scenario for a seed, without any deliberate bug.
     #[must_use]
     pub fn of_seed(seed: u64) -> Self {
         Self { seed, planted: None, is_printed: false }
     }
 }
 
-/// A fault in the model, which shows that a check can fail. None is in the product.
+/// A deliberate bug in the model, used to show that a check can fail. None of these bugs is in the product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Planted {
     /// Every claim needs a majority.
     NoProvisionalClaims,
-    /// All nodes have the same tag in their epochs.
+    /// All nodes put the same node tag into their epochs, so two nodes can choose the same epoch.
     NoNodeTag,
     /// Nodes accept frames of an older epoch.
     NoFencing,
@@ -63,17 +63,19 @@ pub enum Planted {
     MinorityCommits,
     /// Frames are played as they arrive, and a fallback does not fill the deficit.
     NoClock,
-    /// A subscriber is sent the other side's backlog.
+    /// After a partition, a subscriber whose log has forked receives the whole backlog from the other side.
     NoForkCheck,
-    /// A node that changes to the other side's log neither remembers nor fills what its listeners lack.
+    /// A node that switches to the log from the other side of a partition does not track or fill the gap in its
+    /// listeners' audio.
     NoForkOffset,
-    /// A working source gives way to any higher epoch.
+    /// A working source yields to any claim with a higher epoch, instead of contesting the claim.
     NoContest,
-    /// A source that has given way never returns.
+    /// A source that was replaced never goes back on air.
     NoReturn,
     /// The fallback replaces a source that has stalled for a second.
     EarlyFallback,
-    /// A sender continues with its newest frame after it has moved to another node.
+    /// After moving to another node, `radioctl send` continues with its newest frame instead of resuming where it
+    /// stopped.
     NoResume,
 }
 
@@ -94,13 +96,13 @@ pub enum Check {
     BestProgramme,
     /// A listener at a working source's node hears every frame of that source, and nothing else.
     WorkingSourceIsHeard,
-    /// A stall that the buffer covers loses nothing (invariant 13).
+    /// No frame is lost in a source stall that the players' buffers can bridge (invariant 13).
     CoveredStallLosesNothing,
     /// A sender that moves to another node loses and repeats no frame.
     SenderIsLossless,
-    /// No player runs dry (invariant 13).
+    /// No player's buffer runs empty (invariant 13).
     NoDropout,
-    /// Each player's buffer returns to within 1.5 s of the burst (invariant 13).
+    /// Each player's buffer returns to within 1.5 s of the burst length (invariant 13).
     NoLastingDelay,
 }
 
@@ -109,7 +111,7 @@ pub enum Check {
 pub struct Report {
     /// The size of the cluster.
     pub nodes: usize,
-    /// The first failure of each check. It is empty if the run passed.
+    /// The first failure of each check. The map is empty if the run passed.
     pub findings: BTreeMap<Check, String>,
     /// How often each kind of event happened, which shows that a run exercised the design.
     pub counts: BTreeMap<&'static str, u64>,

@@ -5,12 +5,12 @@ use std::{collections::VecDeque, sync::Arc};
 use autoradio_media::{EpochStart, Frame, Position, Progress};
 use autoradio_placement::{Load, takeover::HolderResponse};
 
-/// Frames of a log, with what its copy needs to append them.
+/// Frames of a mount log, with the metadata that a replica needs to append them.
 pub(super) struct Batch {
     pub(super) starts: Vec<EpochStart>,
     pub(super) marks: Vec<Progress>,
     pub(super) frames: Vec<Frame>,
-    /// The sender's lead after the last frame.
+    /// How far the sending node's log is ahead of real time after the last frame.
     pub(super) lead_us: Option<i64>,
 }
 
@@ -23,7 +23,7 @@ pub(super) struct LogEnd {
 
 pub(super) enum Message {
     Report(Arc<Load>),
-    /// Asks the holder about its source.
+    /// Asks the node that holds the claim whether its source is working.
     Ask,
     Answer(HolderResponse),
     /// Fences older epochs, and requests the end of the log.
@@ -95,7 +95,7 @@ impl Net {
         2 * self.latency_ms
     }
 
-    /// A message across a partition is lost.
+    /// Sends a message. The message is lost if a partition separates the two nodes.
     pub(super) fn send(&mut self, now: u64, from: usize, to: usize, message: Message) {
         if self.connects(from, to) {
             self.in_flight.push_back(Envelope { due_ms: now + self.latency_ms, from, to, message });
@@ -107,7 +107,8 @@ impl Net {
         self.in_flight.pop_front()
     }
 
-    /// The node's connections end, so its next process receives nothing that was sent to this one.
+    /// Marks the node as down and ends its connections. After a restart, the node receives no message that was sent
+    /// before.
     pub(super) fn power_off(&mut self, node: usize) {
         self.is_up[node] = false;
         self.in_flight.retain(|envelope| envelope.to != node);

@@ -26,10 +26,10 @@ use super::{
 const REPORT_EVERY_MS: u64 = 1_000;
 /// A follower forgets its leader after this long without a heartbeat.
 const LEADER_TIMEOUT_MS: u64 = 800;
-/// Every reachable node has reported this long after a start.
+/// The time after a node's start within which every reachable node has sent it a load report.
 const REPORTS_DUE_MS: u64 = 3_000;
 
-/// Everything outside a node.
+/// The simulated environment that all nodes share.
 pub(super) struct Env {
     pub(super) now: u64,
     pub(super) plan: Plan,
@@ -61,11 +61,11 @@ impl Env {
     }
 }
 
-/// What survives a reboot.
+/// The part of a node's state that survives a reboot.
 #[derive(Clone, Default)]
 pub(super) struct Disk {
     pub(super) stored: Stored,
-    /// The file `epoch-limit`.
+    /// The contents of the node's `epoch-limit` file.
     pub(super) epoch_limit: u64,
 }
 
@@ -81,7 +81,7 @@ pub(super) struct Node {
     reported: ClaimInputs,
     is_catalog_stale: bool,
     pub(super) view: ClusterView,
-    /// The claim in force, from the view.
+    /// The mount's current claim, according to this node's view of the cluster.
     pub(super) claim: Option<Claim>,
     pub(super) log: MountLog,
     pub(super) clock: PlayoutClock,

@@ -1,4 +1,4 @@
-//! The sources that are connected to a node, and the programme that it writes into the log.
+//! The sources that are connected to a node, and the source or fallback whose audio the node writes into the mount log.
 
 use std::time::Duration;
 
@@ -18,9 +18,9 @@ use super::{
 
 /// A source that sends nothing for this long is disconnected.
 const SOURCE_TIMEOUT_MS: u64 = 10_000;
-/// A source counts as sending while the deficit is below this and the length of a frame.
+/// A source counts as sending while the log is behind real time by less than this duration plus one frame.
 const SENDING_DEFICIT: Duration = Duration::from_secs(1);
-/// A source that has given way leaves this much time for its successor's claim.
+/// How long a replaced source waits before it tries to go back on air, so that its successor can complete a claim.
 const GIVE_WAY_MS: u64 = 1_000;
 /// The delay before a refused fallback or waiting source tries again.
 const RETRY_MS: u64 = 200;
@@ -39,10 +39,10 @@ pub(super) enum ConnectionState {
     OnAir,
 }
 
-/// Where a sender is told to continue.
+/// The point at which `radioctl send` must resume after connecting.
 #[derive(Clone, Copy)]
 pub(super) enum Resume {
-    /// The log does not end with one of its frames.
+    /// The sender may resume at any frame, because the log does not end with a frame from this sender.
     Anywhere,
     At(u64),
 }
@@ -77,12 +77,12 @@ impl Connection {
     }
 }
 
-/// The programme that this node has on air.
+/// The source or fallback that this node has on air.
 pub(super) struct Writer {
     pub(super) programme: Programme,
     pub(super) origin: Origin,
     pub(super) next: Position,
-    /// When it went on air.
+    /// When the source or fallback went on air.
     pub(super) since_ms: u64,
 }
 
@@ -135,7 +135,7 @@ impl Node {
         }
     }
 
-    /// Takes the programme off air. A source stays connected and waits.
+    /// Takes this node's source or fallback off air. A source stays connected and waits.
     pub(super) fn stop_writing(&mut self, env: &mut Env) {
         let Some(writer) = self.writer.take() else { return };
         env.ledger.note("off air", format_args!("node {}, {:?}", self.index, writer.programme));
@@ -147,9 +147,10 @@ impl Node {
         self.clock.deficit(at(now)).is_some_and(|deficit| deficit < SENDING_DEFICIT + BUFFER.frame)
     }
 
-    /// Another node has claimed this epoch, and is about to continue the log.
+    /// Handles the notice that another node has claimed `epoch` and is about to continue the log.
     pub(super) fn fence(&mut self, epoch: u64, priority: i32, env: &mut Env) {
-        // A claim of a lower priority was decided while this node was unreachable. A working source contests it.
+        // A claim of a lower priority may have been granted while this node was unreachable. A working source stays on
+        // air and contests that claim.
         let is_kept = |writer: &Writer| writer.origin.priority > priority && self.is_sending(env.now);
         let is_fenced = self.writer.as_ref().is_some_and(|writer| writer.next.epoch < epoch && !is_kept(writer));
         if is_fenced && !env.has(Planted::NoFencing) {
@@ -160,7 +161,7 @@ impl Node {
         }
     }
 
-    /// Contests a claim with a higher epoch, or gives way to it.
+    /// If another node's claim has a higher epoch, either contests that claim or takes this node's source off air.
     pub(super) fn check_standing(&mut self, env: &mut Env) {
         let Some((writer, rival)) = self.writer.as_ref().zip(self.claim.as_ref()) else { return };
         if rival.epoch <= writer.next.epoch {
@@ -196,7 +197,7 @@ impl Node {
             let resumes_at = progress.filter(|it| Some(it.position) == newest && connection.resume.is_none());
             match resumes_at {
                 Some(_) => connection.regulator.expect_backlog(),
-                // Another programme has covered the time since the sender's last frame.
+                // A fallback or another source has played since the sender's last frame.
                 None if progress.is_some() => connection.regulator.cover(),
                 None => {}
             }

@@ -5,46 +5,47 @@ use autoradio_media::playout::TOLERANCE_US;
 
 use crate::dice::Rng;
 
-/// Players have started by this time.
+/// The earliest time of a fault. All players have started by then.
 pub(super) const FAULTS_FROM_MS: u64 = 9_000;
 /// No fault or series of faults begins after this time.
 const FAULTS_UNTIL_MS: u64 = 50_000;
-/// The same in one run of 25, so that small errors add up.
+/// Replaces `FAULTS_UNTIL_MS` in one run out of 25. These long runs reveal small errors that accumulate.
 const LONG_FAULTS_UNTIL_MS: u64 = 400_000;
 
 /// How a source behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EncoderKind {
-    /// It delivers its backlog after a stall.
+    /// An encoder that delivers its backlog after a stall.
     Buffering,
-    /// It drops what it could not send.
+    /// An encoder that drops the frames that it could not send.
     Dropping,
     /// `radioctl send` with a live input.
     Sender,
 }
 
-/// One source. The first of a plan is the studio.
+/// The plan for one source. A plan's first source is the main one, called the studio.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EncoderPlan {
     pub(super) kind: EncoderKind,
     pub(super) priority: i32,
-    /// The capacity of its line, which limits how fast a backlog arrives.
+    /// The bandwidth of the source's connection, which limits how fast a backlog arrives.
     pub(super) frames_per_tick: u64,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum Fault {
-    /// Each node's side. A heal puts all on the same side.
+    /// Splits the network. Holds each node's side of the partition. `Heal` puts all nodes back on the same side.
     Partition(Vec<u64>),
     Heal,
     PowerOff(usize),
     Boot(usize),
-    /// The source's line delivers nothing for a time.
+    /// The source's connection delivers nothing for a time.
     Stall {
         encoder: usize,
         ms: u64,
     },
-    /// The source reconnects after a time. If the connection was not closed, its node keeps it until a timeout.
+    /// The source loses its connection and reconnects after a time. If the old connection was not closed, the node
+    /// keeps it until a timeout.
     Disconnect {
         encoder: usize,
         ms: u64,
@@ -60,10 +61,11 @@ pub(super) struct Plan {
     /// The one-way delay between nodes.
     pub(super) latency_ms: u64,
     pub(super) has_fallback: bool,
-    /// How far the fallback runs ahead. That differs between a file and another mount.
+    /// How far the fallback runs ahead of real time. The value depends on whether the fallback is a file or another
+    /// mount.
     pub(super) fallback_lead_us: i64,
     pub(super) encoders: Vec<EncoderPlan>,
-    /// In order of time.
+    /// The faults with their start times, in chronological order.
     pub(super) faults: Vec<(u64, Fault)>,
     /// When the last fault ends.
     pub(super) end_ms: u64,
@@ -84,7 +86,7 @@ impl Plan {
             faults: Vec::new(),
             end_ms: FAULTS_FROM_MS,
         };
-        // A standby source, and a rival of the studio's priority.
+        // Possibly add a standby source of a lower priority, and a rival source with the same priority as the studio.
         for (priority, per_mille) in [(-1, if plan.has_fallback { 300 } else { 700 }), (0, 200)] {
             if rng.chance(per_mille) {
                 let kind = if rng.chance(500) { EncoderKind::Buffering } else { EncoderKind::Dropping };
@@ -104,7 +106,7 @@ impl Plan {
         plan
     }
 
-    /// Adds a partition or a power failure, and returns when it ends.
+    /// Adds a partition or a power failure, and returns the time at which the fault ends.
     fn cluster_fault(&mut self, rng: &mut Rng, now: u64) -> u64 {
         let nodes = self.ids.len();
         let end = now + if rng.chance(500) { rng.within(300..=6_000) } else { rng.within(6_000..=24_000) };
@@ -128,7 +130,7 @@ impl Plan {
         end
     }
 
-    /// Adds a stall or a reconnect, or a series of them, and returns when it ends.
+    /// Adds a stall, a reconnect, or a series of them, and returns the time at which the last one ends.
     fn source_fault(&mut self, rng: &mut Rng, mut now: u64) -> u64 {
         let encoder = if rng.chance(800) { 0 } else { rng.below(self.encoders.len() as u64) as usize };
         let mut end = now;

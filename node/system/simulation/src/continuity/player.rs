@@ -7,15 +7,17 @@ const LIVE_MS: u64 = 300;
 
 pub(super) struct Player {
     pub(super) buffer_ms: u64,
-    /// How long it has had nothing to play, in all.
+    /// The total time for which the player has had nothing to play.
     pub(super) dry_ms: u64,
     pub(super) last: Option<Audio>,
-    /// When it last received anything but the studio. A player that connects during the faults may have missed that.
+    /// When the player last received audio from anything but the studio. For a player that connects during the faults,
+    /// this starts as the connection time, because such audio may have played just before.
     pub(super) covered_ms: Option<u64>,
 }
 
 impl Player {
-    /// Connects once the node's log holds the burst, which is corrected by the lead.
+    /// Connects a player, or returns `None` if the node's log does not hold a full burst yet. The burst is adjusted by
+    /// how far the log is ahead of real time.
     pub(super) fn join(node: &Node, now: u64) -> Option<Self> {
         node.accepted.filter(|(_, accepted_ms)| now < accepted_ms + LIVE_MS)?;
         let buffer_ms = (BURST.as_millis() as u64).checked_add_signed(node.clock.lead_us(at(now))? / 1_000)?;
@@ -23,7 +25,7 @@ impl Player {
         Some(Self { buffer_ms, dry_ms: 0, last: None, covered_ms: (now > FAULTS_FROM_MS).then_some(now) })
     }
 
-    /// Receives frames, and plays for one tick. Returns whether it had audio for that.
+    /// Receives frames, and plays for one tick. Returns whether the player had enough audio for the tick.
     pub(super) fn tick(&mut self, frames: usize) -> bool {
         let buffer_ms = self.buffer_ms + frames as u64 * FRAME_MS;
         self.buffer_ms = buffer_ms.saturating_sub(TICK_MS);

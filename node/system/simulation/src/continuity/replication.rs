@@ -16,7 +16,7 @@ use super::{
     origin::Writer,
 };
 
-/// A subscription that is not accepted by then has failed.
+/// The timeout for an upstream node to accept a subscription.
 const OPEN_TIMEOUT_MS: u64 = 1_000;
 /// After this long without a frame, the upstream is chosen again.
 const SILENCE_MS: u64 = 1_500;
@@ -28,7 +28,7 @@ struct Subscription {
     upstream: usize,
     is_accepted: bool,
     received_ms: u64,
-    /// [`Node::origin_state`] when it was opened.
+    /// The value of [`Node::origin_state`] when the subscription was opened.
     origin: Option<(u64, bool)>,
 }
 
@@ -41,9 +41,11 @@ struct Subscriber {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SubscriberState {
-    /// Whether its log has forked is decided when this log has frames for it. The clock is the subscriber's.
+    /// The subscriber is new. The fork check waits until this node has frames to send to it. Holds the subscriber's
+    /// playout clock.
     New(PlayoutClock),
-    /// Its log has forked, so it is sent nothing before a merge epoch.
+    /// The subscriber's log has forked from this node's log. The subscriber receives no frames until a merge epoch
+    /// begins.
     AwaitsMerge,
     Following,
 }
@@ -87,7 +89,8 @@ impl Node {
             Some(Subscription { id, upstream, is_accepted: false, received_ms: env.now, origin });
     }
 
-    /// The epoch in force, and whether its holder has reported lately. After a partition, the claim may arrive before the report.
+    /// The current claim's epoch, and whether the claim's holder has sent a recent load report. After a partition, the
+    /// claim may arrive before the report.
     fn origin_state(&self) -> Option<(u64, bool)> {
         self.claim.as_ref().map(|claim| (claim.epoch, is_alive(&self.view, claim.origin.node)))
     }
@@ -148,7 +151,8 @@ impl Node {
         }
     }
 
-    /// Inserts what this node's listeners lack before the other side's epoch, under an epoch of its own.
+    /// Fills the gap in the listeners' audio before this node switches to `next`, an epoch from the other side of a
+    /// partition. The filler frames get an epoch of their own.
     fn fill_shortfall(&mut self, next: &EpochStart, start_lead_us: i64, env: &mut Env) {
         let Some(gap) = self.offset.shortfall(self.clock, at(env.now), start_lead_us, BUFFER) else { return };
         let Some(epoch) = self.epoch_before(next.epoch, env) else { return };
@@ -177,7 +181,8 @@ impl Node {
         Batch { starts, marks, frames, lead_us: self.clock.lead_us(at(now)) }
     }
 
-    /// How many frames another node lacks, if its log has forked and more than that follow its newest frame.
+    /// The number of frames that a node with a forked log needs to catch up with this log. Returns `None` if its log
+    /// has not forked, or if it needs the whole backlog anyway.
     fn lacked_frames(&self, end: LogEnd, env: &Env) -> Option<usize> {
         let newest = end.newest.filter(|_| !env.has(Planted::NoForkCheck))?;
         let backlog = self.log.frames().rev().take_while(|frame| frame.position > newest).count();
@@ -231,7 +236,7 @@ impl Node {
         let end = LogEnd { newest: subscriber.after, lead_us: clock.lead_us(at(env.now)) };
         match self.lacked_frames(end, env) {
             None => subscriber.state = SubscriberState::Following,
-            // Its listeners have audio for a time that this log has not reached yet.
+            // The subscriber's log is further ahead of real time than this log, so wait.
             Some(_) if end.lead_us > self.clock.lead_us(at(env.now)) => {}
             Some(_) if self.writer.is_some() => subscriber.state = SubscriberState::AwaitsMerge,
             // Only the origin can begin a merge epoch.
@@ -242,7 +247,7 @@ impl Node {
         }
     }
 
-    /// Sends new frames to the subscribers. Across a partition they wait, as in a TCP connection.
+    /// Sends new frames to the subscribers. During a partition the frames stay queued, as in a TCP connection.
     pub(super) fn serve(&mut self, env: &mut Env) {
         let (mut subscribers, newest) = (std::mem::take(&mut self.replication.subscribers), self.log.newest());
         for subscriber in subscribers.iter_mut().filter(|it| it.after < newest) {
@@ -262,7 +267,8 @@ impl Node {
         let is_in_force = |writer: &&Writer| self.claim.as_ref().is_some_and(|claim| claim.epoch == writer.next.epoch);
         let Some(writer) = self.writer.as_ref().filter(is_in_force).filter(|_| self.attempt.is_none()) else { return };
         let forked = self.replication.subscribers.iter().filter_map(|it| {
-            // A log that ends in a higher epoch, whose claim is gone, accepts no frame of this one.
+            // A subscriber's log may end in a higher epoch whose claim is gone. That log would reject frames of the
+            // current epoch, so it needs a merge epoch too.
             let epoch = it.after?.epoch;
             (it.state == SubscriberState::AwaitsMerge || epoch > writer.next.epoch).then_some(epoch)
         });

@@ -9,7 +9,7 @@ use autoradio_placement::claims::EXPIRY_MS;
 use super::net::Net;
 use crate::dice::Rng;
 
-/// A node's copy of the store. It survives a reboot.
+/// A node's copy of the store, which survives a reboot.
 #[derive(Clone, Default)]
 pub(super) struct Stored {
     pub(super) catalog: Catalog,
@@ -80,7 +80,8 @@ impl Store {
         }
     }
 
-    /// Elects a leader if there is a majority without one, and revokes the leases of unreachable nodes.
+    /// Elects a leader if a majority of nodes is connected and has no leader. Also revokes the leases of unreachable
+    /// nodes.
     pub(super) fn tick(&mut self, now: u64, net: &Net) {
         let may_lead = |node: &usize| net.has_majority(*node) || (!self.needs_majority && net.is_up[*node]);
         self.leader = self.leader.filter(may_lead);

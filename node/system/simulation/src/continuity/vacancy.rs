@@ -13,17 +13,19 @@ use super::{
     origin::{Connection, ConnectionState, Programme},
 };
 
-/// A waiting source acts this long before the fallback would.
+/// How long before the stall limit a waiting source replaces a stalled source. The fallback acts at the stall limit.
 const WAITING_EARLIER: Duration = Duration::from_millis(400);
-/// The same if the holder's report is late.
+/// Replaces `WAITING_EARLIER` when the load report of the claim's holder is overdue.
 const WAITING_EARLIER_LATE: Duration = Duration::from_millis(1_200);
-/// Other nodes start this long before the stall limit, because they must ask the holder first.
+/// How long before the stall limit a node other than the claim's holder starts the fallback. Such a node needs the time
+/// to query the holder first.
 const REMOTE_EARLIER: Duration = Duration::from_millis(700);
-/// The deficit at which an unreachable node's fallback is replaced.
+/// How far the log must be behind real time before a node replaces the fallback that an unreachable node was playing.
 const FALLBACK_LOST: Duration = Duration::from_millis(1_300);
-/// A source that has just gone on air has this long to repay the deficit that it inherited.
+/// How long a source that has just gone on air is safe from the fallback. The source needs this time to fill the gap
+/// that its predecessor left.
 const GRACE_MS: u64 = 500;
-/// The time between the nodes' turns.
+/// The delay between one node's turn to start the fallback and the next node's turn.
 const TURN: Duration = Duration::from_millis(400);
 
 impl Node {
@@ -53,7 +55,7 @@ impl Node {
         }
     }
 
-    /// Without a clock, the node has received no audio since its start.
+    /// How far the log is behind real time. If the node has received no audio yet, this is the time since its start.
     fn deficit(&self, now: u64) -> Duration {
         self.clock.deficit(at(now)).unwrap_or(at(now - self.started_ms))
     }
@@ -66,7 +68,8 @@ impl Node {
         let is_ready = || env.now >= connection.retry_ms && connection.regulator.is_ready(at(env.now));
         match connection.state {
             ConnectionState::OnAir => None,
-            // A sender sends nothing before it is told where to continue.
+            // `radioctl send` sends no audio until the node reports where to resume, so admit it without waiting for
+            // audio.
             ConnectionState::New => (connection.origin.sender.is_some() || is_ready()).then_some(Purpose::Admit),
             ConnectionState::Waiting => {
                 let has_stalled = |claim: &Claim| {
@@ -83,7 +86,7 @@ impl Node {
         }
     }
 
-    /// How long the fallback has been due; `None` if it is not.
+    /// How long the fallback has been due to start, or `None` if it is not due.
     fn time_fallback(&mut self, env: &Env) -> Option<Duration> {
         let is_due = env.plan.has_fallback && self.is_fallback_due(env);
         self.fallback_due_ms = is_due.then(|| self.fallback_due_ms.unwrap_or(env.now));
@@ -103,7 +106,8 @@ impl Node {
         }
     }
 
-    /// A stalled source's own node does not wait for its turn.
+    /// Whether it is this node's turn to start the fallback. The node that has the stalled source does not wait for a
+    /// turn.
     fn has_turn(&self, overdue: Duration, env: &Env) -> bool {
         let suspect = self.claim.as_ref().map(|claim| claim.origin.node);
         self.writer.is_some() || relay::turn(&self.view, &env.mount, suspect).is_some_and(|turn| overdue >= TURN * turn)

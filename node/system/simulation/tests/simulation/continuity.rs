@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use autoradio_simulation::continuity::{Check, Planted, Scenario, simulate};
 
 const SEEDS: u64 = 1_000;
-/// A cluster size's seeds must produce each of these events this often, or they would prove little.
+/// The minimum count of each event in `EVENTS`, summed over the seeds of one cluster size. With fewer events, the runs
+/// would prove little.
 const EVENTS_MIN: u64 = 10;
 const EVENTS: [&str; 17] = [
     "partitions",
@@ -27,7 +28,7 @@ const EVENTS: [&str; 17] = [
     "checks of a minority",
 ];
 
-/// Runs every third seed. Those have the same number of nodes.
+/// Runs every third seed from `first_seed`. These seeds all produce clusters of the same size.
 fn passes(first_seed: u64, nodes: usize) {
     let mut counts = BTreeMap::<_, u64>::new();
     for seed in (first_seed..=SEEDS).step_by(3) {

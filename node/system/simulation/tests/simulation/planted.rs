@@ -1,4 +1,4 @@
-//! Each planted fault is caught: the checkers can fail.
+//! Shows that the checkers can fail: each deliberate bug must be detected.
 
 use std::ops::RangeInclusive;
 

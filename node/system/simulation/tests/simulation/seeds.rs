@@ -54,7 +54,7 @@ fn no_single_fault_stops_writes_for_long() {
 }
 
 /// Regression test: a voter that needed 100 ms to sync its vote started its own election right afterwards, and deposed
-/// the leader it had just elected. A partition of two seconds caused a write outage of five.
+/// the leader it had just elected. A two-second partition caused a five-second write outage.
 #[test]
 fn node_that_just_voted_starts_no_election() {
     for seed in [31, 32, 39, 44] {

@@ -26,7 +26,8 @@ use crate::{KEYS, record::Recorder};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// The longest pause between two operations of a client.
 const THINK_MS_MAX: u64 = 40;
-/// Clients share this many keys and move to new ones every `KEYS_FOR_US`, because short histories are quick to check.
+/// The number of keys that the clients use at a time. The clients move to new keys every `KEYS_FOR_US`, because a short
+/// history per key is quick to check.
 const KEYS_AT_ONCE: u64 = 4;
 const KEYS_FOR_US: u64 = 3_000_000;
 const LAST: &str = "chaos/last";
@@ -121,7 +122,7 @@ pub(crate) async fn probe(channels: Vec<Channel>, recorder: Recorder, duration: 
     pending.join_all().await;
 }
 
-/// xorshift.
+/// Returns the next number from a xorshift random number generator.
 pub(crate) fn next_random(random: &mut u64) -> u64 {
     *random ^= *random << 13;
     *random ^= *random >> 7;

@@ -20,7 +20,7 @@ const CLIENTS_PER_LOCK: usize = 3;
 const TTL_S: i64 = 3;
 /// The longest time for which a client holds a lock.
 const HOLD_MS_MAX: u64 = 8_000;
-/// Long enough to receive the late responses of a leader that was paused.
+/// The request timeout. It is long enough to receive the late response of a leader that was paused.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 

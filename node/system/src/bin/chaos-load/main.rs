@@ -1,8 +1,8 @@
 //! Runs etcd clients while another process injects faults, then checks the recorded history.
 //!
 //! `chaos-load SECONDS FAULTS ENDPOINT…` reads, writes and swaps keys, takes locks on short leases, and runs a watcher
-//! at each endpoint. Once every watcher has caught up, it checks linearizability, check_revisions, watches, locks, and that
-//! all members have the same state. It exits with 0 if all checks pass, and with 1 otherwise.
+//! at each endpoint. Once every watcher has caught up, the program checks linearizability, revisions, watches, locks,
+//! and that all members have the same state. It exits with 0 if all checks pass, and with 1 otherwise.
 //!
 //! Each line of the file FAULTS is `MILLISECONDS HOST WHAT`: the Unix time, the number of the affected endpoint (or 0),
 //! and a description. For each fault, the program prints the longest write outage at any other endpoint, up to the next
@@ -32,7 +32,8 @@ const CLIENTS_EACH: usize = 2;
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The most steps per key that the linearizability search may take.
 const STEPS_MAX: usize = 20_000_000;
-/// How long after a fault outages are attributed to it. A line that starts with `RECOVERED` ends this period early.
+/// Outages within this time after a fault are attributed to the fault. A `RECOVERED` line in the fault log ends the
+/// period early.
 const OUTAGE_WITHIN_US: TimeUs = 30_000_000;
 const RECOVERED: &str = "well: ";
 

@@ -20,7 +20,7 @@ use crate::{
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Watches all keys from a revision on, until the last key's event.
+/// Watches all keys from revision `from` until the end marker key is written.
 pub(crate) async fn watch_to_the_end(watcher: String, channel: Channel, from: Revision) -> WatchHistory {
     let mut watched = WatchHistory { watcher, from, through: from - 1, changes: Vec::new() };
     loop {
@@ -31,7 +31,7 @@ pub(crate) async fn watch_to_the_end(watcher: String, channel: Channel, from: Re
     }
 }
 
-/// Reads one stream. Returns whether the last key's event arrived.
+/// Reads one watch stream. Returns whether the event for the end marker key arrived.
 async fn watch(channel: &Channel, watched: &mut WatchHistory) -> Result<bool, Status> {
     let mut end = KEYS.as_bytes().to_vec();
     if let Some(byte) = end.last_mut() {

@@ -1,4 +1,5 @@
-//! Compares autoradio's etcd API with real etcd. Three members of each share one disk and get the same load in turn.
+//! Compares autoradio's etcd API with real etcd. Each runs as a three-member cluster on the same disk, and the two
+//! clusters get the same load in turn.
 //!
 //! `etcd-bench [--seconds N] [--rounds N] [--only MEASURE] [--side ours|etcd]`; `scripts/bench-etcd` builds and starts it.
 //! It prints the medians of all rounds as the table in docs/benchmarks.md. Both clusters get the same generated

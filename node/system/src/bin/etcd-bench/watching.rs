@@ -21,7 +21,7 @@ use crate::load::{Client, Sample, micros};
 /// Watchers, each with a stream of its own.
 pub(crate) const WATCHERS: usize = 1_000;
 
-/// Streams that watch keys which never change. With `WATCHES_EACH` this makes 20,000 watches.
+/// The number of streams that watch keys which never change. Each has `WATCHES_EACH` watches, for a total of 20,000.
 const OTHERS: usize = 2_000;
 const WATCHES_EACH: usize = 10;
 

@@ -44,7 +44,7 @@ impl Method {
 /// A generated call.
 pub(crate) struct Call {
     pub(crate) method: String,
-    /// The request messages. A unary method sometimes gets the wrong number.
+    /// The request messages. The fuzzer occasionally sends none to a unary method.
     pub(crate) messages: Vec<Bytes>,
     /// How many responses the client reads before it disconnects.
     pub(crate) reads: usize,

@@ -50,7 +50,7 @@ pub(crate) async fn equal(house: &Harness, endpoints: &[String]) -> Result<(), S
 
 /// Disables auth and makes a final write. Returns the revision of that write.
 async fn last(house: &Harness) -> Result<i64, Status> {
-    // This gets tokens if auth is enabled, and clears alarms.
+    // The cleanup logs in if auth is enabled, and clears alarms.
     let _enabled_or_not = house.clean_up(true).await;
     AuthClient::new(house.channels[0].clone()).auth_disable(house.as_root(AuthDisableRequest {})).await?;
     let put = PutRequest { key: "last".into(), ..PutRequest::default() };

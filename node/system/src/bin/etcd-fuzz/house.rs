@@ -111,13 +111,13 @@ impl Harness {
         }
     }
 
-    /// Clears the store, disarms alarms, and has auth enabled a third of the time.
+    /// Periodically clears the store and disarms alarms. Auth is enabled in every third period.
     pub(crate) async fn clean_periodically(&self, end: Instant) {
         for turn in 0.. {
             if Instant::now() >= end {
                 break;
             }
-            // The clients' requests can make this fail. The next turn retries it.
+            // The clients' requests can make the cleanup fail. The next iteration retries it.
             let _tidied = timeout(CLEAN_EVERY * 3, self.clean_up(turn % 3 != 0)).await;
             sleep(CLEAN_EVERY).await;
         }

@@ -23,8 +23,8 @@ use tonic::transport::Endpoint;
 
 /// Clients per endpoint, two of each kind: anonymous, ordinary user, root, and a random login per request.
 const CLIENTS_EACH: usize = 8;
-/// How long a node may be unresponsive. A frozen node never recovers, so this can be generous: on two shared cores,
-/// healthy nodes and their clients have waited fifteen seconds for the CPU.
+/// How long a node may be unresponsive. The limit can be generous, because a frozen node never recovers. On two shared
+/// cores, healthy nodes and their clients have waited fifteen seconds for the CPU.
 const UNRESPONSIVE_MAX: Duration = Duration::from_secs(40);
 /// How long the members may take to converge after the clients have stopped.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);

@@ -12,7 +12,8 @@ use crate::{
     house::Login,
 };
 
-/// Slightly above etcd's request size limit, so that sizes on both sides of the limit are tested.
+/// The largest generated request. It is slightly above etcd's request size limit, so that both sides of the limit are
+/// tested.
 const REQUEST_BYTES_MAX: usize = 1_600_000;
 /// The deepest nesting of messages. The server rejects a depth of 16 or more.
 const DEPTH_MAX: usize = 20;
@@ -71,14 +72,15 @@ impl Generator {
     }
 
     fn request(&mut self, of: &MessageDescriptor) -> Bytes {
-        // One in forty is large.
+        // One request in forty is large.
         self.left = if self.one_in(40) { self.rng.usize(..REQUEST_BYTES_MAX) } else { 4_000 };
         if self.one_in(30) {
             let length = self.rng.usize(..=self.left);
             return self.noise(length);
         }
         let bytes = self.message(of, 0).encode_to_vec();
-        // Do not corrupt a request that names the cluster's own keys: it could hit the mount that the test listens to.
+        // Do not corrupt a request that names the cluster's internal keys. The result could change the mount that the
+        // test listens to.
         let names_own = bytes.windows(OWN_PREFIX.len()).any(|word| word == OWN_PREFIX.as_bytes());
         if self.one_in(10) && !names_own { self.damaged(bytes) } else { bytes.into() }
     }
@@ -137,8 +139,8 @@ impl Generator {
         Value::List(list)
     }
 
-    /// Removes ranges that start in the cluster's own keys, because they could legitimately end the stream that the
-    /// test listens to.
+    /// Removes key ranges that start in the cluster's internal keys. A request for such a range could legitimately end
+    /// the stream that the test listens to.
     fn spare_the_listener(message: &mut DynamicMessage) {
         let begins_there = message
             .get_field_by_name("key")

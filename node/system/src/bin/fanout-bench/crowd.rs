@@ -1,5 +1,5 @@
-//! Thousands of listeners in one thread. They poll their sockets instead of blocking, because a server does not pay for
-//! waking a remote listener either.
+//! Simulates thousands of listeners in one thread. The listeners poll their sockets instead of blocking. Otherwise the
+//! server would spend CPU time on waking them, which it does not do for remote listeners.
 
 use std::{
     io::ErrorKind,
@@ -23,18 +23,18 @@ const CONNECT_BATCH: usize = 256;
 const AGENT: &str =
     "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36";
 
-/// An address in the network that `scripts/bench` makes local. A connection to it also comes from it, so each listener
-/// is a separate client group.
+/// A distinct server address for listener `number`, in the network that `scripts/bench` makes local. A connection to
+/// such an address also has it as its source address, so each listener is a separate client group.
 pub(crate) fn address(number: usize, port: u16) -> SocketAddr {
     let number = u32::try_from(number % 60_000).expect("the number is below 60,000");
     (Ipv4Addr::from_bits(Ipv4Addr::new(11, 0, 0, 1).to_bits() + (number << 8)), port).into()
 }
 
 struct Listener {
-    /// `None` once it was refused or dropped.
+    /// The listener's socket. `None` once the connection was refused or dropped.
     socket: Option<Socket>,
     request_sent: bool,
-    /// When the listener was due to connect. After the response, when it last received data.
+    /// Before the response arrives: when the listener was due to connect. Afterwards: when it last received data.
     since: Instant,
     first_byte: Option<Duration>,
     silence: Duration,
@@ -86,7 +86,7 @@ impl Listener {
 
 /// Statistics of a group of listeners.
 pub(crate) struct ListenerStats {
-    /// Refused, never answered, or dropped.
+    /// The number of listeners that were refused, got no response, or were disconnected.
     pub(crate) lost: usize,
     /// The p50 and p99 time to the first byte, in seconds. It counts from when a listener was due to connect, so it
     /// includes this thread's delay.
@@ -109,8 +109,8 @@ impl Crowd {
         Self { listeners: Vec::new(), turn: (0, Instant::now()), buffer: Box::new_uninit_slice(1 << 20) }
     }
 
-    /// Adds `count` listeners, spread evenly over `within`. Every second one requests titles. Returns their indices
-    /// once they have responses.
+    /// Adds `count` listeners, spread evenly over `within`. Every second listener requests titles. Waits for the
+    /// responses, and returns the indices of the new listeners.
     pub(crate) fn add_listeners(&mut self, server: &Server, count: usize, within: Duration) -> Range<usize> {
         let (began, all) = (Instant::now(), self.listeners.len()..self.listeners.len() + count);
         let due = |number: usize| began + within.mul_f64((number - all.start) as f64 / count as f64);

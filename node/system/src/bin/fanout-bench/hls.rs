@@ -1,4 +1,4 @@
-//! Compares the cost of HLS listeners with that of as many progressive listeners.
+//! Compares the CPU cost of HLS listeners with the cost of the same number of progressive listeners.
 
 use std::{
     io::{Read, Write},
@@ -16,11 +16,11 @@ use crate::{
 };
 
 const LISTENERS: usize = 1_000;
-/// In each round, a listener fetches the playlist and then the new segments.
+/// The length of a round. In each round, a listener fetches the playlist and then the new segments.
 const ROUND: Duration = Duration::from_secs(SEGMENT_S);
-/// Enough threads that listeners do not delay each other: a thread has 0.3 s per listener.
+/// The number of client threads. Each thread has 0.3 s per listener, so listeners do not delay each other.
 const THREADS: usize = 50;
-/// Rounds that are measured, with listeners and without.
+/// The number of rounds that are measured with listeners, and again without listeners.
 const ROUNDS: u32 = 3;
 
 /// Measures two nodes at the same time, one for each kind of listener.

@@ -14,19 +14,19 @@ use crate::{
 /// The time until a mount log holds a full burst.
 const FILL: Duration = Duration::from_secs(6);
 const SETTLE: Duration = Duration::from_secs(2);
-/// A whole number of seconds, because the node writes to listeners once per second.
+/// The measurement period. It is a whole number of seconds, because the node writes to listeners once per second.
 const WATCH: Duration = Duration::from_secs(8);
-/// Connections are paced, because Icecast's listen backlog is short.
+/// The interval between new connections. They are paced because Icecast's listen backlog is short.
 const CONNECT_EVERY: Duration = Duration::from_millis(2);
-/// As many as 20,000 descriptors allow.
+/// The number of listeners in the largest test, chosen to fit a limit of 20,000 file descriptors.
 const MANY: usize = 19_000;
-/// Memory per listener is measured after this many have connected. The first ones also pay for shared code, chunks and
-/// bursts.
+/// The number of listeners that connect before the memory per listener is measured. The first listeners also cause
+/// one-time allocations for shared code, chunks and bursts.
 const FIRST: usize = 4_000;
 const MANY_EVERY: Duration = Duration::from_micros(600);
 /// The number of listeners already connected, and the number that connect within one second.
 const CROWD: (usize, usize) = (3_000, 15_000);
-/// Chunks arrive once per second, and players buffer five of them.
+/// The longest time that a listener may receive nothing. Chunks arrive once per second, and players buffer five chunks.
 const SILENCE_S_MAX: f64 = 2.0;
 
 /// Measures all servers at the same time, first without listeners and then with them.

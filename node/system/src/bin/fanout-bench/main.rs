@@ -20,7 +20,7 @@ use autoradio_system::{Encoding, program};
 
 use crate::{goals::Goals, server::Build};
 
-/// Audio needed in addition to the measured time. No node runs longer than that.
+/// The seconds of audio that sources need in addition to the measured time. No node outlives that audio.
 const SOUND_S: u32 = 150;
 const USAGE: &str =
     "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short|hls] [--listeners N] [--seconds N]";

@@ -31,7 +31,7 @@ impl Build {
     }
 }
 
-/// A process and its port.
+/// A server's process id and port.
 #[derive(Clone, Copy)]
 pub(crate) struct Server {
     pub(crate) name: &'static str,
@@ -84,11 +84,11 @@ pub(crate) struct ServerProcess {
 }
 
 impl ServerProcess {
-    /// The benchmark has its own network namespace, so all ports are free.
+    /// Starts a server on the next port. The benchmark has its own network namespace, so all ports are free.
     fn start(name: &'static str, command: impl FnOnce(&Path, u16) -> Command) -> Self {
         static PORTS: AtomicU16 = AtomicU16::new(10_000);
         let (folder, port) = (tempfile::tempdir().expect("a temporary folder"), PORTS.fetch_add(4, Ordering::Relaxed));
-        // Icecast runs as a user of its own, and must get at its files.
+        // Icecast runs as a separate user, and must be able to read its files in this folder.
         fs::set_permissions(folder.path(), PermissionsExt::from_mode(0o755)).expect("our own folder");
         let child = command(folder.path(), port).stdout(Stdio::null()).spawn().expect("the server starts");
         Self { server: Server { name, pid: child.id(), port }, icecast_port: port + 1, children: vec![child], folder }
@@ -123,7 +123,7 @@ impl ServerProcess {
         node
     }
 
-    /// A node's Icecast, once it has the mount.
+    /// Waits until the node's Icecast serves the mount, and returns that Icecast.
     pub(crate) fn icecast(&self) -> Server {
         let mut icecast = Server { name: "Icecast", pid: 0, port: self.icecast_port };
         icecast.wait_for(MOUNT, "200");
@@ -143,7 +143,8 @@ impl ServerProcess {
         floor
     }
 
-    /// nginx, as one process without a log: a file for the playlist, `return` for the others.
+    /// Starts nginx as one process without a log. It serves the playlist from a file, and the other paths with `return`
+    /// directives.
     pub(crate) fn nginx() -> Self {
         let nginx = Self::start("nginx", |folder, port| {
             let temporary =

@@ -13,16 +13,16 @@ use crate::{
     server::{MOUNT, Server, ServerProcess},
 };
 
-/// Each client sends its next request when it has a response.
+/// The number of concurrent clients. Each client sends its next request as soon as it has a response.
 const CLIENTS: usize = 16;
-/// The servers take turns, so that background load affects all of them equally.
+/// The number of turns per server. The servers take turns, so that background load affects all of them equally.
 const ROUNDS: usize = 10;
 const TURN: Duration = Duration::from_millis(200);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Playlists, redirects and `/healthz`, on new connections and on kept ones.
+/// Measures playlists, redirects and `/healthz`, on new connections and on keep-alive connections.
 pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
-    // Where proxying is off, the mount's own path is a redirect.
+    // With proxying off, a request for the mount's path gets a redirect.
     let mut running: Vec<_> =
         bench.builds.iter().map(|build| ServerProcess::node(build, &bench.sound, false)).collect();
     running.push(ServerProcess::nginx());
@@ -82,8 +82,8 @@ fn send_request(stream: &mut BufReader<TcpStream>, request: &str, status: &str) 
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head)? > 0 {}
     head.make_ascii_lowercase();
-    // A node refuses once it has redirected as many listeners in a second as there is capacity for. A refusal costs as
-    // much as a redirect.
+    // A node refuses listeners once its redirects in the current second have used up the free capacity. A refusal costs
+    // as much CPU time as a redirect.
     let is_full = status == "302" && head.contains("retry-after");
     assert!(is_full || head.split(' ').nth(1) == Some(status), "{head}");
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());

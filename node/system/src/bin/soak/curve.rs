@@ -1,9 +1,10 @@
 //! Detects memory growth by comparing the medians of the last two thirds of a run. The first third is ignored, because
 //! logs, caches and the allocator are still filling up.
 
-/// The medians vary by this much when listeners come and go, so a smaller increase is not growth.
+/// The largest increase of the median that does not count as growth. The medians vary by this much as listeners come
+/// and go.
 const TOLERATED_MIB: f64 = 12.0;
-/// The most that an idle node may keep: half the memory of the smallest supported server.
+/// The most resident memory that an idle node may keep: half the memory of the smallest supported server.
 const LEFT_MIB_MAX: f64 = 256.0;
 
 /// The result of a run, in MiB.

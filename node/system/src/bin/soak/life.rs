@@ -28,11 +28,11 @@ const WATCHERS: u64 = 40;
 /// The number of keys written. The Raft log keeps the last few thousand writes, which is bounded and not a leak.
 const KEYS: u64 = 50;
 const VALUE_BYTES: usize = 500;
-/// An MP3 frame of 128 kbit/s at 44,100 Hz, and how long it plays.
+/// The header of an MP3 frame of 128 kbit/s at 44,100 Hz. The next constants give the frame's size and play time.
 const FRAME: [u8; 4] = [0xff, 0xfb, 0x90, 0x00];
 const FRAME_BYTES: usize = 417;
 const FRAME_US: u64 = 26_122;
-/// Generous, so that it holds on a busy machine.
+/// The request timeout. It is generous, so that requests do not time out on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A seeded xorshift RNG, so that runs are repeatable.
@@ -135,7 +135,7 @@ async fn watchers(ports: Ports, number: u64) {
         let (_watching, rest) = mpsc::channel(1);
         let requests =
             tokio_stream::StreamExt::chain(tokio_stream::iter((0..KEYS).map(create)), ReceiverStream::new(rest));
-        // Use a separate connection, because unread responses fill it up.
+        // Use a separate connection, because unread responses would block a shared connection.
         let mut client = WatchClient::new(ports.clients.connect_lazy());
         if let Ok(Ok(answers)) = timeout(TIMEOUT, client.watch(requests)).await {
             let mut answers = answers.into_inner();
@@ -186,7 +186,7 @@ async fn visitors(http: SocketAddr) {
 
 /// Sends each DNS query from a different network in 127.0.0.0/8.
 async fn resolvers(dns: SocketAddr) {
-    // `radio.test`, A.
+    // A DNS query for the A record of `radio.test`.
     let question = b"\x12\x34\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x05radio\x04test\x00\x00\x01\x00\x01";
     for turn in 0_u32.. {
         let from = Ipv4Addr::from_bits(0x7f00_0001 | (turn % 0xffff) << 8);

@@ -23,7 +23,7 @@ pub(crate) enum Kind {
     Frozen,
     /// More busy processes than CPUs.
     Busy,
-    /// Links of 20 Mbit/s between nodes, under values of up to 1.4 MB.
+    /// The links between nodes are limited to 20 Mbit/s, while clients write values of up to 1.4 MB.
     Slow,
     /// The node restarts with its clock 80 days ahead for five seconds.
     WrongClock,
@@ -139,9 +139,10 @@ impl Fault {
     pub(crate) fn alone(kinds: &[Kind]) -> Vec<Self> {
         let all = kinds.iter().filter(|kind| **kind != Kind::Killed);
         let whose = |kind: Kind| match kind {
-            // These affect all nodes, so one run is enough.
+            // These faults affect all nodes, so one run is enough.
             Kind::Busy | Kind::Slow => vec![true],
-            // This fault restarts the node, and the leader kills already cover a leader's restart.
+            // This fault restarts the node. Apply it only to a follower, because killing the leader already tests a
+            // leader's restart.
             Kind::WrongClock => vec![false],
             _ => vec![true, false],
         };

@@ -11,7 +11,7 @@ use super::{
 
 /// The number of competing busy processes.
 const BUSY: usize = 4;
-/// One check takes a minute.
+/// The default duration of the test. One `etcdctl check perf` takes a minute.
 const SECONDS: u64 = 60;
 const CHECK_TIMEOUT: Duration = Duration::from_secs(150);
 /// How long a node may be unresponsive. The watchdog ends a frozen node after ten seconds.
