@@ -175,7 +175,7 @@ fn unless_declined(what: String) -> Result<(), CliError> {
         Ok(Some(false)) => Err(CliError::NotConfirmed(what)),
         Err(error) => Err(CliError::File {
             path: "standard input".into(),
-            reason: format!("cannot check for an answer: {error}; add --yes to run {what} without one"),
+            reason: format!("cannot check for an answer: {error}; add --yes to run {what} without confirmation"),
         }),
     }
 }

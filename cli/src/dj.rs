@@ -172,7 +172,7 @@ impl Session {
         let (path, who, open) =
             (sanitize::line(mount), sanitize::line(user), duration::show(Duration::from_millis(open_ms)));
         let to_text =
-            || format!("{who} takes over {path}: now if already connected, or on connecting within {open}.\n");
+            || format!("{who} takes over {path} now if already connected, or else if they connect within {open}.\n");
         Ok(self.format_outcome(to_text, || serde_json::json!({"takeover": user, "open_ms": open_ms})))
     }
 

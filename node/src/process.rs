@@ -367,7 +367,7 @@ fn print_result(reply: &SetupReply, start: &Start) {
                 ));
             } else {
                 log::print_output(format_args!(
-                    "Next, for each other host: radioctl token create, and there: autoradio-node join {}",
+                    "Next, for each other host, run here: radioctl token create, then on that host: autoradio-node join {}",
                     shell::quote(name)
                 ));
             }

@@ -99,7 +99,7 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> 
     let file = raft.read(|machine| machine.file(&name)).ok_or_else(|| Status::not_found(no_file(&name)))?;
     if let Some(mount) = raft.read(|machine| machine.file_users(&name)).first() {
         let why = format!(
-            "the file is a fallback of {mount}; change that first: radioctl edit-mount {} --fallback …",
+            "the file is a fallback of {mount}; change the fallback first: radioctl edit-mount {} --fallback …",
             shell::quote(mount)
         );
         return Err(Status::failed_precondition(why));

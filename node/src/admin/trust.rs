@@ -125,7 +125,7 @@ fn advice(catalog: &Catalog, member: &Member, is_unreachable: bool) -> Option<St
         ));
     }
     is_unreachable.then(|| {
-        format!("{who} does not answer: start autoradio-node there, or remove it if it is permanently lost: radioctl node remove {}", shell::quote(&who))
+        format!("{who} is unreachable: start autoradio-node there, or remove it if it is permanently lost: radioctl node remove {}", shell::quote(&who))
     })
 }
 

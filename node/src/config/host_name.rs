@@ -50,7 +50,7 @@ fn in_dns(name: &str) -> Vec<IpAddr> {
     let getent = |arguments: &[&str]| match Command::new("getent").args(arguments).output() {
         Ok(output) => String::from_utf8_lossy(&output.stdout).into_owned(),
         Err(error) => {
-            tracing::debug!(%error, "getent cannot be run");
+            tracing::debug!(%error, "cannot run getent");
             String::new()
         }
     };

@@ -19,7 +19,7 @@ pub(super) fn initial_cluster(text: &str) -> Result<Vec<(String, String)>, Confi
             part.split_once('=').ok_or_else(|| invalid_option(OPTION, part, "give name=http://host:2380"))?;
         let at = url(OPTION, at, &[Scheme::Https, Scheme::Http])?;
         if list.iter().any(|(known, known_at)| (known == name && !name.is_empty()) || *known_at == at) {
-            return Err(invalid_option(OPTION, part, "each name and each URL may be given once"));
+            return Err(invalid_option(OPTION, part, "each name and each URL may appear only once"));
         }
         list.push((name.into(), at));
     }
@@ -45,7 +45,7 @@ pub(super) fn find_self(
         return Err(invalid_option(
             "name",
             &name,
-            "use 1 to 63 letters, digits, dashes, dots; it is also a name in DNS",
+            "use 1 to 63 letters, digits, dashes or dots, because the name is used in DNS",
         ));
     }
     let by_name = list.iter().find(|(known, _)| *known == name);
@@ -63,7 +63,7 @@ pub(super) fn find_self(
         (None, _) => {
             let reason = format!(
                 "couldn't find local name \"{name}\" in the initial cluster configuration; {name} is not in \
-                 --initial-cluster, nor is {} without another name",
+                 --initial-cluster, and no unnamed entry has the URL {}",
                 known_urls.join(", ")
             );
             return Err(invalid_option("name", &name, reason));

@@ -122,8 +122,8 @@ fn each_wrong_option_says_what_would_be_right() {
     insta::assert_snapshot!(error("--icecast=icecast2"), @r#"--icecast "icecast2": give auto, off, or the program's absolute path"#);
     insta::assert_snapshot!(error("--http-listen=80"), @r#"--http-listen "80": give ADDR:PORT, as 0.0.0.0:80 or [::]:80"#);
     insta::assert_snapshot!(error("--initial-cluster=a"), @r#"--initial-cluster "a": give name=http://host:2380"#);
-    insta::assert_snapshot!(error("--initial-cluster=a=http://a:1,a=http://b:1"), @r#"--initial-cluster "a=http://b:1": each name and each URL may be given once"#);
-    insta::assert_snapshot!(error("--name=a b"), @r#"--name "a b": use 1 to 63 letters, digits, dashes, dots; it is also a name in DNS"#);
+    insta::assert_snapshot!(error("--initial-cluster=a=http://a:1,a=http://b:1"), @r#"--initial-cluster "a=http://b:1": each name and each URL may appear only once"#);
+    insta::assert_snapshot!(error("--name=a b"), @r#"--name "a b": use 1 to 63 letters, digits, dashes or dots, because the name is used in DNS"#);
     insta::assert_snapshot!(error("--domain=a..b"), @r#"--domain "a..b": give a domain name, such as radio.example.com"#);
     assert!(config(&["--enable-icecast-proxy=false", "--icecast=off"]).unwrap_err().contains("remove one of the two"));
     assert!(error("--max-clients=many").contains("max-clients"));

@@ -56,7 +56,7 @@ impl Upload {
 }
 
 async fn next(chunks: &mut Streaming<Piece>) -> Result<Option<Bytes>, Status> {
-    let stalled = |_| Status::deadline_exceeded(format!("no more of the file arrived for {CHUNK_TIMEOUT:?}"));
+    let stalled = |_| Status::deadline_exceeded(format!("the upload stalled: no data for {CHUNK_TIMEOUT:?}"));
     Ok(timeout(CHUNK_TIMEOUT, chunks.message()).await.map_err(stalled)??.map(|chunk| chunk.data))
 }
 

@@ -89,7 +89,7 @@ pub enum StartError {
     /// `--initial-cluster` lists TLS peers, which share no CA.
     #[error(
         "https:// in --initial-cluster cannot create a cluster with TLS, because the nodes have no CA in common; run \
-         autoradio-node init on one, radioctl token create there, and autoradio-node join on the others"
+         autoradio-node init and radioctl token create on one node, then autoradio-node join on the others"
     )]
     ListedTls,
     /// The cluster rejected this node.

@@ -37,6 +37,6 @@ pub(super) async fn record_if_done(config: &Config, consensus: &Consensus) {
         return;
     }
     if let Err(error) = tokio::fs::write(config.data_dir.join(CHECKED_FILE), "").await {
-        tracing::warn!("the next start checks the versions of the peers again: {}", failed(config, error));
+        tracing::warn!("cannot record the peer version check; it will be repeated: {}", failed(config, error));
     }
 }

@@ -130,7 +130,7 @@ impl Import {
         }
         match given("fallback-mount").map(path).filter(|other| other != name) {
             Some(other) if all.contains(&other) => drop(table.insert("fallback".into(), other.into())),
-            Some(other) => note(&format!("it has no fallback, since {other} is left out")),
+            Some(other) => note(&format!("its fallback is not imported, because {other} is left out")),
             None => {}
         }
         if relay.is_none() && layers.iter().all(is_default) && config.fallbacks.contains(name) {

@@ -87,7 +87,7 @@ async fn follow_node(context: Context, node: NodeId, sink: Sink) {
             while let Some(Ok(AnnouncedEvent { json, missed })) = events.next().await {
                 backoff.reset();
                 dropped += missed;
-                if dropped > 0 && notice(&format!("{dropped} events were not read in time")) {
+                if dropped > 0 && notice(&format!("dropped {dropped} events for a slow reader")) {
                     dropped = 0;
                 }
                 if !json.is_empty() && sink.try_send(Ok(EventInfo { json, notice: String::new() })).is_err() {

@@ -22,7 +22,7 @@ pub(super) struct Login {
 
 fn unauthenticated() -> Status {
     Status::unauthenticated(
-        "You need to authenticate with the mount's password (add mount= for an imported one), or as an operator (radioctl user add, auth enable)",
+        "You need to authenticate with the mount's password (add mount= for an imported mount), or as an operator (radioctl user add, auth enable)",
     )
 }
 

@@ -14,7 +14,7 @@ const LISTENERS_PAGE: &str = "3";
 pub(super) async fn serve(call: &PanelRequest) -> Page {
     let mount = alias::selected_mount(&call.view.catalog, &call.head).ok_or_else(|| {
         Status::not_found(
-            "select a mount with mount=/PATH, or assign this stream id to one: radioctl edit-mount /PATH --sid 1",
+            "select a mount with mount=/PATH, or assign this stream id to a mount: radioctl edit-mount /PATH --sid 1",
         )
     })?;
     let station = call.station(&mount)?;
