@@ -67,7 +67,8 @@ impl AudioConnections {
         usable
     }
 
-    /// A client on an open connection to `node`: the spare connection if there is one, else the least loaded.
+    /// A client on an open connection to `node`. Uses the spare connection if there is one, or else the least loaded
+    /// connection.
     pub(crate) fn open_client(&self, node: NodeId) -> Option<Client> {
         let least_loaded = || self.usable(node).into_iter().min_by_key(|it| it.bits_per_s.load(Ordering::Relaxed));
         self.with_pool(|pool| pool.spares.get(&node).cloned()).or_else(|| Some(least_loaded()?.client.clone()))

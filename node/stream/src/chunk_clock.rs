@@ -26,7 +26,8 @@ struct SealSchedule {
     at: Instant,
     /// The newest frame at the last seal.
     newest: Option<Position>,
-    /// Whether that seal had no new frame. Listeners' buffers are draining then, so the next frame is sealed at once.
+    /// Whether the last seal found no new frame. Listeners' buffers are draining then, so the next frame is sealed at
+    /// once.
     is_starved: bool,
 }
 
@@ -58,7 +59,8 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
 fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
     // The awake clock must be read regularly, or it counts the interval as a pause.
     let _awake = ctx.logs.clock().now();
-    // The view's catalog lags. With it, a new mount that already has a source or listener would look deleted.
+    // Use the store's catalog, because the view's catalog lags. In the view, a new mount that already has a source or
+    // listener would look deleted.
     let (now, catalog) = (Instant::now(), ctx.raft.catalog());
     let settings = ctx.view.now().settings.clone();
     let mut should_notify = false;

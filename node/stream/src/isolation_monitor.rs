@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// Short compared with the several seconds after which a mount counts as starved.
+/// How often mounts are checked. It is short compared with the several seconds after which a mount counts as starved.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until `stop` is cancelled. Mounts are checked only while the node has no majority.
@@ -48,7 +48,7 @@ fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now:
     let starved: BTreeSet<_> =
         candidates.filter(|name| is_starved(&view, &stored, name, local(name))).cloned().collect();
     for mount in starved.iter().filter(|mount| !ctx.logs.isolation().is_starved(mount)) {
-        tracing::warn!(%mount, "no majority and no audio: turning listeners away until either returns");
+        tracing::warn!(%mount, "this node has no majority and no audio for the mount; it rejects listeners until the majority or the audio returns");
     }
     starved
 }

@@ -1,8 +1,8 @@
-//! The audio path inside the cluster: mount logs, the origin that writes one, its playout clock, and replication.
+//! The audio path inside the cluster: mount logs, the origin that writes each log, the playout clock, and replication.
 //!
-//! The HTTP server, the node's own sources and the local Icecast all meet in this crate's logs. Start with
-//! [`logs::LiveMount`], which holds a mount's audio, and [`ingest::Ingest`], through which every source protocol
-//! publishes. [`origin::Claims`] and [`origin::Pump`] do the work behind it.
+//! The HTTP server, the node's own sources and the local Icecast all exchange audio through this crate's logs. Start
+//! with [`logs::LiveMount`], which holds a mount's audio, and [`ingest::Ingest`], through which every source protocol
+//! publishes. `Ingest` uses [`origin::Claims`] to claim a mount and [`origin::Pump`] to copy the audio into its log.
 
 mod audio_connections;
 mod chunk_clock;

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// Matches the interval of load reports.
+/// How often the shows are updated. It matches the interval of load reports.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until `stop` is cancelled.

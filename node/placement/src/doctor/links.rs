@@ -48,7 +48,7 @@ fn lossy_without_bbr(view: &ClusterView) -> Option<Finding> {
         Finding::note(
             TOPIC,
             text,
-            format!("BBR carries more audio over a lossy link. Run this there, and restart the node:\n{ALLOW_BBR}"),
+            format!("BBR carries more audio over a lossy link. Run this command on those machines, and restart the node:\n{ALLOW_BBR}"),
         )
     })
 }

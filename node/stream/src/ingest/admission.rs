@@ -1,4 +1,4 @@
-//! Admits a source: the checks in their order, then the claim.
+//! Admits a source: runs the admission checks in order, then claims the mount.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -22,7 +22,8 @@ use crate::{
     origin::{Login, Urgency, seize},
 };
 
-/// With `sources-need-majority`, how long the leader's confirmation may take. An election fits into this time.
+/// How long to wait for the leader to confirm its majority when `sources-need-majority` is set. An election fits into
+/// this time.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
 /// A sender's connection counts as working if it has delivered data this recently.
 const WORKING_WITHIN: Duration = Duration::from_millis(300);
@@ -60,7 +61,8 @@ impl Ingest {
         Ok(Publisher { claims, live, seat, titles, origin, login, start, kind, from, user_agent })
     }
 
-    /// Predicts a rejection, for a protocol that must respond before it can call [`Ingest::publish`].
+    /// Checks in advance whether a source would be rejected. For protocols that must respond to the client before they
+    /// can call [`Ingest::publish`].
     ///
     /// # Errors
     /// [`IngestError::MountInUse`] if a working source with the same priority holds the mount on another node.
@@ -153,7 +155,7 @@ impl Ingest {
             origin = rules::transcoded(origin, input, &catalog);
         }
         if let Some(own) = catalog.origins.get(&request.mount).filter(|claim| is_same_sender(&claim.origin, &origin)) {
-            // A sender keeps the priority of a takeover when it reconnects.
+            // A sender whose priority was raised by a takeover keeps that priority when it reconnects.
             origin.priority = origin.priority.max(own.origin.priority);
         }
         origin
@@ -172,7 +174,8 @@ impl Ingest {
             if let Some(deferral) = rules::deferral(&present.origin, origin, options, may_return) {
                 return Ok(Start::Deferred(deferral));
             }
-            // A sender of an earlier version reconnects for as long as its node reports no majority.
+            // A sender of an earlier version keeps reconnecting while its node reports no majority, even if its
+            // connection works.
             let is_working = live.source().is_some_and(|source| source.idle < WORKING_WITHIN);
             if is_working
                 && has_moved(&present.origin, origin)

@@ -54,7 +54,8 @@ impl Ingest {
                 (is_correct && dj.may_send(now_ms()), user.as_str(), dj.priority)
             }
             None => {
-                // Always check both, so that a wrong user name takes as long as a wrong password.
+                // Always check both the user name and the password, so that a wrong user name takes as long as a wrong
+                // password.
                 let is_user = user.is_none_or(|user| user.as_bytes().ct_eq(mount.username.as_bytes()).into());
                 (self.is_mount_password(name, mount, password, from).await? && is_user, "", 0)
             }

@@ -6,7 +6,8 @@ use crate::origin::{ClaimError, StoreError};
 
 /// Why a source or a title was rejected. Each protocol maps this to its own response.
 ///
-/// The first three variants are final. After any other, the client should retry, possibly on another node.
+/// The first three variants are permanent failures. After any other error, the client should retry, possibly on another
+/// node.
 #[derive(Debug, thiserror::Error)]
 pub enum IngestError {
     /// The mount does not exist.
@@ -20,8 +21,8 @@ pub enum IngestError {
     MountInUse,
     /// The password was not checked, because too many checks are queued.
     ///
-    /// This must not be reported as a wrong password. Encoders do not retry after that, so anyone who guesses passwords
-    /// could take stations off the air.
+    /// This must not be reported as a wrong password. Encoders do not retry after a wrong password, so an attacker
+    /// could take stations off the air by filling the queue with guesses.
     #[error(transparent)]
     PasswordChecksBusy(#[from] password::Busy),
     /// The connection limiter evicted the connection before it had authenticated.

@@ -15,9 +15,9 @@ use tokio::{sync::mpsc, time::sleep};
 
 use crate::context::Context;
 
-/// The length of the queue. An upgrade that does not fit is retried at the source's next login.
+/// The maximum number of queued hash upgrades. An upgrade that does not fit is retried at the source's next login.
 const QUEUE_MAX: usize = 256;
-/// The pause between two upgrades, which leaves the store to more urgent writes.
+/// The pause between two hash upgrades, so that they do not delay more urgent writes to the store.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// A mount's password hash, and a faster hash of the same password.

@@ -24,13 +24,13 @@ pub(super) enum Start {
     Deferred(Deferral),
 }
 
-/// Creates a source's seat, and the queue through which its pump receives titles.
+/// Creates a source's control channels, and the queue through which its pump receives titles.
 pub(super) fn new_seat(ctx: &Context, priority: i32) -> (SourceControl, mpsc::Receiver<Title>) {
     let (titles, receiver) = mpsc::channel(TITLES_MAX);
     (SourceControl { priority, titles, stop: ctx.stop.child_token(), displace: CancellationToken::new() }, receiver)
 }
 
-/// A source that was accepted, but whose client does not know that yet.
+/// A source that was accepted, but whose client has not received the response yet.
 #[must_use = "call `start` or `cancel`; otherwise the claim stays until it is swept"]
 pub struct Publisher {
     pub(super) claims: Claims,
@@ -63,11 +63,11 @@ impl Publisher {
                 (Some((handle, held)), false)
             }
             Start::Deferred(Deferral::Covered) => {
-                tracing::info!(%mount, %from, agent, dj = origin.dj, "waits: another programme is on air");
+                tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected, and waits while other audio is on air");
                 (None, true)
             }
             Start::Deferred(Deferral::UntilFirstFrame) => {
-                tracing::info!(%mount, %from, agent, dj = origin.dj, "on air from its first frame");
+                tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected, and goes on air when its first frame arrives");
                 (None, false)
             }
         };
@@ -86,7 +86,7 @@ impl Ingest {
     }
 }
 
-/// A source that is ready for its audio. It is on air, or waits for its turn.
+/// An accepted source whose audio can now be read. It is either on air or waiting for the mount.
 pub struct Publication {
     claims: Claims,
     mount: MountName,

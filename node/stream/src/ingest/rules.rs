@@ -11,9 +11,9 @@ const STATION_KEYS: [&str; 5] = ["name", "description", "genre", "url", "public"
 /// Why an accepted source does not claim its mount yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Deferral {
-    /// The current programme plays until the new source has sent a frame.
+    /// The mount's current audio keeps playing until the new source has sent a frame.
     UntilFirstFrame,
-    /// The source waits behind a higher priority, or must first drop its backlog.
+    /// The new source waits for a source with a higher priority to end, or must first drop its backlog.
     Covered,
 }
 
@@ -48,8 +48,9 @@ pub(super) fn source_kind(origin: &Origin, options: SenderOptions) -> SourceKind
     }
 }
 
-/// Describes a transcoded mount by its input mount and the station details of that mount's source. The transcoder's own
-/// description (`ice-name: /live.mp3`) would hide the mount's settings.
+/// Builds the origin of a transcoded mount. It names the input mount as the source, and copies the station details of
+/// the input's source. The transcoder's own description (`ice-name: /live.mp3`) is not used, because it would hide the
+/// mount's settings.
 pub(super) fn transcoded(origin: Origin, input: &MountName, catalog: &Catalog) -> Origin {
     let input_info = catalog.origins.get(input).map(|claim| claim.origin.ice.clone()).unwrap_or_default();
     let ice = input_info.into_iter().filter(|(name, _)| STATION_KEYS.contains(&name.as_str())).collect();

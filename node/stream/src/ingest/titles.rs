@@ -16,7 +16,8 @@ use crate::Context;
 
 /// How long the origin may take to set a title.
 const ORIGIN_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a title waits for its source. Encoders send their first title while they connect, and automation even earlier.
+/// How long a title waits for its source to go on air. Encoders send their first title while they connect, and
+/// automation software sends it even earlier.
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The initial and the maximum delay between attempts to set a waiting title.
 const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
@@ -51,7 +52,8 @@ impl Ingest {
     /// Authenticates a title update and applies it. With `title` set to `None`, only the credentials are checked.
     ///
     /// # Errors
-    /// As for [`Ingest::authenticate`].
+    /// The same errors as [`Ingest::authenticate`]: an unknown mount, invalid credentials, or too many queued password
+    /// checks.
     pub async fn update_title(
         &self,
         mount: &MountName,
@@ -60,7 +62,8 @@ impl Ingest {
         title: Option<Title>,
     ) -> Result<TitleOutcome, IngestError> {
         if credentials.is_transcoder() {
-            // The node copies titles to transcoded mounts itself. A transcoder knows only those embedded in its input.
+            // Ignore a transcoder's titles. It knows only the titles embedded in its input, and the node copies all
+            // titles to transcoded mounts itself.
             return Ok(TitleOutcome::Accepted);
         }
         let identity = self.authenticate(mount, credentials, from).await?;

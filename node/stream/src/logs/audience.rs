@@ -21,7 +21,8 @@ use tracing_mutex::stdsync::Mutex;
 pub const PAGE_SIZE: usize = 1_000;
 /// A longer `User-Agent` is truncated. Browsers send about 130 characters.
 pub const AGENT_CHARS_MAX: usize = 200;
-/// Ids are random, so that nodes need not coordinate them. 52 bits fit a JavaScript number exactly.
+/// The size of a listener id, chosen to fit a JavaScript number exactly. Ids are random, so that nodes need not
+/// coordinate them.
 const ID_BITS: u32 = 52;
 const UNPOISONED: &str = "the listener registry lock is not poisoned";
 
@@ -67,7 +68,7 @@ type Key = (MountName, u64);
 #[derive(Debug)]
 struct Entry {
     session: Arc<Session>,
-    /// `None` once a command has been sent.
+    /// Sends an operator's command to the listener. `None` once a command has been sent.
     command: Option<oneshot::Sender<ListenerCommand>>,
 }
 

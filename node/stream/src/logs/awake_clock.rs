@@ -7,9 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The clock is read at least every `chunk_clock::TICK`. Time beyond this limit between two readings counts as a pause.
-/// The limit exceeds the scheduling delay of a busy machine, and is small compared with the timeouts that use the
-/// clock.
+/// The most that the clock advances between two readings; any further time counts as a pause. The clock is read at
+/// least every `chunk_clock::TICK`. The limit exceeds the scheduling delay of a busy machine, and is small compared
+/// with the timeouts that use the clock.
 const STEP_MAX: Duration = Duration::from_millis(500);
 
 /// Measures the time during which the process was running. Cheap to clone.
@@ -44,7 +44,7 @@ impl AwakeClock {
         self.read().awake
     }
 
-    /// The time since the clock was made, including pauses. Listeners' buffers drain during those too.
+    /// The time since the clock was created, including pauses. Listeners' buffers keep draining during a pause.
     #[must_use]
     pub fn total(&self) -> Duration {
         self.read().total

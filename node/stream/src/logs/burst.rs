@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use autoradio_media::Container;
 
-/// Minimum burst in microseconds and bytes. In measurements, players with less than four seconds underran between two
-/// writes.
-/// Players wait for a number of bytes before they start, so the byte count matches Icecast's.
+/// Minimum burst in microseconds and bytes. In measurements, players with a burst of less than four seconds underran
+/// between two writes. Players wait for a number of bytes before they start, so the byte count matches Icecast's.
 const DEFAULT_BURST: (u64, usize) = (5_000_000, 64 * 1024);
 /// Minimum burst for Ogg and WebM. An encoder sends only complete pages or clusters, so it detects a dead node later
 /// and resumes later. With the default burst, a failover was audible in Chromium and VLC (`docs/reference/compatibility.md`).

@@ -9,9 +9,9 @@ use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-/// Chunks are kept for this many seals (one per second), which limits how far a listener may fall behind.
-/// The limit counts seals because the backlog after a replication stall makes many chunks at once, through no fault of
-/// the listeners.
+/// Chunks are kept for this many seals (one per second), which limits how far a listener may fall behind. The limit
+/// counts seals rather than chunks, because the backlog after a replication stall produces many chunks at once.
+/// Listeners must not be disconnected for that.
 const SEALS_KEPT_MAX: u64 = 12;
 /// Limit on the total size of the chunks, equal to the log's own limit. The chunks of the latest seal are always kept,
 /// because no listener has been sent them yet.
@@ -23,8 +23,8 @@ const BURST_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Number of burst sizes cached at a time: for new listeners, for transcoders, and for listeners that resume after a
 /// pause.
 const BURSTS_MAX: usize = 3;
-/// Unsealed audio normally amounts to one seal interval plus one Ogg page. More means that the log was still being
-/// replicated.
+/// The normal maximum of audio that is not in a chunk yet: one seal interval plus one Ogg page. More than this means
+/// that the log was still catching up at the last seal.
 const UNSEALED_US_MAX: u64 = 2_000_000;
 
 /// A contiguous part of a mount's stream.
@@ -63,7 +63,7 @@ pub struct Lagged {
 /// The chunks of one mount.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Chunks {
-    /// Each chunk with the number of the seal that made it.
+    /// Each chunk with the number of the seal that produced it.
     chunks: VecDeque<(u64, Chunk)>,
     /// Number of seals so far.
     turn: u64,
@@ -226,8 +226,8 @@ impl Chunks {
     }
 }
 
-/// The join point of a stream that has headers but no audio yet. Losslessly encoded silence takes half a minute to fill
-/// a page.
+/// The join point of a stream that has headers but no audio yet. That state can last half a minute, because losslessly
+/// encoded silence takes so long to fill an Ogg page.
 fn header_only_join_point(log: &MountLog) -> Option<JoinPoint> {
     let newest = log.frames().rfind(|frame| frame.kind != FrameKind::Title)?;
     (newest.kind == FrameKind::Header && newest.position.epoch == log.newest()?.epoch)

@@ -19,16 +19,18 @@ use tracing_mutex::stdsync::Mutex;
 
 use super::{ListenerHandle, LiveMount};
 
-/// Segments in a playlist. The log must be long enough for a node to build all of them on the first request.
+/// The number of segments in a playlist. The log must be long enough for a node to build all of them on the first
+/// request.
 const LISTED_MAX: usize = 4;
-/// Segments cached. A segment stays for one more playlist length after it leaves the playlist (RFC 8216 §6.2.2), and
-/// the newest is not listed yet.
+/// The number of cached segments. A segment stays cached for one more playlist length after it leaves the playlist (RFC
+/// 8216 §6.2.2), and the newest segment is not listed yet.
 const KEPT_MAX: usize = 2 * LISTED_MAX + 2;
-/// How long a new segment waits for other nodes to have it before it is listed anyway. Players have two more segments
-/// buffered.
+/// How long a new segment waits for replication to other nodes before it is listed anyway. Players have two more
+/// segments buffered.
 const OVERDUE_AFTER: Duration = Duration::from_secs(SEGMENT_S / 2);
-/// After a partition, the other side's numbers may be this far behind the playlist, which then waits for them. If they are
-/// further behind, the playlist starts again, because players would run dry meanwhile.
+/// How far the log's segment numbers may fall behind the playlist when a partition heals. Up to this limit, the
+/// playlist waits for the log to catch up. Beyond it, the playlist restarts, because players' buffers would run empty
+/// during the wait.
 const NUMBERS_BEHIND_MAX: u64 = 2;
 /// The log is checked at most once in this interval, regardless of the request rate.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
@@ -65,7 +67,8 @@ pub struct Window {
 struct SegmentCache {
     /// Segments by number, each with its creation time.
     segments: BTreeMap<u64, (Instant, Segment)>,
-    /// Segments whose numbers the log has used again. A playlist may have named them, with their checksums.
+    /// Old segments whose numbers the log has reused. They are kept because an earlier playlist may have listed them by
+    /// checksum.
     replaced: VecDeque<Segment>,
     listed: Arc<MediaPlaylist>,
     refreshed_at: Option<Instant>,
@@ -101,7 +104,8 @@ impl Window {
         let (mut cache, now) = (self.cache.lock().expect("the segment cache lock is not poisoned"), Instant::now());
         if cache.refreshed_at.is_none_or(|at| now >= at + REFRESH_INTERVAL) {
             cache.refreshed_at = Some(now);
-            // A playlist cannot grow backwards, so it waits for the older frames.
+            // Segments cannot be added at the start of a playlist later, so wait until the log's older frames have been
+            // fetched.
             let lacks_history = self.live.request_history();
             let is_behind = lacks_history || self.live.is_behind(view);
             if !lacks_history {
@@ -126,7 +130,8 @@ impl SegmentCache {
     /// Builds newly completed segments and drops outdated ones.
     fn follow(&mut self, log: &MountLog, now: Instant) {
         let open = log.marks().next_back().map_or(u64::MAX, |mark| mark.number);
-        // A number is used again if the next origin lacked a dead origin's last frames, or was on the other side of a partition.
+        // A segment number is reused if a new origin lacked a dead origin's last frames, or was on the other side of a
+        // partition.
         let is_replaced = |number: u64, segment: &Segment| {
             number >= open
                 || log.mark(number).is_some_and(|mark| *mark != segment.mark)
@@ -195,7 +200,8 @@ fn is_followed_by(segment: &Segment, next: &Segment) -> bool {
         && matches!(next.mark.discontinuity.checked_sub(segment.mark.discontinuity), Some(0 | 1))
 }
 
-/// A segment that ends at a mark from the other side of a partition may be up to twice as long as a playlist allows.
+/// Whether a segment's duration fits the timeline. After a partition, a segment may end at another origin's mark, and
+/// be up to twice as long as a playlist allows.
 fn fits_timeline(log: &MountLog, segment: &Segment) -> bool {
     let end_flicks = segment.mark.start_flicks.saturating_add(segment.duration_flicks);
     let next = log.mark(segment.mark.number + 1);

@@ -1,4 +1,4 @@
-//! Whether this node is isolated, and which mounts are starved here. `isolation_monitor.rs` keeps it current.
+//! Records whether this node is isolated, and which mounts are starved here. `isolation_monitor.rs` updates the record.
 
 use std::collections::BTreeSet;
 

@@ -46,7 +46,7 @@ pub use way::Delivery;
 
 /// A mount is live if it has received a frame within this time.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);
-/// Audio that ended this long before the next source started is left out of a new listener's burst.
+/// A new listener's burst leaves out audio that ended more than this long before the next source started.
 const STALE_AFTER: Duration = Duration::from_secs(10);
 const UNPOISONED: &str = "the mount's locks are not poisoned";
 
@@ -89,7 +89,7 @@ pub struct SourceControl {
 #[derive(Debug)]
 struct Source {
     epoch: u64,
-    /// A reading of the mount's awake clock.
+    /// When the source last sent data, by the mount's awake clock.
     last_byte: Duration,
     epoch_began: Duration,
     is_dead_air: bool,
@@ -179,7 +179,7 @@ impl LiveMount {
         self.created
     }
 
-    /// Whether the catalog contains this mount, as opposed to none or a newer one with the same name.
+    /// Whether the catalog contains this mount. False if the mount was deleted, even if a new mount has the same name.
     #[must_use]
     pub fn is_in(&self, catalog: &Catalog) -> bool {
         catalog.mounts.contains_key(&self.name) && catalog.created(&self.name) == self.created
@@ -231,8 +231,8 @@ impl LiveMount {
         logged.max(self.chosen_epoch.load(Ordering::Relaxed))
     }
 
-    /// Sets the headers and title that apply to the first frame that a follower receives.
-    /// If their chain began during a gap, the headers are appended to the log as a frame.
+    /// Sets the headers and title that apply to the first frame that a follower receives. If the headers start a chain
+    /// that began during a gap in this log, they are appended to the log as a frame.
     ///
     /// # Errors
     /// The headers' epoch is stale.
@@ -288,7 +288,7 @@ impl LiveMount {
                 marks.iter().filter(|mark| mark.frame == position).for_each(|mark| log.push_mark(mark.clone()));
                 (appended, audio_us) = (appended + 1, audio_us + i64::from(duration_us));
             }
-            // Under the log's lock, so that a reader sees the lead that belongs to the frames.
+            // Advance the playout clock while the log is locked, so that readers see a lead that matches the frames.
             self.with_playout_clock(|clock, now| clock.advance(now, audio_us));
         }
         if appended > 0 {

@@ -21,8 +21,7 @@ pub enum Tail {
 pub trait PeerQueries: Send + Sync + 'static {
     /// Asks the holder of a mount's claim about its source.
     async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse;
-    /// Fences earlier epochs for a claim (its epoch and priority), and fetches those of their frames that only other
-    /// nodes have.
-    /// `former` is the previous holder, which may be dead.
+    /// Fences earlier epochs on the other nodes, and fetches the frames of those epochs that this node lacks. `claim`
+    /// is the new claim's epoch and priority. `former` is the previous holder, which may be dead.
     async fn fetch_tail(&self, live: &Arc<LiveMount>, claim: (u64, i32), former: Option<NodeId>) -> Tail;
 }

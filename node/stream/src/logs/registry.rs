@@ -229,7 +229,8 @@ impl MountLogs {
     /// log.
     pub fn remove_unused(&self, live: &Arc<LiveMount>) -> bool {
         let mut mounts = self.mounts.write().expect(UNPOISONED);
-        // One reference is the map's and one is the caller's. No new one can be taken while the map is locked.
+        // The map holds one reference and the caller holds another. No new reference can be taken while the map is
+        // locked.
         let unused = Arc::strong_count(live) <= 2;
         if unused {
             mounts.remove(live.name());

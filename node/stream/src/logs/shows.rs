@@ -1,4 +1,5 @@
-//! Information about each mount's most recent source that is in neither its claim nor its log. Every node keeps it.
+//! Records details of each mount's most recent source that neither the claim nor the log holds. Every node keeps its
+//! own record.
 
 use std::{
     collections::BTreeMap,
@@ -88,9 +89,8 @@ impl Shows {
         });
     }
 
-    /// The title with which the latest claim's source starts. `logged` is the epoch of the log's last frames, which may
-    /// be a fallback's.
-    /// Returns `None` to keep the log's current title.
+    /// The initial title for the source of the latest claim; `None` to keep the log's current title. `logged` is the
+    /// epoch of the log's last frames, which may come from a fallback.
     pub(crate) fn first_title(&self, mount: &MountName, logged: u64) -> Option<Title> {
         self.with(mount, |show| match show.epochs.0 {
             before if before == logged => None,

@@ -1,4 +1,4 @@
-//! Claims a mount for a source on this node, with a majority or without (`docs/architecture/continuity.md`).
+//! Claims a mount for a source on this node, with or without a majority (`docs/architecture/continuity.md`).
 
 use std::{sync::Arc, time::Duration};
 
@@ -35,7 +35,7 @@ const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// [`STORE_TIMEOUT`] for a sender that has moved here from another node. No competing claim needs to be ordered, and
 /// the sender must be on air before the fallback starts. On a LAN the claim is stored within this time.
 const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
-/// How long a claim without a majority waits for the other nodes' first reports. They are due after 3 s.
+/// How long a claim without a majority waits for the other nodes' first reports. Those reports are due within 3 s.
 const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -44,7 +44,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub enum Urgency {
     /// The holder gets the full time to respond or to resume sending.
     Normal,
-    /// Listeners are about to run dry.
+    /// Listeners' buffers are about to run empty, so the holder gets less time.
     BuffersLow,
 }
 
@@ -53,7 +53,7 @@ pub enum Urgency {
 pub struct HeldClaim {
     /// The claim's fencing number.
     pub epoch: u64,
-    /// Below feature level 4, the lease without which the claim is lost.
+    /// The node lease that the claim depends on. Set only below feature level 4, where the claim ends with that lease.
     pub lease: Option<LeaseId>,
     /// The node that held the replaced claim. It may be this node.
     pub previous_holder: Option<NodeId>,
@@ -156,7 +156,8 @@ async fn record(
     }
     let epoch = claims.epochs.next(ctx, live).await;
     let (origin, began) = (Origin { epoch: Some(epoch), ..origin.clone() }, Instant::now());
-    // With a long election timeout, electing the successor of a dead leader takes too long to wait for.
+    // Do not wait for a leader whose reports have stopped. With a long election timeout, electing its successor takes
+    // too long.
     let is_leader_overdue = || {
         let view = ctx.view.now();
         view.leader.is_some_and(|leader| view.loads.contains_key(&leader) && !has_fresh_report(&view, leader))
@@ -175,7 +176,7 @@ async fn record(
                 return Err(StoreError::Changed);
             }
             let why = if matches!(error, StoreError::NoMajority) {
-                "no majority has stored it".into()
+                "a majority of the voters has not stored it".into()
             } else {
                 error.to_string()
             };
@@ -276,7 +277,7 @@ fn is_restarting(raft: &RaftHandle, node: NodeId) -> bool {
         .is_some_and(|(turn, member)| turn.kvs.iter().any(|kv| kv.value == member.name))
 }
 
-/// Releases a claim: at once for the nodes that this one reaches, and in the store in the background.
+/// Releases a claim. Reachable nodes learn of the release at once, and the stored claim is deleted in the background.
 pub fn release(ctx: &Context, mount: MountName, epoch: u64) {
     ctx.raft.claims().edit(&mount, |report| {
         report.released = report.released.max(epoch);

@@ -1,4 +1,5 @@
-//! Chooses this node's epochs, and keeps a restart from repeating one (invariant 2, `docs/architecture.md`).
+//! Chooses this node's epochs, and ensures that no epoch is reused after a restart (invariant 2,
+//! `docs/architecture.md`).
 
 use std::{
     fs::{self, File},
@@ -13,11 +14,13 @@ use tokio::{sync::Mutex, task::spawn_blocking, time::timeout};
 
 use crate::{context::Context, logs::LiveMount};
 
-/// Holds one decimal number: no epoch that this node has chosen ahead of its clock is higher.
+/// The file that holds the epoch limit as a decimal number. The limit is an upper bound for all epochs that this node
+/// has chosen ahead of its clock.
 const LIMIT_FILE: &str = "epoch-limit";
-/// The limit is raised this far, so that a burst of claims costs one write.
+/// The epoch limit is raised by this many seconds at a time, so that a burst of claims costs one disk write.
 const RESERVE_S: u64 = 2;
-/// A claim does not wait longer for a slow disk. Audio comes first, and a repeated epoch also needs a restart and a partition.
+/// How long a claim waits for the epoch limit to be written to disk. The claim then proceeds anyway, because audio
+/// comes first, and an epoch could only repeat after both a restart and a partition.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Generates this node's epochs.
@@ -27,7 +30,7 @@ pub(super) struct EpochGenerator {
     inherited: u64,
     /// The limit on disk.
     limit: AtomicU64,
-    /// One write at a time.
+    /// Serializes writes to the limit file.
     writing: Mutex<()>,
 }
 

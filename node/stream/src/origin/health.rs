@@ -37,7 +37,7 @@ pub(super) struct SourceHealth {
     after: Option<Duration>,
     header: Option<Bytes>,
     meter: Option<SilenceMeter>,
-    /// The latest reading. It outlives the meter that produced it.
+    /// The latest silence measurement. It is kept when the meter that produced it is replaced.
     reading: Result<Duration, String>,
     next_start: Instant,
     backoff: Backoff,
@@ -78,7 +78,9 @@ impl SourceHealth {
                 self.next_start = Instant::now() + MIN_START_INTERVAL;
             }
             if let Some(meter) = self.meter.take_if(|meter| !meter.push(&cut.data)) {
-                self.fail(meter.reading().err().unwrap_or_else(|| "ffmpeg does not keep up".into()));
+                self.fail(
+                    meter.reading().err().unwrap_or_else(|| "ffmpeg decodes slower than the stream plays".into()),
+                );
             }
         }
     }
@@ -124,7 +126,7 @@ impl SourceHealth {
                     "a source of {mount} is frozen: it is connected but sends no data; check its encoder and network"
                 )
             }
-            Fault::Unknown(why) => format!("silence on {mount} would not be noticed: {why}"),
+            Fault::Unknown(why) => format!("silence on {mount} cannot be detected: {why}"),
         })
     }
 }

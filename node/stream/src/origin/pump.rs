@@ -77,7 +77,7 @@ pub struct Pump {
     waiting: Option<WaitingSource>,
     /// The earliest time to go on air again, by the clock that stops while the process is suspended.
     next_attempt: Duration,
-    /// All frames pass through it on their way to the writer.
+    /// Decides when each frame is played. All frames pass through the regulator on their way to the writer.
     regulator: Regulator,
     /// The players' buffer at the last step.
     last_buffer: PlayerBuffer,
@@ -91,8 +91,8 @@ pub struct Pump {
     /// The newest headers. A source that returns to the air starts with them and with `title`.
     header: Option<Cut>,
     title: Option<Title>,
-    /// Finds the part of the stream's beginning that the log already has. The instant is the arrival of the first
-    /// frames.
+    /// Detects audio at the start of the stream that the log already has. The `Instant` is when the first frames
+    /// arrived.
     overlap: Option<(Overlap, Instant)>,
     skip_overlap: bool,
     codec: String,
@@ -106,7 +106,7 @@ pub struct Pump {
     icy: Option<IcyExtractor>,
     /// Set if the source sends numbered frames.
     numbering: Option<SenderState>,
-    /// When the source last sent data, by the same clock as `next_attempt`.
+    /// When the source last sent data, by the clock that stops while the process is suspended.
     last_received: Duration,
 }
 
@@ -216,7 +216,7 @@ impl Pump {
                 Some(title) = titles.recv() => self.set_title(&title),
                 () = stop.cancelled() => return EndReason::Stopped,
                 () = aside.cancelled(), if self.reconnects_by_itself() => return EndReason::Overtaken,
-                () = aside.cancelled() => self.step_aside("another source came to this node"),
+                () = aside.cancelled() => self.step_aside("another source has connected to this node"),
                 // Frames held back as a possible overlap may turn out to be new, even if no more data arrives.
                 () = sleep(poll) => if self.overlap.is_some() { self.push_cuts(Vec::new()) },
                 Ok(()) = catalogs.changed() => {}
@@ -339,7 +339,7 @@ impl Pump {
         self.push_cuts(cuts);
     }
 
-    /// Queues these frames and any held-back ones, except those that the log already has.
+    /// Queues the given frames and any frames that were held back, except those that the log already has.
     fn push_cuts(&mut self, cuts: Vec<Cut>) {
         let now = Instant::now();
         let cuts = match &mut self.overlap {

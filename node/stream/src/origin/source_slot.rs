@@ -43,9 +43,10 @@ pub async fn seize(
     })
 }
 
-/// Takes the slot if it is free, or if its source has a lower priority or has stalled. The newcomer may be the same
-/// encoder, whose dead connection still holds the slot. It then waits for the stall, because encoders do not retry
-/// after a rejection.
+/// Takes the source slot if it is free, or if its source has a lower priority or has stalled.
+///
+/// The slot may be held by a dead connection of the newcomer's own encoder. In that case the newcomer waits until the
+/// old connection counts as stalled, because encoders do not retry after a rejection.
 async fn free_slot(
     ctx: &Context,
     live: &Arc<LiveMount>,
@@ -58,7 +59,7 @@ async fn free_slot(
         if let Some(handle) = live.take_source(seat) {
             return Some(handle);
         }
-        // A source that stalls keeps its connection when a waiting one covers for it.
+        // A stalled source keeps its connection when a waiting source replaces it.
         let is_idle = |idle| {
             urgency == Urgency::BuffersLow
                 && idle >= Duration::from_millis(URGENT_IDLE_MS)

@@ -13,13 +13,13 @@ use tokio::time::timeout;
 
 /// How long to wait for a node lease after the node has started or lost its lease.
 const LEASE_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long deleting a claim may take; the sweep tries again.
+/// The timeout for deleting a stored claim. After a timeout, the periodic claim sweep tries again.
 const DELETE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a claim was not stored.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The caller has to decide again.
+    /// The stored claim or this node's lease has changed, so the caller must repeat its takeover decision.
     #[error("the claim or this node's lease has changed")]
     Changed,
     /// No leader or no node lease was available in time.
@@ -38,7 +38,8 @@ fn stored(raft: &RaftHandle, mount: &MountName) -> Option<(u64, Revision)> {
     Some((epoch.unwrap_or(kv.mod_revision.unsigned_abs()), kv.mod_revision))
 }
 
-/// Stores a claim, unless the store has one with a higher epoch than `replaces`. Returns its revision and its lease.
+/// Stores a claim, unless the stored claim's epoch is higher than `replaces`. Returns the new claim's revision and
+/// lease.
 pub(super) async fn store(
     raft: &RaftHandle,
     mount: &MountName,
@@ -69,7 +70,7 @@ pub(super) async fn store(
     }
 }
 
-/// Proposes a claim, and proposes it again if the leader changes meanwhile, because a leader that lost power never
+/// Proposes a claim. If the leader changes meanwhile, proposes it again, because a leader that lost power never
 /// responds. If the first proposal was applied after all, the stored claim already belongs to this node.
 async fn propose(raft: &RaftHandle, command: Command) -> Result<ProposalResult, RaftError> {
     let mut status = raft.watch_status();

@@ -20,13 +20,13 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// A claim without a source is released after this many sweeps. By then a disconnected sender has reconnected or been
 /// replaced.
 const ORPHAN_SWEEPS: u32 = 4;
-/// Another node's log with a higher epoch counts as a fork after this many sweeps. A single sighting may be a claim
-/// still in transit.
+/// Another node's log counts as forked once this many sweeps have seen it with a higher epoch. One sweep is not enough,
+/// because the claim for that epoch may still be in transit.
 const FORK_SWEEPS: u32 = 2;
 /// A release is reported for this many sweeps, because a proposal that timed out may still store the claim.
 const RELEASED_SWEEPS: u32 = 60;
-/// The maximum number of writes per sweep. They share Raft log entries, and 1,000 provisional claims are stored within
-/// four sweeps.
+/// The maximum number of writes to the store per sweep. Concurrent writes share Raft log entries. At this rate, 1,000
+/// provisional claims are stored within four sweeps.
 const WRITES_MAX: usize = 256;
 
 /// The state of this node's claim on one mount.
@@ -54,7 +54,8 @@ struct Snapshot {
 }
 
 impl Snapshot {
-    /// `source_epoch` is the epoch of the source on this node; 0 while that source is making its claim.
+    /// Classifies this node's claim on a mount. `source_epoch` is the epoch of the local source, or 0 while that
+    /// source's claim is pending.
     fn finding(&self, mount: &MountName, report: &ClaimReport, source_epoch: Option<u64>) -> ClaimState {
         let stored = self.stored.origins.get(mount).filter(|claim| claim.origin.node == self.view.me);
         let unreleased = stored.filter(|claim| claim.epoch > report.released).cloned();

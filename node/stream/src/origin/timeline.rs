@@ -1,4 +1,4 @@
-//! Chooses the start of a mount's HLS timeline, if no node has one or the mount was off the air.
+//! Chooses the start of a mount's HLS timeline when no node has a timeline yet, or the mount was off the air.
 
 use std::time::Duration;
 
@@ -22,7 +22,8 @@ pub(super) fn segmenter(ctx: &Context, live: &LiveMount, content_type: &str) -> 
     };
     let by_clock = || (ctx.peers.keyring().time().now_ms() / 1_000).saturating_sub(TIMELINE_BASE_S);
     let start_s = of_source().unwrap_or_else(by_clock);
-    // After the hold time, waiting players have been disconnected. Before that, they continue as if no time had passed.
+    // The timeline restarts only after the hold time, when waiting players have been disconnected. After a shorter
+    // outage, players continue as if no time had passed.
     let was_off_air = live
         .idle_for()
         .zip(fallback::hold(&ctx.view.now(), live.name()))

@@ -14,7 +14,7 @@ use crate::logs::{LiveMount, SourceHandle, Tail};
 /// How long a holder that lost its lease tries to claim the mount again. After its process was suspended, it must first
 /// reach the cluster and get a new lease. The source is not played meanwhile.
 const RECLAIM_TIMEOUT: Duration = Duration::from_secs(10);
-/// The initial and the maximum delay between attempts.
+/// The initial and the maximum delay between attempts to claim the mount again.
 const RECLAIM_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// The status of a writer's claim, as this node sees it.
@@ -30,14 +30,14 @@ pub enum ClaimStatus {
     Lost,
 }
 
-/// A sender's progress before and after the piece that is being written to the log.
+/// A sender's progress before and after the item that is being written to the log.
 #[derive(Clone, Copy, Debug)]
 pub struct SenderProgress {
     /// The sender's id.
     pub sender: u64,
-    /// The number at which the sender would resume without this piece.
+    /// The number at which the sender would resume without this item.
     pub before: u64,
-    /// The number at which the sender would resume after this piece.
+    /// The number at which the sender would resume after this item.
     pub after: u64,
 }
 
@@ -51,7 +51,7 @@ pub struct Writer {
     would_repeat: bool,
     /// Set once the stream's format is known.
     splicer: Option<Splicer>,
-    /// Set from the first frame on.
+    /// Marks the HLS segment boundaries. `None` until the first frame.
     segmenter: Option<Segmenter>,
     /// The newest title. A title that arrives before the epoch begins is written when it begins.
     title: Option<Title>,
@@ -102,13 +102,14 @@ impl Writer {
         self.held.epoch
     }
 
-    /// Whether the sender would resend frames that other nodes have already played. The log still accepts those frames
-    /// from these nodes until the epoch begins.
+    /// Whether the sender would resend frames that other nodes have already played. Until the new epoch begins, the log
+    /// can still receive those frames by replication.
     pub fn would_repeat(&self) -> bool {
         self.would_repeat
     }
 
-    /// Raises the source's priority. If it rises, [`Writer::standing`] asks for a new claim.
+    /// Raises the source's priority. If the priority rises, [`Writer::claim_status`] reports that the mount must be
+    /// claimed again.
     pub(crate) fn raise_priority(&mut self, priority: i32) {
         self.origin.priority = self.origin.priority.max(priority);
     }
@@ -130,12 +131,14 @@ impl Writer {
         }
     }
 
-    /// Whether the log's audio is in this writer's container, so that audio which follows the log can be inserted.
+    /// Whether the log's audio has the same container format as this writer's. Only then can audio that continues the
+    /// log be inserted.
     pub fn continues_stream(&self) -> bool {
         self.continues_stream
     }
 
-    /// Prepares for cuts that do not follow the last ones. They must begin with their headers, at a join point.
+    /// Prepares for a discontinuity in the source's frames. The next frames must begin with their headers, at a join
+    /// point.
     pub fn restart_splice(&mut self) {
         let title = self.title.as_ref().filter(|_| !self.origin.is_fallback());
         if let Some(splicer) = &mut self.splicer {
@@ -159,7 +162,7 @@ impl Writer {
         self.splicer = Some(splicer);
     }
 
-    /// Sets the sender's progress for the next write, which must contain exactly one piece.
+    /// Sets the sender's progress for the next write, which must contain exactly one item.
     pub fn set_progress(&mut self, count: SenderProgress) {
         self.sender_progress = Some(count);
     }
@@ -234,7 +237,8 @@ impl Writer {
         };
         self.handle.received();
         tracing::info!(mount = %self.live.name(), epoch = self.held.epoch, "the mount was claimed again");
-        // The parser is in the middle of the source's stream, and so is the splicer.
+        // The parser and the splicer are in the middle of the source's stream, so they cannot continue after another
+        // source's frames.
         let newest = self.live.newest().map_or(0, |newest| newest.epoch);
         if newest > before {
             return Err("another source was on air meanwhile".into());
@@ -252,7 +256,7 @@ impl Writer {
 
     fn append(&mut self, frames: Vec<Frame>) {
         if let Some(SenderProgress { sender, before, after }) = self.sender_progress {
-            // Frames that the splicer inserts before a piece do not advance the sender's progress.
+            // Frames that the splicer inserts before an item do not advance the sender's progress.
             let next = |at| if at + 1 == frames.len() { after } else { before };
             let mark = |(at, frame): (usize, &Frame)| Progress { position: frame.position, sender, next: next(at) };
             self.live.mark_progress(frames.iter().enumerate().map(mark));

@@ -5,7 +5,7 @@
 use autoradio_proto::peer::{Frame, FrameBatch, FrameRun, Position};
 use tonic::Status;
 
-/// Frames in one run. A batch is cut at this many, so that a run cannot make its receiver allocate without bound.
+/// The maximum number of frames in one run. It keeps a run from making its receiver allocate unbounded memory.
 pub(super) const RUN_FRAMES_MAX: usize = 4_096;
 
 /// The encoder or decoder state of one subscription: the previous batch's epoch and that epoch's properties.

@@ -1,8 +1,8 @@
 //! The queries that a node makes before it begins an epoch: the state of the claim holder's source, and the end of the
 //! mount's log.
 //!
-//! A new epoch must continue the longest log. If it began earlier, `radioctl send` would send frames again that the listeners of
-//! other nodes have heard.
+//! A new epoch must continue the longest log. If it continued a shorter log, `radioctl send` would resend frames that
+//! other nodes' listeners have already heard.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
@@ -32,10 +32,11 @@ use crate::{
 
 /// The initial and maximum backoff before a request is retried after its connection broke.
 const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
-/// An empty log is filled from the start only from nodes within this round-trip time. 40 s of audio can take 10 s on a
-/// lossy link.
+/// The longest round trip over which an empty log fetches another node's whole log. Fetching 40 s of audio can take 10
+/// s on a lossy link.
 const WHOLE_LOG_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
-/// A request that a source waits for is sent on both connections, so that one lost packet does not delay the response.
+/// The control and the data connection. A request that a source waits for is sent on both, so that one lost packet does
+/// not delay the response.
 const BOTH_LANES: &[Lane] = &[Lane::Control, Lane::Data];
 
 /// The end of the longest log that is known, and the node that has it.
@@ -101,7 +102,7 @@ enum HeadError {
     Unreachable,
 }
 
-/// Sends the request on both lanes and returns the first response.
+/// Sends the request on both the control and the data connection, and returns the first response.
 async fn head(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Result<HeadReply, HeadError> {
     let mut requests = Vec::new();
     for lane in BOTH_LANES {
@@ -118,7 +119,7 @@ async fn head(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duratio
     reply.ok_or(HeadError::Ended)
 }
 
-/// Whether the other machine refused the connection. A node that is only slow does not do that.
+/// Whether the other machine refused the connection. A node that is merely slow never refuses a connection.
 fn is_refused(status: &tonic::Status) -> bool {
     let first = std::error::Error::source(status);
     std::iter::successors(first, |error| (*error).source())
@@ -187,7 +188,7 @@ async fn head_with_retries(ctx: &Context, node: NodeId, request: &HeadRequest, l
     }
 }
 
-/// Whether this log ends before `end`, and would accept that frame.
+/// Whether this node's log ends before `end`, and is not fenced against the frame at `end`.
 fn lacks(live: &LiveMount, end: Position) -> bool {
     // A node whose log is empty reports the default position.
     end != Position::default() && live.with_log(|log| log.newest() < Some(end) && log.fenced_below() <= end.epoch)

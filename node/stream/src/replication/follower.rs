@@ -48,7 +48,8 @@ impl Default for Subscriptions {
 }
 
 impl EndedSubscription {
-    /// `None` for a task that was aborted. A panic is passed on to the reconciler, whose supervisor restarts it.
+    /// Converts a finished task's result; `None` if the task was aborted. A panic is passed on to the reconciler, whose
+    /// supervisor restarts it.
     fn of(joined: Result<(Id, (MountName, Status)), JoinError>) -> Option<Self> {
         match joined.map_err(JoinError::try_into_panic) {
             Ok((task, (mount, status))) => Some(Self { mount, task, status }),
@@ -115,18 +116,18 @@ impl<'a> Pass<'a> {
 /// Replicates one log until it is dropped.
 pub(super) struct Follower {
     live: Arc<LiveMount>,
-    /// When the copy was last wanted.
+    /// When this node last needed its copy of the log.
     pub(super) last_wanted: Instant,
     choice: UpstreamChoice,
     subscription: Option<Subscription>,
-    /// The claim by which the upstream was chosen.
+    /// The mount's claim at the time when the upstream was chosen.
     claim: Option<Claim>,
     /// Whether a newer claim is being ignored. See [`will_be_contested`].
     is_contested: bool,
     /// This node's parent in the distribution tree, as last computed. `None` if the mount has no origin that is alive.
     parent: Option<NodeId>,
-    /// The end of the log, if the log was stale and unused when replication began. No listener needs the frames that
-    /// follow it.
+    /// The end of the log when replication began, if the log was stale and unused then. No listener needs the frames
+    /// that directly follow this position.
     stale_end: Option<Position>,
     /// When a subscription last failed.
     failed_ms: Option<u64>,
@@ -293,7 +294,7 @@ fn bits_per_s(copy: &CopyState<'_>, node: NodeId) -> u64 {
     log.map(|log| log.bitrate_bits_per_s).filter(|rate| *rate > 0).unwrap_or(DEFAULT_BITS_PER_S)
 }
 
-/// How much audio the upstream had at its last report that this copy still lacks.
+/// The duration of the audio that the upstream had at its last report and that this copy still lacks, in milliseconds.
 fn lag_ms(live: &LiveMount, copy: &CopyState<'_>, subscription: &Subscription) -> u32 {
     let log = copy.view.loads.get(&subscription.node).and_then(|report| report.load.mounts.get(copy.mount));
     let Some(log) = log.filter(|log| (log.epoch, log.seq) > copy.newest) else { return 0 };

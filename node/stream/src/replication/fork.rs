@@ -11,12 +11,14 @@ use tokio::time::{Instant, timeout};
 
 use crate::{context::Context, logs::LiveMount};
 
-/// How long a subscriber waits for a merge epoch. It covers one claim and one Ogg page.
+/// How long a subscriber waits for a merge epoch. That is enough time to claim the mount and fill one Ogg page.
 const MERGE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Finds the position after which a subscriber is sent frames. Normally that is the subscriber's newest frame.
-/// If the subscriber has played another programme since the logs forked, this log's audio for that period is skipped.
-/// Waits until this log has audio that the subscriber lacks.
+/// Finds the position after which a subscriber is sent frames, and waits until this log has audio that the subscriber
+/// lacks.
+///
+/// Normally the position is the subscriber's newest frame. If the subscriber has played other audio since the logs
+/// forked, this log's audio for that period is skipped.
 pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_lead_us: i64) -> Position {
     let (began, mut appends) = (Instant::now(), live.appends());
     let subscriber_lead_us = || subscriber_lead_us.saturating_sub(micros(began.elapsed()));
@@ -24,7 +26,7 @@ pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_l
         missing_after_fork(log.audio_us_after(from), live.lead_us()?, subscriber_lead_us())
     };
     if live.source().is_some_and(|source| (1..after.epoch).contains(&source.epoch)) {
-        // The subscriber rejects the frames of this source's epoch.
+        // The subscriber has a newer epoch and would reject this source's frames, so request a merge epoch above it.
         live.note_epoch(after.epoch);
         live.set_needs_merge(true);
     }
@@ -51,7 +53,7 @@ pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_l
     live.with_log(|log| skip_to_last(log, after, missing_time))
 }
 
-/// [`resume_after`] for a new origin, which cannot wait.
+/// Like [`resume_after`], but returns at once, because the subscriber is a new origin and cannot wait.
 pub(super) fn tail_after(live: &LiveMount, after: Position, subscriber_lead_us: i64) -> Position {
     live.with_log(|log| {
         let missing = live
@@ -61,7 +63,7 @@ pub(super) fn tail_after(live: &LiveMount, after: Position, subscriber_lead_us: 
     })
 }
 
-/// The position before the last `time` of the log, but not before `after`.
+/// The position from which `time` of audio remains until the end of the log. It is never earlier than `after`.
 fn skip_to_last(log: &MountLog, after: Position, time: Duration) -> Position {
     log.join_point(micros(time).unsigned_abs()).map_or(after, |point| point.first.before().max(after))
 }
@@ -88,9 +90,9 @@ pub(super) fn has_other_headers(log: &MountLog, start: &EpochStart, needed: Opti
     !begins_chain && needed.position <= newest && log.header_for(newest).is_none_or(|own| own.data != needed.data)
 }
 
-/// Inserts silence between the end of this log and the epoch from the other side of a partition, which begins at
-/// `start_lead_us`.
-/// Only this node's listeners have that gap, so the silence gets an epoch chosen by this node.
+/// Fills the gap with silence when a partition heals. The gap lies between the end of this log and the `next` epoch,
+/// which comes from across the partition and begins at `start_lead_us`. Only this node's listeners have that gap, so
+/// the silence gets an epoch chosen by this node.
 pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart, start_lead_us: i64) -> Option<()> {
     let (view, name) = (ctx.view.now(), live.name());
     let mount =
@@ -111,9 +113,11 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart,
     live.limit_deficit(Some(mount));
     match live.begin_epoch(start).and_then(|()| live.append(frames, None)) {
         Ok(()) => {
-            tracing::info!(mount = %name, gap_ms = gap.as_millis(), "filling the gap before the other side's programme")
+            tracing::info!(mount = %name, gap_ms = gap.as_millis(), "filling a gap with silence after a network partition")
         }
-        Err(error) => tracing::debug!(mount = %name, %error, "cannot fill the gap before the other side's programme"),
+        Err(error) => {
+            tracing::debug!(mount = %name, %error, "cannot fill a gap with silence after a network partition")
+        }
     }
     Some(())
 }

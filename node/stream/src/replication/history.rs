@@ -21,7 +21,7 @@ use crate::{context::Context, logs::LiveMount};
 
 /// Maximum number of concurrent background fetches, so that they leave bandwidth for live audio.
 pub(super) const CONCURRENT_MAX: usize = 2;
-/// After this long, the live audio has replaced half of what is being fetched.
+/// The timeout for fetching the older frames. By then, new live audio has pushed half of those frames out of the log.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -51,7 +51,7 @@ async fn fetch_with_retries(ctx: &Context, live: &LiveMount, node: NodeId) -> Mo
 
 async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog, Status> {
     let oldest = live.with_log(MountLog::oldest).ok_or_else(|| Status::aborted("the log is empty"))?;
-    // Not on an audio connection, where live frames would queue behind it.
+    // Use the data connection. On an audio connection, live frames would queue behind the older frames.
     let client = ctx.peers.client_on(node, Lane::Data).map_err(|error| Status::unavailable(error.to_string()))?;
     let request = SubscribeRequest { after: None, before: Some(position_to_wire(oldest)), ..request(live) };
     let (mut feed, mut older) =
@@ -65,7 +65,8 @@ async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog
     Ok(older)
 }
 
-/// Appends the frames before `end`. Returns whether the batch went further, as those of an earlier release do.
+/// Appends the batch's frames before `end`. Returns whether the batch extended beyond `end`, as batches from earlier
+/// releases do.
 fn append(log: &mut MountLog, batch: FrameBatch, end: Position) -> Result<bool, autoradio_media::LogError> {
     let continues = batch.continues.map(position_from_wire);
     let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();

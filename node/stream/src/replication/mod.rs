@@ -1,7 +1,7 @@
 //! Replication: mount logs are copied from node to node, and resumed by position.
 //!
-//! `reconciler` decides which logs this node copies, `follower` from which node, and `replicate` appends what arrives. `serve` and
-//! `publish` are the sending side.
+//! `reconciler` decides which logs this node copies, and `follower` chooses the node to copy each log from. `replicate`
+//! appends the received frames. `serve` and `publish` are the sending side.
 
 mod compact;
 mod epoch_tail;

@@ -17,10 +17,11 @@ use crate::logs::{LiveMount, Subscriber};
 
 /// Bytes of audio per batch. Small enough that a subscriber on a slow link sees progress well within its stall timeout.
 const BATCH_BYTES: usize = 16 * 1024;
-/// A new copy gets this much more than a listener's burst, which ends at the last chunk rather than the last frame.
+/// A new copy receives a listener's burst plus this much audio. The margin is needed because a burst ends at the last
+/// chunk rather than at the last frame.
 const BURST_MARGIN: Duration = Duration::from_secs(1);
-/// A backlog up to this length is sent in full even if the subscriber may skip, because refetching its history would
-/// cost more.
+/// A backlog up to this length is sent in full, even if the subscriber allows skipping. After a skip, the subscriber
+/// would have to fetch its history again, which costs more.
 const BACKLOG_MAX: Duration = Duration::from_secs(20);
 
 /// Produces the batches for one subscriber.
@@ -121,7 +122,7 @@ impl Publisher {
     }
 }
 
-/// The position one burst before the live edge, or `None` if starting there would skip nothing worth skipping.
+/// The position one burst before the live edge; `None` if starting there would save too little to justify a skip.
 async fn live_edge(
     live: &LiveMount,
     after: Option<Position>,

@@ -25,13 +25,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Replication continues for this long after a log was last needed, so that child nodes can find another parent.
 const LINGER: Duration = Duration::from_secs(10);
-/// A smaller lag is not reported, because it is below the precision of load reports.
+/// The smallest replication lag that is reported. Load reports are not precise enough to measure a smaller lag.
 const LAG_MS_MIN: u32 = 500;
 
 pub(crate) fn start(context: &Context) {
     context
         .supervisor
-        .supervise("the reconciler of copies", context.clone(), |context, stop| Box::pin(run(context, stop)));
+        .supervise("replication reconciler", context.clone(), |context, stop| Box::pin(run(context, stop)));
     context
         .supervisor
         .supervise("spare connections", context.clone(), |context, stop| Box::pin(keep_open(context, stop)));
@@ -97,7 +97,7 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
     for live in ctx.logs.all() {
         let (name, has_source) = (live.name(), live.source().is_some());
         let is_desired = desired.contains(name);
-        // A mount that was deleted and created again has another log.
+        // A mount that was deleted and created again has a new log, so its old follower is not reused.
         let known = before.remove(name).filter(|follower| Arc::ptr_eq(follower.live(), &live));
         let follower = match known.filter(|_| !has_source) {
             Some(mut follower) if is_desired => {

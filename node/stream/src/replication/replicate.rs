@@ -101,9 +101,9 @@ pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatc
     }
     let header = batch.header.and_then(from_wire);
     if live.with_log(|log| has_other_headers(log, &start, header.as_ref())) && live.source().is_none() {
-        tracing::warn!(mount = %live.name(), "the stream continues with other headers than this node has sent; its listeners must reconnect");
+        tracing::warn!(mount = %live.name(), "the stream's headers differ from those that this node's listeners received; they must reconnect");
         ctx.logs.discard(live);
-        return Err(Status::aborted("the log has other headers"));
+        return Err(Status::aborted("the log's stream headers differ from the upstream's"));
     }
     let (last_position, has_forked) = (last.position, live.with_log(|log| has_forked(log, &start, first.position)));
     if let Some(lead_us) = batch.lead_us.filter(|_| has_forked) {

@@ -51,7 +51,7 @@ impl ReplicationService for Replication {
         let live = self
             .live(&request.mount)?
             .filter(is_same_mount)
-            .ok_or_else(|| Status::not_found("no log of that mount here"))?;
+            .ok_or_else(|| Status::not_found("this node has no log of that mount"))?;
         let settings = self.ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
         // Find the start position inside the stream, so that the subscriber receives the response headers without
         // waiting for it.

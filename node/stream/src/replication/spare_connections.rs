@@ -1,4 +1,4 @@
-//! Keeps an unused audio connection open to each distant node. After a failover it saves the round trips of TCP and TLS.
+//! Keeps an unused audio connection open to each distant node. After a failover, that saves the TCP and TLS handshakes.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// Nearer nodes get no spare, because connecting to them takes less than 100 ms.
+/// A node gets a spare connection only if its round trip is at least this long. Connecting to a nearer node takes less
+/// than 100 ms.
 const ROUND_TRIP_MIN: Duration = Duration::from_millis(25);
 /// Interval and timeout of the request that checks each connection. The check also reopens lost connections.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);

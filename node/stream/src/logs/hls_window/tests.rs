@@ -53,7 +53,7 @@ fn log_is_long_enough_for_listed_pending_and_open_segments() {
 
 #[test]
 fn playlist_stays_valid_when_a_partition_heals() {
-    // This side's open segment is 104. The other side's next mark is 103 to 106.
+    // This node's open segment is 104. The next mark from the other side of the partition is 103 to 106.
     for other in (102..=105).flat_map(|number| [0, 3, 4, 9].map(|discontinuity| (number, discontinuity))) {
         let mut node = Node::new();
         node.play(1, (100, 3), 0, 29);

@@ -37,7 +37,7 @@ enum History {
     Wanted,
 }
 
-/// Guard for a node that copies a mount from this one.
+/// Guard that counts another node as a subscriber while it copies a mount from this node.
 #[derive(Debug)]
 pub struct Subscriber(Arc<LiveMount>);
 
@@ -65,7 +65,8 @@ impl LiveMount {
         self.copying.subscribers.load(Ordering::Relaxed) > 0
     }
 
-    /// See [`MountLoad::is_leftover`](autoradio_placement::MountLoad::is_leftover).
+    /// Whether this node is about to stop copying the log. See
+    /// [`MountLoad::is_leftover`](autoradio_placement::MountLoad::is_leftover).
     pub(crate) fn is_leftover(&self) -> bool {
         self.copying.is_leftover.load(Ordering::Relaxed)
     }
@@ -81,7 +82,8 @@ impl LiveMount {
         }
     }
 
-    /// Puts the older frames in front of the log, if they were fetched. Returns whether they fit.
+    /// Ends the wait for the history, and prepends the older frames to the log if they were fetched. Returns whether
+    /// they were prepended.
     pub(crate) fn settle_history(&self, older: Option<MountLog>) -> bool {
         let fits = older.is_some_and(|older| self.log.write().expect(UNPOISONED).prepend(older));
         self.copying.history.send_replace(History::Settled);
@@ -93,7 +95,8 @@ impl LiveMount {
         self.copying.history.value() != History::Settled
     }
 
-    /// Like [`LiveMount::lacks_history`], but also has a missing history fetched immediately.
+    /// Returns whether the older frames are still missing, like [`LiveMount::lacks_history`]. If they are, requests an
+    /// immediate fetch.
     pub(crate) fn request_history(&self) -> bool {
         self.copying.history.send_if_modified(|history| {
             let is_missing = *history == History::Missing;

@@ -8,7 +8,8 @@ use autoradio_placement::{ClusterView, lag};
 
 use super::{LiveMount, STALE_AFTER, UNPOISONED};
 
-/// A remote end expires if no node reports it for this long, because the only node that had those frames is gone.
+/// The known end of another node's log is forgotten if no node reports it for this long. The only node that had those
+/// frames must then be gone.
 const KNOWN_END_TTL: Duration = Duration::from_secs(5);
 
 /// The reported end of another node's log. It outlives the subscription that reported it, because the upstream may
@@ -16,7 +17,7 @@ const KNOWN_END_TTL: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KnownEnd {
     position: Position,
-    /// A reading of the mount's awake clock.
+    /// When the end was last reported, by the mount's awake clock.
     reported_at: Duration,
 }
 
@@ -66,7 +67,8 @@ impl LiveMount {
         self.catching_up() || (!self.live() && self.reported_end(view) > self.newest())
     }
 
-    /// Whether the last frame is too old to count as part of the current programme, unless the same source resumes.
+    /// Whether the last frame is too old to be played before the next source's audio. It is still played if the same
+    /// source resumes.
     #[must_use]
     pub fn is_stale(&self) -> bool {
         self.idle_for().is_some_and(|silent| silent >= STALE_AFTER)

@@ -82,7 +82,8 @@ impl ListenerHandle {
         loop {
             appends.mark_unchanged();
             self.choose_delivery();
-            // The order of these checks matters: the remote end is recorded before the frames are appended.
+            // The order of these checks matters, because replication records the end of the upstream's log before it
+            // appends frames.
             if self.live.newest().is_some()
                 && !self.live.catching_up()
                 && let Some(joined) =

@@ -10,12 +10,12 @@ use crate::logs::Burst;
 
 /// Minimum burst for a new listener, regardless of the deficit, in microseconds.
 const BURST_US_MIN: i64 = 1_000_000;
-/// Players have underrun if the deficit exceeds their buffer by this margin. A backlog has arrived once the deficit is
-/// below it.
+/// The margin for judging the playout deficit. Players count as underrun if the deficit exceeds their buffer by this
+/// margin. A backlog counts as arrived once the deficit is below this margin.
 const DRY_MARGIN: Duration = Duration::from_millis(1_500);
-/// After this time, listeners are sent the part of the backlog that has arrived.
+/// How long listeners wait for a backlog. After this time, they are sent the part that has arrived.
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
-/// A lower bit rate indicates silence, and is not used to convert the burst's bytes into time.
+/// The lowest bit rate that is used to convert the burst's bytes into time. A lower rate indicates silence.
 const BITS_PER_S_MIN: u64 = 24_000;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,7 +24,7 @@ pub(super) struct Playout {
     fork_offset: ForkOffset,
     /// Whether the newest frames are a fallback's.
     is_fallback: bool,
-    /// Whether the mount has a fallback, which will repay a deficit.
+    /// Whether the mount has a fallback, which can make up a playout deficit.
     has_fallback: bool,
     /// Whether another node's log has forked from this one, so that the origin must begin a merge epoch.
     needs_merge: bool,
@@ -42,7 +42,8 @@ fn buffer_of((burst_us, burst_bytes): (u64, usize), bits_per_s: u64, frame_us: u
     let bytes_us = if bits_per_s < BITS_PER_S_MIN { 0 } else { burst_bytes as u64 * 8_000_000 / bits_per_s };
     let [least, most, frame] = [burst_us, burst_us.max(bytes_us), frame_us.into()].map(Duration::from_micros);
     let buffer = PlayerBuffer { min: least, max: most, frame };
-    // With a very short burst, a stall that is tolerated must still be repaid.
+    // Even with a very short burst, the buffer must cover the longest tolerated stall, so that the stall's deficit is
+    // made up.
     PlayerBuffer { max: most.max(buffer.stall_limit()), ..buffer }
 }
 
@@ -77,13 +78,13 @@ impl LiveMount {
         self.with_playout_clock(|clock, now| clock.set_lead(now, lead_us));
     }
 
-    /// The lead of this node's listeners. It differs from the clock's after a fork.
+    /// The playout lead of this node's listeners. It differs from the playout clock's lead after the log has forked.
     pub(crate) fn listeners_lead_us(&self) -> Option<i64> {
         let now = self.playout_time();
         self.with_playout(|playout| playout.fork_offset.lead_us(playout.clock, now))
     }
 
-    /// The current value of [`ForkOffset::shortfall`].
+    /// The audio that this node's listeners lack before a merge epoch begins. See [`ForkOffset::shortfall`].
     pub(crate) fn shortfall_before_merge(&self, start_lead_us: i64, settings: &Mount) -> Option<Duration> {
         let (buffer, now) = (self.player_buffer(Some(settings)), self.playout_time());
         self.with_playout(|playout| playout.fork_offset.shortfall(playout.clock, now, start_lead_us, buffer))
@@ -99,8 +100,10 @@ impl LiveMount {
         });
     }
 
-    /// Call before appending another node's frames, the first of which is `frame` long. If this node's listeners have run dry, they
-    /// are sent nothing until the backlog is here. The log keeps all of it for HLS.
+    /// Checks whether this node's listeners have emptied their buffers. If so, they are sent nothing until the backlog
+    /// has arrived. The log still keeps the whole backlog for HLS.
+    ///
+    /// Call this before appending frames from another node. `frame` is the duration of the first of those frames.
     pub(crate) fn expect_backlog(&self, settings: Option<&Mount>, frame: Duration) {
         // The deficit is checked first, because this runs for every batch.
         let deficit = self.deficit().filter(|deficit| *deficit > DRY_MARGIN && self.listeners() > 0);
@@ -122,7 +125,8 @@ impl LiveMount {
         let (buffer, deficit) = (self.player_buffer(settings), self.deficit().unwrap_or_default());
         let has_arrived = deficit <= DRY_MARGIN + buffer.frame;
         if has_arrived || self.playout_time() >= since + BACKLOG_TIMEOUT {
-            // If the upstream has nothing more, the deficit is the source's own, and no backlog will fill the buffer.
+            // If the upstream has no more frames, the source itself caused the deficit, and no backlog will fill the
+            // buffer.
             let to_come = if has_arrived || self.catching_up() { deficit } else { Duration::ZERO };
             let keep_us = micros(buffer.max.saturating_sub(to_come)).unsigned_abs();
             for delivery in [Delivery::AsSent, Delivery::OneChain]
@@ -166,12 +170,13 @@ impl LiveMount {
         })
     }
 
-    /// [`LiveMount::player_buffer`] of a mount without a log.
+    /// The default [`LiveMount::player_buffer`], for a mount that has no log on this node.
     pub fn default_buffer(settings: &Mount) -> PlayerBuffer {
         buffer_of(burst_of(Some(settings)).minimum(None), 0, 0)
     }
 
-    /// Caps the deficit at the players' buffer. Players have already underrun for the rest, so it is not made up.
+    /// Caps the playout deficit at the size of the players' buffer. Any deficit beyond that has already caused an
+    /// underrun, so it is not made up.
     pub fn limit_deficit(&self, settings: Option<&Mount>) {
         let most = self.player_buffer(settings).max;
         self.with_playout_clock(|clock, now| clock.limit_deficit(now, most));

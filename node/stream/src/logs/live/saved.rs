@@ -26,8 +26,8 @@ pub struct SavedMount {
     ends_with_fallback: bool,
 }
 
-/// The wall clock is the only clock that both processes share. If it steps during the handover, that is corrected like
-/// any other gap.
+/// The wall-clock time in microseconds. The wall clock is the only clock that the old and the new process share. If it
+/// jumps during the handover, the playout clock corrects the jump like any other gap.
 fn wall_clock_us() -> i64 {
     SystemTime::UNIX_EPOCH.elapsed().map_or(0, micros)
 }

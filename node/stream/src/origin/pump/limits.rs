@@ -7,18 +7,19 @@ use autoradio_media::{Parser, UnplayableError};
 
 use super::Pump;
 
-/// The default idle timeout. It is a last resort: TCP detects a dead connection, and a stalled encoder is replaced by
-/// the next source or the fallback. It is long because lossless silence takes 27 s to fill an Ogg page at 44.1 kHz, and
-/// twice that at half the rate.
+/// The default idle timeout of a source. It is a last resort: TCP detects a dead connection, and a stalled encoder is
+/// replaced by the next source or the fallback. The timeout is long because lossless silence takes 27 s to fill an Ogg
+/// page at 44.1 kHz, and twice as long at half that sample rate.
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(120);
 /// The idle timeout for a source that has not sent audio yet, and for a relay, which can simply reconnect.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The idle timeout for a local transcoder. It sends nothing while its input mount has no source, and the node stops it
-/// later.
+/// The idle timeout for a local transcoder. A transcoder sends nothing while its input mount has no source, and the
+/// node eventually stops it.
 const TRANSCODER_TIMEOUT: Duration = Duration::from_secs(90);
 /// How long a source may send bytes without a valid frame at the start of its stream.
 const JUNK_AT_START_TIMEOUT: Duration = Duration::from_secs(4);
-/// The same limit later in the stream, where such bytes may be a damaged part of a file or its cover art.
+/// How long a source may send bytes without a valid frame in mid-stream. Such bytes may be a damaged part of a file, or
+/// its cover art.
 const JUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The idle timeout for the sources of this mount.
@@ -50,8 +51,8 @@ impl JunkTracker {
 impl Pump {
     /// How long this source may send no data.
     pub(super) fn idle_timeout(&self) -> Duration {
-        // Read the catalog, because the view may lack a mount that was just created and nothing would trigger a second
-        // read.
+        // Read the catalog rather than the view. The view may lack a mount that was just created, and the timeout would
+        // not be computed again.
         let catalog = self.claims.context().raft.catalog();
         match (self.origin.priority, catalog.mounts.get(self.live.name())) {
             (TRANSCODER_PRIORITY, _) => TRANSCODER_TIMEOUT,

@@ -61,13 +61,14 @@ impl Pump {
         }
     }
 
-    /// Inserts other audio for a gap.
+    /// Fills a gap in the source's stream with audio from the mount's fallback or a waiting source.
     async fn fill(&mut self, gap: Duration) {
         let Some(writer) = &mut self.writer else { return };
         let (claims, gap) = (&self.claims, gap.min(self.last_buffer.max));
         let cuts = if writer.continues_stream() { claims.gap_filler().fill(&self.live, gap).await } else { Vec::new() };
         if cuts.is_empty() {
-            // At the start, the source's own burst may still repay the deficit.
+            // If the source has not played yet, keep the deficit, because the source's initial burst may still make it
+            // up.
             if self.has_played {
                 self.live.set_lead_us(0);
             }

@@ -19,10 +19,10 @@ use crate::{
     origin::{ClaimError, Claims, Urgency, Writer, seize},
 };
 
-/// How long the new process tries to claim the mount before it reads the source. The kernel buffers about this much
-/// audio. After the timeout the source is read again and waits like a displaced one.
+/// How long the new process tries to claim the mount before it reads from the source. The kernel buffers about this
+/// much audio. After the timeout, reading resumes and the source waits for the mount as if it had been displaced.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(15);
-/// The initial and the maximum delay between attempts.
+/// The initial and the maximum delay between attempts to claim the mount.
 const CLAIM_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 
 /// The state of a [`Pump`] that is passed to the next process. Other releases read its serialized form.
@@ -62,7 +62,7 @@ impl Pump {
         pump.regulator.set_header(pump.header.clone());
         pump.regulator.set_timed(pump.codec.is_empty() || is_timed(&pump.codec));
         let catalog = pump.claims.context().raft.catalog();
-        // The source was kicked during the handover. A new epoch would escape the kick.
+        // The source was kicked during the handover. Stop it here, because the kick would not apply to a new epoch.
         if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch == epoch) {
             pump.seat.stop.cancel();
         } else if is_on_air && let Some(writer) = pump.claim_after_handover().await {

@@ -13,7 +13,7 @@ pub(super) struct SenderState {
     sender: u64,
     /// Received bytes that do not form a complete message yet.
     read: BytesMut,
-    /// [`Numbered::next`] of the last piece that was received, and of the last that was written to the log.
+    /// The sender's resume number after the last item that was received, and after the last item written to the log.
     pub(super) received: u64,
     pub(super) written: u64,
     report: Report,
@@ -21,7 +21,7 @@ pub(super) struct SenderState {
 }
 
 impl SenderState {
-    /// The sender's progress before and after the piece that precedes `next`.
+    /// The sender's progress before and after one item. `next` is the sender's resume number after that item.
     pub(super) fn progress_to(&self, next: u64) -> SenderProgress {
         SenderProgress { sender: self.sender, before: self.written.max(next.saturating_sub(1)).min(next), after: next }
     }
@@ -62,8 +62,9 @@ impl Pump {
         self.writer.as_ref().is_some_and(Writer::would_repeat)
     }
 
-    /// Whether the connection is closed when the source is displaced. A sender reconnects, and a file then resumes
-    /// where the log ends. A sender with dead air stays connected, so that the dead air is skipped.
+    /// Whether the connection is closed when the source is displaced. That applies to a sender, because it reconnects
+    /// and resumes a file where the log ends. A sender that sends dead air stays connected instead, so that the dead
+    /// air is skipped.
     pub(super) fn reconnects_by_itself(&self) -> bool {
         self.numbering.is_some() && !self.health.is_dead_air()
     }
@@ -114,7 +115,7 @@ impl Pump {
 
     fn push_numbered(&mut self, NumberedItem { next, item: piece }: NumberedItem) {
         if self.parser.is_none() {
-            // A title that this node adds comes before the sender's first piece.
+            // A title that this node adds comes before the sender's first item.
             self.numbering.iter_mut().for_each(|it| it.received = it.written.max(next.saturating_sub(1)));
             self.begin_numbered(&piece);
         }

@@ -15,23 +15,25 @@ use crate::{
 
 /// A displaced source waits this long before it tries to return, so that its successor can make its claim.
 const DISPLACED_DELAY: Duration = Duration::from_secs(1);
-/// The time between two attempts to return.
+/// The time between a waiting source's attempts to go on air.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 /// A waiting source replaces a stalled source this much earlier than the fallback would.
 const BEFORE_FALLBACK: Duration = Duration::from_millis(400);
-/// [`BEFORE_FALLBACK`] if the holder's node may be dead. It is longer because querying that node takes time.
+/// A waiting source takes over this much earlier than the fallback if the holder's node may be dead. It exceeds
+/// [`BEFORE_FALLBACK`] because querying that node takes time.
 const BEFORE_FALLBACK_IF_SUSPECT: Duration = Duration::from_millis(1_200);
 /// A source counts as sending while its mount's deficit is below this time plus the length of a frame.
 const SENDING_DEFICIT: Duration = Duration::from_secs(1);
 
 impl Pump {
-    /// Marks a source that starts off the air, because another programme covers for it or has a higher priority.
+    /// Marks a source that starts off the air, because the mount is playing a substitute or a source with a higher
+    /// priority.
     pub fn covered(mut self) -> Self {
         self.regulator.cover();
         self
     }
 
-    /// Takes the source off the air in favour of another programme, and keeps its connection.
+    /// Takes the source off the air in favour of another source or a fallback, and keeps its connection open.
     pub(super) fn step_aside(&mut self, why: &str) {
         self.seat.displace = CancellationToken::new();
         if self.writer.take().is_some() {
@@ -50,10 +52,13 @@ impl Pump {
             self.live.set_needs_merge(true);
             match self.claim_again().await {
                 Ok(()) => return None,
-                Err(why) => tracing::info!(mount = %self.live.name(), "the other claim stands: {why}"),
+                Err(why) => {
+                    tracing::info!(mount = %self.live.name(), "cannot regain the mount from a competing claim: {why}")
+                }
             }
         }
-        // A working encoder that loses after a partition stays connected: the winner's password may turn out to be revoked.
+        // A working encoder that loses the mount after a partition stays connected, because the winning source's
+        // password may turn out to be revoked.
         let stays = contests && self.login != Login::internal();
         if (rival.priority == self.origin.priority && !stays) || self.reconnects_by_itself() {
             return Some(EndReason::Overtaken);
@@ -72,14 +77,15 @@ impl Pump {
             && holder.is_some_and(|holder| !holder.is_fallback() && !is_own(holder))
     }
 
-    /// Goes on air if the source has new frames, and the mount is free for it or listeners are about to run dry.
+    /// Goes on air if the source has new frames, and either the mount is free for it or listeners' buffers are about to
+    /// run empty.
     pub(super) async fn try_to_return(&mut self, catalog: &Catalog) {
         if self.now() < self.next_attempt || !self.regulator.is_ready(self.live.playout_time()) {
             return;
         }
         let (name, view) = (self.live.name(), self.claims.context().view.now());
         let present = catalog.origins.get(name);
-        // Dead air is better than nothing, but worse than anything else.
+        // A source that sends dead air may take an unclaimed mount, but never replaces other audio.
         if self.health.is_dead_air() && present.is_some() {
             return;
         }
@@ -104,7 +110,7 @@ impl Pump {
         self.regulator.cover();
     }
 
-    /// Goes on air after another programme.
+    /// Puts the waiting source on air with `writer`, replacing the audio that the mount has played meanwhile.
     pub(super) fn return_with(&mut self, mut writer: Writer) {
         self.epoch = writer.epoch();
         writer.begin(&self.origin.content_type);
@@ -116,7 +122,11 @@ impl Pump {
         }
         // The stored title is newer than the titles in the queue.
         self.enqueue(stored_title.map(StreamItem::Title));
-        let what = if self.origin.is_relay() { "fetched from another station" } else { "the waiting source is on air" };
+        let what = if self.origin.is_relay() {
+            "the mount is now fetched from another station"
+        } else {
+            "the waiting source is on air"
+        };
         tracing::info!(mount = %self.live.name(), epoch = self.epoch, "{what}");
         self.regulator.go_on_air();
         (self.writer, self.waiting, self.has_played) = (Some(writer), None, false);
