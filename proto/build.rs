@@ -20,7 +20,8 @@ const CLIENTS: [&str; 13] = [
     "proto/grpc/health.proto",
 ];
 
-/// Mount settings are converted to and from JSON. Messages that are declared inside these are covered too.
+/// The messages that derive serde's traits, because mount settings are converted to and from JSON. Their nested
+/// messages derive the traits too.
 const SETTINGS: [&str; 3] = ["MountSettings", "RelaySettings", "TranscodeSettings"];
 const DERIVE_SERDE: &str = "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default, deny_unknown_fields)]";
 

@@ -18,10 +18,11 @@ pub mod peer {
 pub mod admin {
     tonic::include_proto!("autoradio.admin.v1");
 
-    /// The most mounts in an [`ApplyMountsRequest`]: five times the 10,000 that a cluster is tested with.
+    /// Maximum number of mounts in an [`ApplyMountsRequest`]: five times the 10,000 that a cluster is tested with.
     pub const APPLY_MOUNTS_MAX: usize = 50_000;
 
-    /// The largest encoded [`ApplyMountsRequest`]. The reply has the old and the new values, and must fit radioctl's 64 MiB.
+    /// Maximum size of an encoded [`ApplyMountsRequest`]. The reply holds both the old and the new values, and must fit
+    /// radioctl's message limit of 64 MiB.
     pub const APPLY_BYTES_MAX: usize = 16 << 20;
 }
 
@@ -42,7 +43,7 @@ pub mod etcd {
         tonic::include_proto!("authpb");
     }
 
-    /// The services.
+    /// etcd's core gRPC services, such as KV, Watch and Lease.
     pub mod etcdserverpb {
         tonic::include_proto!("etcdserverpb");
     }

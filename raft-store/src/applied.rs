@@ -11,7 +11,7 @@ use crate::threads::{
     atomic::{AtomicU64, Ordering},
 };
 
-/// When this many waiters are registered, those that were cancelled are removed.
+/// When the number of waiters reaches this threshold, cancelled waiters are removed.
 const PRUNE_THRESHOLD: usize = 4_096;
 
 /// The index of the last applied entry. Clones share the same state.

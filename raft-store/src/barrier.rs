@@ -29,7 +29,7 @@ impl ReadBarrier {
         tokio::spawn(async move {
             while let Some(first) = receiver.recv().await {
                 // Let other runnable readers enqueue first. Otherwise the first reader of a burst would get a round to
-                // itself, and the rest would wait for it.
+                // itself, and the other readers would have to wait for that round to end.
                 tokio::task::yield_now().await;
                 let mut waiting = vec![first];
                 while let Ok(next) = receiver.try_recv() {

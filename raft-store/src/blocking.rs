@@ -2,7 +2,8 @@
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Runs `job`, which may wait for a disk. On a worker of the runtime, another thread takes over the worker's other tasks first.
+/// Runs `job`, which may block on a disk. If the caller is a tokio worker thread, its other tasks are first moved to
+/// another thread.
 pub(crate) fn blocking<T>(job: impl FnOnce() -> T) -> T {
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(job),

@@ -15,12 +15,12 @@ use crate::{
     },
 };
 
-/// Bytes written between two syncs. sled reuses disk space as soon as it has flushed the replacement, which is before
-/// our fdatasync. Frequent syncs keep that window small.
+/// Bytes that a checkpoint writes between two syncs. sled reuses the disk space of old data as soon as it has flushed
+/// the new data, which is before our fdatasync. Frequent syncs keep this unsafe window small.
 const SYNC_EVERY_BYTES: usize = 256 * 1024;
-/// The minimum size that a cell counts as, even a removed one. sled rewrites a page for each cell and keeps the old
-/// pages in memory until the whole batch is written. A batch of 5,000 cells takes 24 MiB, which the allocator does not
-/// return.
+/// The minimum size that a cell counts as in a batch, even if the cell is a removal. sled rewrites a page for each
+/// cell, and keeps the old pages in memory until the whole batch is written. A batch of 5,000 cells takes 24 MiB, which
+/// the allocator does not return to the system.
 const CELL_BYTES_MIN: usize = 1024;
 
 /// A report from the checkpoint thread.
@@ -76,8 +76,8 @@ impl Checkpointer {
 
     /// Starts a checkpoint of the frames up to `upto`, after waiting for the previous checkpoint.
     ///
-    /// `contents` is the memtable as of frame `upto` or later. All of it must be durable in the journal. Otherwise an
-    /// unsynced value could hide a synced one, which would be lost when the journal file is reused.
+    /// `contents` is the memtable as of frame `upto` or later. All of its cells must be durable in the journal.
+    /// Otherwise an unsynced value could hide a synced value, which would then be lost when the journal file is reused.
     ///
     /// # Errors
     /// The error of the previous checkpoint.

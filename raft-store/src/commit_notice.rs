@@ -1,9 +1,9 @@
 //! Commit notices, which the leader attaches to its response to a forwarded proposal.
 //!
-//! A follower that forwarded a proposal responds to its client only after it has applied the entry itself. Normally it
-//! would learn of the commit from the next append, which the leader sends after its response. To save that wait, the
-//! response carries an empty append from the leader of the entry's term, with the entry as both `prev_log_id` and
-//! `leader_commit`. Like any append, the notice may arrive late, twice or never.
+//! A follower that forwarded a proposal responds to its client only after it has applied the entry itself. Normally the
+//! follower would learn of the commit from the next append, which the leader sends after its response. To save that
+//! wait, the response carries a notice: an empty append from the leader of the entry's term, with the entry as both
+//! `prev_log_id` and `leader_commit`. Like any append, the notice may arrive late, twice or never.
 
 use autoradio_machine::LogIndex;
 use bytes::Bytes;

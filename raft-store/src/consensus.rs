@@ -177,7 +177,8 @@ impl Consensus {
     }
 
     /// Starts the consensus on storage that the caller provides, for simulations. The storage must be empty or belong
-    /// to `identity`, which only [`Consensus::open`] checks. `options.dir` is used only in messages.
+    /// to `identity`. Unlike [`Consensus::open`], this function does not check that. `options.dir` is used only in
+    /// messages.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -315,7 +316,7 @@ impl Consensus {
     }
 
     /// On the leader: returns the read index. A read is linearizable once the local state has applied that index.
-    /// Concurrent callers share heartbeat rounds: one round is in flight and one is queued.
+    /// Concurrent callers share heartbeat rounds: at most one round is in flight, and one more is queued.
     ///
     /// # Errors
     /// [`ConsensusError`].

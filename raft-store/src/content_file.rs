@@ -25,7 +25,8 @@ use crate::{
 
 /// The unit of reading and checksumming: two seconds of audio at 128 kbit/s.
 const BLOCK_BYTES: usize = 32 << 10;
-/// Smaller values stay in memory. On disk, each would take a whole page and cost a read per use.
+/// Minimum size of a value in the content file. Smaller values stay in memory, because on disk each would take a whole
+/// page and cost a read per use.
 const CONTENT_BYTES_MIN: usize = 1 << 10;
 
 /// Handle to the content file. Clones share the same file.
@@ -45,9 +46,9 @@ struct Shared {
 #[derive(Default)]
 struct Slots {
     count: u64,
-    /// Unused, and still holding old content.
+    /// Unused slots that still hold old content.
     released: Vec<u64>,
-    /// Unused and erased.
+    /// Unused slots that have been erased.
     free: Vec<u64>,
     /// Whether the last write failed; only the first failure in a row is logged.
     is_failing: bool,

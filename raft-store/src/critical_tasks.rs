@@ -34,7 +34,7 @@ impl CriticalTasks {
 }
 
 impl CriticalTask {
-    /// Reports only a panic. For a task that exits normally when other tasks do.
+    /// Makes the guard report only a panic, not a normal exit. Use this for a task that exits when other tasks do.
     pub(crate) fn may_end(mut self) -> Self {
         self.may_end = true;
         self

@@ -24,8 +24,8 @@ use crate::{
 pub(crate) const FORMAT: u8 = 4;
 /// A folder keeps this format until its first entry file is written, so that the previous release can still open it.
 const FORMAT_WITHOUT_ENTRY_FILES: u8 = 3;
-/// Key of the format version, written when the database is created. sled opens a database with a corrupt beginning as
-/// an empty one. The missing key reveals that, which matters because a node that forgot its vote could vote twice.
+/// Key of the format version, written when the database is created. If the start of a database is corrupt, sled opens
+/// it as empty, which is detected because this key is missing. Otherwise a node could forget its vote and vote twice.
 const FORMAT_KEY: &[u8] = b"made";
 /// Key of the journal's id.
 const JOURNAL_ID_KEY: &[u8] = b"journal";
@@ -137,7 +137,7 @@ impl Database {
         }
     }
 
-    /// `None` if the cell was removed since sled listed it.
+    /// Reads a cell's value from its entry file. Returns `None` if the cell was removed after sled listed it.
     fn read_entry_file(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         match self.entry_files.read(key) {
             Err(error) if error.kind() == io::ErrorKind::NotFound && !self.log.contains_key(key)? => Ok(None),
@@ -160,8 +160,8 @@ impl Database {
         }
         for found in self.tree(tree).range(start..end) {
             let (key, value) = found?;
-            // The previous release checkpoints such a cell into sled with its value, so a non-empty value is used as it
-            // is.
+            // A cell with an entry file normally has an empty value in sled. The previous release checkpoints the whole
+            // value into sled, so a non-empty value is used as it is.
             let next = if value.is_empty() && has_entry_file(tree, &key) {
                 let Some(value) = self.read_entry_file(&key)? else { continue };
                 visit(&key, &value)?

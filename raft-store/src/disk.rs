@@ -14,8 +14,8 @@ pub enum Tree {
 /// A write to one cell (key-value pair): the key, and the new value or `None` to remove the cell.
 pub type Cell = (Vec<u8>, Option<Vec<u8>>);
 
-/// The key length of log entries that carry file content. A disk stores these cells where it can erase them. All other
-/// log keys have 10 bytes.
+/// The key length of log entries that carry file content. A disk stores cells with such keys in a place where it can
+/// erase them. All other log keys have 10 bytes.
 pub(crate) const CONTENT_KEY_BYTES: usize = 12;
 
 /// Called with the result of a sync.
@@ -77,8 +77,8 @@ pub trait Disk: Send + Sync + 'static {
     /// that the disk is not stalled.
     fn on_progress(&self, _callback: ProgressCallback) {}
 
-    /// Makes the next sync also erase old copies of removed cells. The journal has two files, so it takes two such syncs to erase
-    /// all copies.
+    /// Makes the next sync also erase old copies of removed cells. The journal has two files, so it takes two such
+    /// syncs to erase all copies.
     fn erase_with_next_sync(&self) {}
 }
 
@@ -126,7 +126,7 @@ pub trait Files: Send + Sync + 'static {
     /// Any IO error.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Opens a file for reading. It stays readable after it was replaced or removed.
+    /// Opens a file for reading. The handle stays readable even if the file is later replaced or removed.
     ///
     /// # Errors
     /// Any IO error.

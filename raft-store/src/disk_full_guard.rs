@@ -1,10 +1,11 @@
 //! Handles full disks: proposals are refused, and a full follower accepts only heartbeats.
 //!
-//! openraft treats a failed write as fatal. A full follower therefore drops the entries of an append and acknowledges
-//! only `prev_log_id`. The leader marks that follower as full, and probes it with one entry at a time until it accepts
-//! one.
+//! openraft treats a failed write as fatal. A follower with a full disk therefore drops the entries of an append and
+//! acknowledges only `prev_log_id`. The leader marks that follower as full, and probes it with one entry at a time
+//! until the follower accepts an entry.
 //!
-//! A full leader refuses changes. If a majority of the voters has space, it transfers leadership to one of them.
+//! A leader with a full disk refuses changes. If a majority of the voters has space, it transfers leadership to one of
+//! them.
 
 use std::{
     collections::BTreeSet,
@@ -25,11 +26,11 @@ use crate::{
     votes::ballot,
 };
 
-/// How long a full node waits before it rejects a snapshot chunk.
+/// How long a node with a full disk waits before it rejects a snapshot chunk.
 const DISK_FULL_PAUSE: Duration = Duration::from_secs(2);
 /// How often a leader checks its disk space.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// How often a full leader tries to transfer leadership. The next constant limits each attempt.
+/// How often a leader with a full disk tries to transfer leadership. `TRANSFER_TIMEOUT` limits each attempt.
 const TRANSFER_INTERVAL: Duration = Duration::from_secs(3);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -71,8 +72,9 @@ fn refusal(status: &RaftStatus, own: DiskSpace, full: &BTreeSet<NodeId>) -> Opti
     })
 }
 
-/// Picks the successor of a full leader. Returns `None` unless a majority of the voters has space. A new leader serves
-/// reads only after it commits an entry, which would be impossible, whereas the current leader can keep serving them.
+/// Picks the successor of a leader whose disk is full. Returns `None` unless a majority of the voters has space.
+/// Without that majority, a new leader could not commit its first entry and so could not serve reads, which the current
+/// leader still can.
 fn successor(status: &RaftStatus, full: &BTreeSet<NodeId>) -> Option<NodeId> {
     let with_space = status.voters.iter().copied().filter(|id| *id != status.node_id && !full.contains(id));
     let majority = status.voters.len() / 2 + 1;
@@ -105,8 +107,8 @@ impl Consensus {
         }
         let leader = ballot(&request.vote);
         if self.quorum.is_ignoring(leader) {
-            // Accepting the entries would make this log longer than the candidate's, so this node could no longer vote
-            // for it.
+            // Accepting the entries would make this node's log longer than the candidate's, so this node could no
+            // longer vote for the candidate.
             return Err(ConsensusError::NotLeader { leader: None });
         }
         let grants_lease = self.quorum.accept_leader(leader);
@@ -126,8 +128,8 @@ impl Consensus {
     /// separately.
     pub(crate) async fn handle_snapshot_chunk(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
         let request: InstallSnapshotRequest<TypeConfig> = decode_payload(payload)?;
-        // Reject early so that the leader does not send the whole snapshot in vain. Pause first, because it retries at
-        // once.
+        // Reject the chunk early, so that the leader does not send the whole snapshot in vain. Pause first, because the
+        // leader retries at once.
         if self.space().is_full_without(self.received_bytes.load(Ordering::Relaxed)) {
             tokio::time::sleep(DISK_FULL_PAUSE).await;
             return Err(ConsensusError::NoSpace("not enough space to receive a snapshot".into()));

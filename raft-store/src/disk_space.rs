@@ -14,10 +14,12 @@ use crate::{Options, critical_tasks::CriticalTask};
 
 /// The polling interval. If other programs write 300 MB/s, they use less than the reserve between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// The poll interval while the disk has `AMPLE_BYTES` to spare, which last ten seconds at 300 MB/s.
+/// The polling interval while the disk has at least `AMPLE_BYTES` to spare. Filling that much takes ten seconds at 300
+/// MB/s.
 const AMPLE_TICK: Duration = Duration::from_secs(1);
 const AMPLE_BYTES: u64 = 3 << 30;
-/// Snapshots that must fit in addition to the reserve: the one being written and the next one.
+/// The number of snapshots that must fit on the disk in addition to the reserve: the snapshot being written, and the
+/// next.
 const SNAPSHOTS: u64 = 2;
 
 /// The free space on the disk that holds a node's folder.
@@ -48,8 +50,8 @@ impl DiskSpace {
         }
     }
 
-    /// Whether the disk would be full without a partly received snapshot. Only finishing the transfer frees that space,
-    /// so it must not stop the transfer.
+    /// Whether the disk is full, not counting the `received_bytes` of a partly received snapshot. Only finishing the
+    /// transfer frees that space, so those bytes must not stop the transfer.
     pub(crate) fn is_full_without(self, received_bytes: u64) -> bool {
         let is_caused_by_transfer = received_bytes > 0
             && self.available_bytes.saturating_add(received_bytes) >= self.needed_bytes
@@ -74,7 +76,8 @@ impl SpaceMonitor {
         let (end, ended) = sync_channel(0);
         let run = move || {
             while ended.recv_timeout(sender.value().tick()) == Err(RecvTimeoutError::Timeout) {
-                // Keep the last measurement. If the disk has failed, the log will report that.
+                // If measuring fails, keep the last measurement. A failed disk is reported by the Raft log's own
+                // writes.
                 let Ok((available, needed)) = measure(&dir, reserve_bytes) else { continue };
                 let before = sender.value();
                 let next = before.next(available, needed);

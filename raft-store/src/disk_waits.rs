@@ -1,8 +1,8 @@
 //! Tracks pending operations on the log's disk, to detect a stalled disk.
 //!
 //! A node whose disk takes 1.5 s per sync can still lead, but a leader whose disk has stalled must be replaced. The
-//! wait time of one operation cannot distinguish the two, because it may be queued behind others. The time since the
-//! disk last made progress can.
+//! wait time of one operation cannot tell a slow disk from a stalled disk, because the operation may be queued behind
+//! others. This module therefore measures the time since the disk last made progress.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use crate::threads::{Mutex, MutexGuard};
 
-/// A disk counts as stalled if an operation is pending and nothing has progressed for this long. A merely slow disk
-/// stays below it.
+/// A disk counts as stalled if an operation is pending and nothing has progressed for this long. A disk that is merely
+/// slow makes progress more often.
 const STALL_TIMEOUT: Duration = Duration::from_millis(1_600);
 
 /// The pending disk operations. Clones share the same state.

@@ -1,11 +1,12 @@
 //! Decides when this node starts an election and which candidates it votes for.
 //!
-//! openraft 0.9 starts an election with a higher term whenever it misses the leader, and its leader votes for any
+//! openraft 0.9 starts an election with a higher term whenever heartbeats stop arriving, and its leader votes for any
 //! candidate. A node that can send but not receive requests would therefore depose the leader again and again. So
 //! openraft's election timer is disabled.
 //!
-//! Instead, a node that misses the leader runs a pre-vote (Ongaro's dissertation, §9.6), and starts an election only if
-//! a majority would vote for it. A node grants no vote while it is the leader or receives heartbeats from one.
+//! Instead, a node that receives no heartbeats runs a pre-vote (Ongaro's dissertation, §9.6), and starts an election
+//! only if a majority would vote for it. A node grants no vote while it is the leader or receives heartbeats from a
+//! leader.
 
 use std::{
     collections::BTreeSet,
@@ -48,14 +49,14 @@ const VOTE_REQUEST_WAIT: Duration = Duration::from_millis(100);
 const IGNORE_LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Base timeout of an election. The election is extended for as long as a node is still persisting its vote.
 const ELECTION_STEP_TIMEOUT: Duration = Duration::from_millis(500);
-/// The longest that an election may take on the slowest supported disks. It allows two syncs each for the candidate's
-/// vote, the other nodes' votes, and the record that the candidate has won.
+/// The longest that an election may take on the slowest supported disks. It allows two syncs for each of three steps:
+/// the candidate's vote, the other nodes' votes, and the record that the candidate has won.
 pub(crate) const ELECTION_MAX: Duration = Duration::from_secs(10);
 /// How often to check whether this node has finished persisting a vote.
 const VOTE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A pre-vote request. The node with the more up-to-date log takes priority. If two with equal logs campaign at once,
-/// the higher node id does.
+/// A pre-vote request. The candidate with the more up-to-date log takes priority. If two candidates with equal logs
+/// campaign at once, the higher node id takes priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct PreVoteRequest {
     last: Option<LogId>,
@@ -93,8 +94,8 @@ struct CampaignState {
     voting: usize,
     /// Whether this node is running a pre-vote or an election.
     is_campaigning: bool,
-    /// Whether this node granted a pre-vote to a better candidate during its own pre-vote. Only one of the two may
-    /// proceed.
+    /// Whether this node granted a pre-vote to a better candidate during its own pre-vote. This node must then give up
+    /// its campaign.
     has_yielded: bool,
 }
 
@@ -116,8 +117,8 @@ impl Candidacy {
         VoteGuard { candidacy: self.clone(), quorum: quorum.clone(), candidate }
     }
 
-    /// Decides a pre-vote request, assuming that there is no live leader. If it is granted, this node does not campaign
-    /// before `waits_until`.
+    /// Decides a pre-vote request, assuming that there is no live leader. If the request is granted, this node does not
+    /// campaign before `waits_until`.
     fn decide_pre_vote(&self, mine: PreVoteRequest, theirs: PreVoteRequest, waits_until: Moment) -> PreVoteResponse {
         let mut state = self.state();
         if mine.last > theirs.last || state.is_campaigning && mine > theirs {
@@ -229,8 +230,8 @@ impl Consensus {
             let mut state = self.candidacy.state();
             (state.is_campaigning, state.has_yielded, state.after) = (true, false, Moment::default());
         }
-        // Worse candidates are rejected until the campaign ends. On a slow disk, that takes longer than their election
-        // timeout.
+        // This node rejects worse candidates until its own campaign ends, which on a slow disk takes longer than their
+        // election timeout.
         let outcome = self.run_campaign(&status).await;
         self.candidacy.state().is_campaigning = false;
         outcome
@@ -346,8 +347,8 @@ impl Consensus {
             return network::encode(&refused).map_err(stopped);
         }
         let _voting = self.candidacy.vote(&self.quorum, candidate.1);
-        // openraft has its own leader lease, which adopting an uncommitted vote ends. It then checks the candidate's
-        // log again.
+        // openraft has its own leader lease, which would block this vote. Adopting an uncommitted vote ends that lease.
+        // openraft still checks the candidate's log afterwards.
         with_timeout(network::RPC_TIMEOUT_MAX, self.adopt_vote(request.vote)).await??;
         network::encode(&self.raft.vote(request).await).map_err(stopped)
     }

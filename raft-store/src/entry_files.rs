@@ -16,7 +16,7 @@ const UNPOISONED: &str = "the removed keys lock is not poisoned";
 #[derive(Clone)]
 pub(crate) struct EntryFiles {
     dir: PathBuf,
-    /// Keys whose removal from sled is not durable yet. Until it is, their files must stay.
+    /// Keys whose removal from sled is not durable yet. Their entry files must stay until the removal is durable.
     removed: Arc<Mutex<Vec<Vec<u8>>>>,
 }
 
@@ -31,7 +31,7 @@ impl EntryFiles {
         Ok(Self { dir, removed: Arc::default() })
     }
 
-    /// Makes the folder itself durable; needed once, before the first file.
+    /// Makes the entry folder itself durable. Call this once, before the first entry file is written.
     pub(crate) fn sync_parent(&self) -> io::Result<()> {
         self.dir.parent().map_or(Ok(()), files::sync_folder)
     }
@@ -54,7 +54,7 @@ impl EntryFiles {
         self.removed.lock().expect(UNPOISONED).push(key.to_vec());
     }
 
-    /// Removes the files of removed keys; sled must have been synced since.
+    /// Deletes the entry files of removed keys. The caller must have synced sled after the keys were removed.
     pub(crate) fn finish_removals(&self) -> io::Result<()> {
         let removed = std::mem::take(&mut *self.removed.lock().expect(UNPOISONED));
         if removed.is_empty() {

@@ -1,7 +1,7 @@
 //! Erases deleted file content from the data folder: from the content file, older snapshots, the log and its journal.
 //!
-//! Each node does this by itself, after it applied the deletion. It writes a snapshot without the content, and then removes
-//! everything that this snapshot replaces.
+//! Each node erases its own copies after it has applied the deletion. The node writes a snapshot without the content,
+//! and then removes everything that this snapshot replaces.
 
 use std::{
     io,
@@ -19,9 +19,11 @@ use crate::{Consensus, ConsensusError, Options, log::LogStore, read_index::stopp
 
 /// How often the task checks for work.
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// How long the new snapshot, the purge or a sync may take before the attempt is given up and repeated.
+/// Timeout for each step of an erasure: the new snapshot, the log purge and each sync. After a timeout, the erasure is
+/// retried.
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
-/// The pause before each of the journal's two files is erased. Writes would have to wait for an unfinished checkpoint.
+/// The pause before each of the journal's two files is erased. It lets a running checkpoint finish, so that writes do
+/// not have to wait for the checkpoint.
 const JOURNAL_PAUSE: Duration = Duration::from_secs(1);
 
 /// The index of the newest entry whose deleted content is still on disk, or 0. Clones share the same value.
@@ -108,7 +110,8 @@ async fn maintain_content_file(consensus: &Consensus) {
             tracing::warn!(%error, "deleted file content could not be erased; new content will overwrite it");
         }
     }
-    // An idle node applies nothing, so it would not notice the failure. Building a snapshot reports it to openraft.
+    // An idle node applies no entries, so it would not notice the failed read. Building a snapshot reports the failure
+    // to openraft.
     while consensus.raft.trigger().snapshot().await.is_ok() {
         sleep(POLL_EVERY).await;
     }

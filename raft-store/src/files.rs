@@ -9,7 +9,8 @@ use std::{
 
 use crate::disk::ContentWriter;
 
-/// A large file is synced in steps of this size, because syncs of the log wait for pending writes to the same disk.
+/// A large file is synced after every this many bytes, because syncs of the Raft log must wait for pending writes to
+/// the same disk.
 const SYNC_EVERY_BYTES: usize = 4 << 20;
 
 /// Creates a folder if needed and makes it private to this user, because logs and snapshots contain password hashes.

@@ -66,7 +66,7 @@ fn run(receiver: &Receiver<SyncCallback>, mut sync: SyncFn) {
             }
         }
     }
-    // Nothing waits for the remaining writes, but syncing them speeds up the next start.
+    // No task waits for the remaining writes, but syncing them speeds up the next start.
     if failed.is_none()
         && let Err(error) = catch_panic(&mut sync)
     {

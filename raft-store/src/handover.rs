@@ -27,7 +27,8 @@ use crate::{
     votes::Ballot,
 };
 
-/// Round trips that a handover takes: for the last write, the request to the successor, its election and its first append.
+/// Round trips that a leadership transfer takes in total. They cover the last write, the request to the successor, the
+/// successor's election and its first append.
 const HANDOVER_ROUND_TRIPS: u32 = 5;
 
 /// Set while this node campaigns as the target of a leadership transfer.
@@ -91,7 +92,7 @@ impl Consensus {
             });
             timeout_at(deadline, caught_up).await.map_err(|_| timed_out())??;
             let left = deadline.saturating_duration_since(Instant::now());
-            // The transfer releases the voters from their promise, so this node can no longer rely on its lease.
+            // The transfer lets the voters vote for another node, so this node can no longer rely on its leader lease.
             let _lease_release = self.quorum.begin_transfer(status.term);
             let by: Ballot = (status.term, status.node_id);
             let payload = network::encode(&by).map_err(stopped)?;
@@ -131,8 +132,8 @@ impl Consensus {
         if self.wait_for_election(status.term).await { Ok(()) } else { Err(ConsensusError::Timeout(ELECTION_MAX)) }
     }
 
-    /// Makes openraft adopt an uncommitted vote, unless it has seen a later one. The vote is passed in an append whose
-    /// `prev_log_id` cannot exist, so nothing else changes.
+    /// Makes openraft adopt an uncommitted vote, unless openraft has seen a later vote. The vote is passed in an append
+    /// whose `prev_log_id` cannot exist, so nothing else changes.
     pub(crate) async fn adopt_vote(&self, vote: Vote) -> Result<(), ConsensusError> {
         let impossible_id = LogId::new(CommittedLeaderId::new(vote.leader_id().term, 0), u64::MAX - 1);
         let empty_append = AppendEntriesRequest::<TypeConfig> {

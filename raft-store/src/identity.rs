@@ -26,7 +26,7 @@ struct IdentityFile {
     cluster_id: ClusterId,
     #[serde(with = "autoradio_machine::hex_serde")]
     node_id: NodeId,
-    /// Covers both ids. Absent in files from early versions.
+    /// The checksum of both ids. Absent in files from early versions.
     checksum: Option<u32>,
 }
 

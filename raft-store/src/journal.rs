@@ -18,7 +18,7 @@ use crate::files;
 
 pub(crate) use frame::Frame;
 
-/// The preallocated size of a file. A larger frame gets a file to itself.
+/// The preallocated size of a journal file. A frame that exceeds this size is the only frame in its file.
 pub(crate) const FILE_BYTES: usize = 2 * 1024 * 1024;
 
 /// The two open journal files.
@@ -101,7 +101,7 @@ impl Journal {
         (self.active, self.at) = (1 - self.active, 0);
     }
 
-    /// Overwrites the other file with zeros; none of its frames may be needed any more.
+    /// Overwrites the inactive file with zeros. Call this only when none of that file's frames is needed any more.
     ///
     /// # Errors
     /// Any IO error.

@@ -56,7 +56,7 @@ impl JournalWriter {
         if erase {
             self.checkpointer.keep_pace(usize::MAX)?;
             self.journal.erase_other()?;
-            // Rotation needs a frame to write, so remove a mark that never exists.
+            // The journal rotates only when it writes a frame. Force a frame by removing a mark that never exists.
             self.memtable.lock().expect(UNPOISONED).write(Tree::Marks, vec![(b"erase".to_vec(), None)])?;
         }
         let (number, body, contents) = {
@@ -73,8 +73,9 @@ impl JournalWriter {
             return self.checkpointer.begin(number - 1, contents);
         }
         if !self.journal.has_room(&body) {
-            // The full file grows until the checkpoint finishes, at half the checkpoint's rate. Small writes thus
-            // hardly wait for a slow disk, and no file grows much beyond twice its preallocated size.
+            // The full journal file keeps growing until the checkpoint finishes, but at most at half the checkpoint's
+            // rate. Small writes therefore hardly wait for a slow disk, and no file grows much beyond twice its
+            // preallocated size.
             self.checkpointer.keep_pace(body.len().saturating_mul(2))?;
         }
         self.journal.append(number, &body)
@@ -137,8 +138,8 @@ impl Disk for SledDisk {
     }
 
     fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visitor<'_>) -> io::Result<()> {
-        // Read the memtable first. A cell that is checkpointed meanwhile is then found in both places rather than in
-        // neither.
+        // Read the memtable before the database. A cell that is checkpointed meanwhile is then found twice instead of
+        // being missed.
         let (memtable, all) = {
             let memtable = self.memtable.lock().expect(UNPOISONED);
             (memtable.range(tree, start, end), tree == Tree::Log && memtable.has_all_from(start))

@@ -5,7 +5,7 @@
 //! and a retry would apply its commands twice.
 //!
 //! The entry is definitely lost only when another entry is committed at its index, or a later leader's entry is
-//! committed before it. No log can contain both.
+//! committed at a lower index. No log can contain both that committed entry and the proposed entry.
 
 use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;

@@ -1,9 +1,9 @@
 //! The leader's heartbeats, which it sends to every node several times per lease.
 //!
 //! openraft's own heartbeats queue behind the entries in flight, and pass through the follower's Raft task, which waits
-//! for its disk. A large value, a snapshot or a slow disk would make followers time out on a healthy leader. These
-//! heartbeats bypass all that and are answered from memory. openraft's heartbeat is triggered only when a node is
-//! behind.
+//! for its disk. A large value, a snapshot or a slow disk would therefore make followers time out on a healthy leader.
+//! The heartbeats of this module bypass the queue and the Raft task, and are answered from memory. openraft's heartbeat
+//! is triggered only when a node is behind.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,8 +21,8 @@ use crate::{
     votes::ballot,
 };
 
-/// The limit on heartbeats in flight to one node. At the default interval, they span the longest round trip several
-/// times.
+/// Maximum number of heartbeats in flight to one node. At the default interval, sending this many takes several times
+/// the longest round trip.
 const IN_FLIGHT_MAX: usize = 64;
 
 /// A node gets at least this many heartbeats within its own election timeout, whatever the leader's configured
@@ -79,7 +79,8 @@ impl Recipient {
     }
 }
 
-/// The longest tick that divides `interval` and suits a node with the default timeout.
+/// The timer period for heartbeats: the longest duration that divides `interval` and does not exceed the default
+/// heartbeat interval.
 fn tick_for(interval: Duration) -> Duration {
     let ticks = interval.as_nanos().div_ceil(Options::HEARTBEAT.as_nanos());
     interval / u32::try_from(ticks).unwrap_or(u32::MAX).max(1)
@@ -105,8 +106,9 @@ impl Consensus {
         while self.closing.run_until_cancelled(tick.tick()).await.is_some() {
             let status = self.with_status(RaftStatus::clone);
             let is_voted_out = !status.voters.contains(&status.node_id) && status.applied_index >= status.members_index;
-            // A leader that can send but not receive would keep its followers forever and commit nothing. So it only
-            // probes occasionally, which leaves the others time for an election in between.
+            // A leader that can send but not receive would keep its followers forever and commit nothing. An isolated
+            // leader therefore sends heartbeats only occasionally, so that the other nodes have time for an election in
+            // between.
             let is_isolated = status.role == Role::Leader && !self.quorum.has_live_leader(&status);
             self.quorum.set_isolated(is_isolated);
             let waits = is_isolated && self.quorum.now().since(tried) < self.quorum.leader_loss_timeout(&status);
@@ -114,7 +116,7 @@ impl Consensus {
             let Some(term) =
                 self.leader_term(&status).filter(|_| !(self.disk_waits.is_stalled() || is_voted_out || waits))
             else {
-                // When heartbeats resume, the first one is due at once.
+                // Make a heartbeat to every node due as soon as heartbeats resume.
                 recipients.values_mut().for_each(|recipient| recipient.election_timeout = Duration::ZERO);
                 continue;
             };

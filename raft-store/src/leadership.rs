@@ -8,8 +8,8 @@ use tokio::sync::watch;
 use crate::{Consensus, ConsensusError, Role};
 
 impl Consensus {
-    /// Whether this node is the leader, has a working disk, and was recently acknowledged by a majority. That is enough
-    /// to start work that goes through the log. Use [`Consensus::vouch`] for responses that bypass the log.
+    /// Whether this node is the leader, has a working disk, and was recently acknowledged by a majority. This check is
+    /// enough before work that goes through the log. Use [`Consensus::vouch`] for responses that bypass the log.
     #[must_use]
     pub fn leads(&self) -> bool {
         let has_quorum = self.with_status(|status| status.role == Role::Leader && self.quorum.has_live_leader(status));

@@ -40,8 +40,8 @@ use crate::{
 use record::{decode, encode};
 
 const CHUNK_BYTES: usize = 100 * 1024;
-/// The most bytes in one append to a follower, unless a single entry is larger. It is small so that a lost message is
-/// cheap to resend.
+/// Maximum size of one append to a follower, unless a single entry is larger. The limit is small so that a lost message
+/// is cheap to resend.
 const READ_BYTES_MAX: usize = 512 * 1024;
 
 const VOTE: &str = "vote";
@@ -55,7 +55,7 @@ pub(crate) struct LogStore {
     /// Updated on the flusher thread after each sync.
     watermark: Option<Arc<Mutex<Watermark>>>,
     node_id: NodeId,
-    /// Whether the saved vote makes this node the leader. If so, appended entries are its own.
+    /// Whether the saved vote makes this node the leader. If so, this node proposed the entries that are appended.
     is_leader: Arc<AtomicBool>,
     unsynced: UnsyncedAppends,
     /// Pending disk operations of any kind. A node whose disk is stalled cannot lead.
@@ -105,7 +105,7 @@ impl LogStore {
         }
     }
 
-    /// A handle that follows the end of the log.
+    /// Returns a handle that always holds the id of the last log entry.
     pub(crate) fn end(&self) -> LogEnd {
         self.end.clone()
     }
@@ -203,8 +203,8 @@ impl LogStore {
         *self.applied.lock().expect(UNPOISONED) = Some(machine);
     }
 
-    /// Release `5b3473c` cannot open a folder with entry files, and a node may be downgraded to it until the feature
-    /// level is raised.
+    /// Whether the cluster's feature level allows entry files. Release `5b3473c` cannot open a folder with entry files,
+    /// and a node may be downgraded to that release until the level is raised.
     fn may_use_entry_files(&self) -> bool {
         self.applied.lock().expect(UNPOISONED).as_ref().is_some_and(|it| it.with(Machine::level) >= Level::THIRD)
     }
@@ -242,9 +242,9 @@ impl LogStore {
         self.disk.write(Tree::Log, cells)
     }
 
-    /// Runs a job that reads the log from `start` on. It runs inline if that part is in memory, and otherwise on a
-    /// blocking thread so that a slow disk stalls no other task. Old entries are read for lagging followers and for the
-    /// purge after each snapshot.
+    /// Runs a job that reads the log from `start` on. The job runs inline if that part of the log is in memory.
+    /// Otherwise it runs on a blocking thread, so that a slow disk stalls no other task. That happens when old entries
+    /// are read for a lagging follower, or for the purge after each snapshot.
     async fn run_read<T: Send + 'static>(
         &self,
         start: &[u8],
@@ -363,7 +363,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError> {
         let last_purged_log_id = self.purged().map_err(read_error)?;
-        // The purge mark is synced before the entries are removed. After a crash in between, older entries still exist.
+        // The purge mark is synced before the entries are removed. After a crash in between, the last stored entry may
+        // be older than the mark.
         let last_log_id = self.last().map_err(read_error)?.max(last_purged_log_id);
         self.end.set(last_log_id);
         Ok(LogState { last_purged_log_id, last_log_id })
@@ -373,8 +374,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.clone()
     }
 
-    /// Skips the write if only the `committed` flag changed, because `read_vote` clears that flag anyway. This saves
-    /// two sequential syncs per election: one on the leader and one on its voters.
+    /// Persists a vote. Skips the write if only the `committed` flag changed, because `read_vote` clears that flag
+    /// anyway. This saves two sequential syncs per election: one on the leader and one on its voters.
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         self.is_leader.store(false, Ordering::Release);
         let (vote, new_ballot) = (*vote, Some(ballot(vote)));
@@ -392,15 +393,15 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     /// Returns the vote with its `committed` flag cleared, so that a restarted leader must win a new election.
     ///
     /// Otherwise openraft would resume leadership at once, with a commit mark that may be stale, and serve reads that
-    /// miss acknowledged writes. It could also append different entries at indexes that followers have but its own disk
-    /// lost. A new term establishes what is committed.
+    /// miss acknowledged writes. The leader could also reuse the indexes of entries that its own disk has lost but its
+    /// followers still have. An election in a new term establishes which entries are committed.
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
         let vote: Option<Vote> = self.mark(VOTE).map_err(read_error)?;
         Ok(vote.map(|vote| Vote { committed: false, ..vote }))
     }
 
-    /// Saves the entry up to which a restart applies the log (openraft #1511). Only a configuration change syncs it,
-    /// through [`LogStore::sync_committed`].
+    /// Saves the commit mark: the entry up to which a restart applies the log (openraft #1511). The mark is synced only
+    /// after a configuration change, by [`LogStore::sync_committed`].
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         match committed {
             Some(id) => self.set_mark(COMMITTED, &id).map_err(write_error),
@@ -453,7 +454,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.sync_and_update(|_| Ok(())).await.map_err(write_error)
     }
 
-    /// Syncs the purge mark first. Entries that are missing without the mark would look like corruption.
+    /// Removes the entries up to `upto`. The purge mark is synced first, because missing entries without the mark would
+    /// look like corruption.
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
         self.set_mark(PURGED, &upto).map_err(write_error)?;
         self.sync_and_update(|_| Ok(())).await.map_err(write_error)?;

@@ -39,22 +39,22 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// The timeout of a vote request. It allows two syncs on a disk that is almost stalled (earlier writes, then the vote),
 /// plus a margin.
 pub(crate) const VOTE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The slowest supported link between nodes (0.5 Mbit/s), which sets the extra time for a large entry. An entry that
-/// always timed out would be resent forever and block all changes.
+/// The speed of the slowest supported link between nodes (0.5 Mbit/s). It determines how much the RPC timeout grows for
+/// a large entry. An entry that always timed out would be resent forever and block all changes.
 const SLOWEST_BYTES_PER_MS: usize = 64;
 /// The longest RPC timeout: enough for the largest entry on the slowest link.
 pub(crate) const RPC_TIMEOUT_MAX: Duration = Duration::from_secs(30);
-/// How long an append waits for the leader's own sync in order to carry the commit index. After that, a later message
-/// carries it.
+/// How long an append waits for the leader's own sync, so that it can carry the commit index. After this timeout, the
+/// append is sent anyway, and a later message carries the commit index.
 const COMMIT_SYNC_TIMEOUT: Duration = Duration::from_millis(50);
 /// The delay before retrying a follower whose disk is full.
 const FULL_BACKOFF: Duration = Duration::from_millis(50);
-/// How often a leader gets a chance to purge its log while a full follower blocks the purge.
+/// How often the leader pauses replication to a follower with a full disk, so that the leader's log can be purged.
 const PURGE_EVERY: Duration = Duration::from_secs(10);
 
 type RpcError<E> = RPCError<NodeId, Peer, RaftError<NodeId, E>>;
 
-/// Creates connections. They are cheap, because the transport pools the real ones.
+/// Creates openraft's RPC clients. They are cheap, because the transport pools the underlying connections.
 pub(crate) struct Network {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) transfer_flag: TransferFlag,
@@ -79,7 +79,8 @@ pub(crate) struct Connection {
     quorum: Quorum,
     votes: Votes,
     closing: CancellationToken,
-    /// Set while the node's disk is full: the time of its first report, or of the last chance to purge.
+    /// Set while the node's disk is full. Holds the time when the node first reported that, or when replication last
+    /// paused for a log purge.
     full: Option<Instant>,
 }
 
@@ -167,9 +168,9 @@ impl Connection {
 
     /// Builds openraft's response for a full follower that accepted the log only up to `matching`.
     ///
-    /// openraft would retry at once, so this pauses first. openraft also never purges entries that are in flight, and
-    /// here some always are. So the follower is periodically reported as unreachable, which lets the purge run before
-    /// the entries are resent.
+    /// openraft would retry at once, so this function pauses first. openraft also never purges entries that are in
+    /// flight, and a full follower always has entries in flight. The follower is therefore periodically reported as
+    /// unreachable, which lets the purge run before the entries are resent.
     async fn handle_full_follower(
         &mut self,
         matching: Option<LogId>,

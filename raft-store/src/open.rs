@@ -27,7 +27,7 @@ use crate::{
     watermark::Watermark,
 };
 
-/// The most entries in one append. The follower syncs them together.
+/// Maximum number of entries in one append. The follower syncs them together.
 const PAYLOAD_ENTRIES_MAX: u64 = 128;
 /// The size of a snapshot chunk. It must stay well below the message size limit between peers.
 const SNAPSHOT_CHUNK_BYTES: u64 = 1024 * 1024;
@@ -52,7 +52,7 @@ pub(crate) struct NodeFolder {
     pub(crate) storage: Storage,
     pub(crate) watermark: Watermark,
     pub(crate) space: SpaceMonitor,
-    /// Already includes the disk space thread.
+    /// The critical tasks, with the thread that monitors disk space already registered.
     pub(crate) critical_tasks: CriticalTasks,
     /// The flusher thread. Join it after dropping the storage.
     pub(crate) flusher: JoinHandle<()>,
@@ -92,8 +92,8 @@ pub(crate) fn folder(options: &Options, identity: &Identity) -> Result<NodeFolde
     Ok(NodeFolder { storage, watermark, space, critical_tasks, flusher })
 }
 
-/// Renames a log that has no identity. It comes from an interrupted initialization and never acknowledged anything, but
-/// is kept to be safe.
+/// Renames a log whose folder has no identity file. Such a log comes from an interrupted initialization and holds no
+/// acknowledged data, but it is kept to be safe.
 fn move_unused_log_aside(dir: &Path) -> Result<(), StoreError> {
     let log = dir.join("log");
     if !log.exists() {
@@ -118,7 +118,7 @@ pub(crate) fn classify_panic(dir: &Path, panic: &str) -> StoreError {
     }
 }
 
-/// Opens the log and the snapshots, and verifies the whole log. Blocks if the disk does.
+/// Opens the log and the snapshots, and verifies the whole log. May block on disk IO.
 pub(crate) fn logs(
     dir: &Path,
     storage: Storage,
@@ -130,8 +130,8 @@ pub(crate) fn logs(
     Ok((log, snapshots))
 }
 
-/// Restores the state machine from the newest readable snapshot, which must reach the start of the log. Blocks if the
-/// files do.
+/// Restores the state machine from the newest readable snapshot, which must reach the start of the log. May block on
+/// disk IO.
 pub(crate) fn state(
     dir: &Path,
     log: &LogStore,
@@ -167,8 +167,9 @@ pub(crate) fn state(
     Ok(state)
 }
 
-/// openraft's configuration. It uses `heartbeat_interval` as its RPC timeout, so that is set to our longest timeout.
-/// Its heartbeat and election timers are disabled: `leader_heartbeat.rs` and `election.rs` replace them.
+/// Builds openraft's configuration. openraft uses `heartbeat_interval` as its RPC timeout, so that field is set to our
+/// longest timeout. openraft's heartbeat and election timers are disabled: `leader_heartbeat.rs` and `election.rs`
+/// replace them.
 pub(crate) fn config(options: &Options, identity: &Identity) -> Config {
     let rpc_timeout_ms = u64::try_from(network::RPC_TIMEOUT_MAX.as_millis()).unwrap_or(u64::MAX / 4);
     Config {
@@ -188,7 +189,8 @@ pub(crate) fn config(options: &Options, identity: &Identity) -> Config {
     }
 }
 
-/// Channels for the status and for the leader alone. A task that waits for a new leader need not wake for every entry.
+/// One channel for the whole status, and one for only the leader's id. With the second channel, a task that waits for a
+/// new leader does not wake for every entry.
 pub(crate) struct StatusChannels {
     pub(crate) status: watch::Receiver<RaftStatus>,
     pub(crate) leader: watch::Receiver<Option<NodeId>>,
@@ -198,10 +200,10 @@ pub(crate) struct StatusChannels {
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(5);
 /// How often the status is recomputed without a change in openraft, so that an unreachable leader is noticed.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
-/// The refresh interval of a sole member, whose leadership cannot expire.
+/// How often the status is recomputed on a node that is the only member, and whose leadership therefore cannot expire.
 const ALONE_EVERY: Duration = Duration::from_secs(5);
 
-/// The fatal error for when openraft's task panicked or was dropped without reporting one.
+/// The fatal error to publish if openraft's task panicked or was dropped without reporting an error.
 const RAFT_TASK_EXITED: &str = "the Raft task exited without reporting an error";
 
 /// Spawns a task that publishes openraft's metrics as a [`RaftStatus`] for as long as there are receivers. The final

@@ -6,16 +6,17 @@ use autoradio_machine::Level;
 
 use crate::Clock;
 
-/// The configuration of a node's consensus. Times suit a LAN with fsyncing disks, and grow with
-/// [`crate::Transport::round_trip`].
+/// The configuration of a node's consensus. The default timeouts suit a LAN and disks that honour fsync. Timeouts are
+/// extended according to [`crate::Transport::round_trip`].
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The folder for the log and the snapshots. It is created if it is missing.
     pub dir: PathBuf,
     /// The interval between a leader's heartbeats (default [`Options::HEARTBEAT`]).
     pub heartbeat: Duration,
-    /// The minimum and maximum election timeout (default [`Options::ELECTION`]). After a heartbeat, a voter votes for
-    /// no other candidate for the minimum. Nodes may use different values, as long as none is below the default.
+    /// The minimum and maximum election timeout (default [`Options::ELECTION`]). After a heartbeat, a voter refuses
+    /// other candidates for the minimum timeout. Nodes may use different values, as long as no value is below the
+    /// default.
     pub election: (Duration, Duration),
     /// The clock that measures leases (default [`Clock::Machine`]).
     pub clock: Clock,
@@ -28,24 +29,24 @@ pub struct Options {
     /// Disk space that must stay free, in addition to room for two snapshots, for the node to accept changes (default
     /// [`Options::SPACE_RESERVE_BYTES`]).
     pub space_reserve_bytes: u64,
-    /// How long deleted file content stays in the log and in snapshots (default 30 seconds). Followers catch up from the log
-    /// meanwhile, and deletions in a row share one new snapshot.
+    /// How long deleted file content stays in the log and in snapshots (default 30 seconds). The delay lets followers
+    /// catch up from the log, and lets consecutive deletions share one new snapshot.
     pub erase_after: Duration,
-    /// The highest feature level that this node supports (default [`Level::KNOWN`]). Tests change it to imitate other
+    /// The highest feature level that this node supports (default [`Level::LATEST`]). Tests change it to imitate other
     /// releases.
     pub level: Level,
 }
 
 impl Options {
-    /// Five heartbeats per lease, because an overloaded machine may send some late. Heartbeats are answered from
-    /// memory, so a slow disk or a large entry does not delay them.
+    /// The default heartbeat interval. It gives five heartbeats per lease, because an overloaded machine may send some
+    /// late. Heartbeats are answered from memory, so a slow disk or a large entry does not delay them.
     pub const HEARTBEAT: Duration = Duration::from_millis(100);
     /// The default election timeout. It can be short because of the pre-vote: one paused node or one blocked port does
     /// not cause an election.
     pub const ELECTION: (Duration, Duration) = (Duration::from_millis(500), Duration::from_millis(800));
 
-    /// The default reserve. It exceeds what other programs can write between two polls, and what this node needs for
-    /// its vote, marks and sled segments while it refuses changes.
+    /// The default reserve of free disk space. It exceeds what other programs can write between two checks of the free
+    /// space. It also covers this node's own writes while it refuses changes: its vote, log metadata and sled segments.
     pub const SPACE_RESERVE_BYTES: u64 = 64 * 1024 * 1024;
 
     /// The default options for a store in `dir`.

@@ -12,10 +12,12 @@ use crate::{ConsensusError, critical_tasks::CriticalTask, types::Outcome};
 /// The queue length for proposals. Further proposers wait for a slot, within their own timeouts.
 const WAITING_MAX: usize = 4_096;
 
-/// The most commands in one entry: enough for peak load, and few enough to apply without a pause.
+/// Maximum number of commands in one log entry. This is enough for peak load, and few enough to apply without a
+/// noticeable pause.
 const COMMANDS_MAX: usize = 128;
 
-/// The most bytes in one entry, unless a single command is larger. Later proposals wait until the entry is replicated.
+/// Maximum size of one log entry, unless a single command is larger. Later proposals must wait until the entry is
+/// replicated.
 const BYTES_MAX: usize = 256 * 1024;
 
 /// The index and term of a log entry.
@@ -100,7 +102,7 @@ async fn next(
     }
 }
 
-/// Builds a batch from the queued proposals. The first one that does not fit goes into `left_over`.
+/// Builds a batch from the queued proposals. The first proposal that does not fit goes into `left_over`.
 fn fill(
     first: QueuedProposal,
     left_over: &mut Option<QueuedProposal>,

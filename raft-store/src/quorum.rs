@@ -1,11 +1,12 @@
 //! Leader leases: when a majority last acknowledged this node as leader, and what this node has promised as a voter.
 //!
-//! A voter that receives a message from its leader promises to vote for no other candidate for a while, the *lease*. A
-//! leader that a majority acknowledged within the lease is therefore still the leader (Ongaro's dissertation, §6.4.1),
-//! and may respond on its own authority.
+//! A voter that receives a message from its leader promises to vote for no other candidate for a fixed time, called the
+//! *lease*. A leader that a majority acknowledged within the lease is therefore still the leader (Ongaro's
+//! dissertation, §6.4.1), and may respond without contacting the other nodes.
 //!
 //! The lease is checked at the time of each response, on a clock that keeps running while the process is stopped.
-//! openraft 0.9 reports the age of the last acknowledgement only in its metrics, where it goes stale.
+//! openraft 0.9 cannot be used for this: it reports the age of the last acknowledgement only in its metrics, which may
+//! be stale.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -40,7 +41,8 @@ struct LeaseState {
     leader_term: u64,
     /// For each node, the send time of the latest request that it acknowledged in that term.
     acknowledged: BTreeMap<NodeId, Moment>,
-    /// Set when no majority responds to this leader. It must then not keep the others from electing a new one.
+    /// Set when no majority responds to this leader. The leader must then not keep the other nodes from holding an
+    /// election.
     isolated: bool,
     /// The nodes whose last response said that they have voted for or seen a newer leader.
     refused: BTreeSet<NodeId>,
@@ -48,10 +50,11 @@ struct LeaseState {
     transferring: bool,
     /// The last term in which this node attempted a leadership transfer.
     transfer_term: u64,
-    /// When this node last received a message from a leader. The next field is that leader's ballot.
+    /// When this node last received a message from a leader. `last_leader` is that leader's ballot.
     last_contact: Moment,
     last_leader: Ballot,
-    /// The last leader is ignored until this time, because it timed out and a candidate is campaigning.
+    /// Messages from the last leader are ignored until this time, because that leader timed out and a candidate is
+    /// campaigning.
     ignore_until: Moment,
     /// The highest ballot that this node has voted for or accepted as leader. Lower ballots are rejected. openraft
     /// allows two candidates in one term, and a node may vote for both in turn.
@@ -87,8 +90,8 @@ impl Quorum {
         self.promise_duration(&self.state())
     }
 
-    /// A node that has seen no leader since it started waits only for the lease, so a cluster starts quickly with any
-    /// timeout.
+    /// How long this node refuses other candidates. If the node has seen no leader since it started, this is only the
+    /// lease, so that a cluster starts quickly even with a long election timeout.
     fn promise_duration(&self, state: &LeaseState) -> Duration {
         if state.last_leader == Ballot::default() {
             return self.timeouts.lease();
@@ -110,9 +113,9 @@ impl Quorum {
         self.state().isolated = isolated;
     }
 
-    /// Whether this isolated leader should send nothing to `node`. A node that has rejected it is exempt: that node
-    /// makes no promise, and its response reveals the newer term. Without it, this leader would never step down and
-    /// campaign again.
+    /// Whether this leader is isolated and should send nothing to `node`. A node that has rejected this leader is
+    /// exempt, because it makes no promise and its response reveals the newer term. Without that response, this leader
+    /// would never step down and campaign again.
     pub(crate) fn should_withhold_from(&self, node: NodeId) -> bool {
         let state = self.state();
         state.isolated && !state.refused.contains(&node)
@@ -161,17 +164,18 @@ impl Quorum {
             Role::Leader => self.majority_age(status).unwrap_or_else(|| self.elected_age()),
             _ => self.time_since_leader(),
         };
-        // This runs for every request, and the first comparison spares it the lookup of round trips.
+        // This check runs for every request. The first comparison usually avoids looking up the round-trip times.
         age <= self.timeouts.configured().1 || age <= self.leader_loss_timeout(status)
     }
 
-    /// The time since this node's last vote. It stands in for the acknowledgements that a newly elected leader does not
-    /// have yet.
+    /// The time since this node's last vote. A newly elected leader has no acknowledgements yet, so it uses this age
+    /// instead.
     fn elected_age(&self) -> Duration {
         self.now().since(self.state().voted_at)
     }
 
-    /// Whether this node is the leader and a majority has probably not timed out on it yet.
+    /// Whether this node is the leader, and the election timeout has probably not expired yet on a majority of the
+    /// voters.
     pub(crate) fn is_followed(&self, status: &RaftStatus) -> bool {
         // An acknowledgement is already one round trip old when it arrives.
         let round_trip = self.timeouts.longest_round_trip(status);
@@ -191,8 +195,8 @@ impl Quorum {
     }
 
     /// Starts a leadership transfer, which releases the voters from their promise. The target may still win after this
-    /// node has given up on the transfer. So the lease stays invalid for the rest of the term, and each confirmation
-    /// needs a majority.
+    /// node has given up on the transfer. The lease therefore stays invalid for the rest of the term, and each
+    /// confirmation of leadership needs a response from a majority.
     pub(crate) fn begin_transfer(&self, term: u64) -> LeaseRelease {
         let mut state = self.state();
         (state.transferring, state.transfer_term) = (true, term);
@@ -220,8 +224,9 @@ impl Quorum {
     /// Ignores the last leader for `limit`, or until `stop_ignoring_leader`. Called when this node grants a pre-vote to
     /// `candidate` or is the candidate itself. Returns false if the leader has been seen in the meantime.
     ///
-    /// A leader that returned between the pre-vote and the vote would otherwise get a promise that blocks the vote. The
-    /// candidate's higher term would still depose it, which would leave the cluster without a leader.
+    /// If the old leader returned between the pre-vote and the vote, this node would otherwise renew its promise and
+    /// refuse the vote. The candidate's higher term would still depose the old leader, and the cluster would have no
+    /// leader.
     pub(crate) fn ignore_leader(&self, candidate: NodeId, limit: Duration) -> bool {
         let now = self.now();
         let mut state = self.state();
@@ -272,8 +277,8 @@ impl Quorum {
 }
 
 impl LeaseState {
-    /// A promise does not block the leader that received it. That leader may have lost its term to a failed candidate,
-    /// and can be re-elected at once.
+    /// Whether this node's promise forbids a vote for `candidate`. The leader that received the promise is exempt, so
+    /// that it can be re-elected at once after a failed candidate has ended its term.
     fn is_promised(&self, candidate: NodeId, now: Moment, lease: Duration) -> bool {
         let is_same_leader = self.last_leader.1 == candidate && self.highest_ballot == self.last_leader;
         now.since(self.last_contact) <= lease && !is_same_leader
@@ -284,7 +289,7 @@ impl LeaseState {
     }
 }
 
-/// The latest time that a majority of `voters` nodes has acknowledged.
+/// The latest moment at which a majority had acknowledged this leader. `voters` is the total number of voters.
 fn majority_at(mut times: Vec<Moment>, voters: usize) -> Option<Moment> {
     times.sort_unstable_by(|a, b| b.cmp(a));
     times.get(voters / 2).copied()

@@ -19,8 +19,8 @@ use crate::{
 
 /// The timeout of one read-index round or one batched write.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long to wait for the outcome of an entry that a new leader overwrote. It is known once that leader commits an
-/// entry.
+/// How long to wait for the outcome of an entry that a new leader overwrote. The outcome is known once that leader
+/// commits an entry.
 const OUTCOME_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Wraps an error as [`ConsensusError::Stopped`].

@@ -30,8 +30,8 @@ impl Blobs {
         fs::read_dir(&self.dir)?.map(|entry| entry.map(|entry| entry.file_name())).collect()
     }
 
-    /// Syncs the new blobs. `before` lists those that existed before the last flush, and only they are certainly
-    /// complete. The others may still be growing, so the next call syncs them again.
+    /// Syncs the new blob files. `before` lists the blobs that existed before the last flush, which are certainly
+    /// complete. Newer blobs may still be growing, so the next call syncs them again.
     pub(crate) fn sync(&mut self, before: BTreeSet<OsString>) -> io::Result<()> {
         let names = self.names()?;
         let new: Vec<_> = names.difference(&self.synced).collect();
@@ -51,8 +51,8 @@ impl Blobs {
     }
 }
 
-/// Removes the files that a crash during sled's own snapshot left behind. sled would treat them as finished, corrupt
-/// snapshots and refuse to open. They only duplicate data in the database.
+/// Removes the temporary files that sled leaves if it crashes while writing its own snapshot. sled would treat them as
+/// corrupt snapshots and refuse to open. Removing them is safe, because they only duplicate data in the database.
 pub(crate) fn remove_leftovers(dir: &Path) -> io::Result<()> {
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
@@ -101,7 +101,8 @@ pub(crate) fn from_sled_error(dir: &Path, error: &sled::Error) -> StoreError {
 pub(crate) fn to_store_error(dir: &Path, source: io::Error) -> StoreError {
     use io::ErrorKind::{InvalidData, InvalidInput, NotFound, Other, UnexpectedEof};
     match source.kind() {
-        // These mean that a file of sled is missing or truncated. sled reports its internal errors as `Other`.
+        // These error kinds mean that one of sled's files is missing or truncated. sled reports its internal errors as
+        // `Other`.
         InvalidData | InvalidInput | NotFound | Other | UnexpectedEof => {
             StoreError::Damaged { dir: dir.to_owned(), reason: source.to_string() }
         }

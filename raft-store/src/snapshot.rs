@@ -135,7 +135,7 @@ impl Snapshots {
         Ok(StoredSnapshot { meta: state.meta.clone(), machine: file.part(start..end.max(start)) })
     }
 
-    /// Removes the snapshots that end before `index`; there must be a newer one.
+    /// Removes the snapshots that end before `index`. The caller must ensure that a newer snapshot exists.
     pub(crate) fn remove_before(&self, index: LogIndex) -> io::Result<()> {
         let _guard = self.file_lock.lock().expect(UNPOISONED);
         let first_kept = name_prefix(index);
@@ -150,7 +150,7 @@ impl Snapshots {
         })
     }
 
-    /// Decodes a snapshot, with its file content on disk.
+    /// Decodes a snapshot, and stores its file content on disk instead of in memory.
     pub(crate) fn load(
         &self,
         StoredSnapshot { meta, machine: mut data }: StoredSnapshot,
@@ -159,7 +159,7 @@ impl Snapshots {
         Ok(SnapshotState { meta, machine: Machine::read_snapshot(&mut data, Some(&self.content))? })
     }
 
-    /// Returns the newest readable snapshot, and an error message for each newer one.
+    /// Returns the newest readable snapshot, and an error message for each newer snapshot that is unreadable.
     pub(crate) fn newest(&self) -> Result<(Option<StoredSnapshot>, Vec<String>), StoreError> {
         let dir = self.files.folder();
         let listing = |source| StoreError::Io { what: format!("listing {}", dir.display()), source };

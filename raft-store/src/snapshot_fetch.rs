@@ -28,7 +28,7 @@ use crate::{
 const CHUNK_BYTES: usize = 1024 * 1024;
 /// The timeout for one chunk. Before the first chunk, the peer may have to write a snapshot.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
-/// How many times each peer is tried. The next constant is the pause between those rounds.
+/// How many times each peer is tried. `BETWEEN_ROUNDS` is the pause between those rounds.
 const ROUNDS: u32 = 3;
 const BETWEEN_ROUNDS: Duration = Duration::from_secs(1);
 /// The largest snapshot that is accepted from a peer. No valid state is this large.
@@ -129,8 +129,8 @@ pub(crate) async fn fetch(
 /// Writes the snapshot that [`fetch`] returned.
 pub(crate) async fn store(snapshots: &Snapshots, log: LogStore, fetched: FetchedSnapshot) -> Result<(), StoreError> {
     let write = move |snapshots: &Snapshots| {
-        // Do this first: the snapshot is rewritten in the current format, which hides that the log is from the first
-        // release.
+        // Find the first release's entries before writing the snapshot. The snapshot is written in the current format,
+        // which would hide that the log is from the first release.
         log.find_first_release(Some(fetched.format))?;
         snapshots.write(&fetched.state).map(drop)
     };

@@ -89,8 +89,8 @@ impl StateMachine {
         self.erasures.clone()
     }
 
-    /// Applies one command, and moves the file content that it wrote to disk. Fails if content could not be read,
-    /// because the outcome may then differ from other nodes and must not be published.
+    /// Applies one command, and moves any new file content from memory to disk. Fails if file content could not be
+    /// read, because the outcome may then differ from that on other nodes and must not be published.
     fn apply_command(
         &mut self,
         rules: Rules,
@@ -111,7 +111,7 @@ impl StateMachine {
         Ok(Outcome { revision: applied.revision, result: applied.result })
     }
 
-    /// Applies entries until one needs a newer release. From then on, the state stays as it is until the node is
+    /// Applies entries until an entry needs a newer release. From then on, the state stays unchanged until the node is
     /// upgraded. The remaining entries are still reported as applied, because openraft treats any error as fatal.
     async fn apply_all(&mut self, entries: Vec<Entry>) -> io::Result<Vec<Reply>> {
         let (mut replies, mut events, mut index) = (Vec::with_capacity(entries.len()), Vec::new(), 0);
@@ -255,8 +255,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let state = self.get_snapshot_builder().await.state;
         let written = self.snapshots.run(move |snapshots| {
             snapshots.write(&state).or_else(|error| {
-                // The follower needs the data, not the file. Do not retry, because no entry is applied until this call
-                // returns.
+                // Send the snapshot from memory, because the follower needs only the data. Do not retry the write,
+                // because no entry is applied until this call returns.
                 tracing::warn!(%error, "failed to write a snapshot; sending it from memory");
                 let mut machine = SnapshotData::in_memory(Vec::new());
                 state.machine.write_snapshot(&mut machine)?;

@@ -74,7 +74,8 @@ impl RaftStatus {
         !self.voter_sets.is_empty() && self.voter_sets.iter().all(has_majority)
     }
 
-    /// Whether this node leads and is the only member. No timeout can change that, so the timers for peers may rest.
+    /// Whether this node is the leader and the only member. No timeout can change that, so the heartbeat and election
+    /// timers may pause.
     pub(crate) fn leads_alone(&self) -> bool {
         self.role == Role::Leader && self.voters == [self.node_id] && self.learners.is_empty()
     }

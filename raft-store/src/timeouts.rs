@@ -1,6 +1,6 @@
 //! The timeouts of the consensus: the configured values on a LAN, extended by the measured round-trip time.
 //!
-//! Safety does not depend on the measurements. A leader responds on its own authority only within the
+//! Safety does not depend on the measurements. A leader responds without contacting a majority only within the
 //! [`Timeouts::lease`], which is the same on every node and in every release. The round-trip time can only extend a
 //! voter's promise beyond the lease.
 
@@ -10,14 +10,16 @@ use autoradio_machine::NodeId;
 
 use crate::{Options, RaftStatus, Transport};
 
-/// Round trips that the election timeout adds to the lease. TCP needs about one to replace a lost heartbeat, so this covers the
-/// loss of the retransmission too. An election takes two more, and must end within 3 s at a round trip of 400 ms.
+/// Round trips that are added to the lease to get the election timeout. TCP needs about one round trip to resend a lost
+/// heartbeat, so two also cover a lost retransmission. The value cannot be higher: an election takes two more round
+/// trips, and must end within 3 s at a round-trip time of 400 ms.
 const ELECTION_ROUND_TRIPS: u32 = 2;
 
 /// Round trips for one step of an election: one for the request and its response, and one for jitter or a lost packet.
 pub(crate) const STEP_ROUND_TRIPS: u32 = 2;
 
-/// Round trips for an RPC that is retried on timeout. An earlier retry would only queue behind TCP's retransmissions.
+/// Round trips that are added to the timeout of an RPC that is retried. An earlier retry would only queue behind TCP's
+/// retransmissions.
 pub(crate) const RPC_ROUND_TRIPS: u32 = 8;
 
 /// The timeouts of one node. Cheap to clone.

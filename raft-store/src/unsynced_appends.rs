@@ -4,9 +4,9 @@
 //! write (Ongaro's dissertation, §10.2.1). openraft 0.9 waits for the leader's disk first, so the log reports a
 //! leader's appends as complete at once.
 //!
-//! The effects of a commit wait here instead. No entry is applied, and no follower learns that it is committed, until
-//! it is durable on this node too. openraft's premature view of the commit exists only in memory. A crash discards it,
-//! because a restarted node must win a new election.
+//! To keep this safe, the effects of a commit are delayed. No entry is applied, and no follower learns that an entry is
+//! committed, until the entry is durable on the leader too. openraft may consider the entry committed earlier, but only
+//! in memory. A crash discards that state, because a restarted node must win a new election.
 
 use std::{collections::BTreeSet, io};
 

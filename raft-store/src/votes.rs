@@ -9,7 +9,7 @@ use crate::{
     types::Vote,
 };
 
-/// A term and a candidate in it. As in openraft, the higher node id wins within a term.
+/// A term, and the id of a candidate in that term. As in openraft, the higher node id wins within a term.
 pub(crate) type Ballot = (u64, NodeId);
 
 /// The term and candidate of a vote.

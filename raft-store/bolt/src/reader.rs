@@ -93,7 +93,8 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// [`BoltError`] if neither meta page is valid or the file is truncated.
     pub fn new(file: &'a [u8]) -> Result<Self, BoltError> {
-        // The second meta page starts one page into the file. The first may be corrupt, so try every page size.
+        // The second meta page starts one page into the file. The first meta page, which gives the page size, may be
+        // corrupt, so try every page size.
         let offsets = std::iter::once(0).chain(PAGE_BYTES);
         let metas = offsets.filter_map(|at| Self::meta(file, at));
         let reader = metas.max_by_key(|reader| reader.transaction).ok_or(BoltError::NotBolt)?;

@@ -19,7 +19,7 @@ pub struct Writer {
     root: Tree,
     pages: u64,
     metas_written: u64,
-    /// The index of the bucket being written. The next field is the position within that bucket.
+    /// The index of the bucket being written. `cursor` is the position within that bucket.
     bucket: usize,
     cursor: (usize, usize),
 }

@@ -33,7 +33,7 @@ fn numbered(count: u32, value: usize) -> Pairs {
 #[test]
 fn many_large_and_empty_buckets_round_trip() {
     let large = vec![(b"a".to_vec(), vec![1; 1_500_000]), (b"b".to_vec(), vec![]), (vec![b'c'; 9_000], vec![2; 4_096])];
-    // Few long keys fit into a branch, so some level ends with a single leftover element.
+    // Only a few long keys fit into a branch page, so some level of the tree ends with a single leftover element.
     let long: Pairs = (0..=255).map(|first| ([vec![first], vec![0; 1_500]].concat(), vec![])).collect();
     let all = [("many", numbered(200_000, 5)), ("large", large), ("none", vec![]), ("long", long)];
     let file = write(all.to_vec());

@@ -28,8 +28,8 @@ impl UnsyncedAppends {
         });
     }
 
-    /// The bug: `_ended` keeps a read guard alive while `borrow` locks again. A writer that arrives in between blocks
-    /// both.
+    /// Contains the deliberate bug: `_ended` keeps a read guard alive while `borrow` takes the read lock again. If a
+    /// writer arrives in between, this task and the writer deadlock.
     pub(crate) async fn wait_durable(&self, upto: LogIndex) -> bool {
         if is_durable(&self.0.borrow(), upto) {
             return true;

@@ -1,4 +1,5 @@
-//! The scenarios. One call of a function is one run, in the interleaving that the scheduler picks.
+//! The concurrency scenarios. Each call of a scenario function is one run, in the interleaving that the scheduler
+//! picks.
 
 use std::{
     io,
@@ -123,7 +124,8 @@ pub fn leader_waits_with_planted_deadlock() {
 pub fn concurrent_write_checkpoint_and_read() {
     const LAST: u8 = 7;
     const VOTE: &[u8] = b"vote";
-    /// Enough scheduling points for a checkpoint to finish, if the scheduler favours its thread.
+    /// How often the writer yields after each entry. This lets a checkpoint finish if the scheduler favours the
+    /// checkpoint thread.
     const TURNS: u32 = 12;
     let vote = |number: u8| (VOTE.to_vec(), Some(vec![number]));
     let simulated = simulated_disk::install();

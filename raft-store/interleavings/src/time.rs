@@ -8,7 +8,7 @@ use shuttle::rand::{Rng, thread_rng};
 /// A timeout that never expires.
 pub const NEVER: Duration = Duration::MAX;
 
-/// The most polls that a timeout can last.
+/// Maximum number of polls before a timeout expires.
 const POLLS_MAX: u32 = 12;
 
 /// The timeout expired.

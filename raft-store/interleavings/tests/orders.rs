@@ -1,5 +1,5 @@
-//! Runs each scenario under a random scheduler and a PCT scheduler. PCT finds bugs that need a few unlikely thread
-//! switches. A failure prints its schedule, which `shuttle::replay` can run again.
+//! Runs each scenario under a random scheduler and a PCT (probabilistic concurrency testing) scheduler. PCT finds bugs
+//! that need a few unlikely thread switches. A failure prints its schedule, which `shuttle::replay` can run again.
 #![allow(missing_docs)]
 
 use autoradio_interleavings::scenarios;
@@ -8,10 +8,10 @@ use shuttle::{
     scheduler::{PctScheduler, RandomScheduler},
 };
 
-/// Runs per scheduler. Every planted bug was found within 100 runs.
+/// Runs of each scenario per scheduler. Every deliberately planted bug was found within 100 runs.
 const ITERATIONS: usize = 400;
 
-/// The PCT bug depth. Each known deadlock needs two priority changes.
+/// The bug depth for shuttle's probabilistic (PCT) scheduler. Each known deadlock needs two changes of thread priority.
 const PCT_DEPTH: usize = 3;
 
 fn explore(scenario: fn()) {

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Command, Machine, NodeId, Op, Refusal, TxnRequest, quota, schema};
 
-/// Maximum number of active alarms. As in etcd, an alarm may name a member that does not exist, and every command scans
-/// the alarms.
+/// Maximum number of active alarms. A limit is needed because every command scans the alarms and, as in etcd, an alarm
+/// may name a member that does not exist.
 const ALARMS_MAX: usize = 1_000;
 
 /// The condition that an alarm reports.

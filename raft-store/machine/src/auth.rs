@@ -1,9 +1,9 @@
 //! etcd's users, roles, permissions and auth tokens
 //! (<https://etcd.io/docs/v3.5/op-guide/authentication/rbac/>).
 //!
-//! `revision` is etcd's auth revision. It increases with every change of users and roles, but not of tokens, and is
-//! independent of the store's revision. A command that carries an older auth revision was authorized against stale
-//! data. It is rejected, and the proposer checks it again.
+//! `revision` is etcd's auth revision, which is independent of the store's revision. It increases with every change of
+//! users or roles, but not with changes of tokens. A command that carries an older auth revision was authorized against
+//! stale data. Such a command is rejected, and the proposer authorizes it again.
 
 mod change;
 mod check;
@@ -61,13 +61,13 @@ type Role = BTreeMap<(Bytes, Bytes), PermissionKind>;
 pub struct AuthToken {
     /// The user that the token authenticates.
     pub user: String,
-    /// The log index at which the token was issued or last reported in use. Its expiry timer restarts when this
-    /// changes.
+    /// The log index at which the token was issued or last reported in use. The token's expiry timer restarts whenever
+    /// this index changes.
     pub touched: LogIndex,
 }
 
 /// The auth state stored in snapshots. Users and roles rarely change, so they are copied on write. Tokens use a
-/// persistent map, because every etcdctl command creates one.
+/// persistent map, because every etcdctl command creates a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AuthState {
     pub(crate) enabled: bool,
@@ -132,7 +132,7 @@ impl Auth {
         &self.state
     }
 
-    /// The ranges that a user's roles allow writing or, if `write` is false, reading.
+    /// The key ranges that a user's roles allow the user to write, or to read if `write` is false.
     fn allowed(&self, user: &User, write: bool) -> Vec<Cow<'_, Ranges>> {
         if self.rules == Rules::FirstRelease {
             let permissions = user.roles.iter().filter_map(|role| self.state.roles.get(role)).flatten();

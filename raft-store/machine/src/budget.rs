@@ -1,8 +1,8 @@
 //! Limits on the cost of one command.
 //!
-//! `apply` runs on every node, and again at each restart. A small request, such as a hundred ranges over all keys, must
-//! therefore be rejected before it can exhaust a node. All nodes must reject it at the same point, so these limits are
-//! part of the replicated rules.
+//! `apply` runs on every node, and again at each restart. A small but expensive request, such as a hundred ranges over
+//! all keys, must therefore be rejected before it can exhaust a node. All nodes must reject the request at the same
+//! point, so these limits are part of the replicated rules.
 
 use bytes::Bytes;
 
@@ -11,7 +11,8 @@ use crate::Refusal;
 /// Maximum keys that one command may scan or change: a few hundred milliseconds of work. etcd has no such limit.
 pub const KEYS_MAX: usize = 100_000;
 
-/// Maximum size of one command's response. This is the default limit of gRPC clients, and half the limit between nodes.
+/// Maximum size of one command's response. It equals the default message limit of gRPC clients, and is half the message
+/// limit between nodes.
 pub const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
 /// The overhead counted per key-value pair, for its metadata and framing.

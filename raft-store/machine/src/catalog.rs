@@ -112,7 +112,7 @@ impl Catalog {
                 members.insert(member.id, Arc::new(member));
             }
         } else if let Some(gone) = event.prev_kv.as_ref().and_then(|kv| Member::from_json(&kv.value)) {
-            // A renamed member's new key is written in the same revision, after its old one was deleted.
+            // When a member is renamed, its old key is deleted first. The new key follows in the same revision.
             members.remove(&gone.id);
         }
     }

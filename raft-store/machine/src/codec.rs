@@ -9,8 +9,8 @@ use crate::{Command, Rules};
 
 /// The format of commands that this program writes, and the newest that it reads.
 const FORMAT: u8 = 1;
-/// Replaces the format in a command that the first release committed. It is never proposed. It is far from
-/// [`FORMAT`] so that later formats can count up.
+/// The format byte that marks a command as committed by the first release. No command is proposed with this byte. The
+/// value is far from [`FORMAT`], so that later formats can count up.
 const FIRST_RELEASE_FORMAT: u8 = 0x81;
 
 /// A log entry that cannot be decoded.
@@ -30,13 +30,13 @@ pub enum CodecError {
 }
 
 impl Command {
-    /// The command as bytes, a format version first.
+    /// Encodes the command for the log, starting with a format version.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_extend(self, vec![FORMAT]).expect("a command is plain data, which postcard always encodes")
     }
 
-    /// The command from [`Command::encode`]'s bytes.
+    /// Decodes the output of [`Command::encode`].
     ///
     /// # Errors
     /// [`CodecError`].
@@ -48,7 +48,7 @@ impl Command {
         }
     }
 
-    /// A command from the log, and the rules by which it is applied.
+    /// Decodes a command from the log, and returns it with the rules by which it must be applied.
     ///
     /// # Errors
     /// [`CodecError`].
@@ -74,7 +74,8 @@ impl Command {
 
 /// Maximum nesting depth of commands: twice the depth that the API accepts.
 const NESTING: usize = 32;
-/// The first release logged whatever protobuf's recursion limit allowed: up to 50 nested transactions.
+/// Maximum nesting depth in entries of the first release. That release logged whatever protobuf's recursion limit
+/// allowed: up to 50 nested transactions.
 const FIRST_RELEASE_NESTING: usize = 64;
 
 thread_local! {
@@ -82,7 +83,7 @@ thread_local! {
     static NESTED_MAX: Cell<usize> = const { Cell::new(NESTING) };
 }
 
-/// Deserializes a recursive field with a depth limit. Without one, a 1 MB entry could overflow the stack.
+/// Deserializes a recursive field with a depth limit. Without the limit, a 1 MB entry could overflow the stack.
 pub(crate) fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
     struct DepthGuard;
     impl Drop for DepthGuard {

@@ -104,7 +104,7 @@ pub struct MemberAdd {
     pub name: String,
     /// The URLs at which other nodes reach the member.
     pub peer_urls: Vec<String>,
-    /// Whether it must stay a learner until promoted by hand.
+    /// Whether the member stays a learner until it is promoted manually.
     pub learner: bool,
 }
 
@@ -121,9 +121,9 @@ pub struct MemberUpdate {
     pub client_urls: Option<Vec<String>>,
     /// The member's public addresses and capacity.
     pub public: Option<crate::PublicFace>,
-    /// Whether it is being drained.
+    /// Whether the member is being drained.
     pub drained: Option<bool>,
-    /// Whether it must stay a learner until promoted by hand.
+    /// Whether the member stays a learner until it is promoted manually.
     pub learner: Option<bool>,
 }
 

@@ -12,7 +12,7 @@ const PRIORITIES: std::ops::RangeInclusive<i32> = -100..=100;
 pub struct Dj {
     /// The password's hash, as a PHC string.
     pub password_hash: String,
-    /// −100 to 100. A source with a higher priority takes over the mount until it disconnects.
+    /// The DJ's priority, from −100 to 100. A source with a higher priority takes over the mount until it disconnects.
     #[serde(default)]
     pub priority: i32,
     /// When the DJ may start sending, in milliseconds since 1970; `None` for no restriction.
@@ -51,15 +51,15 @@ impl Dj {
 pub struct Takeover {
     /// The DJ's name; empty for the mount's own user.
     pub dj: String,
-    /// The source's priority while it stays connected. It is above that of every DJ and every earlier takeover.
+    /// The source's priority while it stays connected. This priority is higher than that of any DJ or earlier takeover.
     pub priority: i32,
     /// The deadline for the source to connect, in milliseconds since 1970.
     pub until_ms: u64,
 }
 
 impl Takeover {
-    /// How long the encoder has to connect, in milliseconds. It allows time to call the DJ, who then starts the
-    /// encoder.
+    /// How long a takeover waits for the encoder to connect, in milliseconds. This gives the operator time to call the
+    /// DJ, who then starts the encoder.
     pub const OPEN_MS: u64 = 300_000;
 
     /// Creates a takeover that outranks the previous one.

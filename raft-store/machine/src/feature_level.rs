@@ -2,7 +2,7 @@
 //!
 //! All versions must reach the same state from the same log. Anything new that `apply` reads, checks or writes (a
 //! command, field, limit or rule) is therefore used only from a level that every member supports. The leader raises the
-//! level when all members support a higher one. It is never lowered.
+//! cluster's level when all members support a higher level. The level is never lowered.
 //!
 //! When you change this crate:
 //! - Leave existing commands and their fields unchanged. Add a variant at the end, with a new level
@@ -24,12 +24,13 @@ pub struct Level(u32);
 impl Level {
     /// The level that every version supports.
     pub const FIRST: Self = Self(1);
-    /// Files as fallbacks. Earlier versions ignore a mount that has one.
+    /// Adds files as fallbacks. Earlier versions ignore a mount that has a file as a fallback.
     pub const SECOND: Self = Self(2);
-    /// Deleted file content leaves the key history at once, and the audit log redacts secrets in URLs. `apply` checks
-    /// the rights for changes of mounts, and no longer checks reserved paths.
+    /// From this level on, deleted file content is erased from the key history at once, and the audit log redacts
+    /// secrets in URLs. `apply` also checks the caller's rights when a mount changes, and no longer checks reserved
+    /// paths.
     pub const THIRD: Self = Self(3);
-    /// Nodes choose their own epochs, and claim mounts without a majority. `apply` is unchanged.
+    /// From this level on, nodes choose their own epochs and can claim mounts without a majority. `apply` is unchanged.
     pub const FOURTH: Self = Self(4);
     /// The highest level that this version supports.
     pub const LATEST: Self = Self::FOURTH;
@@ -117,7 +118,7 @@ impl Machine {
         Some(all.min(known)).filter(|next| *next > self.level)
     }
 
-    /// Whether a member must report its level, because the recorded one differs from `knows`.
+    /// Whether a member must report its feature level, because its recorded level differs from `knows`.
     #[must_use]
     pub fn needs_level_report(&self, id: NodeId, knows: Level) -> bool {
         self.catalog.members.contains_key(&id) && self.level_of(id) != knows

@@ -1,8 +1,8 @@
 //! Audio files uploaded to the cluster, stored as keys below `autoradio-files/`.
 //!
-//! They are ordinary keys, so they are replicated, backed up and counted towards the quota. They are outside
-//! `autoradio/`, so that listing that prefix does not return megabytes of audio. A file's chunks are written first and
-//! its name last, so a file is either complete or absent.
+//! Files are stored in ordinary keys, so they are replicated, backed up and counted towards the quota. The keys are
+//! outside `autoradio/`, so that listing that prefix does not return megabytes of audio. A file's chunks are written
+//! first and its name last, so a file is either complete or absent.
 //!
 //! From [`crate::Level::THIRD`] on, a chunk's content is erased from the key history as soon as the chunk is deleted or
 //! overwritten.
@@ -97,7 +97,7 @@ impl FileName {
         format!("{RENDITIONS}{self}{mount}").into()
     }
 
-    /// The command that gives this name to uploaded chunks.
+    /// Returns the command that registers uploaded chunks as a file with this name.
     #[must_use]
     pub fn put(&self, file: StoredFile) -> Command {
         put(self.key(), values::json(&file))
@@ -160,14 +160,15 @@ impl Command {
 }
 
 impl Machine {
-    /// Moves the file content that the last command wrote out of memory; `events` are that command's.
+    /// Moves the file content that the last command wrote from memory to `store`. `events` are the events of that
+    /// command.
     pub fn offload_content(&mut self, events: &[Event], store: &dyn ContentStore) {
         for event in events.iter().filter(|event| event.kind == EventKind::Put && is_file_chunk(&event.kv.key)) {
             self.store.offload(&event.kv.key, store);
         }
     }
 
-    /// Whether the last command, whose events these are, erased file content from the history.
+    /// Whether the last command erased file content from the key history. `events` are the events of that command.
     #[must_use]
     pub fn erased_content(&self, events: &[Event]) -> bool {
         self.level >= Level::THIRD && events.iter().any(|event| event.prev_kv.is_some() && is_file_chunk(&event.kv.key))
@@ -204,8 +205,8 @@ impl Machine {
         self.below(NAMES).iter().filter_map(named).collect()
     }
 
-    /// A file's rendition for a mount. After the file is replaced, this may be the old file's rendition until a new one
-    /// is made.
+    /// A file's rendition (transcoded copy) for a mount. After the file is replaced, this may return the old file's
+    /// rendition until the new file has been transcoded.
     #[must_use]
     pub fn rendition(&self, name: &FileName, mount: &MountName) -> Option<Rendition> {
         self.json_at(&name.rendition_key(mount))
@@ -254,8 +255,8 @@ impl Machine {
         users
     }
 
-    /// Returns delete requests for unused renditions and orphaned chunks, each with its key count. The count of an
-    /// upload in progress keeps growing.
+    /// Returns delete requests for unused renditions and orphaned chunks, each with the number of keys that it covers.
+    /// An upload in progress is included too, and can be recognized by its growing key count.
     #[must_use]
     pub fn unused_files(&self) -> Vec<(DeleteRequest, usize)> {
         let (renditions, contents) = self.used_files();
@@ -271,8 +272,7 @@ impl Machine {
     }
 
     /// Returns delete requests for a file that was just deleted or replaced: its chunks, and its renditions that no
-    /// mount uses.
-    /// Unlike [`Machine::unused_files`], this never includes an upload in progress.
+    /// mount uses. Unlike [`Machine::unused_files`], this never includes an upload in progress.
     #[must_use]
     pub fn leftovers_of(&self, name: &FileName, old: StoredFile) -> Vec<DeleteRequest> {
         let (renditions, contents) = self.used_files();

@@ -29,14 +29,16 @@ const HOLD_MS_MAX: u32 = 3_600_000;
 const ORIGIN_BYTES_MAX: usize = 8_192;
 
 impl Command {
-    /// Whether only a later release can have proposed this encoded command. Every later node proposes one such
-    /// command when it first starts, so a log without any was written by the first release.
+    /// Whether this encoded command can only come from a release after the first. Every node of a later release
+    /// proposes such a command when it first starts, so a log without any such command was written by the first
+    /// release.
     #[must_use]
     pub fn proves_later_release(encoded: &Bytes) -> bool {
         let is_setting = |op: &Op| matches!(op, Op::Put(put) if put.key.starts_with(SETTINGS_PREFIX.as_bytes()));
         match Self::decode_logged(&Self::mark_first_release(encoded)) {
             Ok((_, Self::MemberLevel { .. } | Self::Raise { .. })) | Err(_) => true,
-            // Clients' commands are inside `As`. The nodes of the first release wrote no settings.
+            // Clients' commands are wrapped in `As`, so this transaction comes from a node. Nodes of the first release
+            // never wrote settings.
             Ok((_, Self::Txn(txn))) => txn.success.iter().any(is_setting),
             Ok(_) => false,
         }
@@ -44,7 +46,7 @@ impl Command {
 }
 
 impl Machine {
-    /// The command with the time of the newest audit entry, if its own time is earlier.
+    /// If the command's time is before that of the newest audit entry, returns a copy with the time of that entry.
     pub(crate) fn with_monotonic_audit_time(&self, command: &Command) -> Option<Command> {
         let Command::As(asked) = command else { return None };
         let newest_ms = self.audit().next().map(|entry| entry.at_ms).filter(|ms| *ms > asked.caller.at_ms)?;
@@ -92,7 +94,8 @@ pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) 
     if is_accepted { Ok(()) } else { Err(schema::invalid(key, "the first release rejected this write")) }
 }
 
-/// The origin keys that a node holds. The catalog lacks those whose value this version cannot parse.
+/// The keys of a node's claims. They are read from the store, because the catalog omits claims that this version cannot
+/// parse.
 pub(crate) fn origin_keys_of(store: &Mvcc, node: NodeId) -> Vec<Bytes> {
     let origins = store.newest(Span { start: b"autoradio/origins/", end: b"autoradio/origins0" });
     let held = origins.filter(|pair| serde_json::from_slice::<Origin>(pair.value).is_ok_and(|it| it.node == node));
@@ -142,7 +145,8 @@ impl Mount {
     }
 }
 
-/// Only the types of the unused fields matter: a value of another type was rejected.
+/// A claim as the first release parsed it. The unused fields are declared because that release rejected values of the
+/// wrong type.
 #[derive(Deserialize)]
 struct Origin {
     #[serde(with = "crate::hex_serde")]

@@ -1,5 +1,5 @@
-//! Converts the state to and from etcd's database layout, in two parts: all key versions, which etcd also stores, and
-//! the rest.
+//! Converts the state to and from etcd's database layout. The state is split into two parts: the key versions, which
+//! etcd also stores, and everything else.
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -87,7 +87,7 @@ impl Machine {
         records
     }
 
-    /// The state from its [`Machine::records`] and the rest of it ([`Machine::rest_to_snapshot`]).
+    /// Rebuilds the state from the outputs of [`Machine::rest_to_snapshot`] and [`Machine::records`].
     ///
     /// # Errors
     /// See [`SnapshotError`].

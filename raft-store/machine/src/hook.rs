@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 /// The key of the webhook list. The audit log shows only the value's length, because a webhook's path may be secret.
 pub const HOOKS_KEY: &str = "autoradio/cluster/hooks";
 
-/// Each webhook needs queues and connections on every node.
+/// Maximum number of webhooks. Each webhook needs queues and connections on every node.
 const HOOKS_MAX: usize = 32;
-/// The length that servers commonly accept in a request line.
+/// Maximum length of a webhook's URL. Servers commonly accept this length in a request line.
 const URL_BYTES_MAX: usize = 2_048;
 
 /// The kinds of event that a webhook can subscribe to.

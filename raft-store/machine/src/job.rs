@@ -29,7 +29,8 @@ pub struct Transcoder {
 pub struct Transcoding {
     /// The node that runs the transcoder.
     pub node: NodeId,
-    /// The fencing number, which is the key's mod revision. Mounts produced by one process share it.
+    /// The fencing number, which is the key's mod revision. All mounts that one transcoder process produces have the
+    /// same number.
     pub revision: Revision,
 }
 
@@ -45,8 +46,8 @@ fn key(mount: &MountName) -> Bytes {
     Bytes::from(format!("{TRANSCODERS_PREFIX}{mount}"))
 }
 
-/// A transaction that claims all of these mounts for a transcoder, or none. It succeeds only if each key still has the
-/// given revision (0 for no claim).
+/// A transaction that atomically claims these mounts for a transcoder. It succeeds only if each claim's key still has
+/// the given revision (0 for no claim).
 #[must_use]
 pub fn claim_transcoding<'a>(
     mounts: impl IntoIterator<Item = (&'a MountName, Revision)>,
@@ -63,7 +64,8 @@ pub fn claim_transcoding<'a>(
     txn
 }
 
-/// A transaction that releases all of these claims, or none. It succeeds only if they still have this revision.
+/// A transaction that atomically releases the transcoding claims of these mounts. It succeeds only if every claim still
+/// has this revision.
 #[must_use]
 pub fn release_transcoding<'a>(mounts: impl IntoIterator<Item = &'a MountName>, revision: Revision) -> TxnRequest {
     let mut txn = TxnRequest { compare: Vec::new(), success: Vec::new(), failure: Vec::new() };

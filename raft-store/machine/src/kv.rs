@@ -16,7 +16,7 @@ pub struct KeyValue {
     pub create_revision: Revision,
     /// Revision of this version.
     pub mod_revision: Revision,
-    /// 1 at creation, one more for each put since; 0 in delete events.
+    /// The key's version: 1 at creation, incremented by each later put, and 0 in delete events.
     pub version: i64,
     /// The lease that the key is attached to; 0 for none.
     pub lease: LeaseId,

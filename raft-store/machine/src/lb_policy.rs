@@ -24,8 +24,8 @@ pub enum Policy {
     Weighted,
     /// The highest score first.
     Best,
-    /// The better of two random nodes. This balances better than a random choice, without sending all listeners to one
-    /// node.
+    /// Picks two nodes at random, and uses the node with the higher score. This balances better than a random choice,
+    /// without sending all listeners to one node.
     Least,
 }
 

@@ -20,7 +20,7 @@ use crate::{
     txn, values,
 };
 
-/// Shorter TTLs are raised to this. etcd's minimum is 1.5 election timeouts of one second, rounded up.
+/// Minimum lease TTL; shorter TTLs are raised to it. etcd's minimum is 1.5 election timeouts of one second, rounded up.
 pub(crate) const LEASE_TTL_MIN_S: i64 = 2;
 /// etcd's `lease.MaxLeaseTTL`.
 pub(crate) const LEASE_TTL_MAX_S: i64 = 9_000_000_000;
@@ -323,7 +323,8 @@ impl Machine {
     pub(crate) fn insert_member(&mut self, index: LogIndex, request: &MemberAdd) -> Result<Member, Refusal> {
         let others = member::all(&self.store);
         let mut id = member::new_id(self.cluster_id.unwrap_or_default(), index, &request.peer_urls);
-        // Commands in one entry share its index, but a member that is removed and added again needs a new id.
+        // Ids derive from the log index, which all commands of an entry share. A member that is removed and added again
+        // in one entry must still get a new id.
         while self.removed.contains(&id) || others.iter().any(|other| other.id == id) {
             id = id.wrapping_add(1).max(1);
         }
@@ -405,8 +406,8 @@ impl Machine {
 }
 
 impl Command {
-    /// Rejects a command that is invalid in any state. As in etcd, this precedes the permission check. It takes time
-    /// linear in the command's size.
+    /// Rejects a command that is invalid in any state. As in etcd, this check precedes the permission check. Its
+    /// running time is linear in the command's size.
     ///
     /// # Errors
     /// [`Refusal`].

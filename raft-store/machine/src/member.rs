@@ -15,7 +15,7 @@ pub struct Member {
     /// The node id, hex in JSON.
     #[serde(with = "crate::hex_serde")]
     pub id: NodeId,
-    /// The node name. A member that was added without one has none until it starts.
+    /// The node name. If the member was added without a name, this is empty until the member starts.
     pub name: String,
     /// The URLs at which other nodes reach the member (`http://host:2380`).
     pub peer_urls: Vec<String>,
@@ -28,7 +28,7 @@ pub struct Member {
     /// Whether new listeners and sources are to be sent elsewhere.
     #[serde(default)]
     pub drained: bool,
-    /// Whether it must stay a learner until promoted by hand.
+    /// Whether the member stays a learner until it is promoted manually.
     #[serde(default)]
     pub learner: bool,
 }
@@ -53,7 +53,7 @@ pub struct PublicFace {
 /// A member's key is this prefix plus its name, or its id in hex while it has no name.
 pub const MEMBERS_PREFIX: &str = "autoradio/members/";
 
-/// A name is used as a DNS label.
+/// Maximum length of a member's name, which is used as a DNS label.
 const NAME_BYTES_MAX: usize = 63;
 const URLS_MAX: usize = 8;
 const URL_BYTES_MAX: usize = 255;
@@ -87,7 +87,7 @@ impl Member {
 
 /// All members, by key.
 pub(crate) fn all(store: &Mvcc) -> Vec<Member> {
-    // `0` follows `/`: the end of the prefix.
+    // `0` is the byte after `/`, so this range covers exactly the prefix.
     let span = Span { start: MEMBERS_PREFIX.as_bytes(), end: b"autoradio/members0" };
     store.newest(span).filter_map(|pair| Member::from_json(pair.value)).collect()
 }
@@ -96,7 +96,7 @@ pub(crate) fn find(store: &Mvcc, id: NodeId) -> Option<Member> {
     all(store).into_iter().find(|m| m.id == id)
 }
 
-/// The id of the member that the entry at `index` adds: never zero, and never the same for two entries.
+/// Derives the id of the member that the log entry at `index` adds. The id is never zero, and differs between entries.
 pub(crate) fn new_id(cluster: ClusterId, index: LogIndex, peer_urls: &[String]) -> NodeId {
     let mut hash = Sha256::new();
     hash.update(cluster.to_be_bytes());

@@ -10,18 +10,20 @@ use crate::{Dj, Fallback, FileName, Relay, Takeover, Transcode, format_time, val
 /// A mount's key is this prefix followed by its name: `autoradio/mounts/live.ogg`.
 pub const MOUNTS_PREFIX: &str = "autoradio/mounts";
 
-/// Longer names do not fit the output of etcd's tools or the settings of many encoders.
+/// Maximum length of a mount's name. Longer names do not fit the output of etcd's tools or the settings of many
+/// encoders.
 const NAME_BYTES_MAX: usize = 255;
-/// Titles, descriptions, genres and URLs are sent in HTTP headers.
+/// Maximum length of a mount's title, description, genre and URL, which are sent in HTTP headers.
 const TEXT_BYTES_MAX: usize = 1_024;
 const USERNAME_BYTES_MAX: usize = 64;
-/// Enough for a station, and few enough that the mount fits in one value of the store.
+/// Maximum number of DJs per mount. This is enough for a station, and keeps the mount small enough for one value in the
+/// store.
 const DJS_MAX: usize = 200;
 
 /// The prefixes of password hashes: PBKDF2 for generated passwords, Argon2 for passwords that a person chose.
 const HASH_PREFIXES: [&str; 2] = ["$pbkdf2-sha256$", "$argon2id$"];
 
-/// A mount's path, such as `/live.ogg`. It is always valid, because only [`MountName::parse`] constructs one.
+/// A mount's path, such as `/live.ogg`. It is always valid, because [`MountName::parse`] is the only constructor.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct MountName(Arc<str>);
 
@@ -41,7 +43,8 @@ pub struct Mount {
     /// The maximum number of listeners in the whole cluster. `None` means no limit.
     #[serde(default)]
     pub max_listeners: Option<u32>,
-    /// The WHATWG name of the charset for song titles that are not UTF-8 and declare none. With `None` it is guessed.
+    /// The WHATWG name of the charset for song titles that are not UTF-8 and declare no charset. With `None`, the
+    /// charset is guessed.
     #[serde(default)]
     pub charset: Option<String>,
     /// How long a connected source may send nothing. `None` means two minutes.
@@ -179,7 +182,8 @@ impl Mount {
     /// The valid values of `source_timeout_ms`. Encoders send at least once a second, and listeners are held for at
     /// most an hour.
     pub const SOURCE_TIMEOUT_MS: RangeInclusive<u32> = 2_000..=3_600_000;
-    /// The valid values of `fallback_after_ms`. A shorter gap needs no fallback, and listeners do not wait longer.
+    /// The valid values of `fallback_after_ms`. A gap below the minimum needs no fallback, and listeners do not wait
+    /// longer than the maximum.
     pub const FALLBACK_AFTER_MS: RangeInclusive<u32> = 500..=60_000;
     /// The valid values of `silence_after_ms`. Silence of less than a second is a normal pause.
     pub const SILENCE_AFTER_MS: RangeInclusive<u32> = 1_000..=3_600_000;
@@ -213,8 +217,8 @@ impl Mount {
         serde_json::from_slice(json).map_err(|e| format!("is not a mount's JSON: {e}"))
     }
 
-    /// Parses and checks a mount that is about to replace `stored` (empty for a new mount). An unknown field is
-    /// accepted only if the stored mount has it with the same value: otherwise it is most likely a typing error.
+    /// Parses and checks a mount that is about to replace `stored` (empty for a new mount). An unknown field is most
+    /// likely a typo, so it is accepted only if the stored mount has the same field with the same value.
     ///
     /// # Errors
     /// A message that names the invalid setting and its valid values.

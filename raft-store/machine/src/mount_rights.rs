@@ -1,10 +1,11 @@
 //! The rights that a change of a mount needs beyond write access to the mount itself.
 //!
-//! Every interface changes a mount by a put of its key, so this is the only place that decides (invariant 12). Only
-//! what a change adds needs a right: an operator can edit a mount on which an owner has made such settings.
+//! Every interface changes a mount by a put of its key, so these rights are checked only here (invariant 12). Only the
+//! settings that a change adds need a right. An operator can therefore edit a mount to which an owner has added
+//! privileged settings.
 //!
-//! From level 3 on `apply` repeats the check, so that a write cannot restore a setting which an owner has just
-//! removed. The fields read here are therefore frozen, and a new one needs a new level.
+//! From level 3 on, `apply` repeats the check, so that a write cannot restore a setting that an owner has just removed.
+//! The set of fields read here is therefore frozen, and adding a field needs a new feature level.
 
 use serde::Deserialize;
 
@@ -13,7 +14,7 @@ use crate::{
     schema::{self, KeyKind},
 };
 
-/// A right that reaches beyond one mount.
+/// A right that a change of a mount needs in addition to write access to that mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Right {
     /// To let a relay fetch from private addresses. Only owners have it.
@@ -48,7 +49,7 @@ impl Right {
     }
 }
 
-/// The settings of a mount that affect more than the mount.
+/// The settings of a mount that have effects outside that mount.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct GuardedSettings {
@@ -60,7 +61,8 @@ struct GuardedSettings {
     transcode: Option<GuardedTranscode>,
 }
 
-/// The order of the fields is that of [`crate::Relay`], because serde also reads a struct from an array.
+/// The relay settings that need a right. The fields are in the same order as in [`crate::Relay`], because serde also
+/// accepts a JSON array for a struct.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct GuardedRelay {
@@ -153,7 +155,7 @@ impl Machine {
         let key = |path: &str| format!("{MOUNTS_PREFIX}{path}").into_bytes();
         let permitted = match right {
             Right::PrivateAddresses => self.permit(who, Access::Root),
-            // `0` follows `/`.
+            // `0` is the byte after `/`, so this range covers all mounts.
             Right::StreamId | Right::SharedPath => self.permit(who, Access::Write(&key("/"), &key("0"))),
             Right::UseMount(other) => self.permit(who, Access::Read(&key(other), b"")),
             Right::CreateMount(other) => self.permit(who, Access::Write(&key(other), b"")),

@@ -23,11 +23,12 @@ use crate::{
 /// The revision of an empty store, as in etcd.
 const FIRST_REVISION: Revision = 1;
 
-/// Changes per compaction command, rounded up to whole revisions. All nodes spend tens of milliseconds on it at the
-/// same time.
+/// Number of changes that one compaction command covers, rounded up to whole revisions. Each such command occupies all
+/// nodes at the same time, for tens of milliseconds.
 const COMPACTION_BATCH_CHANGES: usize = 10_000;
 
-/// Bytes of file content that count as one change in a window of history, so that a window reads about a megabyte at most.
+/// When a window of history is read, this many bytes of file content count as one change. A window therefore reads
+/// about a megabyte at most.
 const CONTENT_BYTES_PER_CHANGE: usize = 100;
 
 /// All keys with all versions that are not compacted.
@@ -42,7 +43,7 @@ pub(crate) struct Mvcc {
     /// Keys changed at each revision from the compacted one on, in order.
     changes: OrdMap<Revision, Arc<[Bytes]>>,
     current: Revision,
-    /// -1 until the first compaction, so that `Compact(0)` works once, as in etcd.
+    /// The compacted revision. It is -1 until the first compaction, so that `Compact(0)` works once, as in etcd.
     compacted: Revision,
     /// The quota size of all versions, including pending ones.
     bytes: u64,
@@ -228,7 +229,7 @@ impl Mvcc {
         self.write(key, Version { mod_revision: revision, sub, create_revision, version, lease, value });
     }
 
-    /// Adds a version, or replaces one written in the same revision, and updates the sizes.
+    /// Adds a version of a key and updates the size totals. Replaces any version of that key from the same revision.
     fn write(&mut self, key: &Bytes, version: Version) {
         self.bytes += weight(key, &version);
         self.live_bytes += live_weight(key, &version);
@@ -305,7 +306,8 @@ impl Mvcc {
         }
     }
 
-    /// The event of a key at a revision. Its `prev_kv` has no file content: deleting a file must not read all of it.
+    /// The event of a key at a revision. Its `prev_kv` omits file content, so that deleting a file does not read the
+    /// whole file.
     fn event(&self, key: &Bytes, revision: Revision, with_prev: bool) -> Result<Option<Event>, Refusal> {
         let newest = self.last(key).filter(|version| version.mod_revision == revision);
         let Some(version) = newest.or_else(|| self.older.get(&(key.clone(), revision))) else { return Ok(None) };
@@ -359,8 +361,8 @@ impl Mvcc {
         self.current = self.current.saturating_add(revisions);
     }
 
-    /// The revision that one command should compact to, on the way to `revision`. It is lower if there are many
-    /// changes.
+    /// The revision that the next compaction command should compact to. This is `revision`, or a lower revision if
+    /// there are too many changes for one command.
     pub(crate) fn compaction_step(&self, revision: Revision) -> Revision {
         if revision > self.current {
             return revision;
@@ -396,8 +398,8 @@ impl Mvcc {
 
     /// Removes the versions of a key that are not visible at `revision` or later.
     fn compact_key(&mut self, key: &Bytes, revision: Revision) {
-        // The newest version at the revision stays readable; a tombstone stays only where it is the revision's own event,
-        // which watchers may still ask for.
+        // The newest version at `revision` stays readable. A tombstone stays only if it was written exactly at
+        // `revision`, because watchers may still request that delete event.
         let stays = |version: &Version| version.value.is_some() || version.mod_revision == revision;
         let newest = self.last(key).filter(|version| version.mod_revision <= revision);
         let last = newest.or_else(|| self.before(key, revision));

@@ -7,8 +7,8 @@ use imbl::OrdMap;
 
 use crate::{ClusterId, Machine, Member, alarm::is_internal_key, member, mvcc::Pair, schema, span::Span, values};
 
-/// How far the revision is advanced (etcd's `--bump-revision`). It exceeds any plausible number of writes missing from
-/// this state, so that no revision or epoch is issued twice.
+/// How far a new cluster advances the revision (etcd's `--bump-revision`). This exceeds any plausible number of writes
+/// that the restored state lacks, so that no revision or epoch is issued twice.
 const REVISION_BUMP: i64 = 1_000_000_000;
 
 impl Machine {
@@ -41,8 +41,8 @@ impl Machine {
         self
     }
 
-    /// The keys that do not carry over to a new cluster: members, leased keys below `autoradio/`, and invalid keys
-    /// there, which an import from etcd may contain.
+    /// The keys that do not carry over to a new cluster: members, and leased or invalid keys below `autoradio/`.
+    /// Invalid keys can come from an import from etcd.
     fn obsolete_keys(&self, members: &[Member]) -> BTreeSet<Bytes> {
         let span = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
         let is_obsolete = |pair: &Pair<'_>| {

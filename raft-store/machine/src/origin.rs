@@ -28,8 +28,8 @@ pub struct Origin {
     /// The source's `ice-*` headers, by lower-case name without the prefix.
     #[serde(default)]
     pub ice: std::collections::BTreeMap<String, String>,
-    /// A source with a higher priority takes over the mount. One of 0, a DJ's priority, [`RELAY_PRIORITY`] and
-    /// [`FALLBACK_PRIORITY`].
+    /// The source's priority: 0, a DJ's priority, [`RELAY_PRIORITY`] or [`FALLBACK_PRIORITY`]. A source with a higher
+    /// priority takes over the mount.
     #[serde(default, skip_serializing_if = "is_default_priority")]
     pub priority: i32,
     /// The DJ who is sending; empty for the mount's own user.
@@ -38,7 +38,8 @@ pub struct Origin {
     /// Identifies the source's connection, if the source numbers its frames.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<SenderTurn>,
-    /// The epoch that the node chose, from [`crate::Level::FOURTH`] on. Without one, the epoch is the mod revision of the key.
+    /// The epoch that the node chose, from [`crate::Level::FOURTH`] on. With `None`, the epoch is the key's mod
+    /// revision.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
     /// Why a fallback plays: `the source stalled`. Empty for other claims.
@@ -46,7 +47,8 @@ pub struct Origin {
     pub reason: String,
 }
 
-/// Earlier versions ignored these fields whatever their type, so a wrong type must not invalidate a stored claim (invariant 6).
+/// Deserializes a field, and uses the default if the value has the wrong type. Earlier versions ignore such fields, so
+/// a wrong type must not invalidate a stored claim (invariant 6).
 fn or_default<'de, D: serde::Deserializer<'de>, T: Deserialize<'de> + Default>(from: D) -> Result<T, D::Error> {
     Ok(T::deserialize(serde_json::Value::deserialize(from)?).unwrap_or_default())
 }

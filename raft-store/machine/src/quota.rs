@@ -1,5 +1,5 @@
-//! The store's size and quota (etcd's `storage/quota.go`). Each node has its own quota, so it is checked before a
-//! command is proposed. Only the resulting alarm is replicated.
+//! The store's size and quota (etcd's `storage/quota.go`). Each node has its own quota, so the quota is checked before
+//! a command is proposed. Only the resulting alarm is replicated.
 
 use crate::{AlarmKind, Command, Machine, Op, PutRequest, TxnRequest, alarm};
 

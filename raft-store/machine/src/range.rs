@@ -4,7 +4,8 @@ use bytes::Bytes;
 
 use crate::{RangeRequest, RangeResponse, Refusal, Revision, SortOrder, SortTarget, budget::Budget, mvcc::Pair};
 
-/// etcd applies these filters after counting and before the limit.
+/// Whether a pair passes the request's revision filters. etcd applies these filters after counting and before the
+/// limit.
 fn within(pair: &Pair<'_>, r: &RangeRequest) -> bool {
     let inside = |n: Revision, min: Revision, max: Revision| (min == 0 || n >= min) && (max == 0 || n <= max);
     inside(pair.version.mod_revision, r.min_mod_revision, r.max_mod_revision)

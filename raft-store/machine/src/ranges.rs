@@ -79,7 +79,7 @@ impl Ranges {
     }
 }
 
-/// Whether the union of `all` covers a range. A range that ends before it begins counts as its first key.
+/// Whether the union of `all` covers a range. A range that ends before it begins is treated as the single key `key`.
 pub(crate) fn cover(all: &[impl Borrow<Ranges>], key: &[u8], range_end: &[u8]) -> bool {
     Span { start: key, end: range_end }.parts().all(|part| cover_part(all, part.start, part.end))
 }

@@ -159,7 +159,7 @@ impl Machine {
     }
 
     /// The next revision to compact to, on the way to `revision`. A large compaction is split into several commands,
-    /// because each one blocks all nodes and is replayed at every restart.
+    /// because each command blocks all nodes and is replayed at every restart.
     #[must_use]
     pub fn compaction_step(&self, revision: Revision) -> Revision {
         self.store.compaction_step(revision)
@@ -177,7 +177,7 @@ impl Machine {
         self.leases.iter().map(|(id, lease)| LeaseInfo { id: *id, ttl_s: lease.ttl_s }).collect()
     }
 
-    /// The number of keys, excluding those below `autoradio/`, which a range over all keys does not return.
+    /// The number of keys, excluding the internal keys below `autoradio/`. A range over all keys excludes them too.
     #[must_use]
     pub fn keys_count(&self) -> usize {
         self.store.keys()

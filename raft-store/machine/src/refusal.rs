@@ -139,7 +139,7 @@ pub enum Refusal {
         /// Which right is missing.
         reason: String,
     },
-    /// DATA_LOSS; not in etcd. It affects only one node, so a node that gets it from `apply` must stop.
+    /// DATA_LOSS; not in etcd. Other nodes may not have this error, so a node on which `apply` returns it must stop.
     #[error("this node cannot read file content: {reason}; try another node")]
     ContentUnreadable {
         /// The error of the [`crate::ContentStore`].

@@ -1,11 +1,11 @@
-//! The paths that the HTTP server answers itself. A test checks them against that server's route table.
+//! The paths that the HTTP server reserves for its own routes. A test compares them with the server's route table.
 //!
-//! It is checked when a mount is created, never in `apply`. A mount that was stored before its path was added here
-//! keeps working: the HTTP server prefers it to the built-in route.
+//! Reserved paths are checked when a mount is created, never in `apply`. A mount that was stored before its path was
+//! reserved keeps working, because the HTTP server prefers the mount to the built-in route.
 
 use crate::MountName;
 
-/// Reserved together with everything below them. New routes belong below `/api`, `/admin` or `/static`.
+/// Paths that are reserved together with all paths below them. New routes belong below `/api`, `/admin` or `/static`.
 pub const RESERVED_FOLDERS: [&str; 12] = [
     "/.well-known",
     "/_stream",
@@ -20,7 +20,7 @@ pub const RESERVED_FOLDERS: [&str; 12] = [
     "/status-json.xsl",
     "/status.json",
 ];
-/// Reserved as exact paths.
+/// Paths that are reserved only as exact matches.
 pub const RESERVED_PAGES: [&str; 6] = ["/", "/player.html", "/player.js", "/readyz", "/robots.txt", "/status.xsl"];
 /// A mount's path plus one of these suffixes is the path of its playlist.
 pub const RESERVED_SUFFIXES: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];

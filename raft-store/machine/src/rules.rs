@@ -1,7 +1,7 @@
 //! Which rules `apply` uses for a log entry.
 //!
-//! An entry must give the same result in every version (invariant 6). Since feature levels exist, the cluster's
-//! [`Level`] selects the rules. The first release had no levels and other rules, so its entries are marked when its
+//! An entry must give the same result in every version (invariant 6). Normally the cluster's [`Level`] selects the
+//! rules. The first release had no feature levels, and used different rules. Its entries are therefore marked when its
 //! data folder is opened, and they keep the mark when they are replicated.
 
 use crate::{Budget, Level, span::Span};
@@ -26,7 +26,7 @@ impl Rules {
         if self.has_limits() { Budget::COMMAND } else { Budget::new(usize::MAX, usize::MAX) }
     }
 
-    /// Spans, in key order, that together hold the keys which `span` means under these rules.
+    /// Splits `span` into the spans, in key order, that hold the keys it covers under these rules.
     pub(crate) fn spans(self, span: Span<'_>) -> impl Iterator<Item = Span<'_>> {
         let (first, second) = match self {
             Self::OfLevel => (span, None),
@@ -38,8 +38,8 @@ impl Rules {
 
 /// Whether `apply` rejects a mount at this path.
 ///
-/// Below level 3 it rejected the paths that were reserved then. Logs contain such rejected writes, so this record of
-/// past behaviour must never change. The paths that are reserved today are in `reserved.rs`.
+/// Below level 3, `apply` rejects the paths that were reserved at that time. Logs contain such rejected writes, so this
+/// list must never change. The paths that are reserved today are in `reserved.rs`.
 pub(crate) fn rejects_mount_path(level: Level, path: &str) -> bool {
     const FOLDERS: [&str; 11] = [
         "/_stream",

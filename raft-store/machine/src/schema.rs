@@ -1,5 +1,5 @@
-//! The layout of the internal keys below `autoradio/`. `apply` enforces it, so it holds for every writer. The error
-//! texts here are results of `apply`, and must not change.
+//! The layout of the internal keys below `autoradio/`. `apply` enforces the layout for every writer. The error texts in
+//! this file are results of `apply`, and must not change.
 
 use bytes::Bytes;
 
@@ -15,7 +15,7 @@ use crate::{
 
 /// The prefix of all internal keys.
 pub(crate) const ROOT: &str = "autoradio/";
-/// The end of the range of all keys below [`ROOT`]: `0` follows `/`.
+/// The exclusive end of the range of all keys below [`ROOT`]. `0` is the byte after `/`.
 pub(crate) const ROOT_END: &[u8] = b"autoradio0";
 /// The prefix of cluster-wide jobs. Each job defines its own keys, and `apply` does not validate them.
 const JOBS_PREFIX: &str = "autoradio/jobs/";
@@ -54,8 +54,8 @@ pub(crate) fn kind(key: &[u8]) -> Result<KeyKind, Refusal> {
     }
 }
 
-/// Whether an event changes the cluster's configuration or its files. Claims and other leased keys do not count, nor do the
-/// chunks of an upload, which ends by writing a name.
+/// Whether an event changes the cluster's configuration or its files. Claims and other leased keys do not count. File
+/// chunks do not count either, because an upload takes effect only when the file's name is written.
 #[must_use]
 pub fn changes_configuration(event: &Event) -> bool {
     [ROOT, NAMES, RENDITIONS].iter().any(|prefix| event.kv.key.starts_with(prefix.as_bytes()))
@@ -88,7 +88,7 @@ pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) 
     }
 }
 
-/// Checks a delete of these keys, and returns the keys that must be deleted with them.
+/// Checks a delete of `keys`, and returns the dependent keys that must be deleted with them.
 pub(crate) fn check_delete(keys: &[Bytes]) -> Result<Vec<Bytes>, Refusal> {
     for key in keys.iter().filter(|key| key.starts_with(ROOT.as_bytes())) {
         if kind(key)? == KeyKind::Member {
@@ -98,7 +98,7 @@ pub(crate) fn check_delete(keys: &[Bytes]) -> Result<Vec<Bytes>, Refusal> {
     Ok(dependent_keys(keys))
 }
 
-/// The keys that must be deleted together with these: the claim of each mount.
+/// The keys that must be deleted together with `keys`: the claim of each deleted mount.
 pub(crate) fn dependent_keys<'a>(keys: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> {
     let mount = |key: &Bytes| if let Ok(KeyKind::Mount(mount)) = kind(key) { Some(origin_key(&mount)) } else { None };
     keys.into_iter().filter_map(mount).collect()

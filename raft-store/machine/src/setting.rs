@@ -9,15 +9,17 @@ use crate::LbPolicy;
 /// A setting's key is this prefix followed by its name.
 pub const SETTINGS_PREFIX: &str = "autoradio/cluster/";
 
-/// A node's name is prepended to the domain, and the result must fit DNS's limit of 253 bytes.
+/// Maximum length of the domain. A node's name is prepended to it, and the result must fit DNS's limit of 253 bytes.
 const DOMAIN_BYTES_MAX: usize = 200;
-/// All nameservers and their addresses must fit in one DNS response. Registries accept no more than this.
+/// Maximum number of nameservers. All of them must fit in one DNS response with their addresses, and domain registries
+/// accept no more.
 const NAMESERVERS_MAX: usize = 8;
-/// Players do not wait longer, and a held mount uses memory.
+/// Maximum value of `hold`. Players do not wait longer, and a mount uses memory while it holds its listeners.
 const HOLD_MS_MAX: u64 = HOUR_MS;
-/// Two years, the longest commonly recommended value.
+/// Maximum HSTS `max-age`: two years, the longest commonly recommended value.
 const HSTS_MS_MAX: u64 = 730 * DAY_MS;
-/// The limit for an email address (RFC 5321). It is also ample for the URL of an ACME directory.
+/// Maximum length of the ACME email address and of the ACME directory URL. RFC 5321 sets this limit for email
+/// addresses.
 const WORD_BYTES_MAX: usize = 254;
 const DNS_TTL_MS_MAX: u64 = HOUR_MS;
 const DNS_NS_TTL_MS_MAX: u64 = 7 * DAY_MS;
@@ -78,7 +80,7 @@ impl Setting {
         Self::SourcesNeedMajority,
     ];
 
-    /// The name in the setting's key, in radioctl, and of the daemon's option.
+    /// The setting's name, as used in its key, in radioctl and in the daemon's option.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -197,7 +199,7 @@ impl fmt::Display for Setting {
 /// Checks a DNS name and returns it in lower case, without the trailing dot.
 fn dns_name(text: &str) -> Option<String> {
     let name = text.trim().trim_end_matches('.').to_ascii_lowercase();
-    // RFC 1035 §2.3.4.
+    // The limits on labels are from RFC 1035 §2.3.4.
     let is_valid = |label: &str| {
         (1..=63).contains(&label.len()) && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_')
     };

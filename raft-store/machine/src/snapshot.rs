@@ -22,8 +22,8 @@ use crate::{
     mvcc::{Mvcc, Version},
 };
 
-/// The format that this version writes, and the newest that it reads. Members exchange snapshots, so a new format may
-/// only be written from a [`Level`] at which every member can read it.
+/// The snapshot format that this version writes, and the newest that it reads. Members exchange snapshots, so a new
+/// format may be written only once the cluster's [`Level`] guarantees that every member can read it.
 const FORMAT: u8 = 5;
 
 /// A snapshot that cannot be read.
@@ -136,7 +136,7 @@ impl Machine {
         out.write_all(&checksum.to_be_bytes())
     }
 
-    /// The state from [`Machine::to_snapshot`]'s bytes, with all values in memory.
+    /// Decodes the output of [`Machine::to_snapshot`], and keeps all values in memory.
     ///
     /// # Errors
     /// See [`SnapshotError`].
@@ -144,7 +144,7 @@ impl Machine {
         Self::read_snapshot(&mut bytes, None)
     }
 
-    /// The state from what [`Machine::write_snapshot`] wrote. File content goes into `content_store`, if there is one.
+    /// Reads the output of [`Machine::write_snapshot`]. File content goes into `content_store`, if that is given.
     ///
     /// # Errors
     /// See [`SnapshotError`].
@@ -189,6 +189,6 @@ impl Machine {
 }
 
 fn write_part(out: &mut impl Write, part: &impl Serialize) -> io::Result<()> {
-    // Not `postcard::to_io`, which drops the writer's error.
+    // `postcard::to_io` is not used here, because it discards the writer's error.
     out.write_all(&postcard::to_stdvec(part).map_err(io::Error::other)?)
 }

@@ -4,7 +4,8 @@ use std::ops::Bound;
 
 use crate::{alarm::is_internal_key, schema};
 
-/// A range of keys, in etcd's terms: `end` empty for one key, one zero byte for all keys from `start` on.
+/// A range of keys, as in etcd. An empty `end` means the single key `start`. An `end` of one zero byte means all keys
+/// from `start` on.
 ///
 /// The internal keys below `autoradio/` are included only in ranges that start there. A read, delete, watch, comparison
 /// or permission over all keys therefore covers only clients' keys. etcd likewise hides its internal data from ranges.
@@ -12,7 +13,7 @@ use crate::{alarm::is_internal_key, schema};
 pub struct Span<'a> {
     /// The first key.
     pub start: &'a [u8],
-    /// The exclusive end, or one of the special values described above.
+    /// The exclusive end. Empty for the single key `start`, or one zero byte for all keys from `start` on.
     pub end: &'a [u8],
 }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{MountName, RELAY_PRIORITY};
 
-/// A transcoder has a lower priority than any encoder, and a higher one than relays and fallbacks.
+/// The priority of a transcoder: lower than that of any encoder, and higher than that of relays and fallbacks.
 pub const TRANSCODER_PRIORITY: i32 = RELAY_PRIORITY + 1;
 
 /// The highest bit rate that MP3 supports.
@@ -79,10 +79,10 @@ pub struct Transcode {
     /// The sample rate. `None` means 44,100, or 48,000 for Opus.
     #[serde(default)]
     pub samplerate_hz: Option<u32>,
-    /// 1 or 2. `None` means 2.
+    /// The number of channels, 1 or 2. `None` means 2.
     #[serde(default)]
     pub channels: Option<u8>,
-    /// MP3: 0 (best) to 9; Vorbis: −1 to 10 (best); FLAC: 0 to 8 (smallest).
+    /// The encoder's quality setting. MP3: 0 (best) to 9; Vorbis: −1 to 10 (best); FLAC: 0 to 8 (smallest).
     #[serde(default)]
     pub quality: Option<i8>,
     /// The stereo mode, for MP3 only.

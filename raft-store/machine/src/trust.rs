@@ -1,7 +1,7 @@
 //! Join tokens, and the migration of a cluster from plaintext connections to TLS.
 //!
-//! This state is not stored under a key, so etcd clients cannot read it. Only a token's public key is stored, which
-//! verifies the holder without revealing the token.
+//! This state is not stored under a key, so etcd clients cannot read it. Only a token's public key is stored. That key
+//! is enough to verify the token's holder, and does not reveal the token.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,8 +19,8 @@ const TOKENS_MAX: usize = 128;
 /// The longest lifetime of a token: one week. Tokens are meant to be used soon after they are created.
 pub const TOKEN_TTL_MAX_MS: u64 = 7 * 24 * 3_600 * 1_000;
 
-/// Maximum expected clock skew between nodes, as for certificates. A token dated further in the future came from a
-/// wrong clock. It is rejected, because it would otherwise stay valid until that date.
+/// Maximum expected clock skew between nodes, the same as for certificates. A token that is dated further in the future
+/// came from a wrong clock. Such a token is rejected, because it would otherwise stay valid until that date.
 const CLOCK_SKEW_MAX_MS: u64 = 24 * 3_600 * 1_000;
 
 /// A command that manages join tokens or the migration to TLS.

@@ -1,7 +1,7 @@
 //! Validates transactions and evaluates their comparisons (etcd's `v3rpc/key.go` and `apply/txn`).
 //!
-//! A 1 MB request can hold 100,000 operations. They are counted first, in a single pass, so that the more expensive
-//! checks see only a few hundred.
+//! A 1 MB request can hold 100,000 operations. The operations are therefore counted first, in a single pass, so that
+//! the more expensive checks see at most a few hundred.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ use crate::{
 pub(crate) const OPS_MAX: usize = 128;
 
 impl TxnRequest {
-    /// Makes the checks that etcd makes before it reads the store. Takes time linear in the request's size.
+    /// Runs the checks that etcd runs before it reads the store. The running time is linear in the request's size.
     ///
     /// # Errors
     /// [`Refusal`].
@@ -103,7 +103,7 @@ impl<'a> WriteSet<'a> {
     }
 }
 
-/// No key may be changed twice on one path (etcd's `checkIntervals`).
+/// Rejects a transaction that changes a key twice on one path through its branches (etcd's `checkIntervals`).
 fn check_intervals(ops: &[Op], rules: Rules) -> Result<WriteSet<'_>, Refusal> {
     let mut written = WriteSet::default();
     for op in ops {
@@ -142,7 +142,8 @@ pub(crate) fn holds(store: &Mvcc, compare: &Compare, rules: Rules, budget: &mut 
     Ok(any || holds_for(None, compare)?)
 }
 
-/// A key that does not exist compares as zeros, but never by value (etcd's `applyCompare`).
+/// Whether a comparison holds for one key. For a missing key, all numeric fields count as zero and every comparison by
+/// value fails (etcd's `applyCompare`).
 fn holds_for(pair: Option<Pair<'_>>, compare: &Compare) -> Result<bool, Refusal> {
     let version = pair.map(|pair| pair.version);
     let order = match &compare.target {
@@ -151,7 +152,8 @@ fn holds_for(pair: Option<Pair<'_>>, compare: &Compare) -> Result<bool, Refusal>
         CompareTarget::Mod(n) => version.map_or(0, |v| v.mod_revision).cmp(n),
         CompareTarget::Lease(n) => version.map_or(0, |v| v.lease).cmp(n),
         CompareTarget::Value(value) => match pair {
-            // One byte more than the other side decides the order, so a large value is not read whole.
+            // Reading one byte more than the length of `value` is enough to decide the order, so a large stored value
+            // is not read in full.
             Some(pair) => pair.whole_value.read(0..value.len().saturating_add(1))?.cmp(value),
             None => return Ok(false),
         },

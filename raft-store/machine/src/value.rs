@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 /// Keeps file content outside memory.
 pub trait ContentStore {
-    /// Stores a copy of `content`; `None` leaves it in memory.
+    /// Stores a copy of `content`. Returns `None` if the content should stay in memory.
     fn store(&self, content: &[u8]) -> Option<Arc<dyn StoredContent>>;
 }
 

@@ -33,8 +33,8 @@ impl Command {
 }
 
 impl Machine {
-    /// Checks the values that a command writes below `autoradio/`, before it is proposed. `apply` does not check them,
-    /// because every version must reject the same entries.
+    /// Checks the values that a command writes below `autoradio/`, before the command is proposed. `apply` does not
+    /// check these values, because every version must reject the same entries.
     ///
     /// # Errors
     /// [`Refusal::Invalid`]; [`Refusal::LevelTooLow`] for a value that some member could not read.
@@ -50,7 +50,7 @@ impl Machine {
         let key = name.key();
         let stored = self.store.get(&key).map_or(&b""[..], |pair| pair.value);
         let mount = Mount::parse_for_write(value, stored).map_err(|reason| schema::invalid(&key, reason))?;
-        // A mount that exists keeps its path, even if that was reserved later.
+        // An existing mount keeps its path, even if the path was reserved after the mount was created.
         let mut new = mount.named_mounts().chain([name]).filter(|name| self.store.get(&name.key()).is_none());
         new.try_for_each(MountName::check_not_reserved).map_err(|reason| schema::invalid(&key, reason))?;
         let needed = if mount.files().next().is_some() { Level::SECOND } else { Level::FIRST };
@@ -100,8 +100,9 @@ pub(crate) fn merge_changes(stored: &[u8], before: &impl Serialize, after: &impl
     bytes(&written)
 }
 
-/// The JSON of `after`, plus the fields of `stored` that were lost when it was parsed into `before`. Unlike
-/// [`merge_changes`], which is a rule of `apply`, this also keeps unknown fields inside an object that changed.
+/// Serializes `after`, and adds the fields of `stored` that were lost when `stored` was parsed into `before`. Unknown
+/// fields inside a changed object are kept too. [`merge_changes`] drops those, and cannot change because `apply` uses
+/// it.
 pub(crate) fn keeping_unknown_fields(stored: &[u8], before: &impl Serialize, after: &impl Serialize) -> Bytes {
     let [before, mut after] = [serde_json::to_value(before), serde_json::to_value(after)]
         .map(|value| value.expect("plain data always serializes"));
@@ -118,7 +119,7 @@ fn copy_unknown_fields(stored: &Value, before: &Value, after: &mut Value) {
                 match (before.get(name), after.get_mut(name)) {
                     (Some(before), Some(after)) => copy_unknown_fields(stored, before, after),
                     (None, None) => drop(after.insert(name.clone(), stored.clone())),
-                    // The edit removed or added it.
+                    // The edit removed or added this field.
                     (Some(_), None) | (None, Some(_)) => {}
                 }
             }
@@ -136,8 +137,8 @@ fn copy_unknown_fields(stored: &Value, before: &Value, after: &mut Value) {
 }
 
 impl Machine {
-    /// Adds to a put of a mount or of the webhooks the stored fields that this version does not know. For edits that
-    /// parse the stored value, change it and write it back.
+    /// Copies the stored fields that this version does not know into a put of a mount or of the webhook list. Use this
+    /// for edits that parse the stored value, change it and write it back.
     ///
     /// # Errors
     /// [`Refusal::Invalid`] if this version cannot parse the stored value, so that the edit would erase it.

@@ -5,9 +5,9 @@
 //! marked when it is read. The mark is replicated with the entry, so a node that lagged or joins later applies the same
 //! rules.
 //!
-//! If `5b3473c` has already replayed such a log by its own rules, later entries depend on that result, so the folder is
-//! not marked. A node that skipped that release replays its log again, unmarked, when it learns that the cluster ran
-//! it.
+//! If release `5b3473c` has already replayed such a log by its own rules, later entries depend on that result, so the
+//! entries are not marked. A node that skipped `5b3473c` may learn later that the rest of the cluster ran that release.
+//! The node then replays its log again without marks.
 
 use std::io;
 
@@ -26,15 +26,17 @@ const SNAPSHOT_FORMAT_MAX: u8 = 4;
 /// Where the first release's part of the log ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Boundary {
-    /// Every later leader has a greater id, so only the first release's entries compare as less or equal. `None` if the
-    /// folder is not from the first release.
+    /// The id of the first release's last entry, or `None` if the folder is not from the first release. Entries of
+    /// later leaders have greater ids, so an entry is from the first release exactly if its id is at most this id.
     last: Option<LogId>,
-    /// False until this version appends. Until then an earlier release may be started again and append more.
+    /// Whether this version has appended to the log. Until it has, an earlier release may be started again and append
+    /// more entries.
     is_final: bool,
 }
 
 impl LogStore {
-    /// Determines the boundary. `snapshot_format` is that of the newest snapshot. Blocks.
+    /// Determines where the first release's entries end. `snapshot_format` is the format of the newest snapshot. Blocks
+    /// on disk IO.
     pub(crate) fn find_first_release(&self, snapshot_format: Option<u8>) -> io::Result<()> {
         let stored = self.mark::<Boundary>(MARK)?.unwrap_or_default();
         // If a boundary is stored, a newer snapshot was built by this version from the marked entries.
@@ -58,8 +60,8 @@ impl LogStore {
         self.boundary().is_some_and(|boundary| boundary.last.is_some())
     }
 
-    /// Fails, so that the node restarts with an unmarked log, if `entries` show that the cluster ran `5b3473c` while this
-    /// node was down.
+    /// Fails if `entries` show that the cluster ran release `5b3473c` while this node was down. The node then restarts,
+    /// and replays its log without the first release's rules.
     pub(super) async fn check_skipped_release(&self, entries: &[Entry]) -> io::Result<()> {
         let announces_second_release =
             |bytes: &Bytes| matches!(Command::decode(bytes), Ok(Command::MemberLevel { level: Level::SECOND, .. }));
@@ -91,7 +93,8 @@ impl LogStore {
         *self.first_release.lock().expect(UNPOISONED)
     }
 
-    /// Must precede every append. The disk keeps the order of writes, so it needs no sync of its own.
+    /// Makes the end of the first release's log final. Call this before every append. No separate sync is needed,
+    /// because writes become durable in order.
     pub(super) fn finalize_first_release(&self) -> io::Result<()> {
         let Some(boundary) = self.boundary().filter(|boundary| !boundary.is_final) else { return Ok(()) };
         let boundary = Boundary { is_final: true, ..boundary };
@@ -153,7 +156,7 @@ mod tests {
         }
     }
 
-    /// Whether each entry is marked.
+    /// For each log entry, whether it is marked as written by the first release.
     fn marks(log: &LogStore) -> Vec<bool> {
         let is_marked = |entry: Entry| match entry.payload {
             EntryPayload::Normal(payload) => Command::decode_logged(&payload.0[0]).unwrap().0 == Rules::FirstRelease,

@@ -1,7 +1,7 @@
 //! Encodes entries and marks as records: a format version, a postcard body and a checksum.
 //!
-//! sled verifies the bytes that it reads from disk. This checksum also covers the record's name, so it detects a value
-//! that is returned for the wrong key, and it allows a clearer error message.
+//! sled already verifies the bytes that it reads from disk. The record's checksum also covers the record's name, so it
+//! detects a value that is returned for the wrong key. It also allows a clearer error message.
 
 use std::io;
 

@@ -51,7 +51,8 @@ async fn leadership_is_not_resumed_after_restart() {
     assert_eq!(log.read_vote().await.unwrap(), Some(Vote::new(5, 1)));
 }
 
-/// A second write would delay the leader's first entry, and each follower's acceptance of it.
+/// Writing the vote again when it is committed would delay the leader's first entry, on the leader and on each
+/// follower.
 #[tokio::test]
 async fn committing_a_vote_needs_no_second_sync() {
     let folder = tempfile::tempdir().unwrap();

@@ -149,7 +149,8 @@ async fn higher_ballot_wins_within_a_term() {
     assert!(!quorum.accept_leader((3, 3)) && quorum.accept_leader((5, 1)) && !quorum.accept_leader((4, 2)));
 }
 
-/// Other nodes may have measured or configured less, and a voter that restarts forgets what it measured.
+/// The lease must not grow: other nodes may have measured a shorter round trip or configured a shorter timeout, and a
+/// restarted voter forgets its measurements.
 #[tokio::test(start_paused = true)]
 async fn distance_and_configuration_lengthen_promises_but_not_the_lease() {
     for (rtt_ms, configured_ms, timeout_ms) in [(400, 500, 1_300), (0, 2_000, 2_000), (400, 1_000, 1_300)] {

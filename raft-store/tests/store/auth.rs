@@ -8,7 +8,7 @@ use autoradio_store::ConsensusError;
 
 use crate::{Cluster, TIMEOUT, eventually};
 
-/// Small enough that a node that was down needs a snapshot.
+/// Entries between snapshots. The number is small, so that a node that was down needs a snapshot to catch up.
 const SNAPSHOT_EVERY: u64 = 40;
 
 fn role(name: &str) -> AuthCommand {

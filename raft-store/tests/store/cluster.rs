@@ -115,7 +115,7 @@ pub(crate) struct Cluster {
     pub(crate) counters: BTreeMap<NodeId, Arc<RecordingObserver>>,
     snapshot_every: u64,
     pub(crate) cluster_id: u64,
-    /// Changes the options of the nodes that start.
+    /// Adjusts the options of each node before it starts.
     pub(crate) adjust: fn(&mut Options),
     /// Folders for nodes that are not stored under the common folder.
     pub(crate) custom_folders: BTreeMap<NodeId, std::path::PathBuf>,
@@ -284,8 +284,8 @@ impl Cluster {
         eventually("the value to be replicated", || async { (self.get(id, key)? == value).then_some(()) }).await;
     }
 
-    /// Waits until a node's observer has seen a snapshot past `beyond`. That may happen after the state becomes
-    /// readable.
+    /// Waits until a node's observer has seen a snapshot past the index `beyond`. The observer may be notified after
+    /// the new state becomes readable.
     pub(crate) async fn wait_restored(&self, id: NodeId, beyond: LogIndex) {
         let restored = || self.counters[&id].restored.lock().unwrap().iter().copied().find(|index| *index > beyond);
         eventually("a snapshot to be installed", || async { restored() }).await;

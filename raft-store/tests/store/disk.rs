@@ -21,7 +21,7 @@ async fn restart_keeps_small_and_large_values() {
     }
 }
 
-/// A copy of a running node's folder is what `kill -9` leaves.
+/// Simulates `kill -9` by copying the folder of a running node.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_killed_node_has_its_last_configuration_without_a_leader() {
     const KEY: &str = "autoradio/cluster/hold";
@@ -155,7 +155,7 @@ async fn corrupt_snapshot_is_fetched_from_another_node() {
 }
 
 /// A temporary failure, such as running out of file descriptors, must not be fatal. All nodes write their snapshots at
-/// the same entry, so they could all stop together.
+/// the same entry, so a fatal error could stop all of them together.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_snapshot_write_is_retried_and_not_fatal() {
     let cluster = Cluster::with(1, 20).await;

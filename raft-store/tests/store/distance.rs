@@ -6,7 +6,7 @@ use autoradio_store::Options;
 
 use crate::{Cluster, TIMEOUT, eventually};
 
-/// Three voters that have all seen a write of their leader.
+/// Starts three voters, and waits until all of them have replicated a write from the leader.
 async fn settled(adjust: fn(&mut Options), round_trip: Duration) -> Cluster {
     let mut cluster = Cluster::empty(5_000);
     cluster.adjust = adjust;

@@ -283,7 +283,7 @@ async fn leader_deposed_by_failed_election_campaigns_again() {
     assert_eq!(cluster.get(old, "a").as_deref(), Some("2"), "the node with the longer log was elected");
 }
 
-/// Obeying the request would replace the current leader while its lease is still valid.
+/// Obeying an old leader's take-over request would replace the current leader while its lease is still valid.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stale_take_over_request_is_refused() {
     let cluster = Cluster::of(3).await;
@@ -299,7 +299,7 @@ async fn stale_take_over_request_is_refused() {
     assert_eq!((cluster.leader().await, cluster.node(leader).status().term), (leader, before));
 }
 
-/// A notice is an ordinary append. It may arrive late, come from a deposed leader, or precede its entry.
+/// A commit notice is an ordinary append. It may arrive late, come from a deposed leader, or arrive before its entry.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stale_or_wrong_commit_notice_is_harmless() {
     let cluster = Cluster::of(3).await;

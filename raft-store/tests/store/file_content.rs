@@ -14,7 +14,7 @@ use autoradio_store::ConsensusError;
 
 use crate::{Cluster, TIMEOUT, eventually};
 
-/// Larger than both journal files together, and with a short last chunk.
+/// The size of the test file. It is larger than both journal files together, and its last chunk is short.
 const FILE_BYTES: usize = 18 * FILE_CHUNK_BYTES + 1_600;
 
 fn marker(content: ContentId) -> String {

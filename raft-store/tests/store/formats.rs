@@ -95,7 +95,8 @@ fn fixtures() -> Vec<(String, Vec<PackedFile>)> {
     paths.into_iter().map(read).collect()
 }
 
-/// The format of the state in a snapshot file. It follows the magic bytes, the file format and the metadata.
+/// Reads the state's format version from a snapshot file. That byte follows the magic bytes, the file format and the
+/// metadata.
 fn state_format(snapshot: &[u8]) -> u8 {
     let metadata_bytes = u32::from_be_bytes(snapshot[8..12].try_into().unwrap());
     snapshot[12 + metadata_bytes as usize]

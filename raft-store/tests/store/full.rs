@@ -60,7 +60,7 @@ impl Disks {
         eventually("the node notices", || async { (self.cluster.node(id).space().full == full).then_some(()) }).await;
     }
 
-    /// Waits until a node has stopped, and asserts that it blames its storage.
+    /// Waits until a node has stopped, and asserts that it reports a storage failure.
     async fn wait_for_storage_failure(&self, id: NodeId) {
         let status = eventually("the node stops", || async {
             let status = self.cluster.node(id).status();
@@ -147,7 +147,7 @@ async fn full_leader_transfers_and_full_majority_refuses_changes() {
     all.stop().await;
 }
 
-/// A successor could not commit its first entry, so it could not serve reads.
+/// When too many disks are full, a new leader could not commit its first entry, so it could not serve reads.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_leader_without_successor_keeps_serving_reads() {
     let Some(all) = Disks::of(3).await else { return };
@@ -169,7 +169,7 @@ async fn full_leader_without_successor_keeps_serving_reads() {
     all.stop().await;
 }
 
-/// Otherwise the leader would keep its log for the full follower until its own disk filled up too.
+/// If a full follower blocked the purge, the leader would keep its log until its own disk filled up too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_follower_does_not_block_log_purge() {
     let adjust = |options: &mut Options| {
@@ -249,7 +249,7 @@ async fn disk_failure_stops_the_node_and_loses_no_acknowledged_write() {
     all.stop().await;
 }
 
-/// The journal is preallocated, so on a full disk it is the background checkpoint that fails.
+/// The journal is preallocated, so the first write to fail on a full disk is the background checkpoint.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn checkpoint_on_full_disk_stops_the_node_and_loses_nothing() {
     // sled hangs here while it holds its process-wide lock, which would block the other tests of a plain `cargo test`.

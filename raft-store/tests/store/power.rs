@@ -12,13 +12,13 @@ use tokio::task::JoinSet;
 
 use crate::{Cluster, TIMEOUT, file_content};
 
-/// The nominal capacity. Only the used part takes memory.
+/// The capacity of the simulated disk. Only the used part takes memory.
 const DISK_BYTES: u64 = 1 << 30;
 const MOUNT_TIMEOUT: Duration = Duration::from_secs(120);
-/// Enough for all four kinds of loss in each third of the workload.
+/// The default number of power failures. It covers all four kinds of data loss in each third of the workload.
 const POWER_FAILURES: u64 = 36;
 const WRITES: u64 = 150;
-/// Small, so that a short workload includes snapshots and purges.
+/// Entries between snapshots. The number is small, so that a short workload includes snapshots and purges.
 pub(crate) const SNAPSHOT_EVERY: u64 = 20;
 
 pub(crate) fn setting(name: &str, default: u64) -> u64 {
@@ -112,8 +112,8 @@ pub(crate) async fn check_recovery(
     Ok("whole")
 }
 
-/// Checks `count` power failures, and returns the tally of outcomes and the failures. Several run at once, because each
-/// mostly waits for an election.
+/// Checks `count` power failures, and returns a tally of the outcomes and the errors found. Several checks run at once,
+/// because each check mostly waits for an election.
 async fn check_power_failures(
     history: &History,
     count: u64,

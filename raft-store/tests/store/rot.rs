@@ -42,8 +42,8 @@ pub(crate) fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Copies a folder and flips one bit in a non-zero byte, because sled's files are mostly zeros. Also returns the
-/// location.
+/// Copies a folder and flips one bit in it. The bit is in a non-zero byte, because sled's files are mostly zeros. Also
+/// returns the location of the bit.
 fn corrupted_copy(source: &Path, seed: u64) -> (TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
     copy(source, dir.path());
@@ -68,8 +68,8 @@ async fn a_turned_bit_anywhere_loses_nothing_that_was_acknowledged() {
     cluster.stop(1).await;
     let (count, seed) = (setting("AUTORADIO_ROT_BITS", BITS), setting("AUTORADIO_ROT_SEED", 1));
     let (mut tally, mut wrong) = (std::collections::BTreeMap::<_, u32>::new(), Vec::new());
-    // One store at a time, as in a node. All sled databases of a process share one lock, and sled holds it for seconds while it
-    // searches a damaged tree: other stores could neither write nor close meanwhile.
+    // Open one store at a time, as a node does. All sled databases of a process share one lock, and sled holds that
+    // lock for seconds while it searches a damaged tree. Other stores could neither write nor close meanwhile.
     for turn in 0..count {
         let (dir, what) = corrupted_copy(source.path(), seed * 1_000_003 + turn);
         match check_recovery(dir.path(), Some(WRITES), TIMEOUT).await {

@@ -8,7 +8,7 @@ use faulty_disk::{Disk, Faults, MountGuard};
 use crate::Cluster;
 
 const MOUNT_TIMEOUT: Duration = Duration::from_secs(100);
-/// Long enough for several elections, if there were any.
+/// How long a test watches for unwanted elections. Several elections would fit into this time.
 const OBSERVATION_TIME: Duration = Duration::from_secs(8);
 
 /// An empty cluster with the daemon's timeouts, whose folders are on the mounted disk.

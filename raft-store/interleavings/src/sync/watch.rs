@@ -1,5 +1,5 @@
-//! Replaces `tokio::sync::watch`. Callers can hold guards of the value's lock, so this uses shuttle's `RwLock`. That
-//! lock panics if a thread acquires it twice, which would deadlock if a writer arrived in between.
+//! Replaces `tokio::sync::watch`. Callers can hold guards of the value's lock, so this module uses shuttle's `RwLock`.
+//! That lock panics if a thread acquires it twice, because a real lock would deadlock if a writer arrived in between.
 
 use std::sync::Arc;
 

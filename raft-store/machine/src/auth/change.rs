@@ -19,8 +19,8 @@ const PERMISSION_BYTES_MAX: usize = 16 << 20;
 const PERMISSION_BYTES: usize = 128;
 /// Maximum length of a user or role name: enough for a mount's path with a prefix.
 const NAME_BYTES_MAX: usize = 512;
-/// Maximum number of tokens; beyond it, the least recently used one is evicted. etcdctl requests one per command, and
-/// tokens last five minutes, so this allows 33 commands per second.
+/// Maximum number of auth tokens. Beyond this limit, the least recently used token is evicted. etcdctl requests a token
+/// per command, and tokens last five minutes, so the limit allows 33 commands per second.
 const TOKENS_MAX: usize = 10_000;
 /// Maximum number of changes in one [`AuthCommand::All`].
 const ALL_MAX: usize = 64;
@@ -117,7 +117,7 @@ impl Auth {
         self.bump_revision()
     }
 
-    /// Does not increment the auth revision, as in etcd.
+    /// Enables auth. As in etcd, this does not increment the auth revision.
     fn enable(&mut self) -> AuthResult {
         if self.state.enabled {
             return Ok(());

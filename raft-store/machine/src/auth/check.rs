@@ -166,8 +166,8 @@ impl Machine {
         }
     }
 
-    /// A key may only be attached to a lease that its writer could revoke, so that it does not depend on another user's
-    /// lease.
+    /// Checks that the caller may perform a put. The caller may attach the key only to a lease that they could revoke,
+    /// so that the key does not depend on another user's lease.
     fn permit_put(&self, who: &CallerIdentity, put: &PutRequest) -> Result<(), Refusal> {
         self.auth.check_range(who, &put.key, b"", true)?;
         self.permit_keys(who, put.lease, true)?;
@@ -179,7 +179,7 @@ impl Machine {
         if delete.prev_kv { self.auth.check_range(who, &delete.key, &delete.range_end, false) } else { Ok(()) }
     }
 
-    /// Checks both branches, at every depth.
+    /// Checks the caller's permissions for both branches of a transaction, including nested transactions.
     fn permit_txn(&self, who: &CallerIdentity, txn: &TxnRequest) -> Result<(), Refusal> {
         if !self.auth.state.enabled {
             return Ok(());

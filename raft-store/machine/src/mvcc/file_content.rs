@@ -12,8 +12,8 @@ use crate::{
 };
 
 impl Mvcc {
-    /// Erases the file content that the pending changes delete or overwrite. A rollback cannot bring it back, so call this
-    /// only right before [`Mvcc::commit`].
+    /// Erases the file content that the pending changes delete or overwrite. A rollback cannot restore the content, so
+    /// call this only right before [`Mvcc::commit`].
     pub(crate) fn erase_replaced_content(&mut self) {
         let chunks = self.pending.iter().filter(|key| is_file_chunk(key));
         let replaced = chunks.filter_map(|key| Some((key.clone(), self.before(key, Revision::MAX)?.mod_revision)));

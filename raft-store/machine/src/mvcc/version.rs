@@ -34,7 +34,8 @@ impl<V> Version<V> {
 pub(crate) struct Pair<'a> {
     pub(crate) key: &'a Bytes,
     pub(crate) version: &'a Version,
-    /// Always empty for a file chunk, which may be on disk. Code that handles clients' keys uses `whole_value`.
+    /// The value, or empty for a file chunk, whose content may be on disk. Code that handles clients' keys must use
+    /// `whole_value`.
     pub(crate) value: &'a Bytes,
     pub(crate) whole_value: &'a Value,
 }

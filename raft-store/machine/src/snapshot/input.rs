@@ -43,7 +43,8 @@ impl<'a> Input<'a> {
         }
     }
 
-    /// Doubles what is buffered, so that decoding a large value again and again takes linear time.
+    /// Doubles the amount of buffered input, so that repeated attempts to decode a large value take linear time in
+    /// total.
     fn read_more(&mut self) -> Result<(), SnapshotError> {
         self.buffer.drain(..std::mem::take(&mut self.position));
         let wanted = self.buffer.len().max(READ_BYTES);
@@ -53,7 +54,7 @@ impl<'a> Input<'a> {
         Ok(())
     }
 
-    /// Checks that the right checksum follows, and nothing else.
+    /// Checks that the rest of the stream is exactly the correct checksum.
     pub(super) fn verify_checksum(mut self) -> Result<(), SnapshotError> {
         self.source.take(CHECKSUM_BYTES as u64 + 1).read_to_end(&mut self.buffer)?;
         if self.buffer[self.position..] != self.checksum.to_be_bytes() {

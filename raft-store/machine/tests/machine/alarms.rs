@@ -95,7 +95,7 @@ fn the_first_command_beyond_the_quota_raises_the_alarm() {
     set(&mut run, alarm(1, AlarmKind::NoSpace), true);
     assert_eq!(run.machine.admit(&fill, quota), Admission::Refused, "the alarm is already active");
     assert_eq!(run.machine.admit(&Command::Delete(delete("a", "")), 0), Admission::Admitted);
-    // The reserve is limited too.
+    // The reserve for internal keys is limited too.
     let large = "x".repeat(usize::try_from(INTERNAL_RESERVE_BYTES).unwrap());
     assert_eq!(run.machine.admit(&Command::Put(put("autoradio/jobs/a", &large)), 0), Admission::Refused);
     assert_eq!(run.machine.admit(&Command::Put(put("b", "")), u64::MAX), Admission::Admitted, "no quota at all");
@@ -127,7 +127,7 @@ proptest! {
                 0 | 1 => run.apply(Command::Put(put(&key, &value))),
                 2 => run.apply(Command::Delete(delete(&key, "9"))),
                 3 => run.apply(txn(vec![], vec![Op::Put(put(&key, &value)), Op::Delete(delete("5", "9"))], vec![])),
-                // Rejected after the first put has been made.
+                // This transaction is rejected after its first put has been executed.
                 4 => {
                     let leased = autoradio_machine::PutRequest { lease: 77, ..put("z", "") };
                     run.apply(txn(vec![], vec![Op::Put(put(&key, &value)), Op::Put(leased)], vec![]))

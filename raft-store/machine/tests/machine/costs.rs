@@ -21,7 +21,7 @@ fn refused(run: &mut Run, command: Command) -> Refusal {
 fn operations_are_bounded_over_all_levels_together() {
     let mut run = Run::default();
     let range = || Op::Range(get("a", "\0"));
-    // Without the limit, 612 KB of this takes 6 GB of memory on each node, and again at each restart.
+    // Without the limit, a 612 KB request of this shape takes 6 GB of memory on each node, and again at each restart.
     let wide = (0..120).map(|_| nested((0..120).map(|_| range()).collect())).collect();
     assert_eq!(refused(&mut run, txn(vec![], wide, vec![])), Refusal::TooManyOps);
     let deep = (0..7).fold(vec![range()], |ops, _| vec![nested(ops.clone()), nested(ops)]);
@@ -194,8 +194,8 @@ fn alarms_are_bounded() {
     assert!(raise(1_001).unwrap_err().to_string().contains("1000 alarms"));
 }
 
-/// Permissions do not count towards the quota. A few thousand with 1 MB keys would exhaust every member's memory at
-/// each start.
+/// Permissions do not count towards the quota. Without a separate limit, a few thousand permissions with 1 MB keys
+/// would exhaust every member's memory at each start.
 #[test]
 fn the_keys_of_permissions_are_bounded_together() {
     let mut run = Run::default();

@@ -29,7 +29,7 @@ impl Default for Model {
     }
 }
 
-/// Whether etcd's range `[key, end)` holds `found`.
+/// Whether etcd's range `[key, end)` contains the key `found`.
 fn holds(key: &[u8], end: &[u8], found: &[u8]) -> bool {
     match end {
         [] => found == key,
@@ -179,7 +179,7 @@ impl Model {
             return Err(vec![Refusal::LeaseExists]);
         }
         let id = match (id, actual) {
-            // Any id that is not taken will do.
+            // The machine may choose any unused lease id.
             (0, Some(Response::Lease { id, .. })) if *id > 0 && !self.leases.contains_key(id) => *id,
             (id, _) => id,
         };
@@ -256,7 +256,7 @@ impl Draft<'_> {
         }
     }
 
-    /// Comparisons see the state before any write, even in nested transactions.
+    /// Selects a transaction's branch. Comparisons see the state before any write, even in nested transactions.
     fn path<'t>(&self, txn: &'t TxnRequest) -> (bool, &'t [Op]) {
         let succeeded = txn.compare.iter().all(|c| compares(&self.before, c));
         (succeeded, if succeeded { &txn.success } else { &txn.failure })
@@ -289,7 +289,7 @@ impl Draft<'_> {
     }
 }
 
-/// Contradictory puts are rejected in either branch.
+/// Collects the errors of puts with contradictory fields, from both branches.
 fn gather_contradictions(txn: &TxnRequest, refusals: &mut Vec<Refusal>) {
     for op in txn.success.iter().chain(&txn.failure) {
         match op {
@@ -301,8 +301,9 @@ fn gather_contradictions(txn: &TxnRequest, refusals: &mut Vec<Refusal>) {
     }
 }
 
-/// The test keys that the operations put and delete; `None` if a key is put twice, or both put and deleted. A later
-/// sibling may delete what a nested transaction puts, because etcd's `checkIntervals` does not check that.
+/// The test keys that the operations put and delete. Returns `None` if a key is put twice, or both put and deleted. As
+/// an exception, an operation may delete a key that an earlier nested transaction puts, because etcd's `checkIntervals`
+/// does not check that.
 fn overwrites(ops: &[Op]) -> Option<(BTreeSet<u8>, BTreeSet<u8>)> {
     let all = || b'a'..=b'f';
     let (mut puts, mut deletes) = (BTreeSet::new(), BTreeSet::new());

@@ -47,7 +47,7 @@ fn value() -> impl Strategy<Value = Bytes> {
     select(vec!["", "1", "2", "3"]).prop_map(Bytes::from)
 }
 
-/// No lease, a lease that may have been granted, or one that never is.
+/// Generates a lease id: 0 for no lease, an id that may have been granted, or an id that is never granted.
 fn lease() -> impl Strategy<Value = LeaseId> {
     prop_oneof![12 => Just(0), 6 => 1..=2i64, 1 => Just(9i64)]
 }

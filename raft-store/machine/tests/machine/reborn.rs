@@ -63,7 +63,7 @@ fn etcd_data_can_start_a_cluster() {
         // One transaction put and deleted this key.
         record(put, (6, 0), "brief", "x", 0),
         record(gone, (6, 1), "brief", "", 0),
-        // Two invalid keys, which etcd does not check, and one valid mount.
+        // Two keys that autoradio rejects but etcd accepts, and one valid mount.
         record(put, (7, 0), "autoradio/elsewhere", "x", 0),
         record(put, (7, 1), "autoradio/mounts/bad", "x", 0),
         record(put, (7, 2), "autoradio/mounts/live", MOUNT, 0),

@@ -13,7 +13,8 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// A new kind of command does not compile here until it has a sample below.
+/// The name of a command's kind. The match is exhaustive, as a reminder to add a sample to `samples` for each new
+/// command.
 fn kind(command: &Command) -> &'static str {
     match command {
         Command::Init(_) => "Init",
@@ -94,7 +95,7 @@ fn samples() -> Vec<Command> {
         Command::Raise { to: Level::FIRST },
         Command::Delete(delete("a", "")),
         Command::MemberRemove { id: 2 },
-        // host4
+        // This is the id of host4.
         Command::MemberRemove { id: 6_649_909_336_255_959_288 },
         Command::Trust(TrustCommand::TokenRevoke { id: 9, now_ms: 3_000 }),
         Command::Trust(TrustCommand::BeginTls { ca: bytes("ca"), holder: 1 }),

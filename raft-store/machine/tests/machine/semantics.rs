@@ -19,7 +19,7 @@ fn revisions_versions_and_old_reads() {
     assert_eq!((&at(3)[0].value[..], at(3)[0].version, at(3)[0].create_revision), (&b"2"[..], 2, 2));
     assert_eq!(at(4), vec![]);
     assert_eq!(run.machine.range(&RangeRequest { revision: 6, ..get("a", "") }), Err(Refusal::FutureRevision));
-    // A delete of nothing changes nothing.
+    // A delete that matches no key does not create a revision.
     assert_eq!(run.ok(Command::Delete(delete("zz", ""))), Response::Delete { deleted: 0, prev_kvs: vec![] });
     assert_eq!(run.machine.revision(), 5);
 }
@@ -75,7 +75,7 @@ fn transactions_compare_branch_and_see_their_own_writes() {
     let Response::Txn { succeeded: true, responses } = response else { panic!("{response:?}") };
     assert!(matches!(&responses[1], Response::Range(r) if r.count == 2));
     assert_eq!((run.machine.revision(), run.keys(&get("a", "z"))), (3, vec!["b".to_owned()]));
-    // A missing key never compares by value.
+    // A comparison by value always fails for a missing key.
     let response = run.ok(txn(vec![compare("zz", R::NotEqual, T::Value(bytes("1")))], vec![], vec![]));
     assert_eq!(response, Response::Txn { succeeded: false, responses: vec![] });
     // All keys of a range must match.
