@@ -130,7 +130,7 @@ impl Connection {
     fn set_full(&mut self, full: bool) {
         if self.full.is_some() != full {
             let node = self.target;
-            tracing::warn!(full, "the disk of node {node:x} became full or has free space again");
+            tracing::warn!(full, "node {node:x} reports a change in whether its disk is full");
             self.full = full.then(Instant::now);
         }
         self.full_peers.set(self.target, full);

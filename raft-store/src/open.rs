@@ -103,7 +103,7 @@ fn move_unused_log_aside(dir: &Path) -> Result<(), StoreError> {
     let unborn = unborn.unwrap_or_else(|| dir.join("log.unborn"));
     tracing::warn!(dir = %unborn.display(), "moving aside an unused log from an interrupted initialization");
     std::fs::rename(&log, &unborn)
-        .map_err(|source| StoreError::Io { what: format!("setting {} aside", log.display()), source })
+        .map_err(|source| StoreError::Io { what: format!("moving {} aside", log.display()), source })
 }
 
 /// Classifies a panic in sled, which panics on unforeseen corruption and on some IO errors.
