@@ -134,7 +134,7 @@ mod tests {
         // Simulate a crash during the move, which leaves a file behind.
         fs::write(dir.join("witness"), "").unwrap();
         let error = check(&dir, Some(&old)).unwrap_err();
-        assert!(error.to_string().contains("node ab") && error.to_string().contains("join HOST"), "{error}");
+        assert!(error.to_string().contains("Node ab") && error.to_string().contains("join HOST"), "{error}");
         assert!(!dir.join("witness").exists());
         assert!(check(&dir, None).is_err());
         check(&dir, Some(&new)).unwrap();

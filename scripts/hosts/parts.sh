@@ -54,7 +54,7 @@ part_install() {
     run 1 'cd /usr/share && ls man/man1/radioctl-status.1.gz {bash-completion,zsh,fish}/*/*radioctl*'
     follow docs/getting-started.md 'Create the cluster'
     all_healthy
-    await 2 "$LOG | grep taking" 'public-ip 192.0.2.2: .* default route.*speed of eth0.*max-clients'
+    await 2 "$LOG | grep using" 'public-ip 192.0.2.2: .* default route.*speed of eth0.*max-clients'
     await 2 'ps -o user:20= -C icecast2' '^autoradio$'
 }
 

@@ -56,7 +56,7 @@ impl ClaimReport {
     }
 }
 
-/// The inputs of [`Reported::apply`] besides the store.
+/// The inputs of [`ClaimInputs::apply`] besides the store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClaimInputs {
     /// Each node's last reports, including this node's.

@@ -100,7 +100,7 @@ async fn each_kind_of_invalid_token_has_its_own_error() {
     assert!(text.contains("knows no such join token") && text.contains("radioctl token create"), "{text}");
     let short = token(context, 1).await;
     let text = refusal(&one, &two, short).await;
-    assert!(text.contains("ended"), "{text}");
+    assert!(text.contains("expired"), "{text}");
     let revoked = token(context, MINUTE_MS).await;
     let revoke = TrustCommand::TokenRevoke { id: revoked.id(), now_ms: now_ms() };
     context.raft.propose(Command::Trust(revoke)).await.unwrap();
