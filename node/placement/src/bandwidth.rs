@@ -18,8 +18,8 @@ const ASSUMED_BITS_PER_S: u64 = 128_000;
 /// The network overhead on top of the audio. Ethernet, IP and TCP headers add 6 to 8 %. The rest is for TLS, titles and
 /// retransmissions.
 const OVERHEAD_PERCENT: u64 = 10;
-/// Once this percentage of the bandwidth limit is in use, new listeners are refused from addresses that already have
-/// many. `--max-clients` has the same rule.
+/// Once this percentage of the bandwidth limit is in use, the node refuses new listeners from addresses that already
+/// have many listeners. `--max-clients` has the same rule.
 const SCARCE_PERCENT: u64 = 75;
 /// Players that are already listening are served up to this percentage of the bandwidth limit. Exceeding 100 % is safe,
 /// because part of the overhead allowance is rarely needed.

@@ -113,8 +113,8 @@ impl ClaimInputs {
         origins
     }
 
-    /// The transcoding leases in force. A lease in a node's report replaces the stored lease that the node knew of. A
-    /// lease that was stored after that replaces the reported lease.
+    /// The transcoding leases in force. If a mount has both a stored lease and a lease in a node's report, the newer
+    /// lease wins.
     fn transcoders(&self, stored: &Catalog) -> SharedMap<MountName, Transcoding> {
         let mut transcoders = stored.transcoders.clone();
         for (mount, _) in stored.transcoders.iter().filter(|(_, lease)| self.is_gone(lease.node)) {
@@ -145,7 +145,7 @@ pub fn to_relay(reachable: &BTreeMap<NodeId, Arc<Load>>) -> BTreeMap<MountName, 
     held.into_iter().collect()
 }
 
-/// Whether a holder that finds a claim with a higher epoch should try to claim the mount again.
+/// Whether a mount's holder should claim the mount again after it finds a rival claim with a higher epoch.
 ///
 /// The rival claim may come from the other side of a partition. `is_fenced` means that the rival's node contacted this
 /// node first, so the takeover was orderly. The new attempt follows the usual rules: it wins by priority, or if the

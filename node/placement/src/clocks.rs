@@ -4,7 +4,8 @@ use autoradio_machine::NodeId;
 
 use crate::{ClusterView, fitness::is_alive};
 
-/// Clocks agree if they differ by at most this much. Certificates are backdated by one day, so they tolerate it.
+/// Two clocks count as agreeing if they differ by at most this much. Certificates tolerate this skew, because they are
+/// backdated by one day.
 pub const SKEW_MAX_MS: u64 = 24 * 3_600 * 1_000;
 
 /// The smallest clock offset that is reported as a problem. It is generous because the readings in load reports are a

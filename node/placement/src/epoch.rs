@@ -34,8 +34,8 @@ pub fn by_clock(now_ms: u64) -> u64 {
     tick.saturating_mul(1 << TAG_BITS) | u64::from(u16::MAX)
 }
 
-/// The node's next epoch. It is above `highest`, and leaves one tick free for [`between`]. It is also at least the
-/// current time, so that the new claim sorts after earlier claims that this node does not know of.
+/// The node's next epoch. It is above `highest`, and leaves one tick free for [`between`]. Its tick is never earlier
+/// than the current time, so that the new claim sorts after earlier claims that this node does not know of.
 #[must_use]
 pub fn next(highest: u64, now_ms: u64, tag: u16) -> u64 {
     let tick = (by_clock(now_ms) >> TAG_BITS).max((highest >> TAG_BITS) + 2);

@@ -85,7 +85,8 @@ pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_some_and(|report| report.is_within(LIVENESS_TIMEOUT_MS, view.me))
 }
 
-/// Whether the node's last report arrived on time. Use it where a false alarm is cheap and a late reaction is costly.
+/// Whether the node's last report arrived on time. Use this check where a false alarm is cheap and a late reaction is
+/// costly.
 #[must_use]
 pub fn has_fresh_report(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_some_and(|report| report.is_within(FRESH_REPORT_TIMEOUT_MS, view.me))

@@ -124,7 +124,7 @@ pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeI
         .filter_map(|(id, report)| report.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq))))
         .collect();
     if let Some(origin) = origin {
-        // The origin may have claimed the mount after its last report.
+        // Always list the origin, because its last report may predate its claim on the mount.
         found.entry(origin).or_insert((0, 0));
     }
     let mut nodes: Vec<(NodeId, (u64, u64))> =

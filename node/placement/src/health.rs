@@ -79,7 +79,7 @@ pub fn health(view: &ClusterView) -> Health {
             view.voters.len()
         ));
     } else if !view.quorum {
-        // If this node's own port is blocked, the other nodes and the network need no fix.
+        // If this node's own port is blocked, omit the advice to fix the other nodes or the network.
         let is_blocked = closed.iter().any(|closed| closed.node == view.me && closed.open_to.is_empty());
         let advice = if is_blocked { "" } else { " Start the missing nodes or fix the network between them." };
         problems.push(format!(
@@ -106,7 +106,7 @@ pub fn health(view: &ClusterView) -> Health {
     // cluster.
     let refused = |mount| Some(format!("The source of {mount} was refused: {}.", view.refused(mount)?));
     problems.extend(view.catalog.mounts.keys().filter_map(refused));
-    // Problems quote errors of other programs and servers, which may contain secrets.
+    // Redact URLs, because problems quote errors of other programs and servers, which may contain secrets.
     let problems = problems.iter().map(|problem| redact::urls_in(problem)).collect();
     Health { status, problems, fault_tolerance }
 }

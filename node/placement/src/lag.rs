@@ -11,8 +11,8 @@ pub type LogPosition = (u64, u64);
 /// A copy switches its upstream after it was late in this many consecutive checks. A single check may hit a brief
 /// stall.
 const LATE_CHECKS_MIN: u32 = 3;
-/// The maximum number of late checks required for a switch. The required number doubles after each switch, because if
-/// every upstream is slow, this node's own link is the cause.
+/// The maximum number of late checks required for a switch of upstream. The required number doubles after each switch,
+/// because switching does not help if this node's own link is slow.
 const LATE_CHECKS_MAX: u32 = 60;
 
 /// The reachable node that reported the newest frame of the mount, excluding this node and `except`.
@@ -47,7 +47,7 @@ impl LagDetector {
             (self.mark, self.late_checks) = (None, 0);
             return None;
         };
-        // By now the copy must have what the other nodes had at the previous check, however far behind it started.
+        // The copy is late if it still lacks frames that the other nodes had at the previous check.
         let is_late = self.mark.replace(position).is_some_and(|before| mine < before);
         if !is_late {
             *self = Self { mark: self.mark, ..Self::default() };

@@ -72,7 +72,7 @@ pub fn grace_ms(view: &ClusterView, node: NodeId) -> u64 {
     reported(view, node, view.me).map_or(0, |link| link.grace_ms())
 }
 
-/// A timeout that is `base` on a LAN and leaves time for `round_trips` round trips elsewhere.
+/// Adapts a LAN timeout (`base`) to a slower link, so that `round_trips` round trips fit into the timeout.
 #[must_use]
 pub fn timeout(base: Duration, round_trip: Duration, round_trips: u32) -> Duration {
     base.saturating_add(round_trip.min(ROUND_TRIP_MAX) * round_trips)

@@ -43,8 +43,8 @@ pub struct RaftMembership {
     pub addresses: BTreeMap<NodeId, String>,
     /// Whether dead voters are replaced, and the number of voters is kept odd.
     pub autopilot: bool,
-    /// How long this node has been receiving reports. A node that has never reported counts as unreachable for this
-    /// long.
+    /// How long this node has been receiving reports, in milliseconds. The value also serves as the downtime of a node
+    /// that has never reported.
     pub observed_for_ms: u64,
 }
 
@@ -144,8 +144,9 @@ impl Plan<'_> {
 
     /// The learners that may be promoted once they have caught up.
     fn candidates(&self) -> impl Iterator<Item = NodeId> {
-        // A member that is not recorded as started could rejoin under the same id after losing its disk. As a voter, it
-        // would have forgotten entries that it had acknowledged, and the cluster could lose those entries.
+        // Promote only members that are recorded as started. Any other member could lose its disk and rejoin under the
+        // same id. It would then vote without the entries that it had acknowledged, and the cluster could lose those
+        // entries.
         let may_vote = move |id: &NodeId| self.members.get(id).is_some_and(|m| !m.learner && m.started());
         let learners = self.raft.learners.iter().copied().filter(move |id| !self.raft.voters.contains(id));
         learners.filter(move |id| may_vote(id) && self.is_live(*id))

@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use crate::{ClusterView, fallback::DEAD_AIR, fitness::is_alive, label::sorted_labels, log_holders::LogHolders};
 
-/// The longest time that a node needs to notice a change in what a mount plays. If it notices the change within this
-/// time of the claim, it uses the claim's timestamp, so that all nodes agree.
+/// The longest time that a node needs to notice a change in what a mount plays. A change that is noticed within this
+/// time after the claim gets the claim's timestamp, so that all nodes show the same time.
 const NOTICED_WITHIN_MS: u64 = 5_000;
 const RELAY_FAILED: &str = "all relay URLs failed";
 
@@ -97,7 +97,8 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
     };
     let own = view.loads.get(&view.me).map(|own| &own.load);
     let changed_ms = own.and_then(|own| own.playing_changed_ms.get(name).copied());
-    // A source that has waited or stalled goes on air later than its claim's timestamp.
+    // Prefer the observed time if it is much later than the claim's timestamp, because the source has then waited or
+    // stalled.
     let since_ms = match (origin.filter(|_| kind != Kind::Nothing).and_then(|origin| origin.since_ms), changed_ms) {
         (Some(claimed), Some(changed)) if changed > claimed.saturating_add(NOTICED_WITHIN_MS) => Some(changed),
         (claimed, changed) => claimed.or(changed),

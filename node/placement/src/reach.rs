@@ -19,9 +19,9 @@ mod blocked_ports;
 pub use blocked_ports::{BlockedPort, find_blocked};
 pub(crate) use blocked_ports::{describe_blocked, is_up};
 
-/// If a peer responds to this node's reports but sends none of its own for this long, it cannot reach this node.
-/// Reports are sent every second. A busy machine may delay one report, but not two in a row while its responses arrive
-/// on time. An election takes no longer than this.
+/// A peer counts as unable to reach this node if it responds to this node's reports, but sends no report itself for
+/// this long. Reports are sent every second. A busy machine may delay one report, but not two in a row while its
+/// responses arrive on time. An election takes no longer than this.
 pub const REPORTS_MISSED_MS: u64 = 2_500;
 
 /// Why a port cannot be reached.

@@ -28,10 +28,12 @@ const LOSSLESS_STALLED_MS: u64 = 30_000;
 /// The store key that holds the name of the node whose turn it is to restart.
 pub const RESTART_KEY: &[u8] = b"autoradio/jobs/restart";
 
-/// Whether the holder keeps its claim while its node restarts, against a newcomer of the same or a lower priority.
+/// Whether the holder keeps its claim while its node restarts. Applies if the newcomer's priority is not higher than
+/// the holder's.
 ///
-/// An encoder keeps its claim, because its connection is handed to the next process. There are two exceptions: a
-/// fallback, and a newcomer that may be the same encoder. Neither waits for a process that may never start.
+/// An encoder keeps its claim, because its connection is handed to the next process. The encoder still loses the claim
+/// to a fallback, or to a newcomer that may be the same encoder. Those two must not wait for a process that may never
+/// start.
 #[must_use]
 pub fn outlives_restart(holder: &Origin, newcomer: &Origin) -> bool {
     let is_encoder = ![FALLBACK_PRIORITY, RELAY_PRIORITY, TRANSCODER_PRIORITY].contains(&holder.priority);
@@ -136,8 +138,9 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     (newcomer.priority > present.origin.priority).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
 
-/// Whether a claim's holder works, and only this node's link to it is broken. That is the case if other nodes still
-/// receive the holder's frames, although it has been unreachable for longer than their reports can lag.
+/// Whether a claim's holder works, and only this node's link to the holder is broken. Two conditions must hold: other
+/// nodes still report receiving the holder's frames, and the holder has been unreachable for too long for those reports
+/// to be outdated.
 #[must_use]
 pub fn is_only_link_broken(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
     let is_long_gone =

@@ -25,8 +25,9 @@ const UNMEASURED: u32 = 10;
 const UNREACHABLE: u32 = 10_000;
 /// What a hop adds to the length of a path, in steps. It keeps a tree flat where all distances are equal.
 const HOP: u32 = 2;
-/// The weight of the link to a parent in that parent's cost, relative to the parent's own path from the origin. Short
-/// links save long-distance traffic and lose fewer packets, whereas short paths only save delay.
+/// The weight of the link to a candidate parent when parents are compared. The candidate's own path from the origin has
+/// weight 1. Links weigh more because short links save long-distance traffic and lose fewer packets, whereas short
+/// paths only save delay.
 const LINK_WEIGHT: u32 = 4;
 
 /// The reachable nodes and the distances between them, computed once for the trees of all mounts.

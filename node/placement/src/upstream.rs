@@ -160,7 +160,7 @@ impl UpstreamChoice {
             }
         };
         let round_trip = link::round_trip(copy.view, upstream);
-        // An upstream that lacks the frames too is repairing its own subscription.
+        // Wait longer for an upstream that also lacks the frames, because it is repairing its own subscription.
         let is_repairing = has_fresh_report(copy.view, upstream) && !copy.is_ahead(upstream);
         let doublings = u32::from(is_repairing) + (self.stalls / STALLS_PER_DOUBLING).min(DOUBLINGS_MAX);
         let has_stalled = idle_ms >= link::timeout_ms(STALL_MS, round_trip, STALL_ROUND_TRIPS) << doublings

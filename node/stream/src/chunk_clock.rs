@@ -57,7 +57,7 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
 }
 
 fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
-    // The awake clock must be read regularly, or it counts the interval as a pause.
+    // Read the awake clock on every tick. That clock treats a long interval between readings as a pause of the process.
     let _awake = ctx.logs.clock().now();
     // Use the store's catalog, because the view's catalog lags. In the view, a new mount that already has a source or
     // listener would look deleted.
@@ -66,7 +66,7 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
     let mut should_notify = false;
     for live in ctx.logs.all() {
         let name = live.name();
-        // Most ticks stop here, before the catalog lookups.
+        // Skip mounts that are not due. On most ticks, this avoids the catalog lookups below.
         if due.get(name).is_some_and(|next| now < next.at && !next.is_starved) && !live.awaits_backlog() {
             continue;
         }

@@ -47,8 +47,8 @@ struct Fetches {
 
 impl Demand {
     fn bytes_per_s(&self) -> u64 {
-        // Each player fetches each segment once, from one node. So the most fetched segment gives this node's share of
-        // the players, even if they move between nodes. A cache counts as one player.
+        // Use the most fetched segment as the HLS demand. Each player fetches each segment once, from one node, so the
+        // result is right even if players move between nodes. A cache counts as one player.
         let hls = self.segments.values().map(|fetches| fetches.bytes_per_s).max().unwrap_or(0);
         self.listeners.saturating_mul(self.listener_bytes_per_s).saturating_add(hls)
     }

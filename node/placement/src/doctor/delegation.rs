@@ -63,7 +63,8 @@ fn check_records(view: &ClusterView, Delegation { parent, servers, .. }: &Delega
         let lines = missing.iter().map(|host| format!("\n{domain}. 3600 IN NS {host}.{}", glue(view, host)));
         let fix = format!("Add to the zone {parent}:{}", lines.collect::<String>());
         let text = format!("{parent} does not delegate {domain} to {}.", comma_separated(&missing));
-        // Two delegated servers are enough to survive the loss of one.
+        // Report only a note if at least two name servers are delegated, because DNS then survives the loss of one
+        // server.
         let finding = if wanted.len() - missing.len() >= 2 { Finding::note } else { Finding::problem };
         findings.push(finding(TOPIC, text, fix));
     }

@@ -10,12 +10,12 @@ use crate::{
     label::{compare_names, node_label},
 };
 
-/// NTP keeps clocks within milliseconds of each other, so a clock with a larger offset than this is not synchronized.
+/// The largest clock offset that counts as synchronized. NTP keeps clocks within milliseconds of each other.
 const CLOCK_OFF_MAX_MS: u64 = 2_000;
 /// The free space required beyond the store's minimum, for a week of snapshots and logs.
 const DISK_SPARE_BYTES: u64 = 512 << 20;
-/// The earliest warning of a certificate's expiry, in seconds before it expires. Within this limit, the warning covers
-/// the last fifth of the certificate's lifetime, when renewal is overdue.
+/// The expiry warning for a certificate starts at most this many seconds in advance. Otherwise it starts in the last
+/// fifth of the certificate's lifetime, when renewal is overdue.
 const EXPIRY_NOTICE_S: i64 = 30 * DAY_S;
 const DAY_S: i64 = 86_400;
 /// The oldest tested versions, which are those of Debian 12.

@@ -18,8 +18,8 @@ use crate::{
 const TOPIC: &str = "ports";
 /// Resolvers always query this port, whichever port a node listens on.
 const DNS_PORT: u16 = 53;
-/// Each node probes the ports of the next few nodes in id order, and this is their number. A full mesh of 50 nodes
-/// would need 10,000 connections.
+/// The number of nodes whose ports each node probes, taken in id order after its own id. Probing all nodes would need
+/// 10,000 connections in a cluster of 50.
 const NEIGHBOURS: usize = 4;
 
 /// The service behind a port.

@@ -4,8 +4,8 @@ use std::{collections::VecDeque, time::Duration};
 
 use super::Link;
 
-/// The round trip is the shortest of this many samples, which arrive once a second. Stalls, retransmissions and a busy CPU only
-/// ever lengthen a sample.
+/// The round trip is estimated as the minimum of this many samples, which arrive once a second. The minimum is used
+/// because stalls, retransmissions and a busy CPU can only lengthen a sample.
 const WINDOW_SAMPLES: usize = 6;
 
 /// The published round trip is updated once it has been wrong by at least this much, and by at least 25 %, for
@@ -45,8 +45,8 @@ pub struct Estimator {
 }
 
 impl Estimator {
-    /// Records the duration of a TCP handshake. It is used only if there is no other sample yet, because a proxy may
-    /// have answered the handshake.
+    /// Records the duration of a TCP handshake. The duration serves as the round trip only until another sample
+    /// arrives, because a proxy may have answered the handshake.
     pub fn record_handshake(&mut self, round_trip: Duration, uses_bbr: bool) {
         self.uses_bbr = uses_bbr;
         if self.samples.is_empty() {

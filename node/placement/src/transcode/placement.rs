@@ -19,7 +19,8 @@ use crate::{
     task_assignment::turn,
 };
 
-/// The maximum number of outputs of one process. They must fit in one script and one transaction.
+/// The maximum number of outputs of one liquidsoap process. The outputs must fit in one script and one store
+/// transaction.
 const OUTPUTS_MAX: usize = 16;
 /// Idle CPU is compared in steps of this size, so that mounts are spread over nodes with similar load.
 const IDLE_STEP_PERCENT: u8 = 20;

@@ -45,7 +45,7 @@ impl Ingest {
             self.check_majority(request.sender_options).await?;
         }
         let (identity, login) = self.log_in(&request, permit).await?;
-        // A transcoder is not a new source: its job was already running on this node.
+        // A drained node still accepts a transcoder, because the transcoding job was already running here.
         if !is_transcoder && self.is_drained() {
             return Err(IngestError::Drained);
         }
@@ -75,7 +75,7 @@ impl Ingest {
         let ctx = self.context();
         let catalog = ctx.raft.catalog();
         let live = ctx.logs.open(mount, &catalog);
-        // A holder with the same address may be this encoder, reconnecting after a broken connection.
+        // Ignore a holder with the same address, because it may be this encoder's own broken connection.
         let holder = catalog.origins.get(mount).map(|claim| &claim.origin);
         if let Some(rival) = holder.filter(|it| it.priority == identity.priority && it.source != from.to_string())
             && rival.node != ctx.raft.node_id()
@@ -174,8 +174,8 @@ impl Ingest {
             if let Some(deferral) = rules::deferral(&present.origin, origin, options, may_return) {
                 return Ok(Start::Deferred(deferral));
             }
-            // A sender of an earlier version keeps reconnecting while its node reports no majority, even if its
-            // connection works.
+            // Reject a sender's redundant connection. Earlier versions of `radioctl send` keep reconnecting while their
+            // node reports no majority, even if the existing connection works.
             let is_working = live.source().is_some_and(|source| source.idle < WORKING_WITHIN);
             if is_working
                 && has_moved(&present.origin, origin)

@@ -13,7 +13,8 @@ const STATION_KEYS: [&str; 5] = ["name", "description", "genre", "url", "public"
 pub(super) enum Deferral {
     /// The mount's current audio keeps playing until the new source has sent a frame.
     UntilFirstFrame,
-    /// The new source waits for a source with a higher priority to end, or must first drop its backlog.
+    /// The new source waits until a source with a higher priority ends, or until it has dropped its own backlog of
+    /// audio.
     Covered,
 }
 

@@ -9,9 +9,9 @@ use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-/// Chunks are kept for this many seals (one per second), which limits how far a listener may fall behind. The limit
-/// counts seals rather than chunks, because the backlog after a replication stall produces many chunks at once.
-/// Listeners must not be disconnected for that.
+/// The number of seals for which a chunk is kept. A seal turns new frames into chunks once a second, so this value
+/// limits how far a listener may fall behind. Counting chunks instead would disconnect listeners after a replication
+/// stall, when one seal produces many chunks.
 const SEALS_KEPT_MAX: u64 = 12;
 /// Limit on the total size of the chunks, equal to the log's own limit. The chunks of the latest seal are always kept,
 /// because no listener has been sent them yet.
@@ -23,8 +23,8 @@ const BURST_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Number of burst sizes cached at a time: for new listeners, for transcoders, and for listeners that resume after a
 /// pause.
 const BURSTS_MAX: usize = 3;
-/// The normal maximum of audio that is not in a chunk yet: one seal interval plus one Ogg page. More than this means
-/// that the log was still catching up at the last seal.
+/// The most audio that normally waits to be put into a chunk: one seal interval plus one Ogg page. A larger amount
+/// means that the log was still catching up at the last seal.
 const UNSEALED_US_MAX: u64 = 2_000_000;
 
 /// A contiguous part of a mount's stream.

@@ -130,8 +130,8 @@ impl SegmentCache {
     /// Builds newly completed segments and drops outdated ones.
     fn follow(&mut self, log: &MountLog, now: Instant) {
         let open = log.marks().next_back().map_or(u64::MAX, |mark| mark.number);
-        // A segment number is reused if a new origin lacked a dead origin's last frames, or was on the other side of a
-        // partition.
+        // Detect cached segments whose number the log has reused. That happens if a new origin lacked a dead origin's
+        // last frames, or was on the other side of a partition.
         let is_replaced = |number: u64, segment: &Segment| {
             number >= open
                 || log.mark(number).is_some_and(|mark| *mark != segment.mark)

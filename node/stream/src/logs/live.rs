@@ -142,7 +142,8 @@ pub struct LiveMount {
 impl LiveMount {
     pub(super) fn new(name: MountName, created: u64, clock: AwakeClock) -> Self {
         let mut log = MountLog::new(LogLimits::default());
-        // An earlier version may still send frames of a deleted mount with this name. Its epochs are revisions.
+        // Reject frames of a deleted mount with the same name, which a node of an earlier version may still send. Such
+        // nodes use store revisions as epochs, so those frames have epochs below `created`.
         log.fence(created);
         Self {
             name,

@@ -21,7 +21,7 @@ pub enum Tail {
 pub trait PeerQueries: Send + Sync + 'static {
     /// Asks the holder of a mount's claim about its source.
     async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse;
-    /// Fences earlier epochs on the other nodes, and fetches the frames of those epochs that this node lacks. `claim`
+    /// Makes the other nodes reject frames of earlier epochs, and fetches any such frames that this node lacks. `claim`
     /// is the new claim's epoch and priority. `former` is the previous holder, which may be dead.
     async fn fetch_tail(&self, live: &Arc<LiveMount>, claim: (u64, i32), former: Option<NodeId>) -> Tail;
 }

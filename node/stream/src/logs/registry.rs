@@ -224,9 +224,8 @@ impl MountLogs {
         self.changed.send_replace(());
     }
 
-    /// Removes a log only if the caller holds the last reference to it, and returns whether it did.
-    /// Otherwise a source or listener that has just looked up the log, and is not counted yet, would use an orphaned
-    /// log.
+    /// Removes a log only if the caller holds the last reference to it, and returns whether the log was removed. The
+    /// check protects a source or listener that has just looked up the log but is not counted yet.
     pub fn remove_unused(&self, live: &Arc<LiveMount>) -> bool {
         let mut mounts = self.mounts.write().expect(UNPOISONED);
         // The map holds one reference and the caller holds another. No new reference can be taken while the map is

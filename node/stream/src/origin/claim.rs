@@ -32,8 +32,9 @@ const HOLDER_QUERY_INTERVAL: Duration = Duration::from_millis(100);
 /// A claim that is not stored within this time becomes provisional. Listeners have more audio than this left in their
 /// buffers.
 const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// [`STORE_TIMEOUT`] for a sender that has moved here from another node. No competing claim needs to be ordered, and
-/// the sender must be on air before the fallback starts. On a LAN the claim is stored within this time.
+/// Replaces [`STORE_TIMEOUT`] for a sender that has moved here from another node. The wait is short because the sender
+/// must be on air before the fallback starts, and no other claim competes. On a LAN the claim is stored within this
+/// time.
 const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long a claim without a majority waits for the other nodes' first reports. Those reports are due within 3 s.
 const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -115,7 +116,8 @@ pub async fn claim(
         if raft.has_majority() {
             raft.claims().trust_store();
         }
-        // The stored claim may be one that was released or has expired.
+        // Read both the stored claim and the claim in force. They differ if the stored claim was released or has
+        // expired.
         let stored = raft.claims().stored().origins.get(mount).map_or(0, |claim| claim.epoch);
         let present = raft.catalog().origins.get(mount).cloned();
         match decision(claims, live, present.as_ref(), (origin, urgency)).await {

@@ -14,8 +14,8 @@ use tokio::{sync::Mutex, task::spawn_blocking, time::timeout};
 
 use crate::{context::Context, logs::LiveMount};
 
-/// The file that holds the epoch limit as a decimal number. The limit is an upper bound for all epochs that this node
-/// has chosen ahead of its clock.
+/// The file that holds the epoch limit as a decimal number. Epochs normally follow the clock. The limit is an upper
+/// bound for any epochs that this node has chosen ahead of the clock.
 const LIMIT_FILE: &str = "epoch-limit";
 /// The epoch limit is raised by this many seconds at a time, so that a burst of claims costs one disk write.
 const RESERVE_S: u64 = 2;
@@ -75,7 +75,7 @@ impl EpochGenerator {
 /// The highest epoch of the mount that this node knows.
 pub fn highest_epoch(ctx: &Context, live: &LiveMount) -> u64 {
     let (name, table) = (live.name(), ctx.raft.claims());
-    // The view may be older than the catalog.
+    // Check the catalogs too, because the cluster view may be out of date.
     let claims = [ctx.raft.catalog(), table.stored()].map(|catalog| {
         let kicked = catalog.mounts.get(name).map_or(0, |mount| mount.kicked_epoch);
         catalog.origins.get(name).map_or(0, |claim| claim.epoch).max(kicked).max(catalog.revision.unsigned_abs())

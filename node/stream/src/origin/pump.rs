@@ -168,8 +168,8 @@ impl Pump {
         Self { skip_overlap: true, ..self }
     }
 
-    /// Reads at an even rate from a source that arrives in segments of several seconds. Reading is at most `ahead`
-    /// ahead of real time.
+    /// Reads at an even rate from a source that delivers several seconds of audio at a time. `ahead` limits how far
+    /// reading may run ahead of real time.
     pub fn with_even_pace(self, ahead: Duration) -> Self {
         Self { pace: Pacer::even(Instant::now().into_std(), ahead), ..self }
     }
@@ -217,7 +217,8 @@ impl Pump {
                 () = stop.cancelled() => return EndReason::Stopped,
                 () = aside.cancelled(), if self.reconnects_by_itself() => return EndReason::Overtaken,
                 () = aside.cancelled() => self.step_aside("another source has connected to this node"),
-                // Frames held back as a possible overlap may turn out to be new, even if no more data arrives.
+                // Check the frames that were held back as possible duplicates. They may turn out to be new even if no
+                // more data arrives.
                 () = sleep(poll) => if self.overlap.is_some() { self.push_cuts(Vec::new()) },
                 Ok(()) = catalogs.changed() => {}
                 Ok(()) = leases.changed() => {}
@@ -300,7 +301,7 @@ impl Pump {
         }
         let now_ms = self.claims.context().peers.keyring().time().now_ms();
         let may_send = match mount.djs.get(&self.origin.dj) {
-            // A DJ who was deleted and created again has a different password hash.
+            // Compare the password hash too, to detect a DJ who was deleted and created again.
             Some(dj) => dj.may_send(now_ms) && dj.password_hash == self.login.dj_hash,
             None => self.origin.dj.is_empty() && self.login.revision >= mount.logins_from,
         };
@@ -363,7 +364,7 @@ impl Pump {
 
     /// Plays the rest of a stream whose connection has ended. Returns the final end reason.
     async fn finish(&mut self, ended: EndReason) -> EndReason {
-        // A sender resends what was not played.
+        // Do not play a sender's remaining frames, because `radioctl send` resends them when it reconnects.
         if self.numbering.is_some() {
             return ended;
         }
@@ -381,7 +382,7 @@ impl Pump {
         }
         self.append(cuts);
         if !self.is_on_air() && !self.regulator.is_covered() {
-            // A short file may end before its first frame has claimed the mount.
+            // Try to go on air now, because a short file may end before its source has claimed the mount.
             self.try_to_return(&self.claims.context().raft.catalog()).await;
         }
         self.flush();

@@ -32,7 +32,7 @@ impl SilenceMeter {
     pub(super) fn start(content_type: &str, silent: Duration) -> Self {
         let (frames, waiting) = mpsc::channel(FRAMES_MAX);
         let (readings, reading) = watch::channel(Ok(silent));
-        // ffmpeg recognizes the other containers at once by their magic bytes.
+        // Name the input format only where ffmpeg cannot recognize it at once by its magic bytes.
         let format = match Container::of_mime(content_type) {
             Container::Mp3 => "-f mp3",
             Container::Adts => "-f aac",

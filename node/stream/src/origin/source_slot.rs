@@ -76,7 +76,8 @@ async fn free_slot(
             live.stop_source();
             break;
         }
-        // A connection that has sent something meanwhile is alive, so the newcomer is another encoder.
+        // Reject the newcomer if the old connection has sent data meanwhile, because the newcomer is then a different
+        // encoder.
         if !may_be_back || idle < waited {
             return None;
         }

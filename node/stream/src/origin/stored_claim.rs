@@ -85,7 +85,8 @@ async fn propose(raft: &RaftHandle, command: Command) -> Result<ProposalResult, 
 async fn node_lease(raft: &RaftHandle) -> Result<LeaseId, StoreError> {
     let (mut leases, mut leaders) = (raft.watch_node_lease(), raft.watch_leader());
     let found = timeout(raft.peers().consensus_timeout(LEASE_TIMEOUT), async {
-        // The lease remains while there is no leader, but nothing can be stored then.
+        // Wait for a leader as well as a lease. The node keeps its lease while there is no leader, but cannot store a
+        // claim then.
         leaders.until(Option::is_some).await?;
         leases.until(Option::is_some).await
     });

@@ -83,7 +83,7 @@ pub async fn sweep(ctx: Context) {
     let (mut seen, mut writes) = (BTreeMap::new(), JoinSet::new());
     while ctx.stop.run_until_cancelled(sleep(SWEEP_INTERVAL)).await.is_some() {
         while writes.try_join_next().is_some() {}
-        // Wait for writes in flight, or this sweep would repeat them.
+        // Start no writes while earlier writes are in flight, or this sweep would repeat them.
         let may_write = writes.is_empty() && ctx.raft.has_majority();
         seen = claim_states(&ctx, &seen);
         for (mount, (finding, times)) in &seen {

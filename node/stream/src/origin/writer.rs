@@ -156,7 +156,7 @@ impl Writer {
         if is_merge {
             splicer.force_chain();
         }
-        // The old segmenter may have seen frames that the log rejected.
+        // Discard the old segmenter, because it may have seen frames that the log rejected.
         self.segmenter = None;
         self.is_joint_reported = splicer.joint().is_some();
         self.splicer = Some(splicer);
@@ -188,14 +188,15 @@ impl Writer {
     pub fn title(&mut self, title: &Title) {
         self.title = Some(title.clone());
         let Some(splicer) = &mut self.splicer else { return };
-        // A fallback must start and end unnoticed, and VLC pauses at the start of an Ogg chain.
+        // Do not start a new Ogg chain for a fallback's title. VLC pauses at each new chain, which would make the
+        // switch audible.
         let frame = if self.origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) };
         self.append(vec![frame]);
     }
 
     /// Checks the writer's claim against `catalog` and this node's current `lease`.
     pub fn claim_status(&self, catalog: &Catalog, lease: Option<LeaseId>) -> ClaimStatus {
-        // A catalog that is older than the claim cannot contain it.
+        // Treat the claim as held while the catalog is too old to contain it.
         if self.held.lease.is_some() && catalog.revision.unsigned_abs() < self.held.epoch {
             return ClaimStatus::Held;
         }

@@ -32,11 +32,11 @@ use crate::{
 
 /// The initial and maximum backoff before a request is retried after its connection broke.
 const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
-/// The longest round trip over which an empty log fetches another node's whole log. Fetching 40 s of audio can take 10
-/// s on a lossy link.
+/// A node with an empty log fetches another node's whole log only if the round trip is at most this long. On a lossy
+/// link, fetching 40 s of audio can take 10 s.
 const WHOLE_LOG_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
-/// The control and the data connection. A request that a source waits for is sent on both, so that one lost packet does
-/// not delay the response.
+/// The control and the data connection. An urgent request is sent on both connections, so that one lost packet does not
+/// delay the response.
 const BOTH_LANES: &[Lane] = &[Lane::Control, Lane::Data];
 
 /// The end of the longest log that is known, and the node that has it.
@@ -72,7 +72,7 @@ impl PeerQueries for Replication {
             end = fetched => end,
             never = keep_fetching(ctx, live, &longest) => match never {},
         };
-        // A node that has not responded in time may have reported a longer log.
+        // Check the load reports too, because a node that did not respond in time may have a longer log.
         let reported =
             lag::furthest(&ctx.view.now(), live.name(), former).map(|(_, (epoch, seq))| Position { epoch, seq });
         match end.max(reported).filter(|end| lacks(live, *end)) {
@@ -190,7 +190,7 @@ async fn head_with_retries(ctx: &Context, node: NodeId, request: &HeadRequest, l
 
 /// Whether this node's log ends before `end`, and is not fenced against the frame at `end`.
 fn lacks(live: &LiveMount, end: Position) -> bool {
-    // A node whose log is empty reports the default position.
+    // Ignore the default position, which is what an empty log reports.
     end != Position::default() && live.with_log(|log| log.newest() < Some(end) && log.fenced_below() <= end.epoch)
 }
 

@@ -175,7 +175,7 @@ impl Follower {
         let Some(subscription) = self.subscription.as_ref().filter(|it| it.task.id() == ended.task) else { return };
         tracing::debug!(mount = %ended.mount, node = %hex_id(subscription.node), status = %ended.status, "subscription ended");
         let code = ended.status.code();
-        // These codes concern only the mount. Any other code indicates a bad connection.
+        // Retire the connection, unless the status code concerns only this mount.
         if !matches!(code, Code::NotFound | Code::Aborted | Code::OutOfRange) {
             subscription.share.retire();
         }
@@ -192,7 +192,7 @@ impl Follower {
     /// Replaces the subscription if needed. With `is_review`, also checks for a better parent or connection.
     pub(super) fn update(&mut self, pass: &mut Pass<'_>, is_review: bool) {
         let live = self.live.clone();
-        // Nearly every call ends here.
+        // Return early if the subscription needs no change, which is nearly always the case.
         let is_settled =
             self.subscription.as_ref().is_some_and(|it| Some(it.node) == self.parent) && !self.is_contested;
         if is_settled && !is_review && !pass.claims_changed && live.idle_for().is_some_and(|silent| silent < STALL_MIN)
@@ -210,7 +210,8 @@ impl Follower {
             claim.into_iter().for_each(|claim| self.choice.clear_failures(claim.origin.node));
             self.claim = claim.cloned();
         }
-        // After a partition a claim may arrive before its holder's report, and there is no tree until then.
+        // Also recompute the parent while it is unknown. After a partition, a claim may arrive before its holder's
+        // report, and the tree needs both.
         if !is_contested && (is_new || is_review || (claim.is_some() && self.parent.is_none())) {
             self.parent = pass.topology().tree(live.name(), Some(pass.view.me)).parent(pass.view.me);
         }
@@ -236,8 +237,8 @@ impl Follower {
     }
 
     fn review(&mut self, pass: &mut Pass<'_>, copy: &CopyState<'_>) {
-        // A steady flow of frames can still be late. The frames that other nodes had at the last review must have
-        // arrived by now.
+        // Require this log to have the frames that other nodes had at the last review. This detects an upstream that
+        // sends steadily but late.
         self.live.catch_up(std::mem::replace(&mut self.reported_end, self.live.reported_end(copy.view)));
         let Some(subscription) = &mut self.subscription else { return };
         let node = subscription.node;

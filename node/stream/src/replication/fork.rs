@@ -90,9 +90,9 @@ pub(super) fn has_other_headers(log: &MountLog, start: &EpochStart, needed: Opti
     !begins_chain && needed.position <= newest && log.header_for(newest).is_none_or(|own| own.data != needed.data)
 }
 
-/// Fills the gap with silence when a partition heals. The gap lies between the end of this log and the `next` epoch,
-/// which comes from across the partition and begins at `start_lead_us`. Only this node's listeners have that gap, so
-/// the silence gets an epoch chosen by this node.
+/// Inserts silence when a partition heals, to bridge the gap between the end of this log and the `next` epoch. That
+/// epoch comes from across the partition, and begins at the playout lead `start_lead_us`. Only this node's listeners
+/// have the gap, so this node chooses an epoch for the silence.
 pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart, start_lead_us: i64) -> Option<()> {
     let (view, name) = (ctx.view.now(), live.name());
     let mount =

@@ -130,7 +130,7 @@ async fn live_edge(
     settings: Option<&Mount>,
 ) -> Option<Position> {
     let mut appends = live.appends();
-    // This node may have just begun to copy the mount too.
+    // Wait for the first frame, because this node may itself have just begun to copy the mount.
     while live.newest().is_none() {
         appends.changed().await.ok()?;
     }

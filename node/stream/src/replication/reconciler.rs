@@ -53,7 +53,7 @@ async fn run(ctx: &Context, stop: CancellationToken) {
             },
             _ = logs.changed() => reconcile(ctx, &mut followed, &mut followers),
             Some(first) = subscriptions.next_ended() => {
-                // A dead node ends all its subscriptions at once.
+                // Handle all ended subscriptions in one pass, because many end together when an upstream node dies.
                 for ended in std::iter::successors(Some(first), |_| subscriptions.try_next_ended()) {
                     if let Some(follower) = followers.get_mut(&ended.mount) {
                         follower.on_ended(&ended, millis(began.elapsed()));
@@ -85,7 +85,8 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
     let (view, now) = (ctx.view.now(), Instant::now());
     followed.update(&view);
     let mut needed = ctx.logs.with_listeners();
-    // A waiting source needs the playout clock to take over, and that clock is replicated with the frames.
+    // Also copy mounts that have a waiting source. That source needs the playout clock to take over, and the clock is
+    // replicated with the frames.
     needed.extend(ctx.logs.all().iter().filter(|live| live.has_waiting_source()).map(|live| live.name().clone()));
     let desired = followed.desired_logs(&view, &needed);
     for name in desired.iter().filter(|name| !followers.contains_key(*name)) {

@@ -121,7 +121,8 @@ pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatc
     }
     // Record the remote end before appending, so that listeners woken by these frames know that the log is behind.
     if live.catching_up() || !live.live() {
-        // The stream advanced while this batch was queued, and the upstream's own log may be behind.
+        // Use the load reports too: the stream may have advanced while this batch was queued, and the upstream's own
+        // log may be behind.
         live.catch_up(live.reported_end(&ctx.view.now()));
     }
     live.catch_up(batch.end.map(position_from_wire).filter(|end| *end > last.position));

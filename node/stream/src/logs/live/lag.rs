@@ -8,12 +8,12 @@ use autoradio_placement::{ClusterView, lag};
 
 use super::{LiveMount, STALE_AFTER, UNPOISONED};
 
-/// The known end of another node's log is forgotten if no node reports it for this long. The only node that had those
-/// frames must then be gone.
+/// The known end of another node's log is forgotten if no node reports that position for this long. By then, every node
+/// that had those frames must be gone.
 const KNOWN_END_TTL: Duration = Duration::from_secs(5);
 
-/// The reported end of another node's log. It outlives the subscription that reported it, because the upstream may
-/// change.
+/// The reported end of another node's log. The value is kept after the subscription that reported it ends, because the
+/// upstream may change.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KnownEnd {
     position: Position,
@@ -56,7 +56,7 @@ impl LiveMount {
     #[must_use]
     pub fn reported_end(&self, view: &ClusterView) -> Option<Position> {
         let (_, (epoch, seq)) = lag::furthest(view, &self.name, None)?;
-        // An empty log reports the default position.
+        // Ignore the default position, which is what an empty log reports.
         Some(Position { epoch, seq }).filter(|end| *end != Position::default())
     }
 
@@ -67,8 +67,8 @@ impl LiveMount {
         self.catching_up() || (!self.live() && self.reported_end(view) > self.newest())
     }
 
-    /// Whether the last frame is too old to be played before the next source's audio. It is still played if the same
-    /// source resumes.
+    /// Whether the log's last frame is too old to be played before a new source's audio. The old audio is still played
+    /// if the same source resumes.
     #[must_use]
     pub fn is_stale(&self) -> bool {
         self.idle_for().is_some_and(|silent| silent >= STALE_AFTER)

@@ -42,8 +42,8 @@ fn buffer_of((burst_us, burst_bytes): (u64, usize), bits_per_s: u64, frame_us: u
     let bytes_us = if bits_per_s < BITS_PER_S_MIN { 0 } else { burst_bytes as u64 * 8_000_000 / bits_per_s };
     let [least, most, frame] = [burst_us, burst_us.max(bytes_us), frame_us.into()].map(Duration::from_micros);
     let buffer = PlayerBuffer { min: least, max: most, frame };
-    // Even with a very short burst, the buffer must cover the longest tolerated stall, so that the stall's deficit is
-    // made up.
+    // Raise the buffer to at least the longest tolerated stall. Otherwise a mount with a very short burst would not
+    // make up the audio that such a stall delays.
     PlayerBuffer { max: most.max(buffer.stall_limit()), ..buffer }
 }
 
@@ -118,15 +118,15 @@ impl LiveMount {
         self.with_playout(|playout| playout.backlog_since.is_some())
     }
 
-    /// Once the backlog has arrived, makes listeners skip all but one buffer's worth of it. More would delay them
-    /// permanently.
+    /// Once the backlog has arrived, makes listeners skip the part that does not fit into a player's buffer. Sending
+    /// the whole backlog would delay the listeners permanently.
     pub(crate) fn skip_backlog(&self, settings: Option<&Mount>) {
         let Some(since) = self.with_playout(|playout| playout.backlog_since) else { return };
         let (buffer, deficit) = (self.player_buffer(settings), self.deficit().unwrap_or_default());
         let has_arrived = deficit <= DRY_MARGIN + buffer.frame;
         if has_arrived || self.playout_time() >= since + BACKLOG_TIMEOUT {
-            // If the upstream has no more frames, the source itself caused the deficit, and no backlog will fill the
-            // buffer.
+            // Leave room in the buffer for audio that is still to arrive. If the upstream has no more frames, the
+            // source itself caused the deficit, so no room is needed.
             let to_come = if has_arrived || self.catching_up() { deficit } else { Duration::ZERO };
             let keep_us = micros(buffer.max.saturating_sub(to_come)).unsigned_abs();
             for delivery in [Delivery::AsSent, Delivery::OneChain]

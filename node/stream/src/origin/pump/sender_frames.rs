@@ -51,8 +51,8 @@ impl Pump {
                 self.regulator.go_on_air();
             }
         }
-        // The sender's backlog from the outage arrives at once. Throttling it would leave the sender no buffer space
-        // for the next outage.
+        // Do not throttle the audio that the sender buffered during the outage. The sender must empty its buffer to
+        // have room for the next outage.
         self.pace.allow_catch_up();
         Some(receiver)
     }
@@ -62,9 +62,9 @@ impl Pump {
         self.writer.as_ref().is_some_and(Writer::would_repeat)
     }
 
-    /// Whether the connection is closed when the source is displaced. That applies to a sender, because it reconnects
-    /// and resumes a file where the log ends. A sender that sends dead air stays connected instead, so that the dead
-    /// air is skipped.
+    /// Whether to close the connection when the source is displaced. True for a sender (`radioctl send`), which
+    /// reconnects and resumes a file where the log ends. A sender whose audio is silent stays connected instead, so
+    /// that the silence is skipped.
     pub(super) fn reconnects_by_itself(&self) -> bool {
         self.numbering.is_some() && !self.health.is_dead_air()
     }
