@@ -236,7 +236,8 @@ impl Session {
     pub(crate) async fn connect(&self, deadline: Instant) -> Result<Connection, CliError> {
         let channel = self.target.connect(deadline).await?;
         let bearer = match (&self.login, &self.target) {
-            // The admin socket needs no login: the daemon identifies the caller by its peer credentials.
+            // Log in only over the network. On the admin socket, the daemon identifies the caller by its peer
+            // credentials.
             (Some(login), Target::Servers(..)) => {
                 self.await_response("logging in", Effect::Reads, deadline, login.log_in(channel.clone())).await?
             }

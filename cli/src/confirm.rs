@@ -160,7 +160,7 @@ pub(crate) fn confirm(command: &Command) -> Result<(), CliError> {
     let answer = match (yes, stdin, stderr) {
         (true, ..) => None,
         (false, true, true) => prompt(&text, TERMINAL_TIMEOUT)?,
-        // Standard error is redirected, so the user would not see the prompt.
+        // Do not prompt: standard error is redirected, so the user would not see the question.
         (false, true, false) => None,
         (false, false, _) => prompt(&text, PIPE_TIMEOUT)?,
     };
@@ -201,7 +201,7 @@ fn prompt(question: &str, timeout: Duration) -> Result<Option<String>, CliError>
     thread::spawn(move || {
         let mut line = String::new();
         let read = io::stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut line);
-        // After a timeout the receiver is gone.
+        // Ignore a failed send: after a timeout, the receiver has been dropped.
         let _ = sender.send(read.is_ok().then_some(line));
     });
     let answer = receiver.recv_timeout(timeout).ok().flatten();

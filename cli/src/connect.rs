@@ -118,7 +118,7 @@ fn parse_server(given: &str, ca_known: bool) -> Result<Server, CliError> {
 }
 
 async fn connect_socket(path: PathBuf, deadline: Instant) -> Result<Channel, CliError> {
-    // A Unix socket has no host name, but HTTP/2 requires one.
+    // Use a placeholder host name: a Unix socket has none, but HTTP/2 requires one.
     let endpoint = Endpoint::from_static("http://localhost");
     let dial = {
         let path = path.clone();

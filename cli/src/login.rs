@@ -107,7 +107,7 @@ fn prompt_password(user: &str) -> Result<String, CliError> {
         io::stdin().lock().take(PASSWORD_BYTES_MAX).lines().next().unwrap_or(Ok(String::new()))
     };
     if is_raw {
-        // There is no remedy if the terminal cannot be restored.
+        // Ignore errors, because nothing else can be done if the terminal cannot be restored.
         let _ = crossterm::terminal::disable_raw_mode();
         let _ = writeln!(stderr);
     }
@@ -125,7 +125,7 @@ fn raw_line() -> io::Result<String> {
     while typed.len() < PASSWORD_BYTES_MAX as usize && stdin.read(&mut byte)? == 1 {
         match byte[0] {
             b'\r' | b'\n' => break,
-            // Ctrl-C and Ctrl-D.
+            // Ctrl-C and Ctrl-D cancel the input.
             3 | 4 => return Ok(String::new()),
             8 | 127 => drop(typed.pop()),
             other => typed.push(other),

@@ -119,7 +119,7 @@ fn run(args: Args) -> Result<Exit, CliError> {
         print(&outcome.text)?;
         Ok(outcome.exit)
     });
-    // A pending DNS lookup would otherwise keep the process alive past its timeout.
+    // Do not wait for blocking tasks: a pending DNS lookup would keep the process alive past its timeout.
     runtime.shutdown_background();
     result
 }
@@ -127,7 +127,7 @@ fn run(args: Args) -> Result<Exit, CliError> {
 /// Repeats the command until the process is interrupted or standard output is closed.
 async fn watch(session: &Session, command: &Command) -> Result<Exit, CliError> {
     loop {
-        // The terminal may have been resized.
+        // Detect the width again on each refresh, because the terminal may have been resized.
         let session = Session { style: output_style(), ..session.clone() };
         let rows = screen::rows().filter(|_| session.output == Output::Table);
         let show = |text: &str| rows.map_or_else(|| print(text), |rows| print(&screen::redraw(text, rows)));
@@ -178,7 +178,7 @@ fn report_clap_error(error: &clap::Error) -> Exit {
         let message = message.trim().trim_start_matches("error: ");
         let _ = writeln!(io::stderr(), "{}", format_error(Exit::Usage, message, Output::Json));
     } else if error.use_stderr() {
-        // clap quotes the offending argument verbatim, including secrets and control characters.
+        // Sanitize the message, because clap quotes the invalid argument with its secrets and control characters.
         let _ = write!(io::stderr(), "{}", sanitize::lines(&redact::urls_in(&error.to_string())));
     } else {
         let _ = error.print();

@@ -156,7 +156,7 @@ impl Session {
             sleep(CLUSTER_START_TIMEOUT).await;
             Err(timed_out(&what, Effect::Changes, CLUSTER_START_TIMEOUT))
         };
-        // The daemon rejects an invalid backup without waiting for the upload to finish.
+        // Await the reply during the upload, because the daemon rejects an invalid backup before the upload ends.
         let reply: RestoreReply = tokio::select! {
             reply = keep.restore(ReceiverStream::new(sent)) => {
                 reply.map_err(|status| rpc_error(what.clone(), Effect::Changes, status))?.into_inner()

@@ -32,7 +32,7 @@ pub(crate) fn count(bar: &ProgressBar, done: u64, total: u64) {
 }
 
 fn measure(bar: &ProgressBar, template: &str, done: u64, total: u64) {
-    // The remaining time cannot be estimated until there is some progress.
+    // Show the remaining time only after some progress, because it cannot be estimated earlier.
     bar.set_style(style(&format!("{template}{}", if done > 0 { ", about {eta} left" } else { "" })));
     bar.update(|state| {
         state.set_len(total);

@@ -15,7 +15,7 @@ pub(crate) fn rows() -> Option<usize> {
 /// Lines beyond `rows` are dropped from the end, because health and problems come first.
 pub(crate) fn redraw(text: &str, rows: usize) -> String {
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
-    // The cursor takes the last row.
+    // Keep the last row free for the cursor.
     if lines.len() >= rows {
         let hidden = lines.split_off(rows.saturating_sub(2)).len();
         lines.push(format!("… and {hidden} more lines: radioctl status --all"));

@@ -76,7 +76,7 @@ pub(crate) fn run(args: &SendArgs, login: LoginArgs, ca: Option<PathBuf>, output
             }
         })
     });
-    // A blocked read from a pipe would otherwise keep the process alive.
+    // Do not wait for blocking tasks: a blocked read from a pipe would keep the process alive.
     runtime.shutdown_background();
     sent.map(|()| Exit::Ok)
 }
@@ -145,7 +145,7 @@ impl StatusPrinter {
             Output::Table => sanitize::line(&status.to_string()) + "\n",
         };
         let mut out = io::stdout().lock();
-        // A closed standard output must not stop the stream.
+        // Ignore write errors, so that a closed standard output does not stop the stream.
         let _unread = write!(out, "{text}{after}").and_then(|()| out.flush());
     }
 }

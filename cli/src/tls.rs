@@ -89,7 +89,8 @@ impl TlsFiles {
             None => builder.with_no_client_auth(),
             Some((chain, secret)) => builder.with_client_auth_cert(chain, secret).map_err(invalid)?,
         };
-        // Given SNI, a node may present its public HTTPS certificate, which the cluster's CA did not sign.
+        // Disable SNI when using `node.json`. With SNI, a node may present its public HTTPS certificate, which the
+        // cluster's CA did not sign.
         config.enable_sni = self.node.is_none();
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(TlsConnector::from(Arc::new(config)))

@@ -39,7 +39,7 @@ pub fn main() -> ExitCode {
     };
     let cli = match Cli::try_parse_from(&layers.words) {
         Ok(cli) => cli,
-        // clap would echo the invalid argument unescaped and with its secrets.
+        // Print the error here, because clap would echo the invalid argument unescaped and with its secrets.
         Err(error) if error.use_stderr() => {
             eprint!("{}", sanitize::lines(&redact::urls_in(&error.to_string())));
             return ExitCode::from(USAGE_ERROR);
@@ -70,7 +70,7 @@ fn run(command: CliCommand) -> ExitCode {
         }
     };
     let ended = runtime.block_on(process::run(command, &ending));
-    // Dropping the runtime would wait forever for a hung disk or name server.
+    // Shut down with a timeout: dropping the runtime would wait forever for a hung disk or name server.
     runtime.shutdown_timeout(EXIT_TIMEOUT);
     ended.unwrap_or_else(|error| {
         log::print_error(process::explain(&error));

@@ -79,7 +79,7 @@ impl LineFormat {
         let beginning = |bytes: usize| String::from_utf8_lossy(line.get(..bytes).unwrap_or(line)).into_owned() + "…";
         match self {
             Self::Text => (beginning(LINE_BYTES_MAX) + "\n").into_bytes(),
-            // Escaping can double the length.
+            // Keep only half of the limit, because JSON escaping can double the length.
             Self::Json => self.line("WARN", &format!("a line was cut: {}", beginning(LINE_BYTES_MAX / 2))),
         }
     }
@@ -148,7 +148,7 @@ fn write_all(out: &mut impl Write, mut bytes: &[u8]) {
             Ok(0) => return,
             Ok(written) => bytes = bytes.get(written..).unwrap_or_default(),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            // Another program sharing the terminal has made it non-blocking.
+            // Wait and retry: another program that shares the terminal has made it non-blocking.
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => std::thread::sleep(RETRY_INTERVAL),
             Err(_) => return,
         }
@@ -172,7 +172,7 @@ fn write(queue: &Receiver<Message>, lost: &AtomicU64, form: LineFormat, mut out:
         };
         match message {
             Message::Line(line) => write_all(&mut out, &line),
-            // The requester may have timed out already.
+            // Ignore a failed send, because the thread that requested the flush may have timed out.
             Message::Flush(done) => drop(done.try_send(())),
         }
     }

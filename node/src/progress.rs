@@ -28,7 +28,7 @@ async fn follow(path: PathBuf) {
     loop {
         sleep(INTERVAL).await;
         let ask = async { SetupClient::new(socket::connect(&path).await.ok()??).state(StateRequest {}).await.ok() };
-        // The main command reports an unresponsive daemon.
+        // Skip this line if the daemon does not respond. The main command reports that failure.
         let Ok(Some(state)) = timeout(INTERVAL, ask).await else { continue };
         let Some(now) = state.into_inner().catch_up else { return };
         if now.applied_index >= now.wanted_index {

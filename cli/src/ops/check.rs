@@ -35,7 +35,7 @@ impl State {
     }
 
     fn line(self, text: &str, perfdata: &str) -> String {
-        // In plugin output, `|` starts the performance data.
+        // Replace `|` in the text, because in plugin output that character starts the performance data.
         format!("AUTORADIO {} - {}{perfdata}\n", self.label_and_exit().0, sanitize::line(text).replace('|', "/"))
     }
 }

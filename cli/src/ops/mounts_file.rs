@@ -39,7 +39,8 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
         let line = before.filter(|byte| **byte == b'\n').count();
         format!("line {}: {}{}", line + 1, error.message(), paste_hint(text.lines().nth(line).unwrap_or_default()))
     })?;
-    // A program that fails to write the file often leaves it empty. With --prune, that would delete every mount.
+    // Reject a file without mounts. A program that fails to write the file often leaves it empty, and --prune would
+    // then delete every mount.
     if all.is_empty() {
         return Err("the file defines no mounts; see radioctl apply --help".into());
     }

@@ -187,7 +187,7 @@ fn on_air(mount: &MountInfo) -> String {
 }
 
 fn codec(mount: &MountInfo) -> String {
-    // The description of a constant-bit-rate codec already includes the bit rate.
+    // Omit the measured bit rate if the codec's description already includes one, as it does for a constant rate.
     let known = mount.bitrate_bits_per_s == 0 || mount.codec.ends_with("kbit/s");
     let bitrate = if known { String::new() } else { kbit(mount.bitrate_bits_per_s) };
     let both = format!("{} {bitrate}", mount.codec);

@@ -32,7 +32,7 @@ pub(crate) fn status(reply: &StatusReply, style: OutputStyle, rows: Option<usize
         if is_reported { String::new() } else { format!("{}\n", style.wrap(&fault_tolerance(reply), 0)) };
     let (warnings, mut nodes, mut mounts) = (warnings(reply, style), nodes_by_urgency(reply), mounts_by_urgency(reply));
     let heights = [warnings.iter().map(|it| it.lines().count()).collect(), vec![1; nodes.len()], vec![1; mounts.len()]];
-    // The shell's prompt takes the last row.
+    // Reserve one more row for the shell's prompt.
     let taken = headline.lines().count() + fault_tolerance.lines().count() + TABLE_LINES + 1;
     let shown = share_lines(&heights, rows.map_or(usize::MAX, |rows| rows.saturating_sub(taken)));
     let [more_warnings, more_nodes, more_mounts] =
@@ -148,7 +148,7 @@ fn headline(reply: &StatusReply, style: OutputStyle) -> String {
 /// Describes how many voter failures the cluster can survive.
 pub(super) fn fault_tolerance(reply: &StatusReply) -> String {
     let without_majority = match reply.without_majority.as_str() {
-        // Older nodes do not send this sentence.
+        // Use a default, because older nodes do not send this sentence.
         "" => "Running streams continue; new sources and configuration changes are rejected.".into(),
         sentence => sanitize::line(sentence),
     };
@@ -186,7 +186,7 @@ fn node_table(nodes: &[&NodeInfo], style: OutputStyle) -> String {
 
 fn node(node: &NodeInfo) -> Vec<String> {
     let mut row = vec![node.name.clone(), node.role.clone(), state(node)];
-    // An unreachable node's last report is out of date.
+    // Show dashes for an unreachable node, because its last report is out of date.
     row.extend(if node.state == "silent" {
         ["-", "-", "-"].map(String::from)
     } else {

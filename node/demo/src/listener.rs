@@ -81,8 +81,8 @@ pub async fn listen(nodes: Vec<SocketAddr>, mount: String, stats: ListenerStats)
     while let Some(node) = rotation.next_node() {
         if let Err(error) = listen_once(node, &mount, &stats).await {
             tracing::debug!(mount, %node, %error, "the listener's connection ended");
-            // The encoder has not started yet. Retry this node instead of moving on, because the next node will become
-            // the origin, and the demo kills the origin.
+            // A 404 before the first connection means that the encoder has not started yet, so retry this node. The
+            // next node will become the origin, which the demo kills.
             if error.kind() == ErrorKind::NotFound && stats.counts().1 == 0 {
                 rotation.retry(node);
             }

@@ -80,7 +80,7 @@ impl Tally {
             if self.sound.form == AudioFormat::Opus {
                 return Some(body(&self.pending.split_to(length).freeze()));
             }
-            // The sync word can appear anywhere, so only a complete known frame counts.
+            // Accept only a complete frame of the audio loop, because the MP3 sync word can appear anywhere.
             let known = self.pending.get(..length).is_some_and(|frame| self.indices_by_key.contains_key(frame));
             if known {
                 return Some(self.pending.split_to(length).freeze());

@@ -91,7 +91,7 @@ impl People for PeopleService {
             all.extend(context.raft.read(|machine| role.grant_commands(machine, &name)));
             match context.raft.propose_as(&asker, Command::Auth(AuthCommand::All(all))).await {
                 Ok(_) => return Ok(Response::new(UserReply { user: user_now(&context, &name), password })),
-                // Another client just created or deleted the role.
+                // Retry, because another client has just created or deleted the role.
                 Err(error)
                     if matches!(
                         error.refusal(),

@@ -11,7 +11,7 @@ use autoradio_text::redact;
 pub(super) fn restore(stored: &Mount, settings: &mut MountSettings) -> Result<(), String> {
     let Some(relay) = &mut settings.relay else { return Ok(()) };
     let stored = stored.relay.as_ref().map_or(&[][..], |relay| &relay.urls);
-    // An unchanged list is unambiguous, even if its URLs differ only in their secrets.
+    // Match an unchanged list by position. This works even if its URLs differ only in their secrets.
     if relay.urls.len() == stored.len() && relay.urls.iter().zip(stored).all(|(given, url)| *given == redact::url(url))
     {
         relay.urls = stored.to_vec();

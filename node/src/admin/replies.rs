@@ -24,7 +24,7 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
     let (health, closed) = (health(view), find_blocked(view));
     let link_problems = link::problems(view, &closed);
     let mut members: Vec<_> = view.catalog.members.values().collect();
-    // The store orders members by id, which is meaningless to a reader.
+    // Sort by name, because the store's order by id is meaningless to a reader.
     members.sort_by(|a, b| compare_names(&a.name, &b.name).then(a.id.cmp(&b.id)));
     StatusReply {
         cluster_id: hex_id(cluster_id),
@@ -178,7 +178,7 @@ fn url_at_node(name: &MountName) -> impl Fn(&Arc<Member>) -> String {
 fn urls(view: &ClusterView, name: &MountName) -> Vec<String> {
     match view.settings.domain() {
         Some(domain) => {
-            // The domain only works if all nodes use the same port, so any node's port will do.
+            // Take the port of any node, because the domain works only if all nodes use the same port.
             let port = http_members(view).map(|member| member.public.http_port).next().unwrap_or(80);
             vec![format!("{}{name}", http_url(domain, port))]
         }

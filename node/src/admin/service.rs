@@ -184,7 +184,7 @@ impl Admin for AdminService {
         let (password, hash) = password::generate()?;
         let mount = mounts::change(&context.raft, &asker, &name, |mount| {
             mount.password_hash.clone_from(&hash);
-            // Also disconnects sources that logged in with the old password.
+            // Invalidate earlier logins, which disconnects the sources that used the old password.
             mount.logins_from = u64::try_from(context.raft.catalog().revision).unwrap_or_default() + 1;
             Ok(())
         });

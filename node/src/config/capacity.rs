@@ -68,8 +68,8 @@ impl Capacity {
     /// The effective `--max-clients`. The scarcest resource sets the default.
     pub(super) fn clients(&self, options: &Options) -> Limit {
         let mbit_per_s = u64::from(self.bandwidth(options).value);
-        // With few file descriptors, keep the default and let `ConnectionLimits` reduce the other ports' limits and
-        // warn.
+        // Never go below `DEFAULT_MAX_CLIENTS` for lack of file descriptors. In that case `ConnectionLimits` reduces
+        // the limits of the other ports and logs a warning.
         let by_files = self.files.saturating_sub(ConnectionLimits::files_wanted(0)).max(DEFAULT_MAX_CLIENTS.into());
         let by_memory =
             |bytes| (bytes / 2 / LISTENER_BYTES, format!("limited by half of {} MiB of memory", bytes >> 20));

@@ -81,7 +81,7 @@ impl HostFacts {
         let route_ips: Vec<IpAddr> =
             ROUTE_PROBES.into_iter().filter_map(|to| route_to(to, options.interface.as_deref())).collect();
         if options.public_ip.is_empty() && route_ips.iter().any(|ip| is_private(*ip)) {
-            // The host may be behind NAT.
+            // Look up the public addresses in DNS too, because behind NAT they are not on any local interface.
             let public = public_addresses(&host_name, &host_ips, &options.data_dir);
             host_ips.retain(|ip| is_private(*ip));
             host_ips.extend(public);
@@ -90,7 +90,7 @@ impl HostFacts {
         let is_local = |ip: &IpAddr| UdpSocket::bind((*ip, 0)).is_ok();
         let mut local_ips: Vec<IpAddr> = candidates.copied().filter(is_local).collect();
         if local_ips.is_empty() && !options.public_ip.is_empty() {
-            // The host is behind NAT, on a network without a default route.
+            // Use the host name's local addresses: the host is behind NAT, on a network without a default route.
             local_ips = look_up(&host_name).into_iter().filter(is_local).collect();
         }
         local_ips.sort();

@@ -42,8 +42,8 @@ impl Layers {
             return Ok(Self { words: typed, typed: count, warnings: Vec::new() });
         }
         let files = EnvironmentFiles::read(&variable);
-        // The directory named in /etc/default/etcd belongs to etcd. A service with its own state directory cannot
-        // access it.
+        // Under a service with its own state directory, ignore `ETCD_DATA_DIR` from the files. That directory belongs
+        // to etcd, and the service cannot access it.
         let is_foreign = |name: &str| name == "ETCD_DATA_DIR" && variable("STATE_DIRECTORY").is_some();
         // An environment variable overrides the `/etc/default` files even if its value is empty.
         let lookup = |name: &str| variable(name).or(files.get(name).filter(|_| !is_foreign(name)));

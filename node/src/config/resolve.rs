@@ -52,7 +52,7 @@ pub fn resolve(options: &Options, facts: &HostFacts) -> Result<Config, ConfigErr
     let peer_port = peer_listen.first().map_or(2380, SocketAddr::port);
     let given_peer_urls = urls("initial-advertise-peer-urls", &options.initial_advertise_peer_urls, &PEERS)?;
     let list = options.initial_cluster.as_deref().unwrap_or_default();
-    // The URLs in `--initial-cluster` show whether the cluster uses TLS. An initialized node goes by its certificate.
+    // Take the default scheme from `--initial-cluster`. An initialized node uses TLS if it has a certificate.
     let scheme = if list.contains("=http://") { Scheme::Http } else { Scheme::Https };
     let default_peer_urls = vec![scheme.of(&SocketAddr::new(peer_ip, peer_port).to_string())];
     let clients = client_tls::resolve(options, facts, peer_ip)?;
@@ -204,7 +204,7 @@ fn dns_listen(options: &Options, facts: &HostFacts, public_ips: &[IpAddr]) -> Re
     // Avoid the wildcard: on a host with several addresses, UDP responses could leave from the wrong one.
     let here: Vec<IpAddr> = public_ips.iter().copied().filter(|ip| facts.local_ips.contains(ip)).collect();
     let mut ips = if here.is_empty() { facts.route_ips.clone() } else { here };
-    // The network is not up yet. The wildcard works if the host gets only one address.
+    // Without an address (the network is not up yet), use the wildcard. It works if the host gets one address.
     if ips.is_empty() {
         ips.push(Ipv4Addr::UNSPECIFIED.into());
     }

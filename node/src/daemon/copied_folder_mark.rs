@@ -35,7 +35,7 @@ pub(super) async fn write_marker(data_dir: PathBuf) -> Option<String> {
         file.write_all(mark.as_bytes())?;
         file.sync_all()
     };
-    // A hung disk must not keep the process from exiting.
+    // Write with a timeout, so that a hung disk cannot keep the process from exiting.
     let written = timeout(WRITE_TIMEOUT, tokio::task::spawn_blocking(write)).await;
     if !matches!(written, Ok(Ok(Ok(())))) {
         tracing::error!(?written, "cannot mark the data directory as copied; do not start this node again");

@@ -49,7 +49,7 @@ impl DataDirLock {
         let mut open = OpenOptions::new();
         open.read(true).write(true).create(true).truncate(false).mode(MODE);
         let mut file = open.open(data_dir.join(FILE)).map_err(failed)?;
-        // Earlier versions created the file readable by everyone.
+        // Reset the mode, because earlier versions created the file readable by everyone.
         file.set_permissions(Permissions::from_mode(MODE)).map_err(failed)?;
         let deadline = Instant::now() + max_wait;
         let mut logged = false;
@@ -57,7 +57,7 @@ impl DataDirLock {
             match flock(&file, FlockOperation::NonBlockingLockExclusive) {
                 Ok(()) => break,
                 Err(Errno::WOULDBLOCK) => {}
-                // Some file systems do not support locks.
+                // Continue without the lock, because some file systems do not support locks.
                 Err(error) => {
                     tracing::warn!(%error, dir = %data_dir.display(), "cannot lock the data directory: make sure that no second \
                         autoradio-node uses it");
@@ -112,7 +112,7 @@ mod tests {
         successor.await.unwrap().unwrap();
     }
 
-    /// Otherwise any local user could take the lock and block the daemon's next start.
+    /// A local user who could open the lock file could take the lock and block the daemon's next start.
     #[tokio::test]
     async fn nobody_else_can_lock_the_folder() {
         let dir = tempfile::tempdir().unwrap();

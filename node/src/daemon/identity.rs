@@ -70,8 +70,8 @@ pub(super) fn on_disk(config: &Config) -> Result<Option<NodeIdentity>, StartErro
     }))
 }
 
-/// Like [`on_disk`], but `init` and `join` ignore a damaged directory that was moved aside, because they create a new
-/// id.
+/// Loads the identity like [`on_disk`]. For `init` and `join`, a damaged Raft directory that was moved aside is not an
+/// error. These commands create a new node id, so they do not need the old data.
 pub(crate) fn on_disk_for(config: &Config, start: &Start) -> Result<Option<NodeIdentity>, StartError> {
     match on_disk(config) {
         Err(StartError::Store(StoreError::MovedAside { .. })) if *start != Start::Existing => Ok(None),
@@ -137,7 +137,7 @@ async fn listed(config: &Config) -> Result<Bootstrap, StartError> {
     }
     let is_other = |(name, url): &&(String, String)| *name != config.name && !config.peer_urls.contains(url);
     let others: Vec<String> = config.initial_cluster.iter().filter(is_other).map(|(_, url)| url.clone()).collect();
-    // Only `member add` prints a list with an unnamed member, so the cluster exists.
+    // Treat a list with an unnamed member as an existing cluster, because only `member add` prints such a list.
     let existing = config.initial_cluster_state == ClusterState::Existing
         || config.initial_cluster.iter().any(|(name, _)| name.is_empty());
     if existing {

@@ -170,7 +170,7 @@ impl Node {
                 tracing::warn!(tasks = tasks.len(), "some tasks did not stop within {limit:?}; abandoning them");
             }
         }
-        // This node may have been elected again in the meantime.
+        // Transfer leadership again, because this node may have been re-elected while its tasks stopped.
         if !is_handover {
             self.transfer_leadership().await;
         }
@@ -230,7 +230,7 @@ impl Core {
         };
         let consensus = Consensus::open(options, found.identity.clone(), transport, observer.clone()).await?;
         first_release::record_if_done(&config, &consensus).await;
-        // Entries on disk were applied before the observer was watching.
+        // Publish the state once, because the entries on disk were applied before the observer was watching.
         consensus.read(|machine| observer.publish(machine));
         let (identity, quota_bytes) = (found.identity.clone(), config.keeping.quota_bytes);
         let raft = RaftHandle::new(consensus, identity, peers.clone(), claims, quota_bytes, config.given.clone());

@@ -19,7 +19,7 @@ pub(super) fn register(registry: &mut Registry, life: &Lifecycle) {
     gauge("process_start_time_seconds", "When the node started, in seconds since 1970", started);
 }
 
-/// The second number of `/proc/self/statm`, in pages.
+/// Resident memory in bytes. `/proc/self/statm` gives it in pages, as its second number.
 fn resident_bytes() -> Option<u64> {
     let text = std::fs::read_to_string("/proc/self/statm").ok()?;
     let pages: u64 = text.split_whitespace().nth(1)?.parse().ok()?;
@@ -27,7 +27,7 @@ fn resident_bytes() -> Option<u64> {
 }
 
 fn open_files() -> Option<u64> {
-    // One descriptor is the directory being read.
+    // Subtract the descriptor that is open only to read this directory.
     u64::try_from(std::fs::read_dir("/proc/self/fd").ok()?.count().saturating_sub(1)).ok()
 }
 

@@ -86,7 +86,7 @@ pub(super) fn put_in_place(config: &Config) -> Result<Option<PathBuf>, StartErro
             kept = Some(removed::put_aside(config, "lost").map_err(&io)?);
         }
         Bootstrap::forget(&config.data_dir).map_err(&io)?;
-        // The previous cluster's certificates are useless in the new one.
+        // Replace the previous cluster's certificates, which are useless in the new cluster.
         Keyring::replace(&config.data_dir, &made)?;
         // This rename comes last, so a renamed directory proves that the other steps are done.
         fs::rename(&new, &own).and_then(|()| sync(&config.data_dir)).map_err(&io)?;

@@ -101,7 +101,8 @@ impl RequestInfo<'_> {
     }
 
     fn check(&self, names: &[String], domain: &str) -> Result<(), Rejection> {
-        // Browsers add `Origin` to every request that can change state, and scripts cannot remove it.
+        // Detect web pages by `Origin`. Browsers add it to every request that can change state, and scripts cannot
+        // remove it.
         if self.headers.contains_key(ORIGIN) || !self.is_user_initiated() {
             return Err(Rejection::Page);
         }
@@ -147,7 +148,7 @@ fn is_known(host: &str, names: &[String], domain: &str) -> bool {
     let is_address = host.starts_with('[') || host.parse::<std::net::IpAddr>().is_ok();
     let is_below = |name: &str| {
         let rest = host.len().checked_sub(name.len()).filter(|rest| host.is_char_boundary(*rest));
-        // A name without a dot may also be a top-level domain, whose subdomains anyone can register.
+        // Do not trust subdomains of a name without a dot: it may be a top-level domain, open to anyone.
         let is_zone = name.contains('.') || name == "localhost";
         rest.is_some_and(|rest| {
             host[rest..].eq_ignore_ascii_case(name) && (rest == 0 || is_zone && host[..rest].ends_with('.'))

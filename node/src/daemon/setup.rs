@@ -59,7 +59,8 @@ const SOCKET_STOP: Duration = Duration::from_secs(1);
 /// How often a new node's progress is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// From this many voters on, a learner counts as fully joined, because the number of voters is kept odd and bounded.
+/// With at least this many voters, a new learner counts as fully joined. The cluster keeps the number of voters odd and
+/// bounded, so it may never promote the learner.
 const VOTERS_ENOUGH: usize = 3;
 
 /// Why the daemon could not set up its node.
@@ -326,7 +327,7 @@ impl Daemon {
         };
         match fatal.until(Option::is_some).await {
             Ok(reason) => reason.unwrap_or_default(),
-            // The node was stopped on purpose.
+            // Wait forever: the node was stopped on purpose, which is not a failure.
             Err(_) => std::future::pending().await,
         }
     }
@@ -343,7 +344,7 @@ impl Daemon {
         self.inner.stop.cancel();
         self.publish(Err(NoNode::Stopping));
         let stopped = async {
-            // The lock may be held by a task that is starting or stopping the node.
+            // Taking the lock may wait for a task that is starting or stopping the node.
             let node = self.inner.node.lock().await.take();
             if let Some(node) = node {
                 node.stop().await;

@@ -140,7 +140,7 @@ pub(crate) async fn connect(path: &Path) -> Result<Option<Channel>, StartError> 
         let path = path.clone();
         async move { UnixStream::connect(path).await.map(TokioIo::new) }
     });
-    // The connector ignores the host name.
+    // The host name is a placeholder: the connector ignores it and opens the Unix socket.
     Ok(Some(Endpoint::from_static("http://admin.sock").connect_with_connector_lazy(connector)))
 }
 

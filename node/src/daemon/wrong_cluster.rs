@@ -1,5 +1,5 @@
-//! Detects that `--initial-cluster` lists nodes of another cluster, and logs how to fix it. Such a founder waits for a
-//! majority forever. etcd does too, and logs "request cluster ID mismatch".
+//! Detects that `--initial-cluster` lists nodes of another cluster, and logs how to fix it. A node that creates a
+//! cluster from such a list waits forever for a majority. etcd does too, and logs "request cluster ID mismatch".
 
 use std::time::Duration;
 

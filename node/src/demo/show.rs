@@ -50,7 +50,7 @@ const MOUNTS: [(&str, AudioFormat); 2] = [("/demo.mp3", AudioFormat::Mp3), ("/de
 /// # Errors
 /// [`DemoError`].
 pub async fn run(seconds: Option<u64>) -> Result<(), DemoError> {
-    // A lower limit is still enough for a demo.
+    // Try to raise the open-file limit. The demo also works if the system grants less.
     open_files::raise(NODES as u64 * ConnectionLimits::files_wanted(DEFAULT_MAX_CLIENTS));
     let dir = tempfile::tempdir().map_err(DemoError::Folder)?;
     check_ports().await?;

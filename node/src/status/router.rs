@@ -116,7 +116,7 @@ async fn status_json(State(pages): State<Pages>) -> Response {
     let write = move || {
         let mut status = status(&view);
         for mount in &mut status.mounts {
-            // Source addresses are not public.
+            // Remove the source's address, because this page is public.
             mount.source = None;
         }
         Bytes::from(serde_json::to_vec(&status).expect("plain data always serializes"))

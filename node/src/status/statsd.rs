@@ -85,7 +85,7 @@ fn send(
                 client.gauge(&name, sample.value)?;
                 continue;
             }
-            // A counter that decreased has been reset.
+            // Send the increment. If the counter has decreased, it was reset, so send its whole value.
             let grown = before.get(&name).and_then(|before| sample.value.checked_sub(*before));
             client.count(&name, grown.unwrap_or(sample.value))?;
             sent.insert(name, sample.value);

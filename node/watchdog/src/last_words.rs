@@ -58,7 +58,7 @@ fn close_connections() {
             && let Ok(socket) = pidfd_getfd(&me, number, PidfdGetfdFlags::empty())
             // Skip Unix sockets: the runtime uses one internally and panics if it is closed.
             && getsockname(&socket).is_ok_and(|at| at.address_family() != AddressFamily::UNIX)
-            // Shutting down systemd's listening sockets would break them for the next process.
+            // Skip systemd's listening sockets: shutting them down would break them for the next process.
             && (std::env::var_os("LISTEN_FDS").is_none() || rustix::net::getpeername(&socket).is_ok())
         {
             // This fails harmlessly for an unconnected socket.

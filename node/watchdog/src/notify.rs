@@ -31,7 +31,7 @@ pub fn ready(status: &str) {
 
 /// Sets the line that `systemctl status` shows.
 pub fn status(status: &str) {
-    // systemd would read a second line as another command.
+    // Reduce the status to one line, because systemd would read a second line as another command.
     send(&[NotifyState::Status(&sanitize::line(status))]);
 }
 
@@ -42,7 +42,7 @@ pub fn stopping() {
 
 /// Pings systemd's watchdog.
 pub fn alive() {
-    // A lost ping is harmless, because another one follows.
+    // Ignore a failure, because the next ping follows soon.
     let _sent = try_send(&[NotifyState::Watchdog]);
 }
 
@@ -63,7 +63,7 @@ pub fn store(name: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
     socket.connect_addr(&address(&std::env::var_os("NOTIFY_SOCKET").unwrap_or_default())?)?;
     socket.set_write_timeout(Some(STORE_TIMEOUT))?;
     socket.send(format!("FDSTOREREMOVE=1\nFDNAME={name}\n").as_bytes())?;
-    // Without FDPOLL=0 systemd drops a socket whose other end is closed.
+    // Set FDPOLL=0, because systemd would otherwise drop a socket whose other end is closed.
     fd_bundle::send(&socket, format!("FDSTORE=1\nFDNAME={name}\nFDPOLL=0\n").as_bytes(), &[descriptor])
 }
 

@@ -84,7 +84,7 @@ pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<I
     for name in &names {
         let notes_before = imported.notes.len();
         imported.add(&config, name, &names)?;
-        // Defaults are copied into every mount, so the result can be far larger than the file.
+        // Track the result's size. Defaults are copied into every mount, so it can be far larger than the file.
         bytes += imported.mounts.last().map_or(0, Message::encoded_len);
         bytes += imported.notes[notes_before..].iter().map(String::len).sum::<usize>();
         if bytes > APPLY_BYTES_MAX {

@@ -48,7 +48,7 @@ pub(super) async fn run(
     }
     let view = ClusterView { catalog: mounts::current(&context.raft).await?, ..(*context.view.now()).clone() };
     let catalog = view.catalog.clone();
-    // Planning thousands of mounts on an async worker would delay audio and heartbeats.
+    // Plan on a blocking thread: thousands of mounts would delay audio and heartbeats on an async worker.
     let planned = spawn_blocking(move || plan(&view, &request)).await;
     let mut steps = planned.map_err(|error| Status::internal(error.to_string()))??;
     for Step { name, mount, .. } in &steps {
@@ -67,7 +67,7 @@ pub(super) async fn run(
         match written {
             Ok(()) => reply.changes.extend(batch.iter().map(|step| step.change.clone())),
             Err(status) if reply.changes.is_empty() => return Err(status),
-            // The caller still needs the passwords of the mounts that were created.
+            // Report the failure in the reply, because the caller needs the passwords of the mounts already created.
             Err(status) => return Ok(ApplyMountsReply { failure: status.message().into(), ..reply }),
         }
     }
@@ -125,7 +125,8 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
             });
         }
     }
-    // AAC siblings are never listed in a file. The cluster deletes one when its mount turns `hls-aac` off.
+    // Do not prune the AAC copy of an HLS mount: no file lists it. The cluster deletes the copy when its mount turns
+    // `hls-aac` off.
     for (name, _) in
         view.catalog.mounts.iter().filter(|(name, it)| request.prune && !listed.contains(name) && !hls::is_sibling(it))
     {
@@ -173,7 +174,7 @@ fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, moun
 }
 
 async fn assign_passwords(steps: &mut [Step]) -> Result<(), Status> {
-    // Hashing is slow, and most mounts imported from Icecast share one password.
+    // Hash each distinct password once: hashing is slow, and most mounts imported from Icecast share a password.
     let mut hashes: BTreeMap<&str, String> = BTreeMap::new();
     for step in steps {
         let (Some(mount), Some(given)) = (&mut step.mount, step.password.as_deref()) else { continue };

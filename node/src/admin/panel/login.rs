@@ -47,7 +47,7 @@ pub(super) async fn login(call: &PanelRequest, only: Option<&MountName>) -> Resu
     }
     let (from, raft, mut slow) = (call.client.address, &call.context.raft, 0..SLOW_HASHES_MAX);
     let user_mounts = || candidates.iter().filter(|(_, mount)| user == mount.username || user == ADMIN);
-    // Mounts imported with the same password share one hash.
+    // Check each hash only once, because mounts imported with the same password share one hash.
     let mut tried = BTreeSet::new();
     for (name, mount) in user_mounts() {
         if !tried.insert(&mount.password_hash) || !(password::is_quick(&mount.password_hash) || slow.next().is_some()) {

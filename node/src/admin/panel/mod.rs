@@ -104,7 +104,7 @@ async fn serve(
         (header::CACHE_CONTROL, "no-store"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::CONTENT_SECURITY_POLICY, "default-src 'none'"),
-        // With `*`, browsers do not let scripts read responses fetched with a remembered password.
+        // Allow any origin. With `*`, browsers still hide responses fetched with a remembered password from scripts.
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
     ];
     let mut answer = (status, headers, body).into_response();
