@@ -16,7 +16,8 @@ use crate::{
 };
 
 /// Bytes that a checkpoint writes between two syncs. sled reuses the disk space of old data as soon as it has flushed
-/// the new data, which is before our fdatasync. Frequent syncs keep this unsafe window small.
+/// the new data, but the new data is durable only after our fdatasync. Frequent syncs shorten the time in which a power
+/// failure could lose both copies.
 const SYNC_EVERY_BYTES: usize = 256 * 1024;
 /// The minimum size that a cell counts as in a batch, even if the cell is a removal. sled rewrites a page for each
 /// cell, and keeps the old pages in memory until the whole batch is written. A batch of 5,000 cells takes 24 MiB, which

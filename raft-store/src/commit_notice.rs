@@ -39,7 +39,7 @@ impl Consensus {
     /// As [`Consensus::handle`].
     pub fn handle_commit_notice(&self, index: LogIndex, notice: Bytes) -> BoxFuture<'_, Result<(), ConsensusError>> {
         Box::pin(async move {
-            // Many proposals share an entry, and one notice per entry is enough.
+            // Skip a notice that adds nothing. Many proposals share a log entry, and one notice per entry is enough.
             if self.noticed_commit_index.fetch_max(index, std::sync::atomic::Ordering::Relaxed) >= index
                 || self.applied_index() >= index
             {

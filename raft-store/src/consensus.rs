@@ -306,7 +306,8 @@ impl Consensus {
                 return Err(ConsensusError::TooLarge { bytes: command.len(), max: COMMAND_BYTES_MAX });
             }
             self.check_space()?;
-            // An isolated openraft leader would keep appending entries that it cannot commit.
+            // Reject the proposal if this leader has lost its majority. openraft would keep appending entries that it
+            // cannot commit.
             if self.with_status(|status| status.role) == Role::Leader && !self.leads() {
                 return Err(ConsensusError::NoQuorum);
             }
@@ -329,7 +330,7 @@ impl Consensus {
     /// # Errors
     /// `Timeout`, `Stopped`.
     pub async fn wait_applied(&self, index: LogIndex, timeout: Duration) -> Result<(), ConsensusError> {
-        // Usually the index is already applied, which saves creating a timer.
+        // Check the applied index first. Usually `index` is already applied, and no timer needs to be created.
         if self.applied.index() >= index || with_timeout(timeout, self.applied.wait(index)).await? {
             return Ok(());
         }
@@ -371,7 +372,8 @@ impl Consensus {
     #[must_use]
     pub fn status(&self) -> RaftStatus {
         let now = RaftStatus::from_metrics(&self.raft.metrics().value(), &self.quorum);
-        // openraft's metrics show no error after a panic or a lost critical task. Only the published status does.
+        // Use the published status if only that status has a fatal error. openraft's metrics show no error after a
+        // panic or the exit of a critical task.
         let over = self.with_status(|status| status.fatal.is_some().then(|| status.clone()));
         over.filter(|_| now.fatal.is_none()).unwrap_or(now)
     }

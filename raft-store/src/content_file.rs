@@ -90,7 +90,8 @@ impl ContentFile {
         let Some(file) = self.0.file.get().filter(|_| !released.is_empty()) else { return Ok(()) };
         let erase = |slot: &u64| {
             let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-            // Not every file system supports punching holes.
+            // Punch a hole to erase the block. If the file system does not support that, overwrite the block with
+            // zeros.
             rustix::fs::fallocate(file, hole, offset(*slot), BLOCK_BYTES as u64)
                 .or_else(|_| file.write_all_at(&[0; BLOCK_BYTES], offset(*slot)))
         };

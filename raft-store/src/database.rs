@@ -24,8 +24,9 @@ use crate::{
 pub(crate) const FORMAT: u8 = 4;
 /// A folder keeps this format until its first entry file is written, so that the previous release can still open it.
 const FORMAT_WITHOUT_ENTRY_FILES: u8 = 3;
-/// Key of the format version, written when the database is created. If the start of a database is corrupt, sled opens
-/// it as empty, which is detected because this key is missing. Otherwise a node could forget its vote and vote twice.
+/// Key of the format version, written when the database is created. sled opens a database with a corrupt start as if it
+/// were empty. The absence of this key reveals that corruption. Without this check, a node could forget its vote and
+/// vote twice.
 const FORMAT_KEY: &[u8] = b"made";
 /// Key of the journal's id.
 const JOURNAL_ID_KEY: &[u8] = b"journal";
@@ -75,7 +76,8 @@ impl Database {
         remove_leftovers(dir).map_err(io_error("removing sled's temporary files in"))?;
         let db = open_sled(dir)?;
         if fresh {
-            // sled never syncs these. Without `conf`, the database would not open after a power failure.
+            // Sync sled's `conf` file and its folder, because sled never does. Without `conf`, the database would not
+            // open after a power failure.
             File::open(dir.join("conf")).and_then(|f| f.sync_all()).map_err(io_error("syncing conf in"))?;
             files::sync_folder(dir).map_err(io_error("syncing"))?;
         }

@@ -107,15 +107,15 @@ impl Consensus {
         }
         let leader = ballot(&request.vote);
         if self.quorum.is_ignoring(leader) {
-            // Accepting the entries would make this node's log longer than the candidate's, so this node could no
-            // longer vote for the candidate.
+            // Reject the old leader's entries during an election. They would make this node's log longer than the
+            // candidate's, and this node could then not vote for the candidate.
             return Err(ConsensusError::NotLeader { leader: None });
         }
         let grants_lease = self.quorum.accept_leader(leader);
         let mut reply = self.raft.append_entries(request).await;
         if !grants_lease && !matches!(reply, Ok(AppendEntriesResponse::HigherVote(_)) | Err(_)) {
-            // This node is about to vote for a newer leader, so the sender must not count the response towards its
-            // lease.
+            // Respond with an error, because this node is about to vote for a newer leader. The sender must not count
+            // the response towards its leader lease.
             return Err(ConsensusError::NotLeader { leader: None });
         }
         if refused && matches!(reply, Ok(AppendEntriesResponse::Success)) {

@@ -12,7 +12,8 @@ use tokio::sync::watch;
 
 use crate::{Options, critical_tasks::CriticalTask};
 
-/// The polling interval. If other programs write 300 MB/s, they use less than the reserve between two polls.
+/// How often the free disk space is checked. Other programs that write 300 MB/s use less than the reserve between two
+/// checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The polling interval while the disk has at least `AMPLE_BYTES` to spare. Filling that much takes ten seconds at 300
 /// MB/s.

@@ -49,8 +49,8 @@ const VOTE_REQUEST_WAIT: Duration = Duration::from_millis(100);
 const IGNORE_LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Base timeout of an election. The election is extended for as long as a node is still persisting its vote.
 const ELECTION_STEP_TIMEOUT: Duration = Duration::from_millis(500);
-/// The longest that an election may take on the slowest supported disks. It allows two syncs for each of three steps:
-/// the candidate's vote, the other nodes' votes, and the record that the candidate has won.
+/// The longest that an election may take on the slowest supported disks. The limit allows two syncs for each of three
+/// writes: the candidate's vote, the other nodes' votes, and the record that the candidate has won.
 pub(crate) const ELECTION_MAX: Duration = Duration::from_secs(10);
 /// How often to check whether this node has finished persisting a vote.
 const VOTE_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -188,7 +188,7 @@ impl Consensus {
             let left = silence_left.max(retry.since(now)).max(self.candidacy.after(now).since(now));
             let wait = async { timeout(left, self.candidacy.0.campaign_now.notified()).await.is_ok() };
             let Some(is_wanted) = self.closing.run_until_cancelled(wait).await else { return };
-            // The leader, and with it the timeout, may have changed during the wait.
+            // Read the timeout again, because it depends on the leader, which may have changed during the wait.
             let election_timeout = self.quorum.election_timeout() + jitter;
             let is_due = if is_wanted {
                 self.quorum.is_leader_timed_out()
@@ -196,14 +196,15 @@ impl Consensus {
                 self.quorum.time_since_leader() >= election_timeout
             };
             let now = self.quorum.now();
-            // This node may have voted during the wait. Campaigning now would depose the leader that it has just
-            // elected.
+            // Do not campaign if this node voted during the wait. A campaign would depose the leader that this node has
+            // just elected.
             if !is_due || self.candidacy.after(now) > now {
                 continue;
             }
             let may_campaign =
                 |status: &RaftStatus| status.role != Role::Leader && status.voters.contains(&status.node_id);
-            // A node that cannot persist its own vote would only keep the others from campaigning.
+            // Skip the campaign if this node cannot lead. With a stalled disk, for example, it could not persist its
+            // own vote and would only keep other nodes from campaigning.
             if self.outdated().is_some() || self.disk_waits.is_stalled() || !self.with_status(may_campaign) {
                 self.rest_while_alone().await;
                 retry = self.quorum.now() + lease / 4;
@@ -230,8 +231,8 @@ impl Consensus {
             let mut state = self.candidacy.state();
             (state.is_campaigning, state.has_yielded, state.after) = (true, false, Moment::default());
         }
-        // This node rejects worse candidates until its own campaign ends, which on a slow disk takes longer than their
-        // election timeout.
+        // While `is_campaigning` is set, this node rejects lower-priority candidates. The flag stays set until the
+        // campaign ends, which on a slow disk takes longer than their election timeout.
         let outcome = self.run_campaign(&status).await;
         self.candidacy.state().is_campaigning = false;
         outcome
@@ -347,8 +348,8 @@ impl Consensus {
             return network::encode(&refused).map_err(stopped);
         }
         let _voting = self.candidacy.vote(&self.quorum, candidate.1);
-        // openraft has its own leader lease, which would block this vote. Adopting an uncommitted vote ends that lease.
-        // openraft still checks the candidate's log afterwards.
+        // Make openraft adopt the vote as uncommitted first. This ends openraft's own leader lease, which would
+        // otherwise block the vote. openraft still checks the candidate's log afterwards.
         with_timeout(network::RPC_TIMEOUT_MAX, self.adopt_vote(request.vote)).await??;
         network::encode(&self.raft.vote(request).await).map_err(stopped)
     }

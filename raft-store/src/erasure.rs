@@ -35,8 +35,8 @@ impl Erasures {
         self.0.fetch_max(index, Ordering::Relaxed);
     }
 
-    /// Schedules an erasure when the responsible entry is unknown: after loading a snapshot or raising the feature
-    /// level.
+    /// Schedules an erasure if the state may contain deleted file content. Used when it is unknown which log entry
+    /// deleted the content: after loading a snapshot or raising the feature level.
     pub(crate) fn schedule_for_state(&self, machine: &Machine, index: LogIndex) {
         if machine.may_have_erased_content() {
             self.schedule(index);
@@ -110,8 +110,8 @@ async fn maintain_content_file(consensus: &Consensus) {
             tracing::warn!(%error, "deleted file content could not be erased; new content will overwrite it");
         }
     }
-    // An idle node applies no entries, so it would not notice the failed read. Building a snapshot reports the failure
-    // to openraft.
+    // Trigger snapshots until openraft stops, because building a snapshot reports the failed read to openraft. An idle
+    // node applies no entries, and would otherwise not notice the failure.
     while consensus.raft.trigger().snapshot().await.is_ok() {
         sleep(POLL_EVERY).await;
     }

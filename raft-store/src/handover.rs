@@ -114,7 +114,8 @@ impl Consensus {
         if !payload.is_empty() {
             let by: Ballot = decode_payload(payload)?;
             if (status.term, status.leader) != (by.0, Some(by.1)) {
-                // This is a delayed request from an earlier leader. Obeying it would break the current leader's lease.
+                // Reject a delayed request from an earlier leader. Starting an election now would break the current
+                // leader's lease.
                 return Err(ConsensusError::NotLeader { leader: status.leader });
             }
         }

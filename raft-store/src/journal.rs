@@ -87,7 +87,8 @@ impl Journal {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
         }
-        // The checkpoint may be ahead of the journal if the last frames are unreadable. Those frames are not needed.
+        // Continue numbering after the checkpoint if it is ahead of the journal. That happens when the last frames are
+        // unreadable, but the database already holds their data.
         Ok((Self { id, files, active, at }, Recovery { frames, last: last.max(checkpoint), other }))
     }
 

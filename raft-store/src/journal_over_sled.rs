@@ -73,9 +73,9 @@ impl JournalWriter {
             return self.checkpointer.begin(number - 1, contents);
         }
         if !self.journal.has_room(&body) {
-            // The full journal file keeps growing until the checkpoint finishes, but at most at half the checkpoint's
-            // rate. Small writes therefore hardly wait for a slow disk, and no file grows much beyond twice its
-            // preallocated size.
+            // Throttle writes while the full journal file waits for the checkpoint to finish. The file may grow at half
+            // the checkpoint's rate. Small writes therefore hardly wait for a slow disk, and no file grows much beyond
+            // twice its preallocated size.
             self.checkpointer.keep_pace(body.len().saturating_mul(2))?;
         }
         self.journal.append(number, &body)

@@ -21,8 +21,8 @@ use crate::{
     votes::ballot,
 };
 
-/// Maximum number of heartbeats in flight to one node. At the default interval, sending this many takes several times
-/// the longest round trip.
+/// Maximum number of unanswered heartbeats to one node. At the default interval, the leader reaches this limit only
+/// after several times the longest round-trip time.
 const IN_FLIGHT_MAX: usize = 64;
 
 /// A node gets at least this many heartbeats within its own election timeout, whatever the leader's configured
@@ -162,7 +162,8 @@ impl Consensus {
             self.quorum.record_rejection(node);
         }
         if !(promises && follows) {
-            // An append tells the node the current leader and commit index, or tells this node about a later term.
+            // Trigger an empty append. The append tells the follower the current leader and commit index, and its
+            // response tells this node about any later term.
             drop(self.raft.trigger().heartbeat().await);
         }
         Some(election_timeout)

@@ -31,7 +31,8 @@ impl Consensus {
     /// # Errors
     /// `NotLeader`, `NoQuorum`, `Timeout`.
     pub async fn vouch<T>(&self, limit: Duration, answer: impl FnOnce() -> T) -> Result<T, ConsensusError> {
-        // A newly elected leader may not have applied all previously acknowledged entries yet.
+        // Rely on the lease only after an entry of this term is applied. Before that, a new leader may not have applied
+        // all acknowledged entries.
         let is_caught_up = self.with_status(|status| status.applied_term == status.term);
         if !(is_caught_up && self.has_leader_lease()) {
             let index = self.read_index(limit).await?;
@@ -42,7 +43,8 @@ impl Consensus {
         if !self.has_leader_lease() {
             self.read_index(limit).await?;
         }
-        // Confirmation of a later term does not prove that this node was the leader when `answer` ran.
+        // Fail if the vote has changed, because leadership in a later term does not prove that this node was the leader
+        // when `answer` ran.
         if self.last_vote() == vote_before { Ok(answer) } else { Err(ConsensusError::NoQuorum) }
     }
 

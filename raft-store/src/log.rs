@@ -172,7 +172,7 @@ impl LogStore {
         self.sync_and_update(|_| Ok(())).await
     }
 
-    /// See [`Disk::erase_with_next_sync`].
+    /// Syncs the disk and erases old copies of removed cells. See [`Disk::erase_with_next_sync`].
     pub(crate) async fn erase_removed(&self) -> io::Result<()> {
         self.disk.erase_with_next_sync();
         self.sync_and_update(|_| Ok(())).await
@@ -363,8 +363,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError> {
         let last_purged_log_id = self.purged().map_err(read_error)?;
-        // The purge mark is synced before the entries are removed. After a crash in between, the last stored entry may
-        // be older than the mark.
+        // Use the purge mark if it is newer than the last stored entry. That can happen after a crash between syncing
+        // the mark and removing the entries.
         let last_log_id = self.last().map_err(read_error)?.max(last_purged_log_id);
         self.end.set(last_log_id);
         Ok(LogState { last_purged_log_id, last_log_id })
@@ -459,7 +459,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
         self.set_mark(PURGED, &upto).map_err(write_error)?;
         self.sync_and_update(|_| Ok(())).await.map_err(write_error)?;
-        // An installed snapshot may be ahead of the log.
+        // Advance the end of the log to `upto` if needed, because an installed snapshot may be ahead of the log.
         self.end.set(self.end.get().max(Some(upto)));
         let end = key(upto.index.saturating_add(1), 0);
         self.run_read(&[], move |log, wait| log.remove(&[], &end, wait)).await.map_err(write_error)

@@ -33,8 +33,8 @@ use crate::{
 const FORMAT: u8 = 1;
 /// The delay before retrying an unreachable node.
 const BACKOFF: Duration = Duration::from_millis(200);
-/// The base timeout of an RPC that needs at most one sync on a slow disk. A timeout is cheap, because the retry finds
-/// the entries already stored.
+/// The base timeout of an RPC that needs at most one sync on a slow disk. Timing out too early costs little, because
+/// the follower has already stored the entries when the retry arrives.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// The timeout of a vote request. It allows two syncs on a disk that is almost stalled (earlier writes, then the vote),
 /// plus a margin.

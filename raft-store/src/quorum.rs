@@ -113,9 +113,10 @@ impl Quorum {
         self.state().isolated = isolated;
     }
 
-    /// Whether this leader is isolated and should send nothing to `node`. A node that has rejected this leader is
-    /// exempt, because it makes no promise and its response reveals the newer term. Without that response, this leader
-    /// would never step down and campaign again.
+    /// Whether this leader is isolated and should send nothing to `node`.
+    ///
+    /// Messages still go to a node that has rejected this leader. That node will not renew the lease, and its response
+    /// reveals the newer term. Without that response, this leader would never step down and campaign again.
     pub(crate) fn should_withhold_from(&self, node: NodeId) -> bool {
         let state = self.state();
         state.isolated && !state.refused.contains(&node)
@@ -139,8 +140,9 @@ impl Quorum {
         }
     }
 
-    /// The age of the latest requests that a majority acknowledged (of both voter sets, during a membership change).
-    /// `None` if this node is not the leader, or no majority has responded in this term.
+    /// The time since this leader sent the latest requests that a majority has acknowledged. During a membership
+    /// change, both voter sets need a majority. `None` if this node is not the leader, or no majority has responded in
+    /// this term.
     fn majority_age(&self, status: &RaftStatus) -> Option<Duration> {
         if status.role != Role::Leader {
             return None;
@@ -177,7 +179,7 @@ impl Quorum {
     /// Whether this node is the leader, and the election timeout has probably not expired yet on a majority of the
     /// voters.
     pub(crate) fn is_followed(&self, status: &RaftStatus) -> bool {
-        // An acknowledgement is already one round trip old when it arrives.
+        // Allow one extra round trip, because an acknowledgement is already that old when it arrives.
         let round_trip = self.timeouts.longest_round_trip(status);
         self.is_acknowledged_within(status, self.timeouts.election(round_trip) + round_trip)
     }
@@ -277,8 +279,8 @@ impl Quorum {
 }
 
 impl LeaseState {
-    /// Whether this node's promise forbids a vote for `candidate`. The leader that received the promise is exempt, so
-    /// that it can be re-elected at once after a failed candidate has ended its term.
+    /// Whether this node's promise to its leader forbids a vote for `candidate`. The promise never forbids a vote for
+    /// that same leader, which can therefore be re-elected at once after a failed candidate has deposed it.
     fn is_promised(&self, candidate: NodeId, now: Moment, lease: Duration) -> bool {
         let is_same_leader = self.last_leader.1 == candidate && self.highest_ballot == self.last_leader;
         now.since(self.last_contact) <= lease && !is_same_leader

@@ -77,7 +77,7 @@ impl Snapshots {
     pub(crate) async fn write_with_retry(&self, state: SnapshotState) -> io::Result<StoredSnapshot> {
         let (mut closed, mut wait, state) = (self.closed.subscribe(), RETRY.0, Arc::new(state));
         loop {
-            // Retrying does not bring lost content back; a restart does.
+            // Stop retrying if file content is unreadable, because only a restart restores that content.
             self.content.check()?;
             let state = state.clone();
             let error = match self.run(move |snapshots| snapshots.write(&state)).await.map_err(io::Error::other)? {

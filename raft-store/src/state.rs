@@ -150,8 +150,8 @@ impl StateMachine {
             self.applied = Some(entry.log_id);
             replies.push(Reply(outcomes));
         }
-        // A node that restarts without a majority must still have every configuration change that it has exposed:
-        // invariant 5 (`docs/architecture.md`).
+        // Sync the commit mark before a configuration change becomes visible, so that the node still has the change if
+        // it restarts without a majority. See invariant 5 (`docs/architecture.md`).
         if self.machine.level() != level || events.iter().any(changes_configuration) {
             self.log.sync_committed().await?;
         }

@@ -10,9 +10,9 @@ use autoradio_machine::NodeId;
 
 use crate::{Options, RaftStatus, Transport};
 
-/// Round trips that are added to the lease to get the election timeout. TCP needs about one round trip to resend a lost
-/// heartbeat, so two also cover a lost retransmission. The value cannot be higher: an election takes two more round
-/// trips, and must end within 3 s at a round-trip time of 400 ms.
+/// The election timeout is the leader lease plus this many round trips. TCP needs about one round trip to resend a lost
+/// heartbeat, so two round trips also cover a lost retransmission. A higher value would be too slow: the election
+/// itself takes two more round trips, and must end within 3 s at a round-trip time of 400 ms.
 const ELECTION_ROUND_TRIPS: u32 = 2;
 
 /// Round trips for one step of an election: one for the request and its response, and one for jitter or a lost packet.

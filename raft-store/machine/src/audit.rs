@@ -21,7 +21,7 @@ const ENTRIES_PER_COMMAND: usize = 50;
 /// Maximum expected clock skew between nodes. Timestamps are kept monotonic only within this skew. Otherwise one clock
 /// that is years ahead would set the time of all later entries.
 const CLOCK_SKEW_MAX_MS: u64 = 10 * 60 * 1_000;
-/// Longer texts are truncated.
+/// Maximum length of each text in an audit entry. Longer texts are truncated.
 const TEXT_BYTES_MAX: usize = 1_024;
 
 /// One change in the audit log.

@@ -112,7 +112,8 @@ impl Catalog {
                 members.insert(member.id, Arc::new(member));
             }
         } else if let Some(gone) = event.prev_kv.as_ref().and_then(|kv| Member::from_json(&kv.value)) {
-            // When a member is renamed, its old key is deleted first. The new key follows in the same revision.
+            // Removing by id is safe when a member is renamed: the old key is deleted first, and the put of the new key
+            // adds the member again in the same revision.
             members.remove(&gone.id);
         }
     }

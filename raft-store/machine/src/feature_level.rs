@@ -110,8 +110,8 @@ impl Machine {
         self.member_levels.get(&id).copied().unwrap_or_default()
     }
 
-    /// The level that the cluster can be raised to, if any. `known` is the leader's own level. Every member must
-    /// support the result, including members that are down or have never started.
+    /// The level that the cluster can be raised to, if any. Every member must support that level, including members
+    /// that are down or have never started. `known` is the highest level that the leader supports.
     #[must_use]
     pub fn next_level(&self, known: Level) -> Option<Level> {
         let all = self.catalog.members.keys().map(|id| self.level_of(*id)).min()?;

@@ -256,7 +256,8 @@ impl Machine {
     }
 
     /// Returns delete requests for unused renditions and orphaned chunks, each with the number of keys that it covers.
-    /// An upload in progress is included too, and can be recognized by its growing key count.
+    /// The chunks of an upload in progress also look orphaned. The caller can recognize such an upload because its key
+    /// count grows between calls.
     #[must_use]
     pub fn unused_files(&self) -> Vec<(DeleteRequest, usize)> {
         let (renditions, contents) = self.used_files();

@@ -29,16 +29,16 @@ const HOLD_MS_MAX: u32 = 3_600_000;
 const ORIGIN_BYTES_MAX: usize = 8_192;
 
 impl Command {
-    /// Whether this encoded command can only come from a release after the first. Every node of a later release
-    /// proposes such a command when it first starts, so a log without any such command was written by the first
+    /// Whether only a release after the first can have proposed this encoded command. Every node of a later release
+    /// proposes such a command when it first starts. A log without any such command was therefore written by the first
     /// release.
     #[must_use]
     pub fn proves_later_release(encoded: &Bytes) -> bool {
         let is_setting = |op: &Op| matches!(op, Op::Put(put) if put.key.starts_with(SETTINGS_PREFIX.as_bytes()));
         match Self::decode_logged(&Self::mark_first_release(encoded)) {
             Ok((_, Self::MemberLevel { .. } | Self::Raise { .. })) | Err(_) => true,
-            // Clients' commands are wrapped in `As`, so this transaction comes from a node. Nodes of the first release
-            // never wrote settings.
+            // A transaction that writes a setting proves a later release, because nodes of the first release never
+            // wrote settings. The transaction cannot come from a client, whose commands are wrapped in `As`.
             Ok((_, Self::Txn(txn))) => txn.success.iter().any(is_setting),
             Ok(_) => false,
         }
@@ -46,7 +46,8 @@ impl Command {
 }
 
 impl Machine {
-    /// If the command's time is before that of the newest audit entry, returns a copy with the time of that entry.
+    /// Keeps audit times from going backwards. If the command is dated before the newest audit entry, returns a copy of
+    /// the command with that entry's time.
     pub(crate) fn with_monotonic_audit_time(&self, command: &Command) -> Option<Command> {
         let Command::As(asked) = command else { return None };
         let newest_ms = self.audit().next().map(|entry| entry.at_ms).filter(|ms| *ms > asked.caller.at_ms)?;

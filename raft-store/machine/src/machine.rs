@@ -170,7 +170,7 @@ impl Machine {
         let lease = before.filter(|_| request.ignore_lease).map_or(request.lease, |pair| pair.version.lease);
         if lease != 0 {
             let keys = &self.leases.get(&lease).ok_or(Refusal::LeaseNotFound)?.keys;
-            // Revoking a lease deletes all its keys in one command, so they must fit one command's budget.
+            // Limit the keys per lease, because revoking a lease must delete all its keys within one command's budget.
             if self.rules.has_limits() && keys.len() >= KEYS_MAX && !keys.contains(&request.key) {
                 return Err(Refusal::LeaseFull);
             }
@@ -323,8 +323,8 @@ impl Machine {
     pub(crate) fn insert_member(&mut self, index: LogIndex, request: &MemberAdd) -> Result<Member, Refusal> {
         let others = member::all(&self.store);
         let mut id = member::new_id(self.cluster_id.unwrap_or_default(), index, &request.peer_urls);
-        // Ids derive from the log index, which all commands of an entry share. A member that is removed and added again
-        // in one entry must still get a new id.
+        // Skip ids that are or were in use. Ids derive from the log index, so a member that is removed and added again
+        // in one log entry would otherwise get its old id.
         while self.removed.contains(&id) || others.iter().any(|other| other.id == id) {
             id = id.wrapping_add(1).max(1);
         }
@@ -420,7 +420,7 @@ impl Command {
             Self::Put(request) => txn::check_put(request),
             Self::Delete(request) if request.key.is_empty() => Err(Refusal::EmptyKey),
             Self::Txn(request) => request.check_with_rules(rules),
-            // A nested `As` would let a caller impersonate another.
+            // Reject a nested `As`, which would let a caller impersonate another user.
             Self::As(_) => Err(AuthRefusal::Denied.into()),
             _ => Ok(()),
         }

@@ -50,8 +50,8 @@ pub struct Mount {
     /// How long a connected source may send nothing. `None` means two minutes.
     #[serde(default)]
     pub source_timeout_ms: Option<u32>,
-    /// Whether Ogg is sent as a chain with one stream per song title. With `None`, all players except browsers get a
-    /// chain.
+    /// Whether listeners receive chained Ogg, in which each new song title starts a new logical stream. With `None`,
+    /// all players except browsers receive chained Ogg.
     #[serde(default)]
     pub chain: Option<bool>,
     /// The stream id in SHOUTcast URLs. A URL without an id refers to id 1.
@@ -182,8 +182,8 @@ impl Mount {
     /// The valid values of `source_timeout_ms`. Encoders send at least once a second, and listeners are held for at
     /// most an hour.
     pub const SOURCE_TIMEOUT_MS: RangeInclusive<u32> = 2_000..=3_600_000;
-    /// The valid values of `fallback_after_ms`. A gap below the minimum needs no fallback, and listeners do not wait
-    /// longer than the maximum.
+    /// The valid values of `fallback_after_ms`. An interruption shorter than the minimum needs no fallback, and
+    /// listeners do not wait longer than the maximum.
     pub const FALLBACK_AFTER_MS: RangeInclusive<u32> = 500..=60_000;
     /// The valid values of `silence_after_ms`. Silence of less than a second is a normal pause.
     pub const SILENCE_AFTER_MS: RangeInclusive<u32> = 1_000..=3_600_000;

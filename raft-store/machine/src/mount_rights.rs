@@ -17,15 +17,16 @@ use crate::{
 /// A right that a change of a mount needs in addition to write access to that mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Right {
-    /// To let a relay fetch from private addresses. Only owners have it.
+    /// The right to let a relay fetch from private addresses. Only owners have this right.
     PrivateAddresses,
-    /// To take a SHOUTcast stream id, which is unique in the cluster. It needs write access to all mounts.
+    /// The right to set a SHOUTcast stream id, which is unique in the cluster. Requires write access to all mounts.
     StreamId,
-    /// To create a mount at a path that SHOUTcast players use for any mount. It needs write access to all mounts.
+    /// The right to create a mount at a path that SHOUTcast players use to reach other mounts. Requires write access to
+    /// all mounts.
     SharedPath,
-    /// To play or list this other mount. It needs read access to that mount.
+    /// The right to play or list the named mount from another mount. Requires read access to the named mount.
     UseMount(String),
-    /// To have the cluster create this other mount. It needs write access to that mount.
+    /// The right to have the cluster create the named mount. Requires write access to the named mount.
     CreateMount(String),
 }
 
@@ -103,7 +104,8 @@ impl GuardedSettings {
     }
 }
 
-/// Whether a mount at this path would take the place of a SHOUTcast link or page. `/listen` has the playlist `/listen.pls`.
+/// Whether a mount at this path would hide a SHOUTcast link or page. `/listen` counts because that mount's playlist
+/// would be `/listen.pls`.
 fn is_shared_path(path: &str) -> bool {
     ["/stats", "/7.html", "/currentsong", "/listen"].contains(&path)
         || path.starts_with("/;")

@@ -23,12 +23,12 @@ use crate::{
 /// The revision of an empty store, as in etcd.
 const FIRST_REVISION: Revision = 1;
 
-/// Number of changes that one compaction command covers, rounded up to whole revisions. Each such command occupies all
-/// nodes at the same time, for tens of milliseconds.
+/// Number of key changes that one compaction command covers, rounded up to whole revisions. The batch is limited
+/// because each command blocks all nodes at the same time, for tens of milliseconds.
 const COMPACTION_BATCH_CHANGES: usize = 10_000;
 
-/// When a window of history is read, this many bytes of file content count as one change. A window therefore reads
-/// about a megabyte at most.
+/// A read of the history is limited to a number of changes. This many bytes of file content count as one change, so
+/// that one read returns about a megabyte at most.
 const CONTENT_BYTES_PER_CHANGE: usize = 100;
 
 /// All keys with all versions that are not compacted.
@@ -208,7 +208,8 @@ impl Mvcc {
         }
         self.check_revision(request.revision)?;
         let span = Span { start: &request.key, end: &request.range_end };
-        // Paginating clients pass the current revision explicitly, and should get the fast path too.
+        // Treat a request for the current revision as a read of the newest state, which is faster. Paginating clients
+        // pass that revision explicitly.
         let is_now = request.revision <= 0 || (request.revision == self.current && self.pending.is_empty());
         if is_now {
             select(self.newest(span).map(Some), request, budget)
@@ -335,9 +336,9 @@ impl Mvcc {
         }
         let mut events = Vec::new();
         let (mut revisions, mut scanned) = (0, 0);
-        // The map panics on a range that ends before it begins.
+        // Clamp the end of the range, because the map panics on a range that ends before it begins.
         for (revision, keys) in self.changes.range(from..=through.max(from)).take_while(|(r, _)| **r <= through) {
-            // At the compacted revision, the previous values are gone.
+            // Omit `prev_kv` at the compacted revision, because compaction has removed the previous values.
             let with_prev = *revision > self.compacted;
             let before = events.len();
             for key in keys.iter().filter(|key| span.contains(key)) {

@@ -28,7 +28,8 @@ impl Machine {
         self.store.put(&first.key(), first.to_json(), 0);
         self.cluster_id = Some(cluster_id);
         self.alarms.clear();
-        // The only member is this process, which supports the level of the state that it has just read.
+        // Record that the only member supports the current feature level. That member is this process, which has just
+        // read the state.
         self.member_levels = OrdMap::unit(first.id, self.level);
         self.trust = Arc::default();
         self.commit();

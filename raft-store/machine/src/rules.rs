@@ -38,8 +38,8 @@ impl Rules {
 
 /// Whether `apply` rejects a mount at this path.
 ///
-/// Below level 3, `apply` rejects the paths that were reserved at that time. Logs contain such rejected writes, so this
-/// list must never change. The paths that are reserved today are in `reserved.rs`.
+/// Below level 3, `apply` rejects the paths that were reserved before that level was introduced. Existing logs contain
+/// such rejected writes, so this list must never change. The paths that are reserved today are in `reserved.rs`.
 pub(crate) fn rejects_mount_path(level: Level, path: &str) -> bool {
     const FOLDERS: [&str; 11] = [
         "/_stream",

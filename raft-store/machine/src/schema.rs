@@ -29,7 +29,7 @@ pub(crate) enum KeyKind {
     Member,
     /// The transcoding of a mount; `None` for another job.
     Job(Option<MountName>),
-    /// `None` for a setting of a later version.
+    /// A cluster setting; `None` for a setting that only a later version knows.
     Setting(Option<Setting>),
 }
 
@@ -63,7 +63,7 @@ pub fn changes_configuration(event: &Event) -> bool {
         && event.prev_kv.iter().all(|kv| kv.lease == 0)
 }
 
-/// Checks a put.
+/// Checks that a put follows the rules for keys below `autoradio/`.
 pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) -> Result<(), Refusal> {
     match kind(key)? {
         // The values of mounts and settings are validated before they are proposed (`check_values`).

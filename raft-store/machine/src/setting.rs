@@ -215,7 +215,7 @@ fn is_word(text: &str) -> bool {
 }
 
 fn email(text: &str) -> Result<String, String> {
-    // The address becomes a mailto: URL, which must have exactly one recipient.
+    // Accept only a single plain address, because it becomes a `mailto:` URL, which must have exactly one recipient.
     let is_valid =
         |(user, host): (&str, &str)| !user.is_empty() && !user.contains([':', ',', '?']) && dns_name(host).is_some();
     let is_valid = is_word(text) && text.split_once('@').is_some_and(is_valid);
@@ -244,7 +244,7 @@ pub fn time_ms(text: &str) -> Option<u64> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let unit = text.get(digits.len()..).filter(|unit| !unit.is_empty()).unwrap_or("s");
     let (_, unit_ms) = UNITS.into_iter().find(|(name, _)| *name == unit)?;
-    // `parse` alone would accept a leading `+`.
+    // Check for digits first, because `parse` alone would accept a leading `+`.
     digits.bytes().all(|b| b.is_ascii_digit()).then(|| digits.parse::<u64>().ok()?.checked_mul(unit_ms)).flatten()
 }
 
@@ -258,7 +258,8 @@ fn time(text: &str, max_ms: u64) -> Result<String, String> {
 
 fn ttl(text: &str, max_ms: u64) -> Result<String, String> {
     match time_ms(text) {
-        // DNS counts in seconds, and some resolvers treat a TTL of 0 as an error.
+        // Require whole seconds, which are the unit of DNS. Reject 0, because some resolvers treat that TTL as an
+        // error.
         Some(ms) if (SECOND_MS..=max_ms).contains(&ms) && ms.is_multiple_of(SECOND_MS) => Ok(format_time(ms)),
         Some(_) => Err(format!("give whole seconds, from 1s to {}", format_time(max_ms))),
         None => Err("give a duration, such as 10s or 5m".into()),

@@ -133,7 +133,8 @@ impl Transcode {
         if self.codec == Codec::Vorbis
             && let Some(kbit_per_s) = self.bitrate_kbit_per_s
         {
-            // The limits of libvorbis. Outside them the encoder exits, which stops all transcodings of the same source.
+            // Enforce the bit rate limits of libvorbis. Outside these limits the encoder exits, which stops all
+            // transcodings of the same source.
             let bounds = if self.channels == Some(1) { 32..=240 } else { 45..=500 };
             if !bounds.contains(&kbit_per_s) || self.samplerate_hz.is_some_and(|rate| rate < 44_100) {
                 let (min, max) = (bounds.start(), bounds.end());

@@ -244,7 +244,7 @@ impl Machine {
             }
             TrustCommand::TokenRevoke { id, now_ms } => {
                 let token = Arc::make_mut(&mut self.trust).tokens.get_mut(id).ok_or(TrustRefusal::TokenUnknown)?;
-                // A token dated in the future can be revoked too.
+                // Check at the creation time or later, so that a token dated in the future can be revoked too.
                 token.check((*now_ms).max(token.made_ms))?;
                 token.state = TokenState::Revoked { at_ms: *now_ms };
                 Ok(Response::Done)
@@ -273,7 +273,7 @@ impl Machine {
             && *key_hash == join.key_hash
             && let Some(member) = members.iter().find(|member| member.id == *node && !member.started())
         {
-            // The response to the node's first request was lost.
+            // The node is retrying because the first response was lost, so return the same member again.
             return Ok(Response::Member(member.clone()));
         }
         token.check_with_rules(self.rules, join.now_ms)?;

@@ -100,9 +100,10 @@ pub(crate) fn merge_changes(stored: &[u8], before: &impl Serialize, after: &impl
     bytes(&written)
 }
 
-/// Serializes `after`, and adds the fields of `stored` that were lost when `stored` was parsed into `before`. Unknown
-/// fields inside a changed object are kept too. [`merge_changes`] drops those, and cannot change because `apply` uses
-/// it.
+/// Serializes `after`, and adds the unknown fields that were lost when `stored` was parsed into `before`.
+///
+/// Unlike [`merge_changes`], this function also keeps unknown fields inside a changed object. `merge_changes` must keep
+/// its behaviour, because `apply` uses it.
 pub(crate) fn keeping_unknown_fields(stored: &[u8], before: &impl Serialize, after: &impl Serialize) -> Bytes {
     let [before, mut after] = [serde_json::to_value(before), serde_json::to_value(after)]
         .map(|value| value.expect("plain data always serializes"));
@@ -119,12 +120,12 @@ fn copy_unknown_fields(stored: &Value, before: &Value, after: &mut Value) {
                 match (before.get(name), after.get_mut(name)) {
                     (Some(before), Some(after)) => copy_unknown_fields(stored, before, after),
                     (None, None) => drop(after.insert(name.clone(), stored.clone())),
-                    // The edit removed or added this field.
+                    // The edit removed or added this field, so there is nothing to restore.
                     (Some(_), None) | (None, Some(_)) => {}
                 }
             }
         }
-        // An element that the edit did not change may have moved.
+        // Match array elements by value, because an element that the edit did not change may have moved.
         (Value::Array(stored), Value::Array(before), Value::Array(after)) => {
             for after in after {
                 if let Some((stored, before)) = stored.iter().zip(before).find(|(_, before)| *before == after) {

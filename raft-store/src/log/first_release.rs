@@ -39,7 +39,8 @@ impl LogStore {
     /// on disk IO.
     pub(crate) fn find_first_release(&self, snapshot_format: Option<u8>) -> io::Result<()> {
         let stored = self.mark::<Boundary>(MARK)?.unwrap_or_default();
-        // If a boundary is stored, a newer snapshot was built by this version from the marked entries.
+        // A snapshot in a newer format shows that a later release has used the folder, unless a boundary is stored. In
+        // that case, this version built the snapshot from the marked entries.
         let has_later_snapshot = stored.last.is_none() && snapshot_format > Some(SNAPSHOT_FORMAT_MAX);
         let boundary = if stored.is_final || has_later_snapshot {
             stored

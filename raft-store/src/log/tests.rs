@@ -36,7 +36,7 @@ async fn a_crash_between_the_purge_mark_and_the_purge_leaves_a_log_that_ends_at_
     let folder = tempfile::tempdir().unwrap();
     let mut log = open(&folder);
     log.write_entries((1..=5).map(|index| entry(index, 1))).unwrap();
-    // This happens on a follower that installs a snapshot far ahead of its log.
+    // Set the purge mark beyond the last entry, as on a follower that installs a snapshot far ahead of its log.
     let upto = entry(9, 0).log_id;
     log.set_mark(PURGED, &upto).unwrap();
     let state = log.get_log_state().await.unwrap();

@@ -77,7 +77,8 @@ fn key_change(level: Level, event: &Event) -> Change {
         Ok(KeyKind::Origin(name)) => ("source lease", name.to_string()),
         Ok(KeyKind::Member) => ("member", plain()),
         Ok(KeyKind::Job(_)) => ("job", plain()),
-        // Versions below that level do not know this setting, and all versions must write the same entry (invariant 6).
+        // Below level 4, log this setting as a plain key. Older versions do not know the setting, and all versions must
+        // write the same audit entry (invariant 6).
         Ok(KeyKind::Setting(Some(Setting::SourcesNeedMajority))) if level < Level::FOURTH => ("key", plain()),
         Ok(KeyKind::Setting(Some(setting))) => {
             let text = |kv: &KeyValue| {

@@ -8,7 +8,8 @@ use crate::Level;
 /// Shown for a secret whose value has changed.
 const CHANGED: &str = "(hidden, changed)";
 
-/// The names that the audit log of every release so far treats as secret. Replay depends on them, so they must not change.
+/// Whether a field with this name holds a secret. Every release must write the same audit entries when it replays the
+/// log, so this list of names must not change.
 fn is_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     ["password", "secret", "hash", "token", "private"].iter().any(|part| name.contains(part))
@@ -19,7 +20,8 @@ fn hide_secrets(level: Level, value: &mut Value) {
     if level >= Level::THIRD { redact::json("", value) } else { hide_secrets_before_third_level(value) }
 }
 
-/// Leaves a URL's query visible. It must not change: older nodes apply the same entries with this result.
+/// Hides secrets by the rule used below level 3, which leaves a URL's query visible. The rule must not change, because
+/// older nodes use it when they apply the same log entries.
 fn hide_secrets_before_third_level(value: &mut Value) {
     match value {
         Value::Object(fields) => fields.iter_mut().for_each(|(name, value)| match value {
@@ -33,7 +35,8 @@ fn hide_secrets_before_third_level(value: &mut Value) {
     }
 }
 
-/// Larger values are not parsed. A mount is far smaller, and a large value would be truncated anyway.
+/// Maximum size of a value that is parsed as JSON for the audit log. A mount's JSON is far smaller, and a large value
+/// would be truncated anyway.
 const READ_BYTES_MAX: usize = 64 << 10;
 
 fn object(bytes: &[u8]) -> Option<Map<String, Value>> {

@@ -243,7 +243,8 @@ impl Auth {
         if !self.state.enabled {
             return Err(AuthRefusal::NotEnabled);
         }
-        // The password may have changed since it was checked.
+        // Reject the login if users or roles have changed since the password was checked, because that password may no
+        // longer be valid.
         if checked_revision != self.state.revision {
             return Err(AuthRefusal::OldRevision);
         }

@@ -80,7 +80,7 @@ impl Auth {
             _ if !self.state.enabled => Ok(()),
             CallerIdentity::Trusted { .. } => Ok(()),
             CallerIdentity::Nobody => Err(denied(AuthRefusal::UserEmpty)),
-            // A certificate's common name may not belong to any user.
+            // Deny a name that belongs to no user. Such a name can come from a client certificate.
             CallerIdentity::User { name, .. } if self.user(name).is_none() => Err(denied(AuthRefusal::Denied)),
             CallerIdentity::User { .. } => Ok(()),
         }
@@ -197,7 +197,8 @@ impl Machine {
 
     /// Checks access to all keys of a lease. A lease that does not exist has no keys.
     fn permit_keys(&self, who: &CallerIdentity, id: LeaseId, write: bool) -> Result<(), Refusal> {
-        // The first release did not compare root's auth revision here.
+        // When replaying the first release's entries, let root pass without checking the auth revision, as that release
+        // did.
         if self.rules == Rules::FirstRelease && self.auth.check_root(who).is_ok() {
             return Ok(());
         }
