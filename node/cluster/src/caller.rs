@@ -138,7 +138,7 @@ impl Requester {
 fn token(headers: &HeaderMap) -> Option<&str> {
     let value = headers.get(TOKEN).or_else(|| headers.get(AUTHORIZATION))?.to_str().ok()?;
     let token = value.strip_prefix("Bearer ").unwrap_or(value);
-    // Basic authentication belongs to etcd's v2 API, which checks it separately.
+    // Ignore a Basic authentication header here, because etcd's v2 API checks that header separately.
     (!token.starts_with("Basic ")).then(|| token.get(..TOKEN_BYTES_MAX).unwrap_or(token))
 }
 

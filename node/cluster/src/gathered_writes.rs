@@ -91,7 +91,7 @@ impl<S: Connected> Connected for CoalescingStream<S> {
 
 impl<S: AsyncRead + Unpin> AsyncRead for CoalescingStream<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        // h2 polls for a read before it writes, so a write phase begins and ends here.
+        // Advance the write phase here, because h2 polls for a read before each round of writes.
         self.phase = if self.phase == WritePhase::Yielded { WritePhase::Writing } else { WritePhase::Idle };
         Pin::new(&mut self.stream).poll_read(cx, buf)
     }

@@ -86,7 +86,7 @@ pub fn log_cluster_changes(
 pub fn build_view(raft: &RaftHandle, loads: &Loads) -> ClusterView {
     let (me, status) = (raft.node_id(), raft.status());
     let mut told = loads.reachability_reports();
-    // This node's own reachability data is newer than its last report.
+    // For this node, use the current reachability data, which is newer than its last load report.
     let unreached = Arc::new(raft.peers().reachability().unreached());
     told.insert(me, ReachabilityReport { unreached, ..ReachabilityReport::default() });
     ClusterView {

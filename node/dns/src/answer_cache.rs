@@ -78,7 +78,8 @@ impl<Z: Zone> AnswerCache<Z> {
         let mut bytes = Vec::new();
         let mut encoder = BinEncoder::new(&mut bytes);
         if expected == ResponseCode::NXDomain {
-            // This response is reused for questions of any length, so compression pointers would be wrong.
+            // Disable name compression. This response is reused for questions of any length, so compression pointers
+            // would be wrong.
             encoder.set_name_encoding(NameEncoding::Uncompressed);
         }
         response.emit(&mut encoder).ok()?;

@@ -34,7 +34,8 @@ impl ReplySocket {
                 setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?;
                 (nix::cmsg_space!(in_pktinfo), offset_of!(in_pktinfo, ipi_ifindex))
             }
-            // The IPv6 option also covers IPv4 queries on a dual-stack socket.
+            // Request each query's destination address. On a dual-stack socket, the IPv6 option also covers IPv4
+            // queries.
             SocketAddr::V6(_) => {
                 setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?;
                 (nix::cmsg_space!(in6_pktinfo), offset_of!(in6_pktinfo, ipi6_ifindex))

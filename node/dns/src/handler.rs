@@ -57,7 +57,8 @@ pub(super) trait Zone: Send + Sync + 'static {
 /// Returns the encoded response to an encoded request, or `None` if nothing should be sent.
 pub(super) fn respond(zone: &impl Zone, bytes: &[u8], size_limit: SizeLimit) -> Option<Vec<u8>> {
     let &[id_high, id_low, flags, _, ref counts @ ..] = bytes.first_chunk::<12>()?;
-    // hickory allocates space for as many records as the header claims, so accept only one question and a few records.
+    // Accept only one question and a few records, because the hickory parser allocates space for as many records as the
+    // header claims.
     let request =
         matches!(counts, [0, 1, 0, 0..=1, 0, 0..=1, 0, 0..=2]).then(|| Message::from_vec(bytes).ok()).flatten();
     let Some(request) = request else {

@@ -18,7 +18,7 @@ pub struct Metrics {
 impl Metrics {
     /// Registers the counters.
     pub fn register(&self, registry: &mut Registry) {
-        // prometheus-client adds `_total` itself.
+        // Omit the `_total` suffix from the names, because prometheus-client adds it.
         registry.register("dns_queries", "DNS queries answered", self.queries_total.clone());
         registry.register("dns_dropped", "DNS queries dropped because a limit was reached", self.dropped_total.clone());
     }

@@ -236,7 +236,8 @@ fn subdomain_records(view: &ClusterView, name: &str, kind: u16) -> Option<Vec<Re
     let mut records: Vec<_> = challenges.lines().take(MAX_ADDRESSES).map(challenge).collect();
     for member in view.catalog.members.values() {
         let Some(host) = node_host(member, domain) else { continue };
-        // An empty non-terminal exists, but has no records (RFC 8020, RFC 4592 §2.2.2).
+        // A name that only has names below it (an empty non-terminal) counts as existing, without records (RFC 8020,
+        // RFC 4592 §2.2.2).
         exists |= host == name || host.ends_with(&below);
         if host == name {
             records.extend(addresses(view, member, name).into_iter().filter(|r| record_is_kind(r, kind)));

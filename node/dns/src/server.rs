@@ -54,7 +54,7 @@ impl<Z: Zone> Server<Z> {
     /// Returns the cache of the newest zone, and marks that zone as seen in `zones`. Each loop calls this at most once
     /// per zone.
     pub(super) fn cache(&self, zones: &mut watch::Receiver<Arc<Z>>) -> Arc<AnswerCache<Z>> {
-        // Poisoning is harmless, because the value is replaced in a single assignment.
+        // Ignore lock poisoning: the cache is replaced in a single assignment, so it is never half updated.
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let zone = zones.latest();
         if !Arc::ptr_eq(&cache.zone, &zone) {

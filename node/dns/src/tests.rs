@@ -157,7 +157,7 @@ async fn edns_is_echoed() {
     let mut request = question("radio.test.", RecordType::A);
     request.set_edns(edns);
     let answer = server.ask(&request).await;
-    // Code 16 means both BADVERS and BADSIG, and hickory decodes it as BADSIG.
+    // Compare the numeric code: 16 means both BADVERS and BADSIG, and hickory decodes it as BADSIG.
     assert_eq!(u16::from(answer.metadata.response_code), 16);
     assert!(answer.answers.is_empty());
     server.stop().await;
@@ -267,7 +267,7 @@ proptest! {
             for packet in &packets {
                 socket.send_to(packet, server.address).await.unwrap();
             }
-            // Almost valid queries reach deeper into the parser.
+            // Also send valid queries with a few corrupted bytes, which reach deeper into the parser than random bytes.
             let mut nearly = question("radio.test.", RecordType::A).to_vec().unwrap();
             for (at, byte) in flips {
                 if let Some(there) = nearly.get_mut(at) {
@@ -276,7 +276,7 @@ proptest! {
                 socket.send_to(&nearly, server.address).await.unwrap();
             }
             let mut stream = TcpStream::connect(server.address).await.unwrap();
-            // The server may close at any byte.
+            // Ignore a write error, because the server may close the connection at any byte.
             let _ = stream.write_all(&packets.concat()).await;
             for _ in 0..4 {
                 let answer = server.ask(&question("radio.test.", RecordType::A)).await;

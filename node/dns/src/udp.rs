@@ -24,7 +24,7 @@ const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Answers on a socket until the server stops. The socket is closed when this returns.
 pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) -> io::Result<()> {
     let (stop, is_stopped) = (server.stop.clone(), Arc::new(AtomicBool::new(false)));
-    // Closing the writer wakes an idle thread, also when this future is dropped.
+    // Closing the write end of this pipe wakes the UDP thread if it is idle. Dropping this future also closes the pipe.
     let (stop_reader, stop_writer) = io::pipe()?;
     let ((done, mut ended), seen) = (oneshot::channel(), is_stopped.clone());
     std::thread::Builder::new().name("dns-udp".into()).spawn(move || {

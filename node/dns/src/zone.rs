@@ -71,7 +71,7 @@ fn record(qname: &Name, lower: &Name, record: &dns::Record) -> Option<Record> {
     Some(Record::from_rdata(owner, record.ttl_s, data))
 }
 
-/// A character string of TXT holds 255 bytes at most.
+/// Converts one character string of a TXT record, which holds at most 255 bytes, into text.
 fn text_chunk(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }

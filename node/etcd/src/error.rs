@@ -82,7 +82,7 @@ pub(super) fn from_raft(error: &RaftError) -> Status {
         RaftError::Consensus(ConsensusError::NotLeader { .. })
         | RaftError::Forward { .. }
         | RaftError::LeaderReplaced => Status::unavailable("etcdserver: leader changed"),
-        // etcd's quota error is the closest match for a full disk.
+        // Report a full disk as etcd's quota error, which is the closest match.
         RaftError::Consensus(ConsensusError::NoSpace(_)) => from_refusal(&Refusal::NoSpace),
         RaftError::Consensus(ConsensusError::TooLarge { .. }) => EtcdError::RequestTooLarge.into(),
         RaftError::Consensus(ConsensusError::Stopped(_)) => Status::unavailable("etcdserver: server stopped"),
@@ -116,7 +116,7 @@ pub(super) fn from_refusal(refusal: &Refusal) -> Status {
         | Refusal::AnswerTooLarge
         | Refusal::LeaseFull
         | Refusal::Full { .. } => Code::ResourceExhausted,
-        // etcd's server sends `Unknown` for this error, although its own table lists another code.
+        // Use `Unknown` as etcd's server does, although etcd's own error table lists another code.
         Refusal::NotEnoughStarted => Code::Unknown,
         Refusal::NotReadOnly => Code::Internal,
         Refusal::Corrupt | Refusal::ContentUnreadable { .. } => Code::DataLoss,

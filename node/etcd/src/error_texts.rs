@@ -23,7 +23,7 @@ pub(super) fn to_etcd_wording(status: Status) -> Status {
 
 /// Applies [`to_etcd_wording`] to a response whose headers carry an error.
 pub(super) fn translate(response: Response) -> Response {
-    // A successful response has its status in the trailers, not the headers.
+    // Pass the response through if its headers have no status. A successful response has its status in the trailers.
     if !response.headers().contains_key(Status::GRPC_STATUS) {
         return response;
     }

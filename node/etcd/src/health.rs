@@ -35,7 +35,7 @@ impl Health for HealthService {
         let (sender, receiver) = mpsc::channel(2);
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
-            // The channel has room for both messages.
+            // Sending cannot fail for lack of room, because the channel holds both `Serving` and `NotServing`.
             let _sent = sender.try_send(Ok(first));
             tokio::select! {
                 () = sender.closed() => {}

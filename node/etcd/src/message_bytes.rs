@@ -32,7 +32,7 @@ impl MessageBytes {
     /// Appends the header of an uncompressed gRPC message of `bytes` bytes.
     pub(super) fn put_grpc_head(&mut self, bytes: usize) {
         self.open.put_u8(0);
-        // Responses are limited to far less than 4 GiB.
+        // The length always fits a `u32`, because responses are limited to far less than 4 GiB.
         self.open.put_u32(u32::try_from(bytes).unwrap_or(u32::MAX));
     }
 

@@ -91,7 +91,7 @@ impl Sample {
         gauge("etcd_server_has_leader", "Whether a leader is known", i64::from(status.leader.is_some()));
         gauge("etcd_server_is_leader", "Whether this node is the leader", i64::from(status.role == Role::Leader));
         gauge("etcd_server_is_learner", "Whether this node is a learner", i64::from(status.role == Role::Learner));
-        // These are gauges in etcd too, despite the `_total` suffix.
+        // Register the proposal totals as gauges, as etcd does, despite their `_total` suffix.
         let applied = number(status.applied_index);
         gauge("etcd_server_proposals_committed_total", "Log entries known to be committed", number(committed(status)));
         gauge("etcd_server_proposals_applied_total", "Log entries applied", applied);

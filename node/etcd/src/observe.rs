@@ -54,7 +54,7 @@ impl Observer {
         loop {
             subscriber.notified().await;
             let Some(from) = subscriber.take().first_revision() else { continue };
-            // Earlier revisions did not affect this election.
+            // Skip the revisions before `from`, because they did not affect this election.
             self.next = self.next.max(from);
             let through = self.queues.context.raft.read(Machine::revision);
             self.follow(through).await?;
@@ -128,8 +128,8 @@ impl Observer {
         self.next = revision + 1;
         let header = Some(header(&self.queues.context.raft, revision));
         let response = LeaderResponse { header, kv: Some(responses::pair(kv)) };
-        // This blocks while the client does not read. The subscriber's queue then overflows, and the history is read
-        // later.
+        // Sending blocks while the client does not read. If the subscriber's queue overflows meanwhile, the observer
+        // later reads the missed events from the store's history.
         self.out.send(Ok(response)).await.map_err(|_| Status::cancelled("the client disconnected"))
     }
 }

@@ -45,7 +45,7 @@ impl OpenCall {
     /// Waits until users or roles change.
     pub(super) async fn changed(&mut self) {
         if self.auth.changed().await.is_err() {
-            // The sender is dropped only when the node stops, which also ends this call.
+            // Wait for ever: the sender is dropped only when the node stops, which also ends this call.
             std::future::pending::<()>().await;
         }
     }

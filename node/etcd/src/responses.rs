@@ -70,7 +70,8 @@ fn one_op(revision: Revision, response: Response) -> Result<pb::ResponseOp, Stat
 pub(super) fn member(member: &Member) -> pb::Member {
     pb::Member {
         id: member.id,
-        // Clients take an empty name to mean that the member has not started.
+        // Leave the name empty until the member has started, because etcd clients recognize an unstarted member by
+        // that.
         name: if member.started() { member.name.clone() } else { String::new() },
         peer_ur_ls: member.peer_urls.clone(),
         client_ur_ls: member.client_urls.clone(),

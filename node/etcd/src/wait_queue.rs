@@ -102,7 +102,7 @@ impl Queues {
         let entry = match self.enter(&contender, value).await {
             Ok(entry) => entry,
             Err(status) => {
-                // The client may have disconnected.
+                // Ignore a failed send, because the client may have disconnected.
                 let _sent = sender.send(Err(status));
                 return;
             }
@@ -167,7 +167,8 @@ impl Queues {
             match position {
                 QueuePosition::Lost => return Err(contender.lost_error.into()),
                 QueuePosition::First if waited => {
-                    // The key may have been deleted by an entry that this node has not applied yet.
+                    // Catch up with the leader before confirming the position, because a log entry that this node has
+                    // not applied yet may have deleted the key.
                     self.context.raft.barrier().await.map_err(|error| from_raft(&error))?;
                     return match self.position(&contender.name, entry)? {
                         (QueuePosition::First, revision) => Ok(Ownership { entry: entry.clone(), revision }),
@@ -202,7 +203,8 @@ impl Queues {
         };
         let read = |machine: &Machine| -> Result<_, Refusal> {
             let own = machine.range(&own)?.kvs.into_iter().next();
-            // No key precedes revision 1, and a `max_create_revision` of 0 would mean no limit.
+            // Skip the lookup for a key created at revision 1. No key precedes it, and a `max_create_revision` of 0
+            // would mean no limit.
             let before = if entry.created > 1 { machine.range(&before)?.kvs.into_iter().next() } else { None };
             Ok((own, before, machine.revision()))
         };

@@ -97,9 +97,8 @@ impl Watches {
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut more = true;
         loop {
-            // This blocks while the client does not read. The subscriber's queue then overflows, and the history is
-            // read later.
-            // The connection's keep-alive detects a dead client.
+            // Wait until the client has read the buffered responses. If the subscriber's queue overflows meanwhile, the
+            // missed events are later read from the store's history. The connection's keep-alive detects a dead client.
             self.out.drained().await;
             tokio::select! {
                 request = requests.message(), if more => match request {
@@ -129,7 +128,8 @@ impl Watches {
                     self.deliver(id, &events, batch.through);
                     matched += events.len();
                 } else {
-                    // The batch was too large to keep, or has been evicted.
+                    // Read the events from the store's history, because the batch was too large to keep or has been
+                    // evicted.
                     self.catch_up_from(id, batch.from, self.revision()).await;
                 }
                 // When many watches match many events, pause so that the client can read and other tasks can run.

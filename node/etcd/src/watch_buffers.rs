@@ -113,7 +113,7 @@ impl Drop for Registration {
     fn drop(&mut self) {
         let inner = &self.buffers.inner;
         let state = inner.all.lock().expect(UNPOISONED).buffers.remove(&self.number);
-        // The upgrade succeeds, because the clone that is being dropped still holds the state.
+        // Upgrading the weak pointer succeeds, because the `WatchBuffer` that is being dropped still holds the state.
         if let Some(state) = state.and_then(|held| held.upgrade()) {
             state.lock().expect(UNPOISONED).set_bytes(0, &inner.bytes);
         }

@@ -43,7 +43,8 @@ impl HttpBody for WatchResponses {
             }
             if self.work.is_some() && self.buffer.is_evicted() {
                 self.work = None;
-                // On `Unavailable`, clients resume their watches from the last revision they received.
+                // End the stream with `Unavailable`, which makes clients resume their watches from the last revision
+                // they received.
                 self.final_status = Some(Status::unavailable("etcdserver: the watch was read too slowly"));
             }
             if let Some(status) = self.final_status.take() {

@@ -41,7 +41,7 @@ struct TrustState {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
-    /// Obtain a certificate. A node without the CA key asks the given node first.
+    /// Obtain a certificate. If this node lacks the CA key, it requests the certificate from the given node first.
     Certificate(Option<NodeId>),
     /// Fetch the CA key.
     Authority,

@@ -57,8 +57,8 @@ pub enum JoinError {
         /// The member's explanation, which names any unreachable voters.
         reason: String,
     },
-    /// A member already has this node's name or peer URL. A retry only helps if the member's cluster is about to shut
-    /// down.
+    /// A member already has this node's name or peer URL. A retry helps only if the cluster that rejected the request
+    /// is about to shut down.
     #[error("{url} refused: {reason}")]
     Conflict {
         /// The member's peer URL.
@@ -166,7 +166,8 @@ pub(crate) async fn send_join(url: String, channel: Channel, request: JoinReques
     }
     match tokio::time::timeout(RESPONSE_TIMEOUT, JoinClient::new(channel).join(request)).await {
         Ok(Ok(reply)) => Ok(reply.into_inner()),
-        // A status with a source is a local transport error, not a response from the member.
+        // Treat a status that has a source as "unreachable": it is a local transport error, not a response from the
+        // member.
         Ok(Err(status)) if status.code() == Code::Unimplemented || std::error::Error::source(&status).is_some() => {
             Err(JoinError::Unreachable { url, reason: status.message().into() })
         }
@@ -193,7 +194,8 @@ pub fn probe(url: &str) -> BoxFuture<'_, Option<bool>> {
     Box::pin(async move {
         let Ok(at) = url.parse::<PeerUrl>() else { return Some(false) };
         let mut client = JoinClient::new(at.plain());
-        // A member of a running cluster rejects a request without a name, and nothing changes.
+        // Probe with a join request that has no name. A member of a running cluster rejects it without changing
+        // anything.
         let answer = tokio::time::timeout(PROBE_TIMEOUT, client.join(JoinRequest::default())).await.ok()?;
         if answer.as_ref().is_err_and(is_connect_timeout) {
             return None;

@@ -82,7 +82,7 @@ mod tests {
         assert_eq!(limits.acquire(addr(1), now).unwrap_err().code(), tonic::Code::ResourceExhausted);
         assert!(limits.acquire(addr(2), now).is_ok());
         assert!(limits.acquire(addr(1), now + FAILURE_WINDOW).is_ok());
-        // An IPv6 client controls a whole /64.
+        // Failures are counted per /64, because one IPv6 client controls a whole /64.
         let six = |text: &str| text.parse::<IpAddr>().unwrap();
         (0..FAILURES_MAX).for_each(|_| limits.record_failure(six("2001:db8::1"), now));
         assert!(limits.acquire(six("2001:db8::2"), now).is_err());

@@ -63,8 +63,8 @@ pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken)
             match done {
                 Ok(()) => {
                     backoff.reset();
-                    // An update proposed through another member may not be applied here yet. If it never arrives, the
-                    // loop proposes it again.
+                    // Wait for the update to be applied on this node, because it may have been proposed through another
+                    // member. After a timeout, the loop proposes the update again.
                     let _applied = stop
                         .run_until_cancelled(timeout(raft.peers().consensus_timeout(APPLY_TIMEOUT), catalog.changed()))
                         .await;
@@ -182,7 +182,8 @@ mod tests {
         (member, own)
     }
 
-    /// Otherwise the node would be missing from DNS responses after a reboot, until its next restart.
+    /// If the stored addresses were overwritten, the node would be missing from DNS responses after a reboot, until its
+    /// next restart.
     #[test]
     fn node_started_before_its_network_keeps_its_addresses() {
         let (member, mut own) = known();

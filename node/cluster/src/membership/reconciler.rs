@@ -110,15 +110,15 @@ async fn raise_level(raft: &RaftHandle) {
     let Some(to) = raft.read(|machine| machine.next_level(known)).filter(|_| raft.is_leader()) else { return };
     match raft.propose(Command::Raise { to }).await {
         Ok(_) => tracing::info!(level = %to, "raised the cluster's feature level; every member supports it"),
-        // The next poll retries within half a second.
+        // Only log the error, because the next poll retries within half a second.
         Err(error) => tracing::debug!(%error, "the feature level could not be raised yet"),
     }
 }
 
 /// The next membership change, if this node is the leader and one is due.
 fn due_step(raft: &RaftHandle, loads: &Loads) -> Option<Step> {
-    // The member list is empty until the `Init` command is applied. An empty list must not cause the voters to be
-    // removed.
+    // Change nothing until the `Init` command is applied. The member list is empty before that, and reconciling with an
+    // empty list would remove the voters.
     if !raft.is_leader() || raft.read(|machine| machine.cluster_id()).is_none() {
         return None;
     }

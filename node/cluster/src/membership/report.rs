@@ -79,7 +79,7 @@ pub fn report_to_all(
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        // Reporters end with this task, however it ends.
+        // Use a child token with a drop guard, so that all reporters stop when this task ends, even by a panic.
         let stop = stop.child_token();
         let _ended = stop.clone().drop_guard();
         let mut catalog = raft.watch_catalog();

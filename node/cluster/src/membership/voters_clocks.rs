@@ -82,7 +82,8 @@ fn update_cluster_time(peers: &Peers, view: &ClusterView, samples: &ClockSamples
         clocks::reading_ms(view, *id).or_else(|| samples.map(|(clock_ms, at)| clock_ms.saturating_add(age_ms(at))))
     };
     let all: Vec<u64> = view.voters.iter().filter_map(shown).collect();
-    // While no majority is reachable, the last known cluster time keeps running.
+    // Update the cluster time only with the clocks of a majority. Otherwise the last known cluster time keeps
+    // advancing.
     let is_known = !view.voters.is_empty() && all.len() > view.voters.len() / 2;
     if is_known {
         peers.keyring().time().set(clocks::agreed_ms(&all, view.voters.len()));

@@ -59,7 +59,7 @@ pub async fn check(hash: &str, password: &str, from: Option<IpAddr>) -> Result<b
     match ParsedHash::parse(hash) {
         Ok(quick @ ParsedHash::Quick { .. }) => Ok(quick.verify(password.as_bytes(), &mut Vec::new())),
         Ok(slow) => checks::check(hash, slow, password, from).await,
-        // A user without a password.
+        // An empty hash belongs to a user without a password, so no password matches.
         Err(_) if hash.is_empty() => Ok(false),
         Err(reason) => {
             if LOG_THROTTLE.is_due() {

@@ -172,7 +172,7 @@ mod tests {
         assert!(quick.starts_with("$pbkdf2-sha256$i=1,l=32$") && slow.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"));
         for hash in [quick, slow] {
             let parsed = ParsedHash::parse(&hash).unwrap();
-            // The buffer still holds the data of the previous check.
+            // Verification must work with a reused buffer that still holds the data of the previous check.
             assert!(parsed.verify(b"secret", &mut memory) && !parsed.verify(b"Secret", &mut memory), "{hash}");
             assert!(parsed.verify(b"secret", &mut memory));
         }

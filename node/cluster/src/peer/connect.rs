@@ -112,7 +112,7 @@ impl PeerUrl {
         meter: &LinkMeter,
     ) -> io::Result<TlsStream<TcpStream>> {
         let stream = self.tcp(meter).await?;
-        // The verifier ignores the server name. It identifies a node by its id, at any address.
+        // Pass a placeholder server name. The verifier ignores the name, because it identifies a node by its id.
         let name = ServerName::try_from("peer.invalid").expect("the constant is a valid DNS name");
         let limit = link::timeout(HANDSHAKE_TIMEOUT, meter.round_trip(), LOSSY_ROUND_TRIPS);
         timeout(limit, TlsConnector::from(config).connect(name, stream)).await?

@@ -10,7 +10,7 @@ use super::{Caller, stream::ConnectionInfo};
 use crate::trust::PeerName;
 
 const CLUSTER: &str = "autoradio-cluster";
-/// etcd's wording, and the prefix of the error for a request from another cluster.
+/// The prefix of the error for a request from another cluster, in etcd's wording.
 pub const CLUSTER_ID_MISMATCH: &str = "etcdserver: cluster ID mismatch";
 
 const TARGET: &str = "autoradio-target";

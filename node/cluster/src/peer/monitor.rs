@@ -108,7 +108,7 @@ impl Monitor {
         let Some(info) = tcp_info(stream) else { return Ok(()) };
         let mut round_trip = Duration::from_micros(info.tcpi_min_rtt.min(info.tcpi_rtt).into());
         if let Some(meter) = self.meter.get() {
-            // A retransmission that the peer reports as a duplicate was not a loss.
+            // Subtract the retransmissions that the peer reported as duplicates, because those packets were not lost.
             let lost = info.tcpi_total_retrans.saturating_sub(info.tcpi_dsack_dups).max(self.counted.1);
             let (sent_before, lost_before) = std::mem::replace(&mut self.counted, (info.tcpi_data_segs_out, lost));
             let sent = info.tcpi_data_segs_out.wrapping_sub(sent_before);

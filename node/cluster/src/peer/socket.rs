@@ -26,8 +26,8 @@ pub(crate) fn prepare(stream: &TcpStream) -> io::Result<Handshake> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE_INTERVAL).with_interval(PROBE_INTERVAL))?;
-    // An unprivileged process may select BBR congestion control only if the administrator has allowed it. Otherwise the
-    // kernel's default algorithm stays in use.
+    // Try to select BBR congestion control. An unprivileged process may do so only if the administrator has allowed it.
+    // On failure, the kernel's default algorithm stays in use.
     let uses_bbr = socket.set_tcp_congestion(b"bbr").is_ok();
     let round_trip = Duration::from_micros(tcp_info(stream).map_or(0, |info| info.tcpi_rtt).into());
     set_round_trip(stream, round_trip)?;

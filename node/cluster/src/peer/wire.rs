@@ -36,7 +36,8 @@ pub fn decode_result(bytes: &[u8]) -> Result<Result<Response, Refusal>, String> 
 pub fn to_status(error: &ConsensusError) -> Status {
     match error {
         ConsensusError::NotLeader { leader } => not_leader_status(error, *leader),
-        // A leader without a quorum may be replaced soon, so the peer should look for another.
+        // Report a missing quorum as "not leader", so that the peer looks for the leader that may soon replace this
+        // one.
         ConsensusError::NoQuorum => not_leader_status(error, None),
         ConsensusError::NoSpace(why) => Status::resource_exhausted(why.clone()),
         ConsensusError::TooLarge { .. } => Status::invalid_argument(error.to_string()),

@@ -111,7 +111,7 @@ impl RaftHandle {
         };
         let who = match authorise() {
             Ok(who) => who,
-            // An invalid value needs no barrier, so it is rejected even without a majority.
+            // Reject an invalid value at once. That needs no read barrier, so it works even without a majority.
             Err(refusal @ Refusal::Invalid { .. }) => return Err(refused(refusal)),
             Err(_) => {
                 self.barrier().await?;

@@ -35,7 +35,7 @@ pub fn auto_compact(raft: RaftHandle, retention: Retention, stop: CancellationTo
             match stop.run_until_cancelled(compact_to(&raft, revision)).await {
                 None => return,
                 Some(Ok(_)) => tracing::info!(revision, "compacted the history before this revision"),
-                // Another compaction got there first.
+                // A rejection is harmless: another compaction has already reached this revision.
                 Some(Err(error)) if error.refusal().is_some() => {
                     tracing::debug!(revision, %error, "automatic compaction was rejected");
                 }

@@ -47,7 +47,7 @@ pub(super) async fn propose(
         };
     let result = wire::decode_result(&result).map_err(|reason| failed(leader, reason))?;
     let response = result.map_err(ConsensusError::Refused)?;
-    // A failure here is harmless, because the leader also announces the commit through replication.
+    // Only log a failure to apply the commit notice, because the leader also announces the commit through replication.
     if !commit.is_empty()
         && let Err(error) = consensus.handle_commit_notice(index, commit).await
     {

@@ -32,7 +32,7 @@ pub fn expire_leases(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'st
                     None => return,
                     Some(Ok(_)) => tracing::info!(lease = id, "lease expired"),
                     Some(Err(RaftError::Consensus(ConsensusError::NotLeader { .. }))) => break,
-                    // The owner revoked the lease at the same time.
+                    // A missing lease is not an error: its owner revoked it concurrently.
                     Some(Err(error)) if matches!(error.refusal(), Some(Refusal::LeaseNotFound)) => {}
                     Some(Err(error)) => {
                         tracing::warn!(lease = id, %error, "cannot revoke an expired lease; retrying");

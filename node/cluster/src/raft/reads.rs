@@ -39,11 +39,11 @@ impl ReadBatcher {
                     waiting.push(next);
                 }
                 let Some(raft) = handle() else { return };
-                // A panic must fail only this round, not all later reads.
+                // Catch panics, so that a panic fails only the readers of this round and not all later reads.
                 let outcome = AssertUnwindSafe(raft.read_round()).catch_unwind().await;
                 let result = outcome.unwrap_or_else(|_| Err(panicked())).map_err(Arc::new);
                 for waiter in waiting {
-                    // The reader may have stopped waiting.
+                    // Ignore a failed send, because the reader may have stopped waiting.
                     drop(waiter.send(result.clone()));
                 }
             }

@@ -30,7 +30,8 @@ pub fn expire_tokens(raft: RaftHandle, ttl: Duration, stop: CancellationToken) -
                     raft.propose(Command::Auth(AuthCommand::TokensUsed { tokens: used })).await?;
                 }
                 if !expired.is_empty() {
-                    // Do not forward this: another leader has its own timers and may have seen later uses.
+                    // Never forward the expiry to another leader, which has its own timers and may have seen later uses
+                    // of the tokens.
                     raft.propose_as_leader(Command::Auth(AuthCommand::TokensExpired { tokens: expired })).await?;
                 }
                 Ok::<_, RaftError>(())

@@ -21,7 +21,7 @@ fn check_put(put: &PutRequest) -> Result<(), Refusal> {
     if !put.key.starts_with(MOUNTS_PREFIX.as_bytes()) {
         return Ok(());
     }
-    // A put with `ignore_value` has no value to parse.
+    // Accept a value that does not parse here, because a put with `ignore_value` carries no value.
     let Ok(MountPassword { password_hash }) = serde_json::from_slice(&put.value) else { return Ok(()) };
     password::check_hash(&password_hash).map_err(|reason| Refusal::Invalid {
         key: String::from_utf8_lossy(&put.key).into_owned(),

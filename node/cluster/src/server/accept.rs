@@ -153,7 +153,8 @@ impl Acceptor {
         let (stream, tls, plain) = match (peeked == 1 && first[0] == HANDSHAKE, self.keyring.tls_mode()) {
             (true, TlsMode::Both | TlsMode::Tls) => {
                 let (stream, tls) = handshake(stream, &self.keyring, limit).await?;
-                // This token is never cancelled, because a TLS connection survives the migration.
+                // Give a TLS connection a token that is never cancelled, because the migration to TLS closes only
+                // plaintext connections.
                 (stream, Some(tls), CancellationToken::new())
             }
             (true, TlsMode::Plain) => return Err("the client uses TLS, but this cluster was created without it".into()),

@@ -44,7 +44,7 @@ impl CallServer {
                 Poll::Ready(Some(Ok(call))) => {
                     self.in_flight.push(Box::pin(dispatch(self.service.clone(), self.from, call)));
                 }
-                // After a disconnect or a decoding error, the peer opens a new stream.
+                // Stop reading after a disconnect or a decoding error. The peer then opens a new stream.
                 Poll::Ready(Some(Err(_)) | None) => self.ended = true,
                 Poll::Pending => return,
             }

@@ -46,7 +46,7 @@ pub fn bind(addr: SocketAddr) -> std::io::Result<TcpListener> {
     if addr.is_ipv6() {
         socket.set_only_v6(true)?;
     }
-    // A restart must not wait for the previous process's connections to leave `TIME_WAIT`.
+    // Set `SO_REUSEADDR`, so that a restart need not wait for the previous process's connections to leave `TIME_WAIT`.
     socket.set_reuse_address(true)?;
     socket.bind(&addr.into())?;
     socket.listen(BACKLOG)?;

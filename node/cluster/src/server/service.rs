@@ -50,7 +50,7 @@ impl PeerService {
         if let Some(info) = ConnectionInfo::of(request.extensions()) {
             info.meter.get_or_init(|| self.raft.peers().reachability().meters.of(from));
             if !info.permit.is_pinned() {
-                // If the connection is already being evicted, the peer reconnects.
+                // Protect the connection from eviction. If its eviction has already begun, the peer reconnects.
                 info.permit.pin();
             }
         }
@@ -84,7 +84,7 @@ impl PeerService {
                 let result = wire::encode_result(&Ok(response)).into();
                 Ok(ProposeReply { index, term, revision, result, commit })
             }
-            // The rejected entry's index is unknown, but it is at most the applied index.
+            // The rejected entry's index is unknown, so return the applied index, which is at least as high.
             Err(ConsensusError::Refused(refusal)) => {
                 let (index, revision) = (self.raft.consensus().applied_index(), self.raft.read(|m| m.revision()));
                 let result = wire::encode_result(&Err(refusal)).into();

@@ -94,7 +94,7 @@ impl PublicCertificate {
 
     /// Waits until a certificate is installed.
     pub async fn wait_until_set(&self) {
-        // The channel cannot close, because `self` is its sender.
+        // Ignore the result: the channel cannot close, because `self` is its sender.
         let _never_closed = self.0.subscribe().until(Option::is_some).await;
     }
 
@@ -111,7 +111,7 @@ impl PublicCertificate {
             .with_cert_resolver(Arc::new(self.clone()));
         config.ignore_client_order = true;
         config.ticketer = Arc::new(Ticketer(self.clone()));
-        // rustls rejects a client whose ALPN offer has no match, and small hardware radios use HTTP/1.0.
+        // Also offer HTTP/1.0, which small hardware radios use. rustls rejects a client whose ALPN offer has no match.
         config.alpn_protocols = ALPN.into_iter().chain([&b"http/1.0"[..]]).map(<[u8]>::to_vec).collect();
         Arc::new(config)
     }

@@ -61,7 +61,7 @@ impl Authority {
     pub fn create(cluster_id: ClusterId) -> Result<Self, TrustError> {
         let key = KeyPair::generate().map_err(TrustError::crypto("generating the CA key"))?;
         let mut params = subject(cluster_id);
-        // RFC 5280 (4.1.2.5) defines this date as "no expiry".
+        // End the validity at 9999-12-31 23:59:59, which RFC 5280 (4.1.2.5) defines as "no expiry".
         let end = date_time_ymd(9999, 12, 31) + Duration::from_secs(24 * 3_600 - 1);
         (params.not_before, params.not_after) = (date_time_ymd(1970, 1, 1), end);
         let certificate = params.self_signed(&key).map_err(TrustError::crypto("creating the CA certificate"))?;

@@ -78,11 +78,12 @@ fn read_bounded(from: impl Read, name: &str) -> Result<String, SecretError> {
 /// Reads a line from a piped standard input. `None` after a timeout, so that an idle open pipe cannot block startup.
 fn read_pipe() -> Option<String> {
     let (sender, receiver) = mpsc::channel();
-    // If no input arrives, this thread lives until the process exits.
+    // Read on a separate thread, so that the wait can time out. If no input arrives, the thread lives until the process
+    // exits.
     thread::spawn(move || {
         let mut line = String::new();
         let read = io::stdin().lock().take(TOKEN_BYTES_MAX).read_line(&mut line);
-        // The receiver is gone after the timeout.
+        // Ignore a failed send, because the receiver is dropped after the timeout.
         let _late = sender.send(read.is_ok().then_some(line));
     });
     receiver.recv_timeout(PIPE_TIMEOUT).ok().flatten()

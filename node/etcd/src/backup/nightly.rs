@@ -124,10 +124,10 @@ fn names(dir: &Path, now: DateTime) -> io::Result<Vec<String>> {
 /// Whether no snapshot has been written since the most recent [`HOUR`].
 fn is_due(names: &[String], now: DateTime) -> bool {
     let today = now.date().at(HOUR, 0, 0, 0);
-    // Only the minimum date has no previous day.
+    // The fallback to `today` applies only to the earliest representable date, which has no previous day.
     let before = now.date().yesterday().map_or(today, |day| day.at(HOUR, 0, 0, 0));
     let since = if now >= today { today } else { before };
-    // A snapshot dated in the future does not count for tonight.
+    // A snapshot is also due if the newest one is dated in the future, because that date came from a wrong clock.
     names.last().is_none_or(|newest| *newest < name(since) || *newest > name(now))
 }
 
@@ -141,7 +141,7 @@ fn write(dir: &Path, now: DateTime, chunks: impl Iterator<Item = io::Result<Byte
             std::fs::remove_file(entry.path())?;
         }
     }
-    // Temporary files are created with mode 0600.
+    // The snapshot is readable only by its owner, because `tempfile` creates files with mode 0600.
     let mut file = tempfile::Builder::new().prefix(UNFINISHED).tempfile_in(dir)?;
     let (mut bytes, mut synced) = (0, 0);
     for chunk in chunks {

@@ -80,7 +80,8 @@ pub fn read(file: &[u8]) -> Result<Machine, FileError> {
         return Err(FileError::Digest);
     }
     let records = read_bucket(&reader, "key", record)?;
-    // If an etcd was restored from an autoradio backup and has written since, the autoradio bucket is stale.
+    // Read the autoradio bucket only if the database is unchanged since autoradio wrote it. The bucket is stale if an
+    // etcd was restored from the backup and has written since.
     if reader.transaction() == Writer::TRANSACTION {
         let own = read_bucket(&reader, OWN_BUCKET, |key, value| (key == OWN_KEY.as_bytes()).then(|| value.to_vec()))?;
         if let Some(rest) = own.first() {
@@ -128,7 +129,7 @@ fn read_etcd_buckets(reader: &Reader<'_>, records: Vec<Record>) -> Result<Machin
     let pair = |key: &[u8], value: &[u8]| Some((key.to_vec(), value.to_vec()));
     let meta: BTreeMap<_, _> = read_bucket(reader, "meta", pair)?.into_iter().collect();
     let auth: BTreeMap<_, _> = read_bucket(reader, "auth", pair)?.into_iter().collect();
-    // A scheduled compaction counts even if unfinished, because clients have already seen it.
+    // Count a scheduled compaction even if it is unfinished, because clients have already seen it.
     let compacted = ["scheduledCompactRev", "finishedCompactRev"]
         .into_iter()
         .filter_map(|name| Some(revision(meta.get(name.as_bytes())?)?.0))

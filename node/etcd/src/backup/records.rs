@@ -70,7 +70,8 @@ impl SortedPairs for Keys {
 
     fn lengths(&self, index: usize) -> (usize, usize) {
         let (revision_key, kv, value) = &self.versions[index];
-        // The value field is a one-byte tag, the length and the bytes. Protobuf omits it if empty.
+        // Compute the encoded size of the value field: a one-byte tag, the length and the bytes. Protobuf omits an
+        // empty field.
         let field = if value.is_empty() { 0 } else { 1 + prost::length_delimiter_len(value.len()) + value.len() };
         (revision_key.len(), kv.encoded_len() + field)
     }

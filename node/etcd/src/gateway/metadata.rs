@@ -35,7 +35,7 @@ fn headers(from: &HeaderMap) -> HeaderMap {
     let mut to = HeaderMap::new();
     for (name, value) in from {
         let Some(name) = name.as_str().strip_prefix(PREFIX) else { continue };
-        // Clients may not set protocol headers.
+        // Drop the headers that gRPC and the gateway reserve, because clients may not set them.
         let is_reserved = name.starts_with("grpc-") || name.starts_with("grpcgateway-");
         if let Ok(name) = HeaderName::try_from(name)
             && !is_reserved

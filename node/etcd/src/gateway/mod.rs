@@ -42,7 +42,7 @@ const BODY_MAX_BYTES: usize = REQUEST_MAX_BYTES / 3 * 4 + (512 << 10);
 /// Maximum size of a response to convert. The conversion to JSON temporarily needs ten times as much memory.
 const RESPONSE_MAX_BYTES: usize = 16 << 20;
 
-/// etcd 3.5 serves both path prefixes.
+/// The path prefixes of the gateway. etcd 3.5 serves both.
 const PREFIXES: [&str; 2] = ["/v3", "/v3beta"];
 
 /// The gateway's routes, which forward to the `grpc` router.

@@ -43,7 +43,7 @@ pub(super) async fn one(State(context): State<Context>, Path(id): Path<String>, 
     let done = match *request.method() {
         Method::GET if id == "leader" => return leader(&context).into_response(),
         Method::GET => Err(Error::new(StatusCode::NOT_FOUND, "Not found")),
-        // etcd ignores the id in a POST.
+        // Handle a POST as adding a member and ignore the id in the path, as etcd does.
         Method::POST => return add(&context, request).await,
         Method::PUT => update(&context, &id, request).await,
         Method::DELETE => remove(&context, &id, RequestCredentials::of(&request)).await,

@@ -28,7 +28,7 @@ pub(super) async fn account(secrets: &Secrets<'_>, config: &AcmeConfig) -> Resul
     {
         return Ok(builder().from_credentials(stored.credentials).await?);
     }
-    // instant-acme panics on an invalid URI.
+    // Validate the directory URI first, because instant-acme panics on an invalid one.
     hyper::Uri::try_from(&directory).map_err(instant_acme::Error::from)?;
     let contact = format!("mailto:{email}");
     let new = NewAccount { contact: &[&contact], terms_of_service_agreed: true, only_return_existing: false };

@@ -78,7 +78,8 @@ async fn renew_with_retries(ctx: &Context, config: &AcmeConfig) {
             Err(error) => {
                 let why: String =
                     error.to_string().chars().filter(|c| !c.is_control()).take(PROBLEM_CHARS_MAX).collect();
-                // No backoff: this error is raised before the CA is contacted, and one command fixes it.
+                // Retry `NoPeerTls` without backoff: it is raised before the CA is contacted, and `radioctl cluster
+                // secure` fixes it.
                 let wait = if matches!(error, Error::NoPeerTls) { BACKOFF.0 } else { backoff.next_delay() };
                 (Some(format!("no new certificate for HTTPS: {why}")), wait)
             }
@@ -101,7 +102,7 @@ async fn renew_if_due(ctx: &Context, config: &AcmeConfig) -> Result<(), Error> {
     if is_current() {
         return store::delete(&ctx.raft, ACME_CHALLENGE_KEY).await;
     }
-    // The previous leader may have just stored a certificate.
+    // Catch up with the log before ordering, because the previous leader may have just stored a certificate.
     ctx.raft.barrier().await?;
     if is_current() {
         return Ok(());

@@ -39,7 +39,8 @@ pub(super) async fn order(
     let names = [config.domain.clone(), format!("*.{}", config.domain)].map(Identifier::Dns);
     let new = NewOrder::new(&names);
     let order = insist!(account.new_order(&new));
-    // The CA returns `unauthorized` for a deactivated account (RFC 8555 §7.3.6).
+    // Treat `unauthorized` like a missing account, because the CA returns it for a deactivated account (RFC 8555
+    // §7.3.6).
     if order.as_ref().is_err_and(|error| is_problem(error, "accountDoesNotExist") || is_problem(error, "unauthorized"))
     {
         store::delete(&ctx.raft, ACCOUNT_KEY).await?;
@@ -84,7 +85,8 @@ async fn mark_ready(order: &mut Order) -> Result<(), AcmeError> {
     while let Some(mut authorization) = all.next().await.transpose()? {
         if authorization.status == AuthorizationStatus::Pending {
             let mut challenge = authorization.challenge(ChallengeType::Dns01).ok_or(NO_DNS)?;
-            // The previous leader may have marked the challenge as ready.
+            // Mark only pending challenges, because the previous leader may already have marked this challenge as
+            // ready.
             if challenge.status == ChallengeStatus::Pending {
                 insist!(challenge.set_ready())?;
             }

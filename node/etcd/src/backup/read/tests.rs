@@ -117,7 +117,7 @@ fn errors_name_the_problem() {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
-    /// A corrupt file may still have a valid checksum.
+    /// The reader must not panic on corrupt content, because a corrupt file may still have a valid checksum.
     #[test]
     fn no_bytes_make_it_panic(changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..30)) {
         let mut small = Machine::default();
