@@ -30,7 +30,7 @@ impl Clock {
             format!("LD_PRELOAD={}", library.display()),
             format!("FAKETIME_TIMESTAMP_FILE={}", self.file.display()),
             "FAKETIME_CACHE_DURATION=1".into(),
-            // The monotonic clock cannot be set on a real machine either.
+            // Fake only the wall clock, because the monotonic clock of a real machine cannot be set.
             "FAKETIME_DONT_FAKE_MONOTONIC=1".into(),
         ]
     }

@@ -42,7 +42,7 @@ impl Cluster {
         let mut cluster = Self::idle(hosts, options);
         cluster.init();
         (2..=hosts).for_each(|n| cluster.join(n));
-        // A cluster has at most five voters.
+        // Wait for at most five voters, because a cluster never has more.
         cluster.wait_voters(1, hosts.min(5));
         cluster
     }
@@ -154,7 +154,7 @@ impl Cluster {
         line.extend(verb);
         line.extend(["--name", &name, "--data-dir", &data, "--admin-socket", &socket, "--peer-ip", &ip]);
         line.extend(["--public-ip", &ip, "--max-clients", "5000"]);
-        // Other nodes and later starts get the domain from the cluster.
+        // Pass the domain only to `init`. Other nodes and later starts get it from the cluster.
         if verb == ["init"] {
             line.extend(["--domain", "radio.test"]);
         }

@@ -47,7 +47,7 @@ impl Disk {
 
     /// Unblocks writes. Does nothing if the disk is not frozen.
     pub(crate) fn thaw(&self) {
-        // The command fails if the disk is not frozen.
+        // Ignore the result, because the command fails if the disk is not frozen.
         let _is_frozen = run("fsfreeze", &["--unfreeze".as_ref(), &self.folder]);
     }
 }

@@ -85,7 +85,7 @@ impl NumberedSource {
 impl Drop for NumberedSource {
     fn drop(&mut self) {
         self.set_stalled(false);
-        // The shutdown fails if the node has already closed the connection.
+        // Ignore the result, because the shutdown fails if the node has already closed the connection.
         let _closed = self.stream.shutdown(Shutdown::Both);
         let _ended = self.thread.take().map(JoinHandle::join);
     }
@@ -164,7 +164,7 @@ impl Received {
 
 impl Drop for NumberedListener {
     fn drop(&mut self) {
-        // The shutdown fails if the node has already closed the connection.
+        // Ignore the result, because the shutdown fails if the node has already closed the connection.
         let _closed = self.stream.shutdown(Shutdown::Both);
         let _ended = self.thread.take().map(JoinHandle::join);
     }

@@ -214,7 +214,7 @@ impl Testbed {
 
 impl Drop for Testbed {
     fn drop(&mut self) {
-        // Taking the hosts down kills every process that is still in their networks.
+        // Leave the testbed's network first, because taking the hosts down kills every process that is still in it.
         if let Some(outside) = self.outside.get()
             && let Err(error) = move_into_link_name_space(outside.as_fd(), Some(LinkNameSpaceType::Network))
         {

@@ -21,7 +21,7 @@ pub fn whole_frames_len(encoding: Encoding, bytes: &[u8]) -> usize {
         }
     };
     let mut at = 0;
-    // No header is longer than Ogg's, 27 bytes and a segment table of 255.
+    // Continue while the rest can hold any header. The longest is Ogg's: 27 bytes plus a segment table of up to 255.
     while bytes.len() - at > 27 + 255 {
         let rest = &bytes[at..];
         let length = length(rest)

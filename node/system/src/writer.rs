@@ -41,7 +41,7 @@ impl Writer {
     /// The Unix time and the key of each acknowledged write.
     fn answers(&self) -> Vec<(Duration, String)> {
         let text = std::fs::read_to_string(&self.log).unwrap_or_default();
-        // The last line may be half written.
+        // Ignore an unterminated last line, which may be half written.
         let whole = text.rsplit_once('\n').map_or("", |(whole, _)| whole);
         let answer = |line: &str| {
             let mut words = line.strip_prefix("ok ")?.split(' ');

@@ -100,7 +100,7 @@ impl<'a> Search<'a> {
         let (mut place, mut steps) = (self.list.first(), 0);
         loop {
             match self.list.at(place) {
-                // Every operation that returned has been placed.
+                // The end of the list means that every operation that returned has been placed.
                 None => return SearchResult::Linearizable,
                 Some(Event::Call(op)) => {
                     steps += 1;

@@ -32,7 +32,7 @@ impl fmt::Display for LockHold {
 /// # Errors
 /// The first [`Violation`] found.
 pub fn check_locks(holds: &[LockHold]) -> Result<(), Violation> {
-    // A client whose lease had expired before the response arrived never relied on the lock.
+    // Ignore holds whose lease had expired before the response arrived. The client never relied on such a lock.
     let mut valid: Vec<&LockHold> = holds.iter().filter(|hold| hold.from_us < hold.until_us).collect();
     valid.sort_by_key(|hold| hold.from_us);
     let mut last: BTreeMap<&str, &LockHold> = BTreeMap::new();

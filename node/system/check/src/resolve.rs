@@ -52,7 +52,8 @@ fn propagate_through_unknown_swaps(ops: &[&Op], seen: &mut BTreeMap<Value, TimeU
         _ => None,
     };
     let swaps: Vec<_> = ops.iter().filter_map(unknown).collect();
-    // One such swap can prove that another was applied. A chain of them needs at most one pass per swap.
+    // Repeat until nothing changes, because one swap can prove that another swap was applied. A chain of swaps needs at
+    // most one pass per swap.
     for _ in 0..=swaps.len() {
         let mut changed = false;
         for (from, to) in &swaps {

@@ -19,7 +19,7 @@ pub fn check_revisions(history: &[Op]) -> Result<(), Violation> {
 
 /// Whether an operation changed the store.
 fn wrote(op: &Op) -> bool {
-    // Deleting a missing key changes nothing and returns the previous revision.
+    // Exclude deletions, because deleting a missing key changes nothing and returns the previous revision.
     op.outcome == Outcome::Done && !matches!(op.action, Action::Read | Action::Write(None))
 }
 

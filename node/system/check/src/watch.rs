@@ -54,7 +54,7 @@ fn check_order(watcher: &WatchHistory) -> Result<(), Violation> {
         if change.revision > last {
             (last, keys) = (change.revision, BTreeSet::new());
         }
-        // A transaction changes a key at most once.
+        // Reject a second event for the same key and revision, because a transaction changes a key at most once.
         if !keys.insert(&change.key) {
             return wrong("duplicate event", change);
         }

@@ -332,7 +332,7 @@ async fn push_one(server: Arc<Server>, mount: MountName, id: NodeId, to: usize) 
         Ok(Ok(Reply::Frames { newest: Some(newest) })) => {
             air.followers.lock().expect(UNPOISONED).insert(place, newest);
         }
-        // The other node knows a newer epoch.
+        // Stop the source, because the receiving node knows a newer epoch.
         Ok(Ok(Reply::Failed(Failure::Stale))) if !server.planted.no_fence => drop(air.end(&mount)),
         _ => {}
     }

@@ -11,9 +11,9 @@ use crate::{
 
 /// The duration of a single fault: longer than any timeout.
 const DURATION_MS: std::ops::RangeInclusive<u64> = 3_000..=7_000;
-/// The duration of a fault that ends while the failover is still in progress. During such a fault, each disk sync takes
-/// `OLD_DISK_SYNC_MS`.
+/// The duration of a short fault, which ends while the failover is still in progress.
 const SHORT_MS: std::ops::RangeInclusive<u64> = 500..=3_500;
+/// The duration of each disk sync during a short fault.
 const OLD_DISK_SYNC_MS: std::ops::RangeInclusive<u64> = 90..=110;
 /// The fault-free time between two faults.
 const RECOVERY_MS: u64 = 2_000;

@@ -217,7 +217,8 @@ fn to_operation(client: u32, key: String, asked: Action, ms: (u64, u64), answer:
                 _ => Outcome::Done,
             }
         }
-        // The request was never sent, or the node confirmed that it did not apply the request.
+        // Count these failures as refusals: the request was never sent, or the node confirmed that it did not apply the
+        // request.
         Err(Failure::Unreachable | Failure::NotLeader(_) | Failure::NoQuorum | Failure::Refused(_)) => Outcome::Refused,
         _ => Outcome::Unknown,
     };

@@ -198,7 +198,7 @@ impl Disk for SimDisk {
                     cells.iter().find_map(|(key, _)| (key == VOTE).then(|| inner.seen.of(tree).get(key)))
                 && let Some(before) = before.cloned()
             {
-                // The previous vote has reached the disk in the meantime, without a sync.
+                // Make the previous vote durable, as if it had reached the disk in the meantime without a sync.
                 inner.durable.write(tree, &[(VOTE.to_vec(), Some(before))]);
             }
             inner.seen.write(tree, &cells);

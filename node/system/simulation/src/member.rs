@@ -75,7 +75,7 @@ impl Admin {
         let add = MemberAdd { name: String::new(), peer_urls: vec![url.clone()], learner: false };
         let id = match self.propose_with_retries(Command::MemberAdd(add)).await {
             Some(Ok(Response::Member(member))) => Some(member.id),
-            // An earlier attempt succeeded, but its response was lost.
+            // Look up the member's id: an earlier attempt added the member, but its response was lost.
             Some(Err(Refusal::PeerUrlsExist)) => self.member_at(&url).await,
             _ => None,
         };

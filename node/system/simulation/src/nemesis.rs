@@ -8,7 +8,7 @@ use crate::{alone::ActiveFault, dice::Rng, scenario::SingleFault, wire::Address,
 
 /// The time between two faults.
 const PAUSE_MS: RangeInclusive<u64> = 150..=3_500;
-/// Message loss rates. An acknowledged write needs four messages to arrive.
+/// The message loss rates to choose from. A write is only acknowledged if four messages arrive, so the rates compound.
 const LOSSES_PER_MILLE: [u64; 3] = [20, 80, 200];
 /// How long faults last.
 const CUT_MS: RangeInclusive<u64> = 300..=3_500;

@@ -16,7 +16,7 @@ use crate::{
 
 pub(crate) const UNPOISONED: &str = "the lock is not poisoned";
 
-/// The normal delay of a message. The next two constants describe late messages, which others overtake.
+/// The normal delay of a message. A few messages are delayed for longer, so that later messages overtake them.
 const DELAY_MS: std::ops::RangeInclusive<u64> = 1..=10;
 const LATE_PER_MILLE: u64 = 20;
 const LATE_MS: std::ops::RangeInclusive<u64> = 30..=400;

@@ -80,8 +80,8 @@ impl VirtualRuntime {
     }
 }
 
-/// tokio randomizes the branch of a `select!` (openraft has one) and the order in which a `watch` wakes receivers.
-/// Seeding that RNG needs `tokio_unstable`.
+/// Seeds tokio's RNG, which needs `tokio_unstable`. That RNG picks the branch of a `select!`, which openraft uses, and
+/// the order in which a `watch` channel wakes its receivers.
 #[cfg(tokio_unstable)]
 fn seed(builder: &mut Builder, dice: &mut Rng) {
     builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&dice.next_u64().to_le_bytes()));
@@ -202,7 +202,7 @@ impl Slot {
     pub(crate) fn check_status(&mut self, findings: &Findings) {
         let Some(process) = &self.process else { return };
         let status = process.server.consensus.status();
-        // The term is 0 until the consensus has read its vote.
+        // Skip the comparison while the term is 0, which means that the consensus has not read its vote yet.
         let has_read_vote = status.term > 0;
         if has_read_vote && status.term < self.term {
             findings

@@ -56,7 +56,7 @@ async fn apply_step(server: &Server, step: &Step) -> Result<(), ConsensusError> 
     match step.clone() {
         Step::SetLearner { id, addr } => server.consensus.set_learner(id, addr, STEP_TIMEOUT).await,
         Step::SetVoters(voters) if !voters.contains(&server.id) => {
-            // The next leader applies the step.
+            // Transfer the leadership, so that the next leader makes this membership change.
             match server.consensus.transfer_leadership(None, STEP_TIMEOUT).await {
                 Ok(_) => Ok(()),
                 Err(_) => server.consensus.set_voters(voters, STEP_TIMEOUT).await,

@@ -33,8 +33,9 @@ const ENCODERS: u64 = 2;
 const HOLDERS: u32 = 4;
 /// The number of extra writers: one for probe writes and one for large values.
 const WRITERS: u64 = 2;
-/// How long the cluster may take to form. `CONVERGENCE_TIMEOUT_MS` applies after the last fault.
+/// How long the cluster may take to form.
 const BOOTSTRAP_TIMEOUT_MS: u64 = 20_000;
+/// How long the nodes may take to converge after the last fault.
 const CONVERGENCE_TIMEOUT_MS: u64 = 30_000;
 /// How long a removed node keeps running, unaware of its removal.
 const ZOMBIE_MS: std::ops::RangeInclusive<u64> = 500..=5_000;
@@ -100,8 +101,8 @@ impl World {
             }
             nemesis.heal(self);
             self.converge();
-            // After an earlier finding the histories are incomplete, and further findings would only be its
-            // consequences.
+            // Run the final checks only if nothing was found so far. After a finding the histories are incomplete, so
+            // the checks would only report its consequences.
             if !self.shared.findings.any() {
                 self.check();
             }

@@ -40,7 +40,7 @@ fn send_all(frames: &[Cut], mime: &str, mount: &str, login: &str, hosts: &[Strin
             }
         };
         println!("{:?} {host}: on air with frame {next}", start.elapsed());
-        // A new connection starts with the codec's headers, as an encoder's does.
+        // Send the codec's headers first on each new connection, as a real encoder does.
         let headers = frames[..next].iter().rfind(|f| f.kind == FrameKind::Header);
         if let Some(Err(error)) = headers.map(|headers| stream.write_all(&headers.data)) {
             println!("{:?} {host}: {error} in the headers", start.elapsed());

@@ -88,8 +88,8 @@ impl Station {
         let source = Tone::start(&cluster.testbed, Encoding::Mp3, &login, Host::Node(1), 400);
         wait_until("the mount is on air", TIMEOUT, || cluster.origin(1, &login.mount));
         let listener = Recording::start(&cluster.testbed, "live.mp3", Host::Node(1), &login.mount);
-        // A title only appears in the status with the next load report. Set a title here, because a probe would not see
-        // a title that it had just set.
+        // Set a title before the probes run. A title appears in the status only with the next load report, so a probe
+        // would not see a title that it had just set.
         let set_title = format!("GET /admin/metadata?mode=updinfo&mount={}&song=First", login.mount);
         let authorization = http::basic_auth(&login.username, &login.password);
         let response = http::request(http::HTTP_PORT, &set_title, &[&authorization], "").expect("the node answers");
@@ -148,9 +148,9 @@ impl Station {
         }
     }
 
-    /// Probes whether the daemon reads an environment variable. The daemon does if it reports an invalid value of the
-    /// variable under the matching flag. A second invalid option, which is checked last, keeps the daemon from starting
-    /// if the value is accepted.
+    /// Probes whether the daemon reads an environment variable. The probe sets the variable to an invalid value, and
+    /// expects an error that names the matching flag. It also passes an invalid option that the daemon checks last, so
+    /// that the daemon does not start even if it accepts the variable.
     fn variable_facts(&self, probe: &str) -> Facts {
         let (variable, flag) = probe.split_once(' ').expect("a variable and a flag");
         let guard =
@@ -194,7 +194,7 @@ impl Station {
             text
         };
         if response.media_type().ends_with("json") {
-            // A streaming route sends one value after another, and does not end.
+            // Read only the first JSON value, because the response of a streaming route never ends.
             let first = serde_json::Deserializer::from_reader(&response.stream).into_iter::<Value>().next();
             first.into_iter().flatten().for_each(|value| json_facts(&value, "", &mut facts));
         } else if response.media_type().ends_with("xml") {

@@ -27,7 +27,8 @@ pub(super) fn open(parcel: &OwnedFd) -> (Vec<u8>, Vec<OwnedFd>) {
     (state, descriptors.collect())
 }
 
-/// Builds a parcel that looks as if it had just been stored. A node discards one that is older than 40 seconds.
+/// Packs the state and the sockets into one descriptor. The state's timestamp is set to now, because a node discards
+/// state that is older than 40 seconds.
 pub(super) fn pack(state: &[u8], sockets: &[OwnedFd]) -> OwnedFd {
     let mut file = tempfile::tempfile().expect("a temporary file");
     file.write_all(&with_current_time(state)).and_then(|()| file.rewind()).expect("the state can be written");
@@ -37,7 +38,7 @@ pub(super) fn pack(state: &[u8], sockets: &[OwnedFd]) -> OwnedFd {
     parcel.into()
 }
 
-/// Replaces the first field of the MessagePack map, and leaves all other bytes as they are.
+/// Sets the timestamp, the first field of the state's MessagePack map, to now. All other bytes stay as they are.
 fn with_current_time(state: &[u8]) -> Vec<u8> {
     let mut rest = state;
     rmp::decode::read_map_len(&mut rest).expect("the state is a map");

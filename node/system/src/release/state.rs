@@ -68,7 +68,7 @@ pub fn check_data_folder(release: &Release) {
         cluster.restart(1);
         super::wait_healthy(&cluster, 1);
         state.assert_kept(&cluster, 1);
-        // Sources change what the node reports about their mounts.
+        // Connect sources only in the last pass, because they change what the node reports about their mounts.
         if is_last {
             state.assert_sources_play();
         }

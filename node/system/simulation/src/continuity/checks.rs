@@ -19,11 +19,12 @@ const ADMITTED_MS: u64 = 5_000;
 const FRESH_MS: u64 = 1_000;
 /// The largest allowed difference between a player's buffered audio and the burst length.
 const BUFFER_ERROR_MS: u64 = 1_500;
-/// The longest source stall after which no frame may be missing. It is shorter than the stall limit for two reasons: a
-/// small deficit is never corrected, and a waiting source takes over early.
+/// The longest source stall after which no frame may be missing. The value is below the stall limit, at which the
+/// fallback starts. One reason is that a log that is slightly behind real time is never corrected. The other is that a
+/// waiting source takes over before the stall limit.
 const COVERED_STALL_MS: u64 = 2_200;
-/// How long the studio's frames may be skipped after a fallback or another source has played in their place. The
-/// regulator may need two drift windows to drop the backlog.
+/// How long frames of the main source (the studio) may be skipped after a fallback or another source has replaced it.
+/// The regulator may need two of its drift measurement windows to drop the studio's backlog.
 const DROP_COVERED_MS: u64 = 25_000;
 /// A player disconnects once its buffer has been empty for this long in total.
 const RELEASE_MS: u64 = 1_000;
@@ -195,7 +196,8 @@ impl Checker {
             let is_here = |link: Link| env.net.connects(first, link.node) && env.now >= link.since_ms + connected_ms;
             encoders.iter().filter(|it| it.link.is_some_and(is_here)).map(|it| it.plan.priority).max()
         };
-        // A source of a higher priority that has just connected may still be taking over.
+        // Skip the check if a source of a higher priority has just connected, because that source may still be taking
+        // over.
         let best = best_after(ADMITTED_MS);
         if (best.is_none() && !env.plan.has_fallback) || best_after(0) > best {
             return;

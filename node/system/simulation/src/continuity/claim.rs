@@ -26,8 +26,8 @@ const EPOCH_LIMIT_S: u64 = 2;
 const RETRY_MS: u64 = 250;
 /// The timeout for storing a claim. After the timeout, the claim becomes provisional.
 const STORE_TIMEOUT_MS: u64 = 1_500;
-/// The timeout for a possibly dead node to report the end of its log. It applies to the previous holder, and to any
-/// node without a recent load report.
+/// How long a new origin waits for a possibly dead node to report the end of its log. The previous holder of the claim
+/// counts as possibly dead, and so does any node without a recent load report.
 const HEAD_TIMEOUT_MS: u64 = 300;
 /// The longest time that a new origin waits for the other nodes to report their log ends and to send missing frames.
 const TAIL_TIMEOUT_MS: u64 = 2_000;
@@ -78,8 +78,8 @@ impl Attempt {
         (self.phase, self.phase_ms, self.retry_ms) = (phase, now, now);
     }
 
-    /// Whether the attempt is past querying the holder. From then on, this node reports to other nodes that it has a
-    /// source.
+    /// Whether the attempt has finished querying the node that holds the claim. From then on, this node reports to
+    /// other nodes that it has a source.
     pub(super) fn is_decided(&self) -> bool {
         !matches!(self.phase, Phase::Ask)
     }
@@ -129,7 +129,7 @@ impl Node {
 
     fn ask(&mut self, mut attempt: Attempt, answer: Option<HolderResponse>, env: &mut Env) -> Option<Attempt> {
         if self.claim != attempt.present {
-            // The reason for the attempt is checked again at the next tick.
+            // Abandon the attempt. The next tick starts a new attempt if the mount still needs one.
             return None;
         }
         match self.decision(&attempt, answer, env) {
@@ -202,8 +202,8 @@ impl Node {
         self.follow_store(env);
         self.report(env);
         if is_renewal {
-            // The source continues this node's own log. Another node's log could end with audio from the other side of
-            // a partition.
+            // Continue this node's own log without fetching frames from other nodes. Their logs could end with audio
+            // from the other side of a partition.
             return self.finish(attempt, env);
         }
         let holder = attempt.present.as_ref().map(|claim| claim.origin.node);

@@ -149,8 +149,8 @@ impl Node {
 
     /// Handles the notice that another node has claimed `epoch` and is about to continue the log.
     pub(super) fn fence(&mut self, epoch: u64, priority: i32, env: &mut Env) {
-        // A claim of a lower priority may have been granted while this node was unreachable. A working source stays on
-        // air and contests that claim.
+        // Keep a working source on air if the new claim has a lower priority. Such a claim may have been granted while
+        // this node was unreachable, and the source will contest it.
         let is_kept = |writer: &Writer| writer.origin.priority > priority && self.is_sending(env.now);
         let is_fenced = self.writer.as_ref().is_some_and(|writer| writer.next.epoch < epoch && !is_kept(writer));
         if is_fenced && !env.has(Planted::NoFencing) {
@@ -197,7 +197,7 @@ impl Node {
             let resumes_at = progress.filter(|it| Some(it.position) == newest && connection.resume.is_none());
             match resumes_at {
                 Some(_) => connection.regulator.expect_backlog(),
-                // A fallback or another source has played since the sender's last frame.
+                // Tell the regulator that a fallback or another source has played since the sender's last frame.
                 None if progress.is_some() => connection.regulator.cover(),
                 None => {}
             }
@@ -221,7 +221,7 @@ impl Node {
     pub(super) fn write(&mut self, env: &mut Env) {
         let (Some(writer), now) = (&self.writer, at(env.now)) else { return };
         let Programme::Source(id) = writer.programme else {
-            // The first fallback of an empty log writes a whole burst.
+            // If the log is empty, let the fallback write a whole burst at once.
             let room_us =
                 self.clock.lead_us(now).map_or(micros(BUFFER.min), |lead_us| env.plan.fallback_lead_us - lead_us);
             if self.clock.lead_us(now).is_none() {

@@ -9,7 +9,7 @@ use crate::dice::Rng;
 pub(super) const FAULTS_FROM_MS: u64 = 9_000;
 /// No fault or series of faults begins after this time.
 const FAULTS_UNTIL_MS: u64 = 50_000;
-/// Replaces `FAULTS_UNTIL_MS` in one run out of 25. These long runs reveal small errors that accumulate.
+/// The latest start of a fault in a long run. One run out of 25 is long, to reveal small errors that accumulate.
 const LONG_FAULTS_UNTIL_MS: u64 = 400_000;
 
 /// How a source behaves.

@@ -10,8 +10,8 @@ pub(super) struct Player {
     /// The total time for which the player has had nothing to play.
     pub(super) dry_ms: u64,
     pub(super) last: Option<Audio>,
-    /// When the player last received audio from anything but the studio. For a player that connects during the faults,
-    /// this starts as the connection time, because such audio may have played just before.
+    /// When the player last received audio that was not from the main source (the studio). If the player connects after
+    /// the faults have begun, the initial value is the connection time, because such audio may have played just before.
     pub(super) covered_ms: Option<u64>,
 }
 

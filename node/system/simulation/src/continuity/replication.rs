@@ -41,8 +41,8 @@ struct Subscriber {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SubscriberState {
-    /// The subscriber is new. The fork check waits until this node has frames to send to it. Holds the subscriber's
-    /// playout clock.
+    /// The subscriber is new, and its log has not been checked for a fork yet. That check runs once this node has
+    /// frames to send. The field is the subscriber's playout clock.
     New(PlayoutClock),
     /// The subscriber's log has forked from this node's log. The subscriber receives no frames until a merge epoch
     /// begins.
@@ -89,8 +89,8 @@ impl Node {
             Some(Subscription { id, upstream, is_accepted: false, received_ms: env.now, origin });
     }
 
-    /// The current claim's epoch, and whether the claim's holder has sent a recent load report. After a partition, the
-    /// claim may arrive before the report.
+    /// The current claim's epoch, and whether the claim's holder has sent a recent load report. Both are tracked
+    /// because, after a partition, the claim may arrive before the report.
     fn origin_state(&self) -> Option<(u64, bool)> {
         self.claim.as_ref().map(|claim| (claim.epoch, is_alive(&self.view, claim.origin.node)))
     }
@@ -100,7 +100,8 @@ impl Node {
         let Some(claim) = self.claim.as_ref().filter(|_| self.origin_state() != subscription.origin) else {
             return false;
         };
-        // A working source of a higher priority is about to contest the claim.
+        // Keep an upstream whose working source has a higher priority than the claim, because that source is about to
+        // contest the claim.
         let is_kept = || {
             env.now < subscription.received_ms + WORKING_MS
                 && self.reported_priority(upstream, env).is_some_and(|priority| priority > claim.origin.priority)
@@ -181,8 +182,9 @@ impl Node {
         Batch { starts, marks, frames, lead_us: self.clock.lead_us(at(now)) }
     }
 
-    /// The number of frames that a node with a forked log needs to catch up with this log. Returns `None` if its log
-    /// has not forked, or if it needs the whole backlog anyway.
+    /// The number of frames that a node with a forked log needs to catch up with this node's log. `end` is the end of
+    /// the other node's log. Returns `None` if that log has not forked, or if the other node needs the whole backlog
+    /// anyway.
     fn lacked_frames(&self, end: LogEnd, env: &Env) -> Option<usize> {
         let newest = end.newest.filter(|_| !env.has(Planted::NoForkCheck))?;
         let backlog = self.log.frames().rev().take_while(|frame| frame.position > newest).count();
@@ -239,7 +241,8 @@ impl Node {
             // The subscriber's log is further ahead of real time than this log, so wait.
             Some(_) if end.lead_us > self.clock.lead_us(at(env.now)) => {}
             Some(_) if self.writer.is_some() => subscriber.state = SubscriberState::AwaitsMerge,
-            // Only the origin can begin a merge epoch.
+            // This node is not the origin and cannot begin a merge epoch, so it sends only the frames that the
+            // subscriber lacks.
             Some(lacked) => {
                 subscriber.after = subscriber.after.max(self.log.frames().nth_back(lacked).map(|frame| frame.position));
                 subscriber.state = SubscriberState::Following;

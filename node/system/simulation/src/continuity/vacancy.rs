@@ -15,7 +15,7 @@ use super::{
 
 /// How long before the stall limit a waiting source replaces a stalled source. The fallback acts at the stall limit.
 const WAITING_EARLIER: Duration = Duration::from_millis(400);
-/// Replaces `WAITING_EARLIER` when the load report of the claim's holder is overdue.
+/// How long before the stall limit a waiting source takes over if the claim's holder is late with its load report.
 const WAITING_EARLIER_LATE: Duration = Duration::from_millis(1_200);
 /// How long before the stall limit a node other than the claim's holder starts the fallback. Such a node needs the time
 /// to query the holder first.

@@ -29,8 +29,8 @@ fn ack_before_sync_is_caught_on_disk() {
 #[test]
 fn ack_before_sync_is_caught_in_client_histories() {
     let planted = Planted { ack_before_sync: true, histories_only: true, ..Planted::default() };
-    // Only one seed in several dozen finds this: a client must have seen the lost write, and a node without it must
-    // become leader. The range starts at a seed that is known to find it.
+    // Start at a seed that is known to expose this bug. Only one seed in several dozen does, because a client must have
+    // seen the lost write, and a node that lacks the write must become leader.
     caught_under(None, planted, "not linearizable", 30..=119);
 }
 

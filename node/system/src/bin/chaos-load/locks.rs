@@ -107,7 +107,7 @@ impl Holder<'_> {
                 self.extend_validity(requested_us, reply.ttl);
                 true
             }
-            // The lease is gone.
+            // The lease has expired or was revoked.
             Ok(_) => false,
             // Try another node while the lease is still valid.
             Err(_) => {

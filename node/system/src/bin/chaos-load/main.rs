@@ -5,8 +5,8 @@
 //! and that all members have the same state. It exits with 0 if all checks pass, and with 1 otherwise.
 //!
 //! Each line of the file FAULTS is `MILLISECONDS HOST WHAT`: the Unix time, the number of the affected endpoint (or 0),
-//! and a description. For each fault, the program prints the longest write outage at any other endpoint, up to the next
-//! line that reports recovery.
+//! and a description. For each fault, the program prints the longest write outage at the unaffected endpoints. The
+//! measurement ends at the next line that reports recovery.
 
 mod clients;
 mod finals;

@@ -53,7 +53,7 @@ fn main() -> ExitCode {
 }
 
 async fn run(options: &Options) {
-    // The data must be on a real disk, and /tmp may be in memory.
+    // Store the data below `target`, because the benchmark needs a real disk and /tmp may be in memory.
     let folder = tempfile::tempdir_in("target").expect("a folder below target/");
     let mut clusters = Vec::new();
     for side in &options.sides {

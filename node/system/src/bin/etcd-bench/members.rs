@@ -108,8 +108,8 @@ impl Members {
     pub(crate) fn cpu_time(&self) -> Duration {
         let ticks = |child: &Child| {
             let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id())).expect("the member runs");
-            // The process name is in parentheses and may contain spaces. User and system time are the 12th and 13th
-            // fields after it.
+            // Skip the process name, which is in parentheses and may contain spaces. User and system time are the 12th
+            // and 13th fields after the name.
             let rest = stat.rsplit(')').next().expect("there is a name").split_whitespace();
             rest.skip(11).take(2).map(|ticks| ticks.parse::<u64>().expect("a number")).sum::<u64>()
         };

@@ -64,8 +64,8 @@ pub(crate) async fn fan_out(channels: &[Channel], duration: Duration, receivers:
 
 /// A watch that has been created.
 pub(crate) struct Watcher {
-    /// Dropping this ends the request stream. Otherwise the server would keep the watch after the response stream is
-    /// dropped, and would still serve it in the next round.
+    /// The sender of the request stream. Dropping it ends that stream. If the stream stayed open, the server would
+    /// still serve the watch in the next round, even though the response stream has been dropped.
     _requests: mpsc::Sender<WatchRequest>,
     answers: Streaming<WatchResponse>,
 }

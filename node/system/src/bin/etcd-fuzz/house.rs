@@ -173,7 +173,7 @@ impl Harness {
                     false
                 }
             };
-            // Other clients also disable auth, which invalidates the token.
+            // Log in again if the token is rejected. Other clients may disable auth, which invalidates the token.
             if matches!(&answer, Ok(Err(status)) if matches!(status.code(), Code::Unauthenticated | Code::InvalidArgument))
             {
                 self.log_in().await;

@@ -58,7 +58,8 @@ impl Generator {
     pub(crate) fn call(&mut self, methods: &[Method], revision: i64) -> Call {
         self.revision = revision;
         let mut method = &methods[self.rng.usize(..methods.len())];
-        // If auth were toggled too often, hardly any other request would succeed.
+        // Usually pick another method instead of enabling or disabling auth. If auth were toggled too often, hardly any
+        // other request would succeed.
         while RARE_METHODS.iter().any(|name| method.path.ends_with(name)) && !self.one_in(30) {
             method = &methods[self.rng.usize(..methods.len())];
         }
@@ -208,7 +209,7 @@ impl Generator {
 
     fn bytes(&mut self, name: &str) -> Bytes {
         let length = match name {
-            // Large requests get their size from their values.
+            // Make a request large by giving it large values.
             "value" if self.left > 10_000 => self.rng.usize(..self.left),
             "value" => self.rng.usize(..200),
             _ if self.one_in(100) => self.rng.usize(..self.left.clamp(1, 100_000)),

@@ -23,8 +23,9 @@ const CONNECT_BATCH: usize = 256;
 const AGENT: &str =
     "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36";
 
-/// A distinct server address for listener `number`, in the network that `scripts/bench` makes local. A connection to
-/// such an address also has it as its source address, so each listener is a separate client group.
+/// A distinct server address for listener `number`, in the network that `scripts/bench` routes to loopback. The kernel
+/// uses the same address as the connection's source address, so the server puts each listener in a separate client
+/// group.
 pub(crate) fn address(number: usize, port: u16) -> SocketAddr {
     let number = u32::try_from(number % 60_000).expect("the number is below 60,000");
     (Ipv4Addr::from_bits(Ipv4Addr::new(11, 0, 0, 1).to_bits() + (number << 8)), port).into()

@@ -20,7 +20,8 @@ use autoradio_system::{Encoding, program};
 
 use crate::{goals::Goals, server::Build};
 
-/// The seconds of audio that sources need in addition to the measured time. No node outlives that audio.
+/// The seconds of audio that the sources' file holds in addition to the measured time. The margin is long enough that
+/// no source reaches the end of the file while its node runs.
 const SOUND_S: u32 = 150;
 const USAGE: &str =
     "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short|hls] [--listeners N] [--seconds N]";

@@ -39,7 +39,8 @@ pub(crate) struct Server {
     pub(crate) port: u16,
 }
 
-/// A process id and its CPU time in nanoseconds per thread. The per-process counter only has a resolution of 10 ms.
+/// A process id, and the CPU time of each of its threads in nanoseconds. Threads are read separately because the
+/// per-process counter only has a resolution of 10 ms.
 pub(crate) struct CpuTime(u32, BTreeMap<PathBuf, u64>);
 
 impl Server {
@@ -88,7 +89,7 @@ impl ServerProcess {
     fn start(name: &'static str, command: impl FnOnce(&Path, u16) -> Command) -> Self {
         static PORTS: AtomicU16 = AtomicU16::new(10_000);
         let (folder, port) = (tempfile::tempdir().expect("a temporary folder"), PORTS.fetch_add(4, Ordering::Relaxed));
-        // Icecast runs as a separate user, and must be able to read its files in this folder.
+        // Make the folder readable by all, because Icecast runs as a separate user and reads its files from here.
         fs::set_permissions(folder.path(), PermissionsExt::from_mode(0o755)).expect("our own folder");
         let child = command(folder.path(), port).stdout(Stdio::null()).spawn().expect("the server starts");
         Self { server: Server { name, pid: child.id(), port }, icecast_port: port + 1, children: vec![child], folder }

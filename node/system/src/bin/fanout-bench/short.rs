@@ -22,7 +22,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Measures playlists, redirects and `/healthz`, on new connections and on keep-alive connections.
 pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
-    // With proxying off, a request for the mount's path gets a redirect.
+    // Turn proxying off, so that a request for the mount's path gets a redirect.
     let mut running: Vec<_> =
         bench.builds.iter().map(|build| ServerProcess::node(build, &bench.sound, false)).collect();
     running.push(ServerProcess::nginx());
@@ -82,8 +82,8 @@ fn send_request(stream: &mut BufReader<TcpStream>, request: &str, status: &str) 
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head)? > 0 {}
     head.make_ascii_lowercase();
-    // A node refuses listeners once its redirects in the current second have used up the free capacity. A refusal costs
-    // as much CPU time as a redirect.
+    // Accept a refusal in place of a redirect, because both cost the same CPU time. A node refuses listeners once its
+    // redirects in the current second have used up the free capacity.
     let is_full = status == "302" && head.contains("retry-after");
     assert!(is_full || head.split(' ').nth(1) == Some(status), "{head}");
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());

@@ -25,7 +25,8 @@ use crate::node::{Ports, make_mount};
 const MOUNTS: u64 = 12;
 const LISTENERS: u64 = 150;
 const WATCHERS: u64 = 40;
-/// The number of keys written. The Raft log keeps the last few thousand writes, which is bounded and not a leak.
+/// The number of keys that the workload writes. The Raft log also keeps the last few thousand writes, but that memory
+/// is bounded and is not a leak.
 const KEYS: u64 = 50;
 const VALUE_BYTES: usize = 500;
 /// The header of an MP3 frame of 128 kbit/s at 44,100 Hz. The next constants give the frame's size and play time.

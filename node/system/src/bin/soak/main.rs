@@ -39,7 +39,7 @@ async fn main() -> ExitCode {
         return ExitCode::from(2);
     };
     let folder = tempfile::tempdir().expect("a temporary folder");
-    // Icecast runs as a separate user, and must be able to read its files in this folder.
+    // Make the folder readable by all, because Icecast runs as a separate user and reads its files from here.
     std::fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).expect("it is ours");
     let mut node = Node::start(folder.path()).await;
     println!("{:>7} {:>10} {:>6}", "time", "resident", "files");
