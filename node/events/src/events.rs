@@ -52,7 +52,7 @@ impl Events {
     }
 
     pub(super) fn announce(&self, event: Event) {
-        // Sending fails only if there is no subscriber.
+        // Ignore the result: sending fails only if there is no subscriber.
         drop(self.0.send(Arc::new(TimedEvent { event, at: Timestamp::now() })));
     }
 }

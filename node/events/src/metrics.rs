@@ -28,7 +28,7 @@ pub struct Metrics {
 impl Metrics {
     /// Adds the metrics to a registry.
     pub fn register(&self, registry: &mut Registry) {
-        // prometheus-client adds `_total` itself.
+        // The names omit `_total`, because prometheus-client appends that suffix to counters.
         for (name, help, counter) in [
             ("sent_bytes", "Bytes sent to listeners", &self.sent_bytes_total),
             ("hooks_failed", "Events that were not delivered to a webhook", &self.hooks_failed_total),

@@ -26,8 +26,8 @@ const LANE_CAPACITY: usize = 4_096;
 /// The number of lanes per webhook for listener events. These events arrive by the hundred, and separate lanes keep
 /// them from delaying other events.
 const LISTENER_LANES: u8 = 4;
-/// The maximum number of delivery attempts per event. With the backoff below, the attempts span a restart of the
-/// receiver.
+/// The maximum number of delivery attempts per event. With the delays of `BACK_OFF`, the attempts last long enough for
+/// a receiver to restart.
 const ATTEMPTS_MAX: u32 = 4;
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(4));
 
@@ -87,7 +87,7 @@ async fn post_all(ctx: Context, client: WebhookClient, url: String, mut waiting:
             Err(error) => {
                 ctx.metrics.hooks_failed_total.inc();
                 if throttle.is_due() {
-                    // The URL's path may be a secret.
+                    // Log only the URL's origin, because its path may be a secret.
                     let origin = redact::origin(&url);
                     tracing::warn!(
                         "cannot deliver an event to the webhook at {origin}: {error}; see radioctl hook list"

@@ -15,8 +15,8 @@ use autoradio_placement::{
 use autoradio_stream::logs::{Burst, MountLogs};
 use tokio::time::Instant;
 
-/// The shortened burst that listeners get when many join at once. This much audio only lasts until the next regular
-/// write, so it needs no extra bandwidth.
+/// The shortened burst that listeners get when many join at once. It only bridges the time until the listener's next
+/// regular write, so it needs no extra bandwidth.
 pub(crate) const SHORT_BURST: Duration = Duration::from_secs(1);
 
 /// This node's `--bwlimit`, and how much of it is in use. Cheap to clone.

@@ -77,7 +77,8 @@ impl HandoverState {
 pub(crate) struct ParkedConnection {
     pub(crate) connection: Connection,
     pub(crate) socket: OwnedFd,
-    /// Keeps the mount's chunks in memory. They would be dropped as soon as the mount has no listeners.
+    /// Keeps the mount's chunks in memory. Without this handle, the chunks would be dropped as soon as the mount has no
+    /// listeners.
     pub(crate) _listening: Option<ListenerHandle>,
 }
 

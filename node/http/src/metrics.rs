@@ -23,7 +23,7 @@ pub struct Metrics {
 impl Metrics {
     /// Adds the metrics to a registry.
     pub fn register(&self, registry: &mut Registry) {
-        // prometheus-client adds `_total` itself.
+        // The names omit `_total`, because prometheus-client appends that suffix to counters.
         for (name, help, counter) in [
             ("listeners_admitted", "Listeners admitted", &self.listeners_total),
             ("slow_listeners", "Times that a listener fell behind and missed audio", &self.slow_listeners_total),

@@ -129,7 +129,7 @@ impl ChildSupervisor {
         let err = child.stderr.take().map(|pipe| tokio::spawn(log_output(NAME, pipe, last.clone())));
         let ended = self.watch(&mut child).await;
         for reader in [out, err].into_iter().flatten() {
-            // A grandchild might hold the pipe open.
+            // Wait only briefly for the remaining output, because a grandchild process might hold the pipe open.
             let abort = reader.abort_handle();
             if timeout(Duration::from_millis(200), reader).await.is_err() {
                 abort.abort();
@@ -137,7 +137,8 @@ impl ChildSupervisor {
         }
         match ended {
             RunOutcome::Exited(reason) => {
-                // Icecast prints configuration errors to its output, and writes later errors to its log.
+                // Use the last line of Icecast's output, or else of its log. Icecast prints configuration errors, but
+                // logs later errors.
                 let last_line = match last.get() {
                     line if line.is_empty() => self.last_log_line().await,
                     line => Some(line),

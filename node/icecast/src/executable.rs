@@ -10,7 +10,8 @@ use std::{
 use autoradio_runtime::child::{User, command, create_private_dir, user};
 use tokio::process::Command;
 
-/// The names of the executable: first on Debian, then on other systems. Debian's Icecast user also has the first name.
+/// The executable's name on Debian, and its name on other systems. On Debian, `icecast2` is also the name of Icecast's
+/// user.
 pub(super) const PROGRAMS: [&str; 2] = ["icecast2", "icecast"];
 /// The generated configuration, in the child's directory.
 const CONFIG_FILE: &str = "icecast.xml";
@@ -33,7 +34,7 @@ pub(super) struct Program {
 
 impl Program {
     pub(super) fn new(path: PathBuf, dir: PathBuf) -> Self {
-        // Icecast refuses to run as root.
+        // Look up an unprivileged user, because Icecast refuses to run as root.
         Self { path, dir, user: user(&[PROGRAMS[0]]) }
     }
 
@@ -68,8 +69,8 @@ impl Program {
     /// The command that runs Icecast in the foreground.
     pub(super) fn command(&self) -> Command {
         let mut command = command(&self.path, &["-c", CONFIG_FILE], &self.dir, self.user.as_ref());
-        // Icecast checks passwords with the daemon through libcurl, which would otherwise send them to the system's
-        // HTTP proxy.
+        // Disable HTTP proxies. Icecast sends passwords to the daemon through libcurl, which would otherwise route them
+        // through the system's proxy.
         command.env("no_proxy", "*");
         command
     }

@@ -109,7 +109,7 @@ async fn feed_with_retries(mount: &str, tap: &mut impl Tap, target: &Target) {
             Ok(FeedItem::End) => {}
             Ok(_) => continue,
             Err(error) => {
-                // Usually Icecast is restarting, which its supervisor logs.
+                // Log at debug level only. The usual cause is a restart of Icecast, which its supervisor already logs.
                 tracing::debug!(mount, %error, "the feed to the local Icecast failed; reconnecting");
                 if began.elapsed() > BACK_OFF.1 {
                     wait = BACK_OFF.0;

@@ -112,7 +112,8 @@ impl Inlet {
     /// Kicks the inlet's encoder, and waits until the path is free.
     pub async fn clear(&self) -> io::Result<()> {
         let kill = || self.all.target.admin("killsource", Some(self.mount.as_str()));
-        // A source that Icecast reports as "not available" still occupies the path.
+        // Repeat until Icecast reports that the source does not exist. A source that is "not available" still occupies
+        // the path.
         poll_until(|| async { Ok(kill().await?.contains("Source does not exist").then_some(())) }).await
     }
 }

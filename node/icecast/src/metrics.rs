@@ -23,7 +23,7 @@ pub struct Metrics {
 impl Metrics {
     /// Adds the metrics to a registry.
     pub fn register(&self, registry: &mut Registry) {
-        // prometheus-client adds `_total` itself.
+        // The names omit `_total`, because prometheus-client appends that suffix to counters.
         for (name, help, counter) in [
             ("icecast_starts", "Starts of the local Icecast", &self.icecast_starts_total),
             ("icecast_feeds", "Connections made to feed the local Icecast", &self.icecast_feeds_total),

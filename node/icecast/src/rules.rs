@@ -162,14 +162,14 @@ pub fn icecast_xml(
             }
             logins::inlet(doc, config, name);
         }
-        // Icecast's status pages need their style sheets.
+        // Serve static files, because Icecast's status pages need their style sheets.
         doc.leaf("fileserve", "1");
         paths(doc, config, mounts.keys());
         doc.element("logging", &[], |doc| {
             doc.leaf("accesslog", "access.log");
             doc.leaf("errorlog", "error.log");
             doc.leaf("loglevel", "3");
-            // In KiB. It is small because nothing rotates the logs in this directory.
+            // Limit the log's size, in KiB. The limit is small because nothing rotates the logs in this directory.
             doc.leaf("logsize", "10000");
         });
         doc.element("security", &[], |doc| {
@@ -230,7 +230,8 @@ fn mount(
     let burst = burst_bytes(mount.burst_ms, bitrate_bits_per_s);
     doc.element("mount", &[("type", "normal")], |doc| {
         doc.leaf("mount-name", &config.layout.feed_path(name));
-        // Otherwise Icecast sends titles in Latin-1, with entities such as `&#8211;` for other characters.
+        // Set the charset. By default Icecast sends titles in Latin-1, with entities such as `&#8211;` for other
+        // characters.
         doc.leaf("charset", "UTF-8");
         logins::feed_authentication(doc, config, name);
         doc.leaf("max-listeners", &max_listeners(config, mount));

@@ -14,7 +14,7 @@ pub struct Metrics {
 impl Metrics {
     /// Adds the metrics to a registry.
     pub fn register(&self, registry: &mut Registry) {
-        // prometheus-client adds `_total` itself.
+        // The names omit `_total`, because prometheus-client appends that suffix to counters.
         for (name, help, counter) in [
             ("transcoder_starts", "Starts of liquidsoap for transcoding", &self.transcoder_starts_total),
             ("transcoder_failures", "Times that liquidsoap exited or failed to start", &self.transcoder_failures_total),

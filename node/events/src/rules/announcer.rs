@@ -55,7 +55,8 @@ impl Announcer {
             return Vec::new();
         }
         if self.origins.is_none() {
-            // The previous process or another node has already announced these titles.
+            // Record the current titles without announcing them. The previous process or another node has already done
+            // so.
             let at_origin = |(mount, claim): (&MountName, &Claim)| {
                 Some((mount.clone(), view.loads.get(&claim.origin.node)?.load.mounts.get(mount)?.title.clone()))
             };
@@ -70,7 +71,8 @@ impl Announcer {
         let to = view.catalog.members.keys().copied().find(|id| is_ready(view, *id)).unwrap_or(view.me);
         let mut own = Vec::new();
         for event in events {
-            // A node cannot announce its own return, because it does not know that it was considered down.
+            // Exclude the node that the event concerns. A node does not know that it was considered down, so it cannot
+            // announce its own return.
             let can_announce = |id: &NodeId| is_ready(view, *id) && node_label(view, *id) != event.node;
             let other = || view.catalog.members.keys().copied().find(can_announce).unwrap_or(view.me);
             match if event.event == Topic::NodeUp { other() } else { to } {
@@ -85,7 +87,8 @@ impl Announcer {
     fn sources(&mut self, view: &ClusterView) -> Vec<Event> {
         let mut now = view.catalog.origins.clone();
         let before = self.origins.take().unwrap_or_else(|| now.clone());
-        // A source that claims its mount again after an upgrade or a lost lease never went off air.
+        // Emit no events for a source that claims its mount again after an upgrade or a lost lease, because that source
+        // never went off air.
         for (mount, old) in before.iter() {
             if now.get(mount).is_some_and(|new| new.epoch != old.epoch && new.origin == old.origin) {
                 now.insert(mount.clone(), old.clone());

@@ -92,7 +92,8 @@ impl WebhookClient {
         let request = request(url, json)?;
         let tls = self.tls_config(url).await?;
         let addresses = resolve(url.clone()).await.map_err(PostError::Resolve)?;
-        // hyper divides the connect timeout among the addresses of each family, and tries both families at once.
+        // Scale the connect timeout by the size of the larger address family. hyper divides the timeout among the
+        // addresses of each family, and tries both families at once.
         let ipv4 = addresses.iter().filter(|address| address.is_ipv4()).count();
         let per_family = ipv4.max(addresses.len() - ipv4);
         let connect_timeout = CONNECT_TIMEOUT.saturating_mul(u32::try_from(per_family).unwrap_or(u32::MAX));
@@ -102,7 +103,7 @@ impl WebhookClient {
         tcp.set_connect_timeout(Some(connect_timeout));
         let client = Client::builder(TokioExecutor::new())
             .pool_max_idle_per_host(0)
-            // Simple receivers match header names case-sensitively.
+            // Send header names in title case, because simple receivers match them case-sensitively.
             .http1_title_case_headers(true)
             // A malformed header in a successful response must not cause the event to be sent again.
             .http1_ignore_invalid_headers_in_responses(true)

@@ -51,7 +51,8 @@ pub(crate) fn count(ctx: &Context, mount: &MountName, fetches: Vec<Fetch>) {
     let catalog = ctx.raft.catalog();
     for fetch in fetches.into_iter().filter(|_| catalog.mounts.contains_key(mount)) {
         ctx.hls.count(mount, fetch, |ip, user_agent| {
-            // HLS requests cost a client less than open streams do, so the per-address listener limit applies here too.
+            // Apply the per-address listener limit to HLS too, because HLS requests are even cheaper for a client than
+            // open streams.
             let permit = ctx.listener_slots.acquire(ip).ok()?;
             let visit = RequestRecord::begin_session(&ctx.reporter, ip, user_agent).start_listening(mount, false);
             Some(Box::new((permit, ctx.logs.listen(mount, &catalog), ListenerGaugeGuard::new(&ctx.metrics), visit)))

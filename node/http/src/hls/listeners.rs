@@ -193,7 +193,7 @@ impl HlsListeners {
     /// Removes expired entries, and listeners that have left, were kicked, or are now counted by another node.
     pub(crate) fn sweep(&self, is_ours: impl Fn(u64) -> bool) {
         let gone = self.lock().sweep(Instant::now(), is_ours);
-        // Dropping a listener emits an event, which must happen outside the lock.
+        // Drop the listeners after the lock is released, because dropping a listener emits an event.
         drop(gone);
     }
 }

@@ -43,7 +43,8 @@ fn url(view: &ClusterView, member: &Member, mount: &MountName) -> Option<String>
 /// Chooses a listener's destination. `turn` is a counter of the listeners that this node has redirected.
 #[must_use]
 pub(crate) fn for_listener(view: &ClusterView, mount: &MountName, turn: u64) -> Destination {
-    // Icecast does not parse native FLAC, so it keeps no header for listeners who join later.
+    // Serve native FLAC from this node's HTTP server. Icecast does not parse that format, so it keeps no header for
+    // listeners who join later.
     let mut logs = running(view).filter_map(|(_, load)| load.mounts.get(mount)).filter(|log| log.live);
     if logs.any(|log| log.content_type.split(';').next().is_some_and(|it| it.trim_end().ends_with("flac"))) {
         return Destination::HttpServer;

@@ -67,7 +67,7 @@ pub(crate) async fn accept(
         }
         let stream = Transport::Plain(Socket::new(stream));
         let mut opening = connection::open(state.clone(), stream, Client::at(from), permit.clone());
-        // A panic must end only this connection, as it would in a task, and not the accept loop.
+        // Catch panics, so that a panic ends only this connection and not the accept loop.
         match catch_unwind(AssertUnwindSafe(|| opening.as_mut().poll(&mut Context::from_waker(Waker::noop())))) {
             Ok(Poll::Ready(Ok(ConnectionOutcome::Closed))) | Err(_) => {}
             Ok(Poll::Ready(Ok(ConnectionOutcome::ClosedAfterHls))) => port.count_hls(),

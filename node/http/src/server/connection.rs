@@ -128,7 +128,8 @@ async fn read_requests(
         {
             break;
         }
-        // Inside TLS the bytes come from the client, so a PROXY header is not trusted there.
+        // Accept a PROXY header only on a plain connection from a trusted proxy. Inside TLS, the bytes come from the
+        // client.
         let is_proxy = number == 1 && !peer.is_secure && is_trusted(&ctx.config.trusted_proxies, peer.address.ip());
         let head = read_head(&mut stream, &mut read, is_proxy.then_some(&mut peer));
         let head = short_responses::with_timeout(HEAD_TIMEOUT, "sending the head", head).await??;
@@ -190,7 +191,7 @@ async fn read_head(
     buffer: &mut BytesMut,
     mut proxied: Option<&mut Client>,
 ) -> Result<Head, ConnectionError> {
-    // On a keep-alive connection the head may be buffered already.
+    // Parse before reading, because a keep-alive connection may have buffered the next head already.
     let mut needs_more = buffer.is_empty();
     loop {
         if buffer.capacity() == buffer.len() {
@@ -213,7 +214,7 @@ async fn read_head(
             }
             proxied = None;
         }
-        // Parsing may have to detect a charset, which is too slow for the accept loop.
+        // Leave the accept loop first if parsing may have to detect a charset, because detection is slow.
         if !buffer.is_ascii() || buffer.contains(&b'%') {
             yield_to_accept_loop().await;
         }

@@ -96,7 +96,7 @@ pub(crate) async fn serve(
         body.clear();
     }
     if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
-        // Count before the write, which is slow on a nearly saturated link.
+        // Count the fetch before writing the response, because the write is slow on a nearly saturated link.
         ctx.bandwidth.count_fetch(&mount, segment, client_group, body.len());
         ctx.hls.end_arrival(&mount, client_group);
     }
@@ -217,8 +217,8 @@ async fn wait_for_playlist(
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
         check_audio(ctx, live.name())?;
         let is_stale = listed.is_behind && player_state == PlayerState::New;
-        // After a partition the playlist starts again with one segment, and a player that is listening needs it at
-        // once.
+        // Require only one segment for a player that is already listening. After a partition the playlist restarts with
+        // one segment, and such a player needs it at once.
         let enough = if player_state == PlayerState::New { SEGMENTS_MIN } else { 1 };
         if listed.segments.len() >= enough && !is_stale {
             return Ok(listed);

@@ -58,8 +58,8 @@ pub(crate) async fn serve(
             accepted = connection.accept() => match accepted {
                 None => break Ok(()),
                 Some(Err(error)) => break Err(std::io::Error::other(error).into()),
-                // A stream that the client has reset no longer counts against HTTP/2's stream limit. It counts in
-                // `requests` until its task ends, so that number is limited too.
+                // Limit the number of request tasks too. A stream that the client has reset no longer counts against
+                // HTTP/2's stream limit, but its task may still be running.
                 Some(Ok((request, respond))) if permit.begin_request().is_some() && requests.len() < 2 * STREAMS_MAX as usize => {
                     // Close the connection after an HLS request. A player that reused the connection would hang if this
                     // machine died.
@@ -75,7 +75,7 @@ pub(crate) async fn serve(
                 is_closing = true;
                 connection.graceful_shutdown();
             }
-            // The descriptor is open for as long as `connection` lives.
+            // Checking the socket here is safe, because its descriptor stays open for as long as `connection` lives.
             () = sleep(IDLE_TIMEOUT) => if is_idle || socket.as_ref().is_some_and(liveness::is_gone) { break Err(idle()) },
         }
     };

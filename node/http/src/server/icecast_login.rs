@@ -124,7 +124,7 @@ async fn admit(
         .ok()
         .flatten()
         .ok_or(RefusalReason::MountInUse)?;
-    // An earlier encoder that could not be disconnected must not go on air under this login.
+    // Disconnect any encoder that is still on the inlet, so that it does not go on air under this login.
     inlet.clear().await.map_err(|error| RefusalReason::Busy(format!("the local Icecast does not respond: {error}")))?;
     Ok(Some(inlet))
 }

@@ -32,7 +32,8 @@ pub(crate) async fn listener(state: &ServerState, mount: &MountName, head_only: 
     let refused = |refuse| Some(refusal(&refuse, &date::now(), !head_only));
     let Some(settings) = state.mount(mount).await else { return refused(RefusalReason::UnknownMount) };
     if state.context().logs.isolation().is_starved(mount) {
-        // Admission sends the listener to a node that has audio, or rejects it.
+        // Do not redirect to an Icecast. This server's admission check sends the listener to a node that has audio, or
+        // rejects it.
         return None;
     }
     if let Err(refuse) = listener_admission::check_mount(state.context(), &settings, mount) {
@@ -60,7 +61,8 @@ pub(crate) async fn source(state: ServerState, request: Request, mount: MountNam
     let ctx = state.context();
     let is_transcoder =
         ctx.transcoders.sender(&ctx.config.http_listen, &mount, &request.head, request.from.ip()).is_some();
-    // Icecast 2.4 does not decode chunked bodies: the chunk sizes would end up in the audio.
+    // Do not redirect a source with a chunked body. Icecast 2.4 does not decode chunks, so their sizes would end up in
+    // the audio.
     if !is_transcoder
         && !request.head.is_chunked()
         && state.mount(&mount).await.is_some()

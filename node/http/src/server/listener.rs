@@ -101,7 +101,7 @@ pub(crate) struct Listener {
     attendance: Option<ListenerRegistration>,
     /// When the listener joined this mount in this process.
     joined_at: Instant,
-    /// A transcoder stays connected however long the mount has no source.
+    /// Whether the listener is a transcoder, which stays connected however long the mount has no source.
     pub(crate) is_transcoder: bool,
     _counted: Option<ListenerGaugeGuard>,
     /// The listener's slot and bandwidth. `None` for a transcoder.

@@ -44,7 +44,7 @@ fn credentials(ctx: &Context, request: &Request, mount: &MountName, password: Op
     }
     match (password, auth::basic_credentials(&request.head)) {
         (Some(password), _) => Credentials::Password(password.to_owned()),
-        // Control panels send titles under the user name of Icecast's administrator.
+        // Accept `admin` as a generic user name, because control panels send titles as Icecast's administrator.
         (None, Credentials::User { user, password }) if user == ADMIN => Credentials::GenericUser { user, password },
         (None, credentials) => credentials,
     }

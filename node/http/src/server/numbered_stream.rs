@@ -56,7 +56,8 @@ struct ChunkHeader<'a> {
     url: Option<&'a str>,
 }
 
-/// Serves a listener until it ends. A handover disconnects it, because the player resumes at the next frame anyway.
+/// Serves a listener until it disconnects. The connection is not handed over during an upgrade, because the player can
+/// reconnect and resume at the next frame.
 pub(crate) async fn serve(state: ServerState, mut request: Request, mount: MountName) -> Result<(), ConnectionError> {
     let ctx = state.context();
     let Some(settings) = state.mount(&mount).await else { return request.refuse(&RefusalReason::UnknownMount).await };

@@ -98,7 +98,7 @@ impl Pages {
     ) -> Result<(), ConnectionError> {
         let Transport::Http2(mut stream) = stream else { return Err(io::Error::other("not an HTTP/2 stream").into()) };
         let is_head = parts.method == Method::HEAD;
-        // Handlers see the origin form and a `Host` header, as on HTTP/1.
+        // Convert the request to HTTP/1's form, so that handlers see a URI without a host, and a `Host` header.
         if let Some(authority) = parts.uri.authority() {
             parts.headers.insert(hyper::header::HOST, authority.as_str().parse().map_err(io::Error::other)?);
         }

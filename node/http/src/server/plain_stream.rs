@@ -107,8 +107,8 @@ async fn open_stream(
         Some(_) => Burst::Fixed(SHORT_BURST),
     };
     let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, burst, is_transcoder).await;
-    // Transcoders get no stream of an unknown codec. Such a stream could be a playlist, and the transcoder would fetch
-    // its URLs.
+    // Refuse to send a transcoder a stream of an unknown codec. Such a stream could be a playlist, and the transcoder
+    // would fetch its URLs.
     let is_known = |joined: &ListenerStart| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
     let Some(joined) = joined.filter(|joined| !is_transcoder || is_known(joined)) else {
         request.refuse(&check_audio(ctx, mount).err().unwrap_or(RefusalReason::NoSource)).await?;
@@ -151,7 +151,8 @@ async fn join(
             Err(_) if awaits_fallback(ctx, settings, listening.live()) => continue,
             joined => joined.ok().flatten(),
         };
-        // The codec is known only after joining. Only Ogg has chains, so the log is not searched for other containers.
+        // Check the container before looking up the codec in the log, because only Ogg streams can be chained. Both are
+        // known only after joining.
         let is_ogg = joined.as_ref().is_some_and(|it| Container::of_mime(&it.burst.content_type) == Container::Ogg);
         if !is_ogg || player.one_chain || is_transcoder || !Player::needs_one_chain(head, settings.chain, codec) {
             return (listening, joined);
@@ -172,7 +173,7 @@ fn response_head(
     let catalog = ctx.raft.catalog();
     let ice = &mut catalog.origins.get(name).map_or_else(BTreeMap::new, |claim| claim.origin.ice.clone());
     if mount.title.is_none() && ice.get("name").is_none_or(String::is_empty) {
-        // VLC requests titles only if the stream has a name.
+        // Give the stream a name, because VLC requests titles only from a named stream.
         ice.insert("name".into(), name.to_string());
     }
     let date = date::now();

@@ -38,7 +38,8 @@ impl Player {
     pub(crate) fn of(head: &RequestHead, chain: Option<bool>) -> Self {
         let agent = head.user_agent();
         let lavf = agent.strip_prefix("Lavf/").and_then(|version| version.split('.').next()?.parse::<u32>().ok());
-        // Browsers send `Sec-Fetch-Dest` only over HTTPS. A script that decodes the stream itself wants the titles.
+        // Detect a browser's media player by `Sec-Fetch-Dest`, which browsers send only over HTTPS. The value `empty`
+        // marks a script that decodes the stream itself and wants the titles.
         let is_browser = match head.header("sec-fetch-dest") {
             Some(destination) => destination != "empty",
             None => agent.starts_with("Mozilla/"),

@@ -81,12 +81,13 @@ impl<'a> Port<'a> {
 
     fn try_accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         let (socket, from) = SockRef::from(self.listener).accept4(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC)?;
-        // A connection inherits the listening socket's options. Only connections that were queued before this process
-        // started lack them.
+        // Set the socket options only if the connection lacks them. Connections inherit the listening socket's options,
+        // unless they were queued before this process started.
         let prepared =
             socket.tcp_nodelay().and_then(|has| if has { Ok(()) } else { set_options(&SockRef::from(&socket)) });
         let from = prepared.ok().and(from.as_socket()).ok_or(io::ErrorKind::ConnectionAborted)?;
-        // systemd's socket reports IPv4 clients as IPv4-mapped IPv6 addresses.
+        // Convert the address to its canonical form, because systemd's socket reports IPv4 clients as IPv4-mapped IPv6
+        // addresses.
         Ok((socket.into(), SocketAddr::new(from.ip().to_canonical(), from.port())))
     }
 }

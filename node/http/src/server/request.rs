@@ -95,7 +95,8 @@ impl Request {
     /// body, so that both can share one write.
     pub(crate) fn start_stream(&mut self, response: &Response) -> Result<Vec<u8>, ConnectionError> {
         let unsent = self.stream.start_response(response)?;
-        // The caller counts the bytes that it writes. An HTTP/2 head counts with its HTTP/1 length.
+        // Count only the bytes that were sent here, because the caller counts those that it writes. An HTTP/2 head is
+        // counted with its HTTP/1 length.
         self.visit.record_sent((response.http1_len() - unsent.len()) as u64);
         Ok(unsent)
     }

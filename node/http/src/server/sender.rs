@@ -22,8 +22,8 @@ use tokio::{
 use super::{ConnectionError, request::close_with, transport::Transport};
 use crate::context::Context;
 
-/// Every two seconds, a report includes the node list if the list has changed. This is the number of reports in that
-/// time. The load reports from which the list is built lag by less than two seconds.
+/// The number of progress reports in two seconds. At that interval, a report includes the node list if the list has
+/// changed. The list is built from load reports, which lag by less than two seconds.
 const REPORTS_PER_NODE_LIST: u64 = 2_000 / REPORT_INTERVAL_MS;
 
 /// Plays the sender's frames until its connection ends. The connection is never handed over, because the sender
@@ -96,7 +96,7 @@ async fn report(
             report.node = view.catalog.members.get(&view.me).map(|me| me.name.clone()).unwrap_or_default();
             let newest = ctx.logs.get(mount).and_then(|live| live.newest()).map(|at| (at.epoch, at.seq));
             let nodes = addresses(&view, client.is_secure, mount, std::mem::replace(&mut recent, newest));
-            // A sender behind a proxy cannot reach the nodes' own addresses.
+            // Send no node list to a sender behind a proxy, because it cannot reach the nodes' own addresses.
             if !client.is_proxied && nodes != listed_nodes {
                 listed_nodes.clone_from(&nodes);
                 report.nodes = nodes;

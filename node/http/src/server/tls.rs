@@ -34,7 +34,7 @@ pub(crate) async fn serve(
     let opened = Box::pin(timeout(HANDSHAKE_TIMEOUT, handshake(state.context(), config, stream, from))).await;
     let served = match opened {
         Ok(Ok((stream, client))) if stream.is_http2() => {
-            // Each stream takes its own handover token.
+            // Release the connection's handover token, because each HTTP/2 stream takes its own.
             drop(request);
             Box::pin(http2::serve(state, limiter, Transport::Tls(stream), client, permit)).await
         }

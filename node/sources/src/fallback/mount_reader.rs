@@ -72,8 +72,8 @@ impl MountReader {
 
     /// See [`super::feed::Feed::seek`].
     pub(super) fn seek(&mut self, progress: Option<Progress>, deficit: Duration) -> Duration {
-        // Start so that both logs are equally far ahead of real time. This mount then has the same jitter as the
-        // fallback mount.
+        // Choose the start so that this mount's log and the fallback's log are equally far ahead of real time. Both
+        // mounts then have the same jitter.
         let wanted_us = (micros(deficit) + self.live.lead_us().unwrap_or(0)).max(0);
         let found = self.live.with_log(|log| {
             let is_resume_point = |at: Position| {

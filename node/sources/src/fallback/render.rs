@@ -156,7 +156,7 @@ async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite
     let write = async move {
         for chunk in original {
             let chunk = chunk.load().map_err(|error| format!("cannot read the file: {error}"))?;
-            // ffmpeg has read enough or has failed. Its exit status shows which.
+            // Stop on a write error: ffmpeg has either read enough or failed, and its exit status shows which.
             if input.write_all(&chunk).await.is_err() {
                 break;
             }

@@ -132,7 +132,7 @@ async fn play(
     };
     let begun = tokio::select! {
         begun = begun => begun,
-        // If the fallback has already claimed the mount, the new source takes over that claim.
+        // Keep the claim when a source arrives, because that source takes it over.
         () = seat.displace.cancelled() => return EndReason::Source,
         () = seat.stop.cancelled() => return EndReason::Source,
     };
@@ -165,7 +165,8 @@ async fn play(
             Ok(()) = catalogs.changed() => {}
             Ok(()) = leases.changed() => {}
         }
-        // After a pause of this process, the players' buffers are empty.
+        // Limit how much missed audio is made up for, because players' buffers have run empty after a pause of this
+        // process.
         live.limit_deficit(ctx.raft.catalog().mounts.get(live.name()).map(Arc::as_ref));
         match writer.claim_status(&catalogs.latest(), leases.latest()) {
             ClaimStatus::Held => {}
@@ -184,7 +185,7 @@ async fn play(
 async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mut Choice) {
     let settings = ctx.raft.catalog().mounts.get(live.name()).cloned();
     if live.lead_us().is_none() {
-        // The first listeners need a burst.
+        // Start the playout clock behind real time, so that the log holds a burst for the first listeners.
         live.set_lead_us(-micros(live.player_buffer(settings.as_deref()).min));
     }
     live.limit_deficit(settings.as_deref());

@@ -95,7 +95,8 @@ impl Vacancy {
     ) -> Option<Self> {
         let live = ctx.on_air.get(name);
         let source = live.as_ref().and_then(|live| live.source());
-        // The playout clock of a lagging log does not show the mount's real deficit.
+        // Ignore a log that lags behind the origin, because its playout clock does not show how much audio listeners
+        // have missed.
         let current = live.as_ref().filter(|live| source.is_some() || !live.is_behind(view));
         let deficit = current.and_then(|live| live.deficit());
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
@@ -104,7 +105,8 @@ impl Vacancy {
             // The source is still claiming the mount, or is so new that it has had no time to fill the preceding gap.
             (Some(source), _) if source.epoch == 0 || source.held_for < start_time => return None,
             (Some(source), _) if source.is_dead_air => Cause::DeadAir,
-            // A silent FLAC stream sends almost no data, so it cannot be told from a stalled one.
+            // Never treat FLAC as stalled. A silent FLAC stream sends almost no data, so it looks the same as a stalled
+            // stream.
             (Some(_), _) if live.as_ref().is_some_and(|live| live.codec().contains("flac")) => return None,
             (Some(_), _) => Cause::Stalled,
             (None, None) if current.is_some_and(|live| live.ends_with_fallback()) => Cause::FallbackEnded(None),

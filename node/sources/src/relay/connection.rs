@@ -41,8 +41,8 @@ impl Puller<'_> {
             displace: CancellationToken::new(),
         };
         let origin = origin_of(&ctx, &station);
-        // A stalled station sends its old audio to each new connection. A fallback that is playing therefore continues
-        // until new frames arrive.
+        // If a fallback is playing, let it continue until new frames arrive, because a stalled station sends its old
+        // audio to each new connection.
         let is_covered = self.is_fallback_playing();
         let on_air = match is_covered {
             true => None,

@@ -88,7 +88,7 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationTo
     if let Some(epoch) = puller.claimed {
         release(ctx, name.clone(), epoch);
     }
-    // An immediate restart would probably fail in the same way.
+    // Pause if the relay ended quickly, because an immediate restart would probably fail in the same way.
     if began.elapsed() < RESTART_DELAY {
         let _stopped = stop.run_until_cancelled(sleep(jittered(RESTART_DELAY))).await;
     }

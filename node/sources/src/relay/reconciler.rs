@@ -109,10 +109,11 @@ fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName
         let has_source = live.is_some_and(|live| live.source().is_some());
         return if has_source { Holder::Alive } else { Holder::Vacant };
     }
-    // Idleness makes only a relaying node suspect. A node with an encoder gets more time, because the encoder will
-    // reconnect to another node by itself.
+    // An idle log casts doubt on the origin node only if that node runs a relay. A node with an encoder gets more time,
+    // because the encoder will reconnect to another node by itself.
     let is_idle = || live.is_some_and(|live| is_idle(&live));
-    // A node that is unreachable from here may still reach the others, which forward its frames.
+    // Do not rely on reachability alone. A node that is unreachable from here may still reach other nodes, which
+    // forward its frames.
     let may_be_dead = match is_alive(view, node) {
         true => claim.origin.is_relay() && is_idle(),
         false => !is_received(view, name, claim.epoch),

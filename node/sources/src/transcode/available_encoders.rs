@@ -101,7 +101,7 @@ async fn detect(found: Option<Liquidsoap>) -> TranscoderLoad {
     };
     let mut codecs = probe(&liquidsoap, &Codec::ALL).await;
     if codecs.is_empty() {
-        // liquidsoap does not start if any encoder is missing, so probe each codec separately.
+        // Probe each codec separately, because liquidsoap does not start if any encoder in its script is missing.
         for codec in Codec::ALL {
             codecs.extend(probe(&liquidsoap, &[codec]).await);
         }

@@ -74,7 +74,8 @@ pub(super) async fn store_provisional(ctx: &Context, mounts: Vec<&MountName>) {
     let mut due = Vec::new();
     for name in mounts {
         let Some(revision) = reported(ctx, name) else { continue };
-        // An earlier stored lease of this node may be attached to a node lease that is about to expire.
+        // Withdraw the provisional lease only once a newer lease is stored. An earlier stored lease of this node may be
+        // attached to a node lease that is about to expire.
         if stored.transcoders.get(name).is_some_and(|lease| lease.node == me && lease.revision > revision) {
             withdraw(ctx, name);
         } else if in_force.transcoders.get(name).is_some_and(|lease| lease.node == me) {

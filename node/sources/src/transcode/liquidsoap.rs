@@ -52,9 +52,10 @@ impl Liquidsoap {
             .await
             .map_err(io::Error::other)??;
         let mut command = command(&self.path, &["--no-stdlib", "-"], &self.dir, self.user.as_ref());
-        // Otherwise liquidsoap would cache the script in its home directory.
+        // Give liquidsoap no home directory, because it would cache the script there.
         command.stdin(Stdio::piped()).env("HOME", "/nonexistent");
-        // Some builds include GStreamer, which rescans all its plugins at each start unless it has a registry file.
+        // Give GStreamer, which some builds include, a registry file. Without one it rescans all its plugins at each
+        // start.
         command.env("GST_REGISTRY", "gstreamer-registry");
         let (mut child, keeper) = spawn_with_parent_thread(command).await?;
         let last = LastLine::default();
@@ -86,7 +87,7 @@ impl LiquidsoapProcess {
     /// Waits for the process to exit. Returns its exit status and last output line.
     pub(super) async fn wait(&mut self) -> String {
         let status = describe_exit(self.child.wait().await);
-        // A grandchild might hold a pipe open.
+        // Wait only briefly for the remaining output, because a grandchild process might hold a pipe open.
         let _all_read = timeout(DRAIN_TIMEOUT, async { while self.readers.join_next().await.is_some() {} }).await;
         match self.last.get() {
             line if line.is_empty() => status,

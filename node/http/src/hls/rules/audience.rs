@@ -49,8 +49,8 @@ impl CountingNodes {
         let counts = |id: &NodeId| *id == view.me || (is_alive(view, *id) && load(id).is_some_and(|it| it.counts_hls));
         let members = view.catalog.members.iter().filter(|(id, _)| counts(id));
         let mut nodes: Vec<_> = members.map(|(id, member)| (*id, member.public.max_clients.max(1))).collect();
-        // All nodes must compute the same assignment. Older versions use no weights, and can be recognized because they
-        // do not report `needed_bytes_per_s`.
+        // Use equal weights if any node runs an older version, because older versions use no weights and all nodes must
+        // compute the same assignment. An older version does not report `needed_bytes_per_s`.
         if nodes.iter().any(|(id, _)| load(id).is_some_and(|it| it.needed_bytes_per_s.is_none())) {
             nodes.iter_mut().for_each(|(_, weight)| *weight = 1);
         }

@@ -38,7 +38,8 @@ pub fn segment_source(catalog: &Catalog, mount: &MountName) -> MountName {
 /// # Errors
 /// The settings are invalid. The message says how to fix them.
 pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
-    // A variant that was deleted after it was configured is left out of the playlist, and must not block other edits.
+    // Check only newly added variants. A variant that was deleted after it was configured is left out of the playlist,
+    // and must not block other edits.
     let was_named = |variant| catalog.mounts.get(name).is_some_and(|before| before.variants.contains(variant));
     if let Some(unknown) =
         mount.variants.iter().find(|it| *it == name || !(catalog.mounts.contains_key(*it) || was_named(it)))

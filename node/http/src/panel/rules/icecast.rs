@@ -112,7 +112,8 @@ pub fn mounts(stations: &[Station<'_>]) -> String {
 pub fn clients(station: &Station<'_>, listeners: &[Listener]) -> String {
     Xml::document("icestats", |xml| {
         source(xml, station, |xml| {
-            // Icecast 2.4 writes `Listeners`. Panels written for icecast-kh look for `listeners`.
+            // Write both spellings. Icecast 2.4 uses `Listeners`, but panels written for icecast-kh look for
+            // `listeners`.
             xml.text("Listeners", listeners.len());
             xml.text("listeners", listeners.len());
             for listener in listeners {

@@ -44,7 +44,8 @@ fn listener_fields(listener: &Listener) -> Fields {
         ("hostname", listener.ip.as_str().into()),
         ("useragent", listener.user_agent.as_str().into()),
         ("connecttime", listener.connected_s.into()),
-        // AzuraCast requires this field. `hostname` already has the address that a proxy forwarded.
+        // Write an empty `xff` (X-Forwarded-For) field, because AzuraCast requires it. `hostname` already has the
+        // forwarded address.
         ("xff", "".into()),
         ("uid", listener.id.to_string().into()),
     ]

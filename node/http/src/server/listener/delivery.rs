@@ -1,4 +1,4 @@
-//! The state that the tasks and loops of all listeners share.
+//! The state that all listener tasks and fan-out loops share.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 

@@ -21,24 +21,24 @@ use crate::{context::Context, server::socket::Socket};
 /// The maximum number of fan-out loops. More loops would not increase network throughput, and each loop uses a file
 /// descriptor.
 const LOOPS_MAX: usize = 16;
-/// The number of listeners that can wait to join a busy loop. A surge brings a few thousand during one pass. If the
-/// queue is full, a listener stays in its own task for one more chunk.
+/// The number of listeners that can wait to join a busy fan-out loop. In a surge, a few thousand arrive while the loop
+/// writes one chunk to its listeners. If the queue is full, a listener stays in its own task for one more chunk.
 const QUEUE_MAX: usize = 8_192;
 /// How often to check for players that have disconnected.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The channels to the loops.
+/// The channels that pass listeners to the fan-out loops.
 #[derive(Default)]
 pub(crate) struct Fanout {
     loops: OnceLock<Vec<mpsc::Sender<Row>>>,
     turn: AtomicUsize,
 }
 
-/// A reserved slot in a loop's channel.
+/// A reserved slot in a fan-out loop's channel.
 pub(crate) struct LoopSlot<'a>(mpsc::Permit<'a, Row>);
 
 impl Fanout {
-    /// Starts the loops, once. They run until the node stops.
+    /// Starts the fan-out loops, once. They run until the node stops.
     pub(crate) fn start(&self, delivery: &Delivery) {
         let start_one = |_| {
             let table = Table::new(delivery.clone());
@@ -58,7 +58,7 @@ impl Fanout {
         self.loops.get_or_init(|| (0..cores.min(LOOPS_MAX)).filter_map(start_one).collect());
     }
 
-    /// Reserves a slot at the next loop, round-robin. `None` if that loop's channel is full.
+    /// Reserves a slot in the channel of the next fan-out loop, chosen round-robin. `None` if that channel is full.
     pub(crate) fn reserve(&self) -> Option<LoopSlot<'_>> {
         let loops = self.loops.get()?;
         let turn = self.turn.fetch_add(1, Ordering::Relaxed).checked_rem(loops.len())?;
@@ -67,14 +67,14 @@ impl Fanout {
 }
 
 impl LoopSlot<'_> {
-    /// Passes the listener to the loop, as a row.
+    /// Passes the listener to the fan-out loop, where it becomes a [`Row`].
     pub(super) fn enter(self, ctx: &Context, socket: Socket, listener: Box<Listener>) -> io::Result<()> {
         self.0.send(Row { socket: socket.into_std()?, listener, request: ctx.handover.request() });
         Ok(())
     }
 }
 
-/// Runs one loop.
+/// Runs one fan-out loop, which writes each new chunk to the listeners in `table`.
 async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>) {
     let (mut sealed, mut orders) = (ctx.logs.watch_sealed(), ctx.logs.audience().watch_commands());
     let [mut poll_ticks, mut liveness_ticks] = [POLL_INTERVAL, LIVENESS_INTERVAL].map(|period| {

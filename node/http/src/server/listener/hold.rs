@@ -15,8 +15,8 @@ use crate::context::Context;
 pub(crate) const RECONNECT_GRACE: Duration = Duration::from_secs(3);
 /// A source counts as stalled after sending nothing for this long. The value is Icecast's source timeout.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a new listener waits before starting in a log that receives no frames from its remote origin. By then the
-/// other nodes have reported their positions, which show whether this log lags.
+/// How long a new listener waits before it starts in a log that is receiving no frames from a remote origin. Within
+/// this time, the other nodes report their log positions, which show whether this node's log lags.
 const LAG_CHECK_DELAY: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -40,11 +40,12 @@ pub(crate) async fn is_on_air(ctx: &Context, mount: &MountName, settings: &Mount
     let has_audio = || {
         (has_source(ctx, mount) && !is_stalled(ctx, mount, settings))
             || !settings.fallback.is_empty()
-            // The relay starts on demand, or is about to start.
+            // A relay counts as on air, because it starts on demand or is about to start.
             || settings.relay.is_some()
             || ctx.logs.get(mount).and_then(|live| live.idle_for()).is_some_and(|silent| silent < hold)
     };
-    // A claim by this node without a local source dates from before a restart, so the catalog may be stale too.
+    // Check whether the claim names this node. Without a local source, such a claim dates from before a restart, so the
+    // catalog may be stale too.
     let is_ours =
         ctx.raft.with_catalog(|catalog| Some(catalog.origins.get(mount)?.origin.node)) == Some(ctx.raft.node_id());
     if !has_audio() || (is_ours && ctx.logs.get(mount).is_none_or(|live| live.source().is_none())) {

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::{Head, unsent::Unsent};
 use crate::server::player::Player;
 
-/// The state that a task, a loop or the next process needs to continue serving a listener. As a [`Buf`], it yields the
-/// bytes to write next.
+/// The state that a listener's task, a fan-out loop or the next process needs to continue serving the listener. As a
+/// [`Buf`], it yields the bytes to write next.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Progress {
     pub(crate) session: Arc<Session>,

@@ -52,7 +52,8 @@ impl Progress {
             (_, Container::Ogg) if !self.player.one_chain => {}
             _ => return Err(DisconnectReason::FormatChanged),
         }
-        // Without a title, the player would keep showing the previous mount's title.
+        // Send an empty title if the mount has none. Otherwise the player would keep showing the previous mount's
+        // title.
         burst.title.get_or_insert_default();
         (self.way, self.rejoins) = (listening.delivery(), false);
         self.queue(number, &burst);

@@ -17,7 +17,7 @@ const SLICES_MAX: usize = 12;
 pub(crate) struct Row {
     pub(crate) socket: TcpStream,
     pub(crate) listener: Box<Listener>,
-    /// Makes a handover wait for this row, as it waited for the listener's task before.
+    /// Makes a handover wait until this listener has left the fan-out loop.
     pub(crate) request: TaskTrackerToken,
 }
 
@@ -36,7 +36,8 @@ impl Row {
         progress.queue_next(chunk);
         let mut slices = [IoSlice::new(&[]); SLICES_MAX];
         let count = progress.chunks_vectored(&mut slices);
-        // A broken socket fails again in the task, which logs the error.
+        // Ignore the error here. The listener moves to its own task, where the write fails again and the error is
+        // logged.
         let Ok(sent) = SockRef::from(&self.socket).send_vectored_with_flags(&slices[..count], libc::MSG_NOSIGNAL)
         else {
             return false;
@@ -50,7 +51,8 @@ impl Row {
         self.listener.attendance.as_ref().is_some_and(ListenerRegistration::has_command)
     }
 
-    /// Moves the listener from the loop to its own task. The task finds out what needs handling, such as a full socket.
+    /// Moves the listener from the fan-out loop to its own task. The task finds out what needs handling, such as a full
+    /// socket.
     pub(crate) fn into_task(self, delivery: &Delivery) {
         let (Self { socket, listener, request }, own) = (self, delivery.clone());
         let served = async move {

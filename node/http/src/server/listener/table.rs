@@ -1,4 +1,5 @@
-//! The rows of one loop, grouped by the chunks that they receive. A row that needs special handling moves to a task.
+//! The listeners (*rows*) of one fan-out loop, grouped by the chunks that they receive. A listener that needs special
+//! handling moves to its own task.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +18,8 @@ use crate::server::liveness;
 
 /// Rows to process before yielding to other tasks: about a millisecond of work.
 const ROWS_PER_YIELD: usize = 128;
-/// Rows move to tasks this long before the mount's hold time expires, because the loop checks them only once a second.
+/// Listeners move to their own tasks this long before the mount's hold time expires, because the fan-out loop checks
+/// the hold time only once a second.
 const HOLD_MARGIN: Duration = Duration::from_millis(1_500);
 
 /// The rows that receive the same chunks. Every row has received all chunks up to the cursor.
@@ -26,7 +28,7 @@ struct Group {
     keys: BTreeSet<usize>,
 }
 
-/// The rows of one loop.
+/// The listeners of one fan-out loop, one row each.
 pub(crate) struct Table {
     delivery: Delivery,
     rows: Slab<Row>,
@@ -92,7 +94,7 @@ impl Table {
         self.keep_where(self.rows.iter().map(|(key, _)| key).collect(), is_usual).await;
     }
 
-    /// Moves rows with readable sockets to tasks.
+    /// Moves each listener whose socket is readable, which usually means closed, to its own task.
     pub(crate) async fn poll_sockets(&mut self) -> io::Result<()> {
         let mut events = Events::with_capacity(ROWS_PER_YIELD);
         loop {

@@ -27,7 +27,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a listener that is waiting for audio checks whether this node is isolated and has no audio for the mount.
 /// While a mount plays, chunks arrive more often than this, so the check never runs.
 const STARVED_POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// A half-closed connection is dropped after this long without a chunk. A client that closed only its sending side (`printf … | nc`) is still served, but cannot be told from a disconnected client until a write fails.
+/// A half-closed connection is dropped after this long without a chunk. A client that closed only its sending side, as
+/// `nc` does, is still served. Until a write fails, such a client looks the same as one that has disconnected.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(3);
 /// A player sends nothing after its request. A client that sends more than this is disconnected.
 const EXTRA_INPUT_BYTES_MAX: usize = 16 * 1024;
@@ -35,8 +36,8 @@ const EXTRA_INPUT_BYTES_MAX: usize = 16 * 1024;
 /// listeners waits meanwhile.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// Serves a listener until it disconnects or moves to a fan-out loop as a row. `is_usual` is false for a listener that
-/// has just left a loop. Such a listener stays in this task for at least one chunk.
+/// Serves a listener until it disconnects or moves to a fan-out loop. `is_usual` is false for a listener that has just
+/// left a fan-out loop. Such a listener stays in this task for at least one chunk.
 pub(crate) async fn serve(
     delivery: Delivery,
     mut stream: Transport,
@@ -60,7 +61,7 @@ pub(crate) async fn serve(
                     return Ok(entry.enter(ctx, socket, listener)?);
                 }
                 (Ok(_), _) => unreachable!("only a plain connection can become a row"),
-                // Record this before the connection closes, because VLC reconnects immediately.
+                // Record the disconnect before the connection closes, because VLC reconnects immediately.
                 (Err(DisconnectReason::FormatChanged), _stream) => {
                     let session = &listener.progress.session;
                     delivery.reconnects().record_disconnect(&listener.mount, session.ip, &session.user_agent, Instant::now());
@@ -99,8 +100,8 @@ impl Listener {
         }
     }
 
-    /// Sends chunks until the listener has caught up and a loop has room for it. Cancel safe: `progress` is accurate at
-    /// every await.
+    /// Sends chunks until the listener has caught up with the stream and can move to a fan-out loop, which writes to
+    /// many listeners from one task. Cancel safe: `progress` is accurate at every await.
     async fn run<'a>(
         &mut self,
         delivery: &'a Delivery,

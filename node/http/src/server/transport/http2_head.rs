@@ -15,7 +15,8 @@ const CONNECTION_HEADERS: [&str; 5] = ["connection", "keep-alive", "proxy-connec
 pub(crate) fn request(parts: &Parts, charset: Option<&str>) -> Result<RequestHead, (u16, &'static str)> {
     let target = parts.uri.path_and_query().map_or("/", |target| target.as_str());
     let host = parts.uri.authority().map(|authority| ("host", authority.as_str().as_bytes()));
-    // Browsers send each cookie as a separate header, which could exceed the limit on the number of headers.
+    // Join the cookies into one header. Browsers send each cookie separately, which could exceed the limit on the
+    // number of headers.
     let cookies =
         parts.headers.get_all("cookie").iter().map(|value| value.as_bytes()).collect::<Vec<_>>().join(&b"; "[..]);
     let others = parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));

@@ -99,7 +99,7 @@ impl AsyncWrite for Http2Stream {
         }
     }
 
-    /// The connection's task sends buffered data without a flush.
+    /// Does nothing, because the connection's task sends buffered data without a flush.
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }

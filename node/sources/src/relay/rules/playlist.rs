@@ -97,7 +97,7 @@ fn locations(text: &str) -> Vec<String> {
                     url.push_str(part.trim());
                 }
             }
-            // `&amp;` is the only entity that occurs in URLs.
+            // Decode only `&amp;`, because no other entity occurs in URLs.
             Ok(Event::GeneralRef(name)) if within && &*name == "amp" => {
                 if let Some(url) = found.last_mut() {
                     url.push('&');
