@@ -31,7 +31,7 @@ pub(crate) fn detect(
     let declared = declared.filter(|declared| *declared != UTF_8);
     match std::str::from_utf8(bytes) {
         Ok(text) => declared.filter(|declared| is_utf_8_by_chance(text, declared)).unwrap_or(UTF_8),
-        // UTF-8 that was truncated inside its last character.
+        // Accept UTF-8 that was truncated inside its last character.
         Err(error) if error.error_len().is_none() && !bytes[..error.valid_up_to()].is_ascii() && declared.is_none() => {
             UTF_8
         }
@@ -56,7 +56,7 @@ fn is_utf_8_by_chance(text: &str, declared: &'static Encoding) -> bool {
 }
 
 fn guess(bytes: &[u8]) -> &'static Encoding {
-    // A single non-ASCII letter is not enough to detect a language.
+    // Assume Windows-1252, because a single non-ASCII letter is not enough to detect a language.
     if bytes.iter().filter(|byte| !byte.is_ascii()).count() < 2 && bytes.iter().any(|byte| *byte >= 0xc0) {
         return WINDOWS_1252;
     }

@@ -25,7 +25,8 @@ impl Framing {
     pub fn new(is_chunked: bool, length_bytes: Option<u64>) -> Self {
         match length_bytes {
             _ if is_chunked => Self::Chunked(ChunkedDecoder::default()),
-            // libshout sends a length of 0 to mean unknown. No source intends to send an empty stream.
+            // Treat a length of 0 as unknown, which is what libshout means by it. No source intends to send an empty
+            // stream.
             Some(length) if length > 0 => Self::Length(length),
             _ => Self::Unframed,
         }

@@ -96,7 +96,7 @@ impl RequestHead {
         if !scheme.eq_ignore_ascii_case("basic") {
             return None;
         }
-        // Embedded encoders omit the padding.
+        // Accept Base64 without padding, because embedded encoders omit the padding.
         let config = GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
         let bytes = GeneralPurpose::new(&alphabet::STANDARD, config).decode(encoded.trim()).ok()?;
         let text = to_text(&bytes, None);

@@ -25,7 +25,7 @@ pub fn encoded_path(path: &str) -> String {
 /// The folder of a mount's segments, relative to its playlist.
 #[must_use]
 pub fn hls_folder_uri(mount: &MountName) -> String {
-    // An unescaped colon would make the relative URL parse as a scheme.
+    // Escape colons, because clients would take the text before a colon for a URL scheme.
     url_path(mount).rsplit('/').next().unwrap_or_default().replace(':', "%3A") + HLS_FOLDER
 }
 

@@ -251,7 +251,7 @@ pub fn file_head(
     caching: Caching,
     is_private: bool,
 ) -> Response {
-    // ffmpeg recognizes `close` only in lower case.
+    // Write `close` in lower case, because ffmpeg recognizes no other spelling.
     let mut out = start(200, "OK", "close", date);
     out.add_header("Content-Type", content_type);
     if let Some(bytes) = length_bytes {
@@ -261,7 +261,8 @@ pub fn file_head(
     out.add_headers(&SANDBOX_HEADERS);
     let cache_control = match (caching, is_private) {
         (Caching::Never, _) => {
-            // Without this header nginx delays a stream until its buffer is full. It also disables nginx's cache.
+            // Turn off nginx's buffering, which would delay the stream until the buffer is full. The header also
+            // disables nginx's cache.
             out.add_header("X-Accel-Buffering", "no");
             out.add_headers(&NO_CACHE_HEADERS);
             return out;

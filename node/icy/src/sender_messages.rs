@@ -13,7 +13,8 @@ use crate::{
     paths::{STREAM_PREFIX, url_path},
 };
 
-/// Interval between reports. Missing reports are the only sign that a node has lost power.
+/// Interval between a node's progress reports to a sender. If the node loses power, the sender notices only because the
+/// reports stop.
 pub const REPORT_INTERVAL_MS: u64 = 100;
 /// Maximum length of a report line.
 pub const REPORT_BYTES_MAX: usize = 16 * 1024;

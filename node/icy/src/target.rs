@@ -23,7 +23,7 @@ pub(crate) fn parse_target(raw: &[u8], fallback: Option<&'static Encoding>) -> R
         return Ok(Target { path: "*".into(), query: Vec::new() });
     }
     let raw = origin_form(raw)?;
-    // Clients must not send a fragment, but some do.
+    // Strip the fragment. Clients must not send a fragment, but some do.
     let raw = raw.split(|b| *b == b'#').next().unwrap_or_default();
     let (path, query) = match raw.iter().position(|b| *b == b'?') {
         Some(at) => (raw.get(..at).unwrap_or_default(), raw.get(at + 1..).unwrap_or_default()),
@@ -56,7 +56,7 @@ fn origin_form(raw: &[u8]) -> Result<&[u8], &'static str> {
 
 /// Decodes `%XX` escapes. Returns `None` if a `%` is not followed by two hex digits.
 pub fn percent_decode(raw: &[u8]) -> Option<Vec<u8>> {
-    // The library keeps invalid escapes as they are, so they are rejected here.
+    // Reject invalid escapes here, because the decoding library would pass them through unchanged.
     let starts_with_hex_pair = |rest: &[u8]| rest.get(..2).is_some_and(|pair| pair.iter().all(u8::is_ascii_hexdigit));
     let is_valid = raw.split(|byte| *byte == b'%').skip(1).all(starts_with_hex_pair);
     is_valid.then(|| percent_encoding::percent_decode(raw).collect())
@@ -90,7 +90,7 @@ fn parse_query(raw: &[u8], fallback: Option<&'static Encoding>) -> Vec<(String, 
         .collect();
     let declared = pairs.iter().find(|(name, _)| name == b"charset").and_then(|(_, value)| charset::by_label(value));
     let is_title = |name: &[u8]| matches!(name, b"song" | b"artist" | b"title");
-    // Charset detection is more reliable on artist and title together.
+    // Detect the charset on artist and title together, because more text makes detection more reliable.
     let words: Vec<&[u8]> = pairs.iter().filter(|(name, _)| is_title(name)).map(|(_, value)| &value[..]).collect();
     let title_charset = charset::detect(&words.join(&b' '), declared, fallback);
     let text = |name, value| match is_title(name) {

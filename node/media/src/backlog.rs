@@ -108,7 +108,8 @@ impl Backlog {
     /// if the node does not know this sender. Returns the title and headers to send first, and the number to continue
     /// from.
     pub fn resume(&mut self, first_missing: Option<u64>) -> (Vec<NumberedItem>, u64) {
-        // Acknowledged items may have been lost with the node that acknowledged them.
+        // Trust the node's position over earlier acknowledgements, because acknowledged items may have been lost when
+        // the previous node failed.
         let wanted = first_missing.unwrap_or(self.acknowledged).min(self.end());
         self.acknowledged = wanted.max(self.first);
         if wanted < self.first {

@@ -197,10 +197,10 @@ impl Detector {
     }
 
     fn decide(&mut self) -> Option<Detection> {
-        // The pass-through parser counts all bytes as frames, so its byte count is no evidence.
+        // Ignore the byte count of the pass-through parser, because that parser accepts any bytes as frames.
         let is_passthrough = is_passthrough(&self.announced.content_type);
         let bytes_to_beat = if is_passthrough { 0 } else { self.announced.bytes };
-        // An unknown video container may embed complete MP3 or AAC frames.
+        // Do not mistake an unknown video container for audio just because it embeds complete MP3 or AAC frames.
         let is_video = is_passthrough && self.announced.content_type.trim().to_ascii_lowercase().starts_with("video/");
         let is_embedded = |other: &Candidate| is_video && other.parser.skipped_bytes() > 0;
         let confirmed = self

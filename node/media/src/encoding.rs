@@ -70,7 +70,8 @@ impl Encoding {
         let kbit_per_s = kbit_per_s.max(CHANNEL_KBIT_PER_S_MIN * u64::from(channels));
         let encoders = match codec {
             "mp3" | "mpeg/l3" => vec![format!("libmp3lame -b:a {kbit_per_s}k")],
-            // ffmpeg has no encoder for layer I. Layer II allows only certain bit rates, and 128 kbit/s at every sample rate.
+            // Encode layer I as layer II, because ffmpeg has no layer I encoder. Layer II allows only certain bit
+            // rates, so also try 128 kbit/s, which is valid at every sample rate.
             "mp1" | "mp2" | "mpeg/l2" => {
                 [kbit_per_s, DEFAULT_KBIT_PER_S].map(|rate| format!("mp2 -b:a {rate}k")).into()
             }
@@ -81,7 +82,8 @@ impl Encoding {
             "speex" => vec![speex(header)],
             _ => return None,
         };
-        // Opus always decodes at 48 kHz. WebM states the rate of the encoder's input, which libopus may not accept.
+        // Encode Opus at 48 kHz, the rate at which it always decodes. A WebM header states the original input rate,
+        // which libopus may not accept.
         let rate_hz = if codec == "opus" { 48_000 } else { rate_hz };
         let mut filters = format!("aformat=sample_rates={rate_hz}:channel_layouts={}", layout(codec, channels)?);
         if codec == "flac" {

@@ -132,7 +132,8 @@ fn silence_and_renditions_continue_every_audio_format() {
         let rendition = rendition.unwrap_or_else(|| panic!("{case}: no rendition"));
 
         let silent_bits_per_s = add_silence(&mut log, content_type, &case);
-        // The newest frame of a VBR MP3 stream may be a small one, and Speex has no padding.
+        // Exempt two cases from the padding check: Speex has no padding, and variable-bit-rate MP3 may end with a small
+        // frame.
         let is_padded = silent_bits_per_s * 10 >= bits_per_s.min(128_000) * 8;
         assert!(is_padded || options.contains("speex") || options.contains("lame -q"), "{case}: {silent_bits_per_s}");
         splice(&mut log, content_type, rendition);

@@ -250,7 +250,7 @@ impl MountLog {
         }
         self.bytes += cost_bytes(&frame);
         self.frames.push(&frame);
-        // The newest frame stays, however large it is.
+        // Evict the oldest frames while the log exceeds a limit. Always keep the newest frame, however large it is.
         while self.frames.len() > 1
             && (self.bytes > self.limits.bytes_max || self.timed_us() > self.limits.duration_us_max)
         {
@@ -273,7 +273,7 @@ impl MountLog {
             self.header = Some(Frame { data: Bytes::copy_from_slice(&evicted.data), ..evicted });
         }
         if self.container(evicted_epoch) != self.container(oldest) {
-            // The header belongs to a different container than the remaining frames.
+            // Drop the header, because it belongs to a different container than the remaining frames.
             self.header = None;
         }
         while self.epochs.front().is_some_and(|known| known.start.epoch < oldest) {

@@ -55,7 +55,8 @@ impl Codec for MpegAudio {
             (_, 1) => 9,
             _ => 17,
         };
-        // Encoders disagree on whether a checksum after the header shifts the tag.
+        // Look for the tag at several offsets, because encoders disagree on whether a checksum after the header shifts
+        // the tag.
         let layouts = [(side_info_bytes, 0), (side_info_bytes, 2), (32, 0)];
         layouts.into_iter().any(|(zeros, checksum_bytes)| {
             let start = HEADER_BYTES + checksum_bytes;
@@ -112,7 +113,8 @@ fn parse(header: u32) -> Option<Header> {
         (Version::Mpeg1, _) | (_, 2) => 1152,
         _ => 576,
     };
-    // Padding is one slot, which is 4 bytes in layer I and 1 in the others.
+    // Compute the frame length in slots. A slot is 4 bytes in layer I and 1 byte in the other layers. Padding adds one
+    // slot.
     let slot_bytes = if layer == 1 { 4 } else { 1 };
     let slots = samples / 8 * kbit_per_s * 1000 / rate_hz / slot_bytes + (header >> 9 & 1);
     let channels = if header >> 6 & 3 == 3 { 1 } else { 2 };

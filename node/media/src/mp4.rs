@@ -38,7 +38,7 @@ pub(crate) fn init(track: &Track) -> Option<Vec<u8>> {
     let media = boxed(
         b"mdia",
         &[
-            // The language is "und".
+            // The bytes 0x55 0xc4 encode the language code "und" (undetermined).
             &full_box(b"mdhd", 0, &[&[0; 8], &rate, &[0; 4], &[0x55, 0xc4, 0, 0]]),
             &full_box(b"hdlr", 0, &[&[0; 4], b"soun", &[0; 13]]),
             &boxed(b"minf", &[&none(b"smhd"), &in_this_file, &table]),
@@ -114,7 +114,7 @@ pub(crate) fn fragment(track: &Track, number: u64, start_flicks: u64, packets: &
         let track = boxed(
             b"traf",
             &[
-                // Offsets count from the start of `moof`.
+                // The flag 0x2_0000 makes data offsets count from the start of the `moof` box.
                 &full_box(b"tfhd", 0x2_0000, &[&TRACK_ID]),
                 &full_box(b"tfdt", 1 << 24, &[&rescale(start_flicks, track.rate_hz).to_be_bytes()]),
                 // The flags select a data offset, and a duration and size per sample.

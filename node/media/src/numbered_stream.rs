@@ -57,7 +57,8 @@ impl ChunkReader {
         let titles = log.frames().filter(|frame| frame.kind == FrameKind::Title);
         let title = match titles.clone().rfind(|title| title.position < next) {
             Some(title) => Some(Title::decode(&title.data)),
-            // The log's current title belongs to a frame that has not been read yet.
+            // Start without a title, because the log's current title comes from a frame that this reader has not
+            // reached yet.
             None if titles.count() > 0 => None,
             None => log.title(),
         };
@@ -113,7 +114,7 @@ impl ChunkReader {
                 webm::mux::clusters(track, start_flicks, packets),
             ),
             (None, codec) => (
-                // Firefox does not accept packed MP3, and recognizes MP3 in MP4 only by the name "mp3".
+                // Call the codec "mp3". Firefox needs MP3 wrapped in MP4, and recognizes the codec only by that name.
                 format!(
                     "audio/mp4; codecs=\"{}\"",
                     if codec == AudioCodec::Mp3 { "mp3".into() } else { track.codec_name() }

@@ -67,7 +67,8 @@ impl UnchainedLog {
 
     fn push(&mut self, frame: Frame) {
         if let Some(frame) = self.rewrite(frame) {
-            // Dropped headers leave gaps. The frame cannot be stale, because the original log accepted it.
+            // Allow gaps, because dropped headers leave positions unused. The append cannot fail as stale, because the
+            // original log accepted the frame.
             let _missing = self.log.append_after_gap(frame);
         }
     }

@@ -57,7 +57,8 @@ impl Overlap {
         for frame in log.frames().filter(|frame| is_audio(frame.kind)) {
             let start = log.epoch_start(frame.position.epoch);
             if start.is_none_or(|start| Container::of_mime(&start.content_type) != container) {
-                // Audio before a codec change cannot be continued, because decoders have restarted since.
+                // Forget the packets before a codec change. That audio cannot be continued, because decoders have
+                // restarted since.
                 (overlap.unique_packets, overlap.rest) = Default::default();
                 continue;
             }

@@ -19,7 +19,8 @@ enum Clock {
     /// Uses the MPEG-TS program clock reference (PCR). Holds the packet identifier (PID) of the first stream that
     /// carried a PCR, and that stream's latest PCR in 90 kHz ticks.
     Pcr(Option<(u16, u64)>),
-    /// Counts the AC-3 sync frames whose header matches this header, which comes from the stream's first frame.
+    /// Counts AC-3 sync frames. Holds the header of the stream's first frame, which later frames must match to be
+    /// counted.
     Ac3(Ac3Header),
 }
 
@@ -74,7 +75,7 @@ impl Ac3Header {
     fn of(bytes: &[u8]) -> Option<Self> {
         let &[0x0b, 0x77, substream, _, format, version, ..] = bytes else { return None };
         let (constant, blocks) = match version >> 3 {
-            // The lowest bit of the size is padding.
+            // Ignore the lowest bit of the frame size code, which only signals padding.
             6 | 8 => ([0, format >> 1, version], 6),
             16 => ([substream >> 3, format, version >> 3], [1, 2, 3, 6][usize::from(format >> 4 & 3)]),
             _ => return None,

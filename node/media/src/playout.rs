@@ -16,8 +16,8 @@ pub use fork_offset::ForkOffset;
 pub use regulator::{Regulator, SourceKind, Step};
 pub use trend::LeadTrend;
 
-/// The playout tolerance, in microseconds. It is both how far the log may run ahead of the clock and the shortest gap
-/// that is filled. Even with both errors and some jitter, a listener's buffer stays within 1.5 s of the burst length.
+/// The playout tolerance, in microseconds. The log may run this far ahead of the clock, and gaps shorter than this are
+/// not filled. Even with both deviations and some jitter, a listener's buffer stays within 1.5 s of the burst length.
 pub const TOLERANCE_US: i64 = 500_000;
 /// The part of a player's buffer that is reserved for starting a fallback and delivering its first frames.
 const SWITCH_TIME: Duration = Duration::from_millis(1_500);

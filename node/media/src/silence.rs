@@ -71,7 +71,7 @@ impl Silence {
                 (None, Frames::Ogg(ogg)) => ogg.next(),
                 (None, Frames::Webm(webm)) => webm.next(),
             };
-            // Frames without a duration must not make this loop endless.
+            // Count each frame as at least 1 µs, so that the loop ends even if frames have no duration.
             us += u128::from(cut.duration_us).max(1);
             cuts.push(cut);
         }

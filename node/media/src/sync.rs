@@ -188,7 +188,7 @@ impl<C: Codec> FrameScanner<C> {
         let Some(after) = rest.get(header.len..) else { return Step::Wait };
         match C::header(after) {
             HeaderMatch::Header(next) if next.key == header.key => Step::Frame(header),
-            // No header follows the stream's last frame.
+            // Accept the stream's last frame without confirmation, because no header follows it.
             HeaderMatch::NeedMore if at_end && self.last.is_none_or(|last| last.key == header.key) => {
                 Step::Frame(header)
             }

@@ -121,7 +121,7 @@ impl WebmParser {
                 let max = if video { BLOCK_BYTES_MAX } else { AUDIO_BLOCK_BYTES_MAX };
                 return self.whole(element, max, cuts);
             }
-            // RFC 9559 allows no other elements here.
+            // Treat any other element as corruption, because RFC 9559 allows none here.
             _ => return self.lose_sync(),
         }
         true

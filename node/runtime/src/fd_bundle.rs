@@ -77,7 +77,8 @@ impl FdBundle {
                 Err(error) => return Err(error.into()),
             };
             for message in control.drain() {
-                // Descriptors are identified by position, so those after a truncated message must be dropped.
+                // Drop all descriptors after a truncated message. Descriptors are identified by their index, which
+                // would now be wrong.
                 if let (RecvAncillaryMessage::ScmRights(batch), false) = (message, is_truncated) {
                     descriptors.extend(batch);
                 }

@@ -55,7 +55,7 @@ pub fn sent_bytes(device: &str) -> Option<u64> {
 
 fn parse_sent_bytes(table: &str, device: &str) -> Option<u64> {
     let counters = table.lines().find_map(|line| line.trim_start().strip_prefix(device)?.strip_prefix(':'))?;
-    // The first eight columns are receive counters.
+    // Read the ninth column, the bytes sent. The first eight columns are receive counters.
     counters.split_whitespace().nth(8)?.parse().ok()
 }
 

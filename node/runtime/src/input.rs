@@ -53,7 +53,8 @@ pub fn read_text(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<String> {
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
     let (encoding, mark_bytes) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
     let (text, is_damaged) = encoding.decode_without_bom_handling(&bytes[mark_bytes..]);
-    // UTF-16 without a mark is often valid UTF-8 in which every second byte is zero.
+    // Reject NUL characters too. They reveal UTF-16 without a byte order mark, which often passes as valid UTF-8 with a
+    // zero in every second byte.
     let invalid = text.find(|c: char| c == '\0' || (is_damaged && c == char::REPLACEMENT_CHARACTER));
     match invalid {
         None => Ok(text.into_owned()),

@@ -11,7 +11,8 @@ const AHEAD_US_MAX: i64 = 10_000_000;
 const BEHIND_US_MAX: i64 = 40_000_000;
 /// Cap on the duration counted for one frame, so that a timestamp jump does not count as audio.
 const FRAME_US_MAX: i64 = 2_000_000;
-/// Maximum delay between reads. One read of a stream with the lowest bitrate holds about this much audio.
+/// Maximum delay between two reads from a source, in microseconds. At the lowest bit rate, one read returns about this
+/// much audio.
 const WAIT_US_MAX: i64 = 4_000_000;
 /// Tolerated drift of a sound card's clock, as one part in this many. A source that runs up to 0.5% fast is never
 /// throttled.

@@ -87,7 +87,8 @@ impl Inlet<'_> {
         let written = async {
             stream.write_all(&response).await?;
             stream.shutdown().await?;
-            // Closing with unread bytes resets the connection, and the client might miss the response.
+            // Discard the remaining input. Closing with unread bytes would reset the connection, and the client might
+            // miss the response.
             tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
         };
         let _is_gone = timeout(IO_TIMEOUT, written).await;
@@ -120,7 +121,7 @@ impl Inlet<'_> {
     /// Checks the password. The user name is ignored, because anyone with the password could send to the cluster
     /// directly.
     async fn check(&self, head: &RequestHead, password: Option<String>) -> Result<(), RefusalReason> {
-        // libshout first tries without a password.
+        // Do not report a missing password as a problem, because libshout always tries without a password first.
         let given = password.or_else(|| Some(head.basic_auth()?.1)).ok_or(RefusalReason::Unauthorized)?;
         if given.as_bytes().ct_eq(self.options.password.as_bytes()).into() {
             return Ok(());

@@ -80,7 +80,8 @@ impl Probes {
             let due = self.candidates.iter().filter_map(due).min();
             if best != Some(preferred) {
                 tokio::select! {
-                    // Responses first: they may have arrived while this process was paused.
+                    // Check for responses before the timeout, because responses may have arrived while this process was
+                    // paused.
                     biased;
                     () = self.advance() => continue,
                     () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}

@@ -126,7 +126,8 @@ impl SendLoop {
                 found = complete(&mut self.resolving) => match found {
                     Ok(found) => self.nodes.resolved = found,
                     Err(why) if self.nodes.in_order().is_empty() => self.problem = why,
-                    // The known addresses are still being retried, and their errors are more informative.
+                    // Ignore the DNS error. The known addresses are still being retried, and their errors are more
+                    // informative.
                     Err(_) => {}
                 },
                 () = stop.cancelled(), if self.stopped.is_none() => self.stopped = Some(Instant::now()),

@@ -101,7 +101,7 @@ pub fn origin(url: &str) -> String {
 /// real URL.
 #[must_use]
 pub fn is_redacted(url: &str) -> bool {
-    // URL libraries percent-encode the mark.
+    // Decode the placeholder first, because URL libraries percent-encode it.
     let url = url.replace("%E2%80%A6", MARK);
     ["://", "?", "#", ";"].iter().any(|before| url.contains(&format!("{before}{MARK}")))
 }
@@ -113,7 +113,7 @@ pub fn urls_in(text: &str) -> String {
     while let Some(at) = rest.find("://") {
         let (before, from_url) = rest.split_at(at);
         let end = from_url.find(|c: char| c.is_whitespace() || c == '"').unwrap_or(from_url.len());
-        // Punctuation at the end belongs to the sentence.
+        // Exclude trailing punctuation, which belongs to the sentence and not to the URL.
         let found = from_url[..end].trim_end_matches(['.', ',', ';', ':', ')', '>', '\'', '`', '\\']);
         redacted.push_str(before);
         // Leaves placeholders such as `http://HOST:PORT` and lists of peer URLs as they are.

@@ -86,7 +86,7 @@ fn routes_use_exactly_the_reserved_paths() {
     let mut paths = BTreeSet::from(UNUSED_RESERVED_PATHS.map(str::to_owned));
     paths.insert(STREAM_PREFIX.to_owned());
     let mut suffixes = BTreeSet::new();
-    // A mount may have the path of an alias or of a SHOUTcast page.
+    // Skip aliases and SHOUTcast pages. Their paths are not reserved, so a mount may use them.
     for route in ROUTES.iter().filter(|route| !matches!(route.handler, Handler::Alias | Handler::ShoutcastPage)) {
         let path = path_text(route);
         match (path.strip_prefix("/{mount}"), path.split('/').nth(1)) {

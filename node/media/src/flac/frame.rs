@@ -27,7 +27,7 @@ impl FrameHeader {
     /// Parses the header at the start of `data`. Returns `None` if it is invalid or incomplete.
     pub(super) fn parse(data: &[u8]) -> Option<Self> {
         let [0xff, sync @ (0xf8 | 0xf9), codes, _, first, ..] = *data else { return None };
-        // The number is coded as in UTF-8.
+        // Find the length of the frame number. As in UTF-8, the leading ones of the first byte give the length.
         let ones = Some(first.leading_ones() as usize).filter(|ones| !matches!(ones, 1 | 8))?;
         let number_end = AT_NUMBER + ones.max(1);
         let more = data.get(AT_NUMBER + 1..number_end)?.iter();

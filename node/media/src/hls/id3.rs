@@ -22,7 +22,7 @@ fn frame(name: &[u8; 4], parts: &[&[u8]]) -> Vec<u8> {
 pub(super) fn tag(start_flicks: Option<u64>, title: &Title) -> Vec<u8> {
     let mut frames = Vec::new();
     if let Some(flicks) = start_flicks {
-        // MPEG-2's clock: 33 bits at 90 kHz.
+        // Write the timestamp as an MPEG-2 clock value: 33 bits at 90 kHz.
         frames.extend(frame(b"PRIV", &[TIMESTAMP_OWNER, &(rescale(flicks, 90_000) % (1 << 33)).to_be_bytes()]));
     }
     let (text, url) = (title.text(), title.url());

@@ -81,7 +81,8 @@ impl Block {
     }
 }
 
-/// A block's index and an index within it. The unpacked frames count as one more block.
+/// Locates a frame by the index of its block and its index within that block. The unpacked frames count as an extra
+/// block at the end.
 type Cursor = (usize, usize);
 
 impl Frames {
@@ -162,7 +163,7 @@ impl Frames {
         Iter { frames: self, front, back }
     }
 
-    /// The first frame for whose position `is_before` is false.
+    /// Returns the cursor of the first frame for which `is_before(position)` is false.
     fn seek(&self, is_before: impl Fn(Position) -> bool) -> Cursor {
         if self.unpacked.first().is_some_and(|first| is_before(first.position)) {
             return (self.blocks.len(), self.unpacked.partition_point(|frame| is_before(frame.position)));

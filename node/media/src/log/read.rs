@@ -108,7 +108,7 @@ impl MountLog {
     pub fn header_for(&self, position: Position) -> Option<Frame> {
         let (mut epoch, wanted) = (position.epoch, self.container(position.epoch));
         for frame in self.frames.range(..=position).rev() {
-            // Headers of a different container do not apply.
+            // Stop searching at a frame of a different container, because its headers do not apply.
             if frame.position.epoch != epoch && self.container(frame.position.epoch) != wanted {
                 return None;
             }

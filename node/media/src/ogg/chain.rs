@@ -81,7 +81,8 @@ impl Stream {
         let index = self.headers.len();
         let is_header = self.codec.is_header(index, &packet);
         if !is_header && matches!(self.codec, Codec::Flac { .. }) {
-            // GStreamer writes fewer metadata blocks than the first packet announces.
+            // Treat the headers as complete, because GStreamer writes fewer metadata blocks than the first packet
+            // announces.
             self.complete = true;
             return Ok(());
         }
@@ -182,7 +183,7 @@ pub(crate) fn streams(header: &Bytes) -> Vec<Stream> {
     for page in pages(header) {
         let has_room = streams.len() < STREAMS_MAX;
         match streams.iter_mut().find(|stream| stream.serial == page.marks.serial) {
-            // This parser emits no invalid headers, but another version's parser might.
+            // Ignore invalid header pages. This version's parser emits none, but another version's parser might.
             Some(stream) => drop(stream.push_page(&page)),
             None if page.marks.bos && has_room => streams.push(Stream::new(&page)),
             None => {}

@@ -129,7 +129,7 @@ impl Codec {
     pub(crate) fn setup(&self, headers: &[Vec<u8>]) -> Option<Vec<u8>> {
         let first = headers.first()?;
         match self {
-            // Bytes 16 to 27 are bit rates: hints, which no decoder needs (Vorbis I §4.2.2).
+            // Leave out bytes 16 to 27. They hold bit rate hints, which no decoder needs (Vorbis I §4.2.2).
             Self::Vorbis { .. } => Some([first.get(..16)?, first.get(28..)?, headers.get(2)?.as_slice()].concat()),
             Self::Theora { .. } => Some([first.as_slice(), headers.get(2)?.as_slice()].concat()),
             Self::Opus { .. } => {
@@ -145,7 +145,8 @@ impl Codec {
                 Some(info)
             }
             Self::Speex { .. } => {
-                // The encoder's version, the bit rate and the VBR flag do not change how packets are decoded.
+                // Ignore the encoder's version, the bit rate and the variable-bit-rate flag, because they do not change
+                // how packets are decoded.
                 let mut head = first.clone();
                 for ignored in [8..28, 52..56, 60..64] {
                     head.get_mut(ignored)?.fill(0);

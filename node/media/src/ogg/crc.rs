@@ -22,6 +22,6 @@ const fn table() -> [u32; 256] {
 
 /// Updates the running checksum `crc` with `bytes`.
 pub(super) fn update(crc: u32, bytes: &[u8]) -> u32 {
-    // A u8 is always within the table.
+    // Indexing cannot panic, because the table has an entry for every `u8`.
     bytes.iter().fold(crc, |crc, byte| (crc << 8) ^ TABLE[usize::from((crc >> 24) as u8 ^ byte)])
 }

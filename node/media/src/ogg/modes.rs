@@ -34,7 +34,7 @@ impl Modes {
     /// Reads the modes backwards from the end of the setup header. Parsing forwards would need most of a decoder.
     pub(super) fn read_setup(&mut self, setup: &[u8]) {
         let Some(last) = setup.iter().rposition(|byte| *byte != 0) else { return };
-        // The framing bit is the last bit that is set.
+        // Find the framing bit that ends the header. It is the last bit that is set.
         let framing = last * 8 + setup.get(last).map_or(0, |byte| 7 - byte.leading_zeros() as usize);
         let (mut found, mut flags) = (Vec::new(), Vec::new());
         for count in 1..=MODES_MAX {

@@ -143,7 +143,8 @@ impl Page {
             u8::try_from(lacing.len()).unwrap_or(u8::MAX);
         data.extend_from_slice(lacing);
         body.iter().for_each(|part| data.extend_from_slice(part));
-        // Start from different fields, so that `with` writes the header and its checksum.
+        // Pass `with` a page whose fields differ from `marks`. Otherwise `with` would skip writing the header and its
+        // checksum.
         let unmarked = PageFields { bos: !marks.bos, ..marks };
         let data = Self { data: data.freeze(), continued, marks: unmarked }.with(marks);
         Self { data, continued, marks }

@@ -164,8 +164,8 @@ impl LogicalStream {
         let units = pages.get(at).and_then(|page| page.granule()).map_or(0, |granule| codec.units(granule));
         // If the packets last longer than the granule position, the page trims samples and the stream starts at 0.
         let start = units.saturating_sub(codec.units_of(&heads, None)).max(0);
-        // The source counts no samples for its first Vorbis packet, but after a splice that packet overlaps the
-        // previous one.
+        // Count the extra samples of the first Vorbis packet. At the start of a stream that packet yields no samples,
+        // but after a splice it overlaps the previous packet and yields some.
         let overlap = heads.get(..1).map_or(0, |first| codec.units_of(first, self.last_block));
         let extra = if codec.block(&[]).is_some() { overlap } else { 0 };
         self.start = Some(start.saturating_sub(extra));

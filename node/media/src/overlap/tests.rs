@@ -75,7 +75,8 @@ fn stream_without_overlap_passes_after_half_a_second() {
     assert_eq!(numbers(&overlap.push(cuts("audio/mpeg", &stream(1..=2)), MATCH_WAIT)), [1, 2]);
 }
 
-/// This happens if a fallback played in between, or if the previous connection lost audio.
+/// The new connection's audio lacks the log's end if a fallback played in between, or if the previous connection lost
+/// audio.
 #[test]
 fn overlap_need_not_include_the_log_end() {
     let log = log("audio/mpeg", &[stream(1..=50), stream(1_000..=1_020)]);
@@ -98,7 +99,7 @@ fn lagging_server_is_played_after_the_timeout() {
     assert_eq!(numbers(&overlap.push(cuts("audio/mpeg", &stream(254..=255)), SEARCH_TIMEOUT)), [254, 255]);
 }
 
-/// Pages are rewritten on their way into the log.
+/// Whole pages cannot be compared, because the splicer rewrites page headers before the pages enter the log.
 #[test]
 fn ogg_pages_are_matched_by_their_packets() {
     let opus = |serial: u32, title: &str, from: u32, to: u32| -> Bytes {

@@ -191,7 +191,8 @@ impl Regulator {
         let chunk = duration(before.delivery.1).saturating_sub(before.last.saturating_sub(before.delivery.0));
         let is_chunked = before.last < before.delivery.0 + PAUSE && chunk >= pause / 2;
         let has_stalled = !std::mem::take(&mut self.was_throttled) && !is_chunked && pause > buffer.max + PAUSE;
-        // The players' buffers have run empty. Sending the whole backlog now would add permanent latency.
+        // Rejoin after a stall that emptied the players' buffers. Sending the whole backlog now would add permanent
+        // latency.
         if has_stalled && self.state == State::Playing && self.kind != SourceKind::LiveSender {
             (self.state, self.is_covered, self.has_run_dry) = (State::Joining, self.kind != SourceKind::File, true);
         }

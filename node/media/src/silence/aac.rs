@@ -35,7 +35,7 @@ pub(super) fn adts<'a>(recent: impl Iterator<Item = &'a Bytes>, rate: BitRate) -
     let (config, elements) = match (head[2] & 1) << 2 | head[3] >> 6 {
         0 => recent
             .take_while(|frame| matches!(Adts::header(frame), HeaderMatch::Header(other) if other.key == header.key))
-            // A checksum follows the header unless the protection bit is set.
+            // Skip the header, and the two-byte checksum that follows it if the `protection_absent` bit is clear.
             .find_map(|frame| program_config(frame.get(HEADER_BYTES + if frame[1] & 1 == 0 { 2 } else { 0 }..)?))?,
         layout => (&[][..], standard_elements(layout.into())?),
     };
@@ -103,7 +103,7 @@ fn program_config(block: &[u8]) -> Option<(&[u8], Vec<Element>)> {
 fn raw_block(elements: &[Element], bytes: usize) -> Vec<u8> {
     let mut bits = BitWriter::default();
     for &(id, tag) in elements {
-        // The channels of a pair share no window.
+        // Write the element's id and tag. For a channel pair, also clear the `common_window` flag.
         bits.put(3, id).put(4, tag).put((id == PAIR).into(), 0);
         for _ in 0..if id == PAIR { 2 } else { 1 } {
             // Write the global gain, then a long window with no scale factor bands, then flags that disable all coding

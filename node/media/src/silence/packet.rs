@@ -65,7 +65,7 @@ impl Packet {
 pub(super) fn mpeg(frame: &[u8]) -> Option<Packet> {
     let HeaderMatch::Header(header) = MpegAudio::header(frame) else { return None };
     let mut head = *frame.first_chunk::<4>()?;
-    // No checksum.
+    // Set the header bit that means "no checksum".
     head[1] |= 1;
     let mut silent = head.to_vec();
     silent.resize(header.len, 0);
@@ -81,7 +81,7 @@ pub(super) fn opus(head: &[u8], rate: BitRate) -> Option<Packet> {
     const SAMPLES: u32 = 960;
     const RATE_HZ: u32 = 48_000;
     let streams = if *head.get(18)? == 0 { 1 } else { *head.get(19)? };
-    // All streams but the last are self-delimited (RFC 6716 appendix B).
+    // Write all streams but the last in self-delimiting framing (RFC 6716 appendix B).
     let mut data = [TOC, 2, FRAME[0], FRAME[1]].repeat(usize::from(streams.checked_sub(1)?));
     // Write a code 3 packet, which allows padding, with one frame. Each padding length byte of 255 stands for 254 bytes
     // (RFC 6716 §3.2.5).
@@ -119,7 +119,7 @@ pub(super) fn speex(header: &[u8]) -> Option<Packet> {
             bits.put(4, 0b1000);
         }
     }
-    // The padding is a zero followed by ones.
+    // Pad to a byte boundary with a zero bit followed by one bits.
     let mut padding = 0;
     while !bits.is_aligned() {
         bits.put(1, std::mem::replace(&mut padding, 1));
@@ -146,20 +146,21 @@ pub(super) fn flac(info: &[u8], rate: BitRate) -> Option<Packet> {
     let mut data = head.finish();
     data.push(CRC_8.checksum(&data));
 
-    // FLAC has no padding, but a Rice code with parameter `width - 1` spends `width` bits on each zero.
+    // FLAC has no padding, so enlarge the frame by encoding zero samples wastefully. A Rice code with parameter `width
+    // - 1` spends `width` bits on each zero.
     let mut padding_bits = u32::try_from(8 * rate.bytes(block, rate_hz)).ok()?;
     let mut subframes = BitWriter::default();
     for _ in 0..channels {
         let width = padding_bits.div_ceil(block).min(sample_bits / 4);
         padding_bits = padding_bits.saturating_sub(width * block);
         if let Some(parameter) = width.checked_sub(1) {
-            // A fixed predictor of order 0, and one partition.
+            // Write a subframe with a fixed predictor of order 0 and one partition.
             subframes.put(8, 0x10).put(6, 0).put(4, parameter);
             for _ in 0..block {
                 subframes.put(1, 1).put(parameter, 0);
             }
         } else {
-            // A constant subframe.
+            // Write a constant subframe with the value zero.
             subframes.put(8 + sample_bits, 0);
         }
     }

@@ -99,7 +99,7 @@ impl Cluster {
     /// A cluster that begins with this block.
     pub(crate) fn new(block: Block, video_track: Option<u64>) -> Self {
         let join = video_track.is_none_or(|video| block.key && block.track == video);
-        // A cluster's time code is unsigned, but a block's relative time may be negative.
+        // Clamp to zero, because a cluster's time code is unsigned. The block can still use a negative relative time.
         let time = block.time.max(0);
         let mut data = Vec::with_capacity(CLUSTER_HEAD + block.len());
         ebml::put_id(&mut data, id::CLUSTER);

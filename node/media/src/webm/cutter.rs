@@ -94,7 +94,7 @@ impl Cutter {
         self.mark = to;
         let ticks = to - from;
         let kind = if cluster.join { FrameKind::Join } else { FrameKind::Continue };
-        // A duration of 0 would mean "unknown".
+        // Report at least 1 µs, because a duration of 0 means "unknown".
         let duration_us = u32::try_from(self.setup.us(ticks)).unwrap_or(u32::MAX).max(1);
         Some(Cut { kind, duration_us, data: cluster.finish() })
     }

@@ -80,7 +80,7 @@ pub(crate) fn head(bytes: &[u8]) -> Head {
         Vint::Incomplete => Head::Incomplete,
         Vint::Bad => Head::Bad,
         Vint::Value { value, len } => {
-            // All ones: the size is unknown.
+            // A size with all bits set means that the size is unknown.
             let size = (value != (1 << (7 * len)) - 1).then_some(value);
             Head::Element(Element { id: be(id_bytes) as u32, header_len: id_len + len, size })
         }

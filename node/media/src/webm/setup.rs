@@ -195,7 +195,7 @@ impl Track {
 
 impl Audio {
     fn new(payload: &[u8]) -> Self {
-        // The defaults of RFC 9559 §5.1.4.1.29.
+        // Start from the default values in RFC 9559 §5.1.4.1.29.
         let mut audio = Self { rate_hz: 8000.0, output_rate_hz: None, channels: 1 };
         for child in ebml::children(payload) {
             match child.id {

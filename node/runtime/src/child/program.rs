@@ -28,7 +28,7 @@ pub fn find(mode: &ProgramMode, names: &[&str]) -> Option<PathBuf> {
         ProgramMode::Path(path) => Some(path.clone()),
         ProgramMode::Auto => {
             let paths = std::env::var_os("PATH").unwrap_or_default();
-            // A daemon's PATH may lack the standard directories.
+            // Also search the standard directories, because a daemon's PATH may lack them.
             let dirs = std::env::split_paths(&paths).chain(["/usr/bin", "/usr/local/bin"].map(PathBuf::from));
             let mut candidates = dirs.flat_map(|dir| names.iter().map(move |name| dir.join(name)));
             candidates.find(|path| is_program(path))
