@@ -74,7 +74,7 @@ fn one_node_transcodes_and_another_after_its_death() {
     let listener = Recording::start(&cluster.testbed, "low.mp3", Host::Node(1), "/low.mp3");
     listener.wait_more(60_000, TIMEOUT);
     assert_eq!(decoder_complaints(&listener.finish(Encoding::Mp3)), "");
-    assert!(cluster.radioctl_ok(1, &["delete-mount", "--yes", "/low.mp3"]).contains("deleted"));
+    assert!(cluster.radioctl_ok(1, &["delete-mount", "--yes", "/low.mp3"]).contains("Deleted /low.mp3"));
     let ((), took) = wait_until("it ends with its mount", TIMEOUT, || transcoders(&cluster).is_empty().then_some(()));
     record_time("the transcoder of a deleted mount ends", took, MOVE_GOAL);
 }
