@@ -48,7 +48,7 @@ fn a_stale_read_after_a_pause_is_caught() {
 #[test]
 fn stale_keep_alive_after_a_pause_is_caught() {
     let planted = Planted { stale_keep_alive: true, ..Planted::default() };
-    caught_under(Some(SingleFault::Paused), planted, "two held a lock at once", 1..=40);
+    caught_under(Some(SingleFault::Paused), planted, "two clients held the same lock", 1..=40);
 }
 
 /// Regression test: one value of 1.4 MB over a 100 Mbit/s link blocked all writes.
