@@ -164,7 +164,10 @@ async fn is_member_already(config: &Config) -> anyhow::Result<bool> {
 /// Joins with a token, unless `host` is an `http://` URL.
 fn how_to_join(host: String, token_file: Option<&Path>) -> anyhow::Result<Start> {
     if host.starts_with("http://") {
-        anyhow::ensure!(token_file.is_none(), "{host} names a cluster without TLS, which takes no token; use https://");
+        anyhow::ensure!(
+            token_file.is_none(),
+            "{host} is a plain HTTP address, but a join token needs TLS; use https://"
+        );
         return Ok(Start::Join(host));
     }
     let credentials = std::env::var_os("CREDENTIALS_DIRECTORY").map(PathBuf::from);
@@ -261,7 +264,7 @@ async fn wait_and_stop(daemon: Daemon, mut signals: Signals, shutdown: Shutdown)
                     Some(context) => {
                         let dir = context.config.data_dir.display();
                         log::print_error(format_args!(
-                            "the disk below {dir} failed: {reason}; exiting, because writes are no longer durable. The \
+                            "the disk that holds {dir} failed: {reason}; exiting, because writes are no longer durable. The \
                             node can be restarted once the disk works again"
                         ));
                         EXIT_DISK

@@ -39,7 +39,7 @@ pub enum ConsensusError {
     #[error("membership cannot be changed now: {0}")]
     Membership(String),
     /// The consensus has shut down or failed, for the given reason.
-    #[error("the consensus has stopped: {0}")]
+    #[error("Raft has stopped on this node: {0}")]
     Stopped(String),
 }
 

@@ -130,7 +130,7 @@ impl Connection {
     fn set_full(&mut self, full: bool) {
         if self.full.is_some() != full {
             let node = self.target;
-            tracing::warn!(full, "node {node:x} reports a change in whether its disk is full");
+            tracing::warn!(full, "node {node:x} reported that its disk has become full or has free space again");
             self.full = full.then(Instant::now);
         }
         self.full_peers.set(self.target, full);

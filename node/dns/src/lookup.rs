@@ -96,7 +96,7 @@ async fn query(server: SocketAddr, name: &Name, kind: RecordType, recursive: boo
     edns.set_max_payload(PAYLOAD_BYTES);
     question.add_query(Query::query(name.clone(), kind)).set_edns(edns).metadata.recursion_desired = recursive;
     let failed = |why: String| io::Error::other(format!("{} {why}", server.ip()));
-    let answer = exchange(server, &question).await.map_err(|error| failed(format!("does not answer ({error})")))?;
+    let answer = exchange(server, &question).await.map_err(|error| failed(format!("did not respond ({error})")))?;
     match answer.metadata.response_code {
         _ if answer.metadata.truncation => Err(failed("sent a truncated response".into())),
         ResponseCode::NoError | ResponseCode::NXDomain => Ok(answer),

@@ -237,10 +237,9 @@ impl Watches {
 
     /// Allocates a watch id, and a permit for a watch whose keys have `bytes` bytes.
     fn allocate(&mut self, wanted: i64, bytes: usize) -> Result<(i64, WatchPermit), String> {
-        let permit = self
-            .limits
-            .watch(bytes)
-            .ok_or_else(|| format!("etcdserver: too many watches on this node ({WATCHES_NODE_MAX}); use another"))?;
+        let permit = self.limits.watch(bytes).ok_or_else(|| {
+            format!("etcdserver: too many watches on this node ({WATCHES_NODE_MAX}); use another node")
+        })?;
         Ok((self.free_id(wanted)?, permit))
     }
 

@@ -118,14 +118,14 @@ pub struct Options {
     /// ADDR:PORT for DNS, or none; may be repeated [default: port 53 on the public addresses].
     #[arg(long, value_delimiter = ',')]
     pub dns_listen: Vec<String>,
-    /// Maximum UDP DNS responses per second for each client /24 or /56. 0 disables the limit, which allows reflection
-    /// attacks.
+    /// Maximum UDP DNS responses per second for each client network (IPv4 /24 or IPv6 /56). 0 disables the limit,
+    /// which allows reflection attacks.
     #[arg(long, value_name = "NUMBER", default_value_t = autoradio_dns::DEFAULT_RATE_PER_S)]
     pub dns_rate_limit: u32,
-    /// Local Icecast: auto, off, or the program's path.
+    /// Icecast program to run on this node: auto, off, or an absolute path.
     #[arg(long, default_value = "auto")]
     pub icecast: String,
-    /// liquidsoap, used for transcoding: auto, off, or the program's path.
+    /// liquidsoap program to use for transcoding: auto, off, or an absolute path.
     #[arg(long, default_value = "auto")]
     pub liquidsoap: String,
     /// Port of the local Icecast.
@@ -141,7 +141,8 @@ pub struct Options {
     /// [default: http://127.0.0.1:2379].
     #[arg(long, value_delimiter = ',')]
     pub listen_client_urls: Vec<String>,
-    /// Peer URLs advertised to the other nodes [default: http://PEER-IP:2380].
+    /// Peer URLs advertised to the other nodes. The default uses plain HTTP if --initial-cluster does [default:
+    /// https://PEER-IP:2380].
     #[arg(long, value_delimiter = ',')]
     pub initial_advertise_peer_urls: Vec<String>,
     /// Client URLs advertised to clients [default: --listen-client-urls].
@@ -166,7 +167,7 @@ pub struct Options {
     /// Whether --initial-cluster describes a new or an existing cluster.
     #[arg(long, value_enum, default_value = "new")]
     pub initial_cluster_state: Option<StateArg>,
-    /// Distinguishes clusters that have the same --initial-cluster.
+    /// Text that gives different ids to clusters that have the same --initial-cluster.
     #[arg(long, default_value = "etcd-cluster")]
     pub initial_cluster_token: String,
     /// Milliseconds between the leader's heartbeats [default: 100].
@@ -219,7 +220,7 @@ pub struct Options {
     /// Metrics and access log options.
     #[command(flatten)]
     pub reporting: super::Reporting,
-    /// error, warn, info, debug or trace, or a comma-separated list with MODULE=LEVEL entries.
+    /// Log level: error, warn, info, debug or trace, or a comma-separated list with MODULE=LEVEL entries.
     #[arg(long, default_value = "info")]
     pub log_level: String,
     /// Format of log lines.
@@ -242,8 +243,8 @@ pub struct StorageOptions {
     /// Replace dead voters with learners and keep the number of voters odd. Cluster-wide [default: true].
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub autopilot: Option<String>,
-    /// Reject new sources on a node without a majority, which cannot learn of revoked passwords. Cluster-wide [default:
-    /// false].
+    /// Reject new sources while a node cannot reach a majority. Such a node could otherwise accept a password that has
+    /// been revoked. Cluster-wide [default: false].
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub sources_need_majority: Option<String>,
     /// Number of nightly snapshots kept in the data directory; 0 disables them.

@@ -62,8 +62,8 @@ pub(super) fn find_self(
         }
         (None, _) => {
             let reason = format!(
-                "couldn't find local name \"{name}\" in the initial cluster configuration; {name} is not in \
-                 --initial-cluster, and no unnamed entry has the URL {}",
+                "couldn't find local name \"{name}\" in the initial cluster configuration: this node is not in \
+                 --initial-cluster. Set --name to a listed name, or add this node with its peer URL {}",
                 known_urls.join(", ")
             );
             return Err(invalid_option("name", &name, reason));

@@ -33,7 +33,7 @@ pub(super) fn resolve(heartbeat_ms: Option<u32>, election_ms: Option<u32>) -> Re
     let heartbeat = heartbeat_ms.map_or(Options::HEARTBEAT, millis);
     let needed = heartbeat * HEARTBEATS_PER_TIMEOUT;
     if heartbeat.is_zero() || needed > ELECTION_MAX {
-        let reason = format!("give 1 to {} ms", (ELECTION_MAX / HEARTBEATS_PER_TIMEOUT).as_millis());
+        let reason = format!("give a value from 1 to {} ms", (ELECTION_MAX / HEARTBEATS_PER_TIMEOUT).as_millis());
         return Err(invalid_option("heartbeat-interval", &heartbeat.as_millis().to_string(), reason));
     }
     let election = election_ms.map_or(needed, millis);

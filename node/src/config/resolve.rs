@@ -143,7 +143,7 @@ fn public_ips(options: &Options, facts: &HostFacts) -> (Vec<IpAddr>, Option<Stri
     ];
     let Some((source, ips)) = own_address::choose(&sources) else { return (Vec::new(), None) };
     let remark = if ips.iter().all(|ip| own_address::is_private(*ip)) {
-        ". It is private: for listeners beyond this network, set public-ip in /etc/autoradio/autoradio.toml"
+        ". This address is private. To serve listeners outside this network, set public-ip in /etc/autoradio/autoradio.toml"
     } else if !ips.iter().any(IpAddr::is_ipv4) {
         ". To serve IPv4 listeners, set public-ip in /etc/autoradio/autoradio.toml"
     } else if ips.iter().any(|ip| !facts.local_ips.contains(ip)) {
@@ -213,7 +213,7 @@ fn dns_listen(options: &Options, facts: &HostFacts, public_ips: &[IpAddr]) -> Re
 
 pub(super) fn addresses(option: &'static str, given: &[String]) -> Result<Vec<SocketAddr>, ConfigError> {
     let parse = |text: &String| {
-        text.parse().map_err(|_| invalid_option(option, text, "give ADDR:PORT, as 0.0.0.0:80 or [::]:80"))
+        text.parse().map_err(|_| invalid_option(option, text, "give ADDR:PORT, such as 0.0.0.0:80 or [::]:80"))
     };
     given.iter().filter(|text| !text.is_empty()).map(parse).collect()
 }

@@ -15,7 +15,7 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_
 
 /// Tries each URL until a member accepts or permanently rejects this node. Otherwise returns the last error.
 pub(super) async fn request_join(urls: &[String], applicant: &Applicant) -> Result<JoinReply, JoinError> {
-    let mut last = JoinError::Unreachable { url: "any member".into(), reason: "the list has no other members".into() };
+    let mut last = JoinError::Unreachable { url: "any member".into(), reason: "no other members are listed".into() };
     for url in urls {
         match membership::request_join(url, applicant).await {
             Err(error) if error.is_retryable() => last = error,

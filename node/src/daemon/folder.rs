@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Mode of the lock file: owner only. Any user who can open it could lock it and keep the daemon from starting.
 const MODE: u32 = 0o600;
 
-/// The most bytes read for the holder's process id.
+/// Maximum number of bytes read from the lock file, which contains the id of the process that holds the lock.
 const NUMBER_BYTES_MAX: u64 = 16;
 
 /// The lock is released on drop, or when the process exits for any reason.

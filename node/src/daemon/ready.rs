@@ -27,7 +27,7 @@ pub(super) async fn announce(context: Context) {
         context.metrics.life.set_ready(true);
         tracing::info!(node = %context.config.name, "ready");
         if !is_current {
-            tracing::warn!("no majority: serving from the last known configuration");
+            tracing::warn!("cannot reach a majority of the cluster; serving from the last known configuration");
             catch_up(&context).await;
         }
         // Release the restart lock, unless another restart of this node has already started.
@@ -40,7 +40,7 @@ pub(super) async fn announce(context: Context) {
 async fn catch_up(context: &Context) {
     let mut backoff = Backoff::new(RETRY.0, RETRY.1);
     while let Err(error) = context.raft.barrier().await {
-        tracing::debug!(%error, "not caught up yet");
+        tracing::debug!(%error, "this node has not caught up with the leader yet");
         sleep(backoff.next_delay()).await;
     }
 }

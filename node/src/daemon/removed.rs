@@ -55,7 +55,7 @@ pub(super) fn report(context: &Context, kept: &std::io::Result<PathBuf>) {
         Ok(path) => format!("its data is kept in {}", path.display()),
         Err(error) => {
             let dir = identity::raft_dir(&context.config);
-            format!("its data could not be moved aside ({error}): move {} away", dir.display())
+            format!("its data could not be moved aside ({error}); move or delete {} by hand", dir.display())
         }
     };
     tracing::error!(

@@ -45,13 +45,13 @@ pub(crate) async fn acquire(raft: &RaftHandle, name: &str, mut waiting: impl FnM
                 return tracing::warn!(%error, "restarting without the restart lock");
             }
             _ if answered.elapsed() >= MAJORITY_TIMEOUT => {
-                return tracing::warn!("restarting without the restart lock: no majority");
+                return tracing::warn!("restarting without the restart lock: cannot reach a majority of the cluster");
             }
             _ => waiting("a majority"),
         }
         sleep(jittered(RETRY_INTERVAL)).await;
     }
-    tracing::warn!("restarting without the restart lock: not acquired within {LOCK_TIMEOUT:?}");
+    tracing::warn!("restarting without the restart lock, which could not be acquired within {LOCK_TIMEOUT:?}");
 }
 
 /// Takes the lock if it is free. Returns the current holder.

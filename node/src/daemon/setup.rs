@@ -376,7 +376,7 @@ async fn settled(context: &Context, founds: bool) -> Result<(), SetupError> {
     loop {
         let what = match missing(&context.raft.status(), context) {
             what if what.is_empty() && founds && context.raft.catalog().settings.is_empty() => {
-                "the cluster's settings are not written".to_owned()
+                "the cluster's settings have not been stored yet".to_owned()
             }
             what => what,
         };

@@ -9,7 +9,7 @@ pub use show::run;
 #[derive(Debug, thiserror::Error)]
 pub enum DemoError {
     /// A node's runtime could not be created.
-    #[error("a node's threads cannot be started: {0}")]
+    #[error("cannot start a node's threads: {0}")]
     Runtime(std::io::Error),
     /// A node did not start.
     #[error("{node} cannot be started: {reason}")]

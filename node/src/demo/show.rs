@@ -217,7 +217,7 @@ impl Demo {
         let Some(index) = self.drained.or_else(origin) else { return Ok(()) };
         let (Some(asked), Some(member)) = (self.running_node(), self.members.get(index)) else { return Ok(()) };
         let done = timeout(COMMAND_TIMEOUT, asked.set_drained(member.name(), drains)).await;
-        done.map_err(|_| DemoError::Admin("there is no majority; r starts the dead nodes again".into()))??;
+        done.map_err(|_| DemoError::Admin("the cluster has no majority; press r to restart the dead nodes".into()))??;
         self.drained = drains.then_some(index);
         Ok(())
     }

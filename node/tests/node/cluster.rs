@@ -88,7 +88,10 @@ async fn a_leader_that_lost_its_majority_refuses_changes_and_does_not_fill_its_l
     let change = autoradio_machine::PutRequest { key: "k".into(), ..Default::default() };
     for _ in 0..2 {
         let error = raft.propose(Command::Put(change.clone())).await.unwrap_err();
-        assert!(error.to_string().contains("changes are refused until one is"), "{error}");
+        assert!(
+            error.to_string().contains("can be reached; changes are refused until enough nodes are back"),
+            "{error}"
+        );
     }
     let error = raft.barrier().await.expect_err("nor does it serve reads that are to be linearizable");
     assert!(error.to_string().contains("no majority"), "{error}");

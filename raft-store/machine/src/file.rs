@@ -230,7 +230,7 @@ impl Machine {
             return Ok(());
         }
         Err(format!(
-            "files and their transcoded copies may take {} MiB together; delete one with radioctl delete-file",
+            "files and their transcoded copies may use at most {} MiB in total; delete a file with radioctl delete-file",
             FILES_BYTES_MAX >> 20
         ))
     }

@@ -120,7 +120,9 @@ pub(crate) fn check(member: &Member, others: &[Member]) -> Result<(), Refusal> {
     }
     let label = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     if member.name.len() > NAME_BYTES_MAX || !member.name.chars().all(label) {
-        let reason = format!("a name is at most {NAME_BYTES_MAX} letters, digits, - _ or .");
+        let reason = format!(
+            "a name may have at most {NAME_BYTES_MAX} characters: letters, digits, dashes, underscores and dots"
+        );
         return Err(Refusal::Invalid { key: format!("{MEMBERS_PREFIX}{}", member.name), reason });
     }
     for other in others.iter().filter(|o| o.id != member.id) {

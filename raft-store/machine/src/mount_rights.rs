@@ -38,12 +38,12 @@ impl Right {
             Self::PrivateAddresses => "only an owner may let a relay fetch from private addresses".to_owned(),
             Self::StreamId => "only an owner or an operator of all mounts may set a stream id (sid)".to_owned(),
             Self::SharedPath => {
-                "SHOUTcast players use this path for other mounts; only an owner or an operator of all mounts may take it"
+                "SHOUTcast players use this path for other mounts; only an owner or an operator of all mounts may use it"
                     .to_owned()
             }
-            Self::UseMount(other) => format!("using {other} needs the right to read it; log in as its operator or an owner"),
+            Self::UseMount(other) => format!("using {other} requires read permission for that mount; log in as its operator or an owner"),
             Self::CreateMount(other) => {
-                format!("HLS in AAC creates {other}, which needs the right to write that mount")
+                format!("HLS in AAC creates the mount {other}, so it requires write permission for that mount")
             }
         };
         Refusal::MountRight { mount: mount.to_string(), reason }

@@ -113,9 +113,9 @@ impl Origin {
     /// The value is too long or is not valid JSON. `apply` returns these texts, so they must not change.
     pub fn from_json(json: &[u8]) -> Result<Self, String> {
         if json.len() > ORIGIN_BYTES_MAX {
-            return Err(format!("is {} bytes long; at most {ORIGIN_BYTES_MAX} are possible", json.len()));
+            return Err(format!("is {} bytes long; the limit is {ORIGIN_BYTES_MAX} bytes", json.len()));
         }
-        serde_json::from_slice(json).map_err(|e| format!("is not an origin's JSON: {e}"))
+        serde_json::from_slice(json).map_err(|e| format!("is not valid JSON for an origin: {e}"))
     }
 }
 

@@ -50,7 +50,7 @@ pub(crate) fn kind(key: &[u8]) -> Result<KeyKind, Refusal> {
     } else if key.starts_with(SETTINGS_PREFIX.as_bytes()) {
         Ok(KeyKind::Setting(Setting::from_key(key).ok()))
     } else {
-        Err(invalid(key, "autoradio/ is the cluster's own; other data belongs under another prefix"))
+        Err(invalid(key, "the prefix autoradio/ is reserved for the cluster; store other data under another prefix"))
     }
 }
 
@@ -67,7 +67,9 @@ pub fn changes_configuration(event: &Event) -> bool {
 pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) -> Result<(), Refusal> {
     match kind(key)? {
         // The values of mounts and settings are validated before they are proposed (`check_values`).
-        KeyKind::Setting(_) if lease != 0 => Err(invalid(key, "what all nodes share must not end with a lease")),
+        KeyKind::Setting(_) if lease != 0 => {
+            Err(invalid(key, "a cluster setting cannot be attached to a lease; write it without one"))
+        }
         KeyKind::Foreign | KeyKind::Job(_) | KeyKind::Mount(_) | KeyKind::Setting(_) => Ok(()),
         KeyKind::Member => {
             Err(invalid(key, "members are changed with `etcdctl member` or `radioctl`, not by writing keys"))
@@ -81,7 +83,7 @@ pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) 
                 return Err(invalid(key, format!("{:x} is not a member", origin.node)));
             }
             if lease == 0 {
-                return Err(invalid(key, "a source lease must hang on a lease"));
+                return Err(invalid(key, "a mount's origin key must be attached to a lease"));
             }
             Ok(())
         }

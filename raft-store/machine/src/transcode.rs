@@ -139,7 +139,7 @@ impl Transcode {
             if !bounds.contains(&kbit_per_s) || self.samplerate_hz.is_some_and(|rate| rate < 44_100) {
                 let (min, max) = (bounds.start(), bounds.end());
                 return Err(format!(
-                    "Vorbis supports {min} to {max} kbit/s, at 44100 Hz or more; otherwise give a quality"
+                    "Vorbis supports {min} to {max} kbit/s, at 44100 Hz or more; for other values, set a quality instead of a bit rate"
                 ));
             }
         }

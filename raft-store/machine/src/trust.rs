@@ -143,7 +143,7 @@ pub enum TrustRefusal {
     TokenUnknown,
     /// The token has already been used.
     #[error(
-        "the join token was used {ago_s} s before, by {name}; a token works once: make another with radioctl token create"
+        "the join token was used by {name} {ago_s} s ago; each token works once, so create a new one with radioctl token create"
     )]
     TokenUsed {
         /// The name of the node that used the token.
@@ -164,7 +164,9 @@ pub enum TrustRefusal {
         ago_s: u64,
     },
     /// The limit on unused tokens has been reached.
-    #[error("there are {TOKENS_MAX} open join tokens; revoke some: radioctl token list, radioctl token revoke ID")]
+    #[error(
+        "the limit of {TOKENS_MAX} unused join tokens has been reached; list them with radioctl token list, and revoke some with radioctl token revoke ID"
+    )]
     TooManyTokens,
     /// The id is in use, because of a collision or a repeated proposal.
     #[error("a join token with this id already exists; try again")]

@@ -149,8 +149,9 @@ impl Machine {
             put: &PutRequest,
             parse: fn(&[u8]) -> Result<T, String>,
         ) -> Result<Bytes, Refusal> {
-            let unreadable =
-                |reason| format!("this version cannot read the stored value ({reason}); edit it at an upgraded node");
+            let unreadable = |reason| {
+                format!("this version cannot read the stored value ({reason}); make the change on an upgraded node")
+            };
             let before = parse(stored).map_err(|reason| schema::invalid(&put.key, unreadable(reason)))?;
             let after = parse(&put.value).map_err(|reason| schema::invalid(&put.key, reason))?;
             Ok(keeping_unknown_fields(stored, &before, &after))

@@ -367,7 +367,11 @@ pub(crate) fn find(catalog: &Catalog, name: &str, peer_urls: &[String]) -> Resul
         )),
         (Some(member), None) if member.name.is_empty() => Ok(Some(member.id)),
         (Some(member), Some(named)) if member.id == named.id => Ok(Some(member.id)),
-        (Some(member), _) => Err(format!("{} is expected at {}; choose --name={0}", member.name, peer_urls.join(", "))),
+        (Some(member), _) => Err(format!(
+            "the cluster expects the member {} at {}; join with --name={0}",
+            member.name,
+            peer_urls.join(", ")
+        )),
         (None, Some(member)) => Err(format!(
             "a member named {name} exists already, at {}; choose another --name",
             member.peer_urls.join(", ")

@@ -50,7 +50,7 @@ impl JoinLimits {
             let text = format!("too many failed attempts to join from {from}; wait for {FAILURE_WINDOW:?}");
             return Err(Status::resource_exhausted(text));
         }
-        let busy = || Status::unavailable(format!("{IN_FLIGHT_MAX} nodes are joining at this moment; try again"));
+        let busy = || Status::unavailable(format!("{IN_FLIGHT_MAX} nodes are already joining; try again in a moment"));
         self.in_flight.clone().try_acquire_owned().map_err(|_| busy())
     }
 

@@ -17,10 +17,10 @@ pub fn describe_unreachable_voters(raft: &RaftHandle) -> Option<String> {
 fn sentence(catalog: &Catalog, unreachable_voters: &[NodeId]) -> Option<String> {
     let mut names: Vec<String> = unreachable_voters.iter().map(|id| label(catalog, *id)).collect();
     names.sort_by(|a, b| compare_names(a, b));
-    let (verb, there) = if names.len() == 1 { ("does", "there") } else { ("do", "on them") };
+    let (verb, there) = if names.len() == 1 { ("is", "there") } else { ("are", "on them") };
     (!names.is_empty()).then(|| {
         format!(
-            "{} {verb} not answer: start autoradio-node {there}, or fix the network between the nodes (port 2380)",
+            "{} {verb} unreachable: start autoradio-node {there}, or fix the network between the nodes (port 2380)",
             names.join(" and ")
         )
     })
@@ -56,9 +56,9 @@ mod tests {
         let catalog = Catalog { members, ..Catalog::default() };
         assert_eq!(sentence(&catalog, &[]), None);
         let one = sentence(&catalog, &[2]).unwrap();
-        assert!(one.starts_with("host2 does not answer: start autoradio-node there"), "{one}");
+        assert!(one.starts_with("host2 is unreachable: start autoradio-node there"), "{one}");
         let two = sentence(&catalog, &[3, 2]).unwrap();
-        assert!(two.starts_with("host2 and http://10.0.0.3:2380 do not answer"), "{two}");
+        assert!(two.starts_with("host2 and http://10.0.0.3:2380 are unreachable"), "{two}");
         assert_eq!(label(&catalog, 10), "a");
     }
 }

@@ -123,12 +123,13 @@ fn changed_options_warning(member: &Member, now: &PublicFace) -> Option<String> 
         ("bwlimit", before.bwlimit_mbit_per_s.to_string(), now.bwlimit_mbit_per_s.to_string()),
     ];
     let differing = || options.iter().filter(|(_, before, now)| before != now && !before.is_empty() && !now.is_empty());
-    let all: Vec<_> = differing().map(|(name, before, now)| format!("--{name} {before}, and now {now}")).collect();
+    let all: Vec<_> =
+        differing().map(|(name, before, now)| format!("--{name} was {before} and is now {now}")).collect();
     let variable = |name: &str| name.replace('-', "_").to_uppercase();
     let assignments = differing().map(|(name, before, _)| format!("AUTORADIO_{}={before}", variable(name)));
     (!member.client_urls.is_empty() && !all.is_empty()).then(|| {
         format!(
-            "options changed since the last run, which had {}. To keep the previous values, add to /etc/default/autoradio: {}",
+            "options changed since the last run: {}. To keep the previous values, add to /etc/default/autoradio: {}",
             all.join("; "),
             assignments.collect::<Vec<_>>().join(" ")
         )
@@ -205,7 +206,8 @@ mod tests {
         (now.ips, now.max_clients) = (vec!["10.0.0.7".parse().unwrap()], 1_000);
         let warning = changed_options_warning(&member, &now).unwrap();
         assert!(
-            warning.contains("--public-ip 203.0.113.7, and now 10.0.0.7; --max-clients 5000, and now 1000."),
+            warning
+                .contains("--public-ip was 203.0.113.7 and is now 10.0.0.7; --max-clients was 5000 and is now 1000."),
             "{warning}"
         );
         let new = Member { client_urls: Vec::new(), ..member };

@@ -40,7 +40,7 @@ pub fn generate() -> Result<(String, String), Status> {
 /// Hashes a user-chosen password into a PHC string.
 pub async fn hash(password: String) -> Result<String, Status> {
     if password.len() > PASSWORD_BYTES_MAX {
-        return Err(Status::invalid_argument(format!("a password has at most {PASSWORD_BYTES_MAX} bytes")));
+        return Err(Status::invalid_argument(format!("a password must be at most {PASSWORD_BYTES_MAX} bytes long")));
     }
     // The caller is already authenticated, so the job gets priority.
     let made = checks::run_queued(None, true, move |memory| phc_format::slow(&password, memory)).await;

@@ -84,7 +84,7 @@ impl ParsedHash {
                 let work = u64::from(params.m_cost()) * u64::from(params.t_cost());
                 if params.m_cost() > MEMORY_KIB_MAX || work > WORK_KIB_MAX {
                     return Err(format!(
-                        "costs too much to check: at most m={MEMORY_KIB_MAX} with t={}; m={},t={},p={} is usual",
+                        "costs too much to check: the limit is m={MEMORY_KIB_MAX} with t={}, and the default is m={},t={},p={}",
                         WORK_KIB_MAX / u64::from(MEMORY_KIB_MAX),
                         COST.0,
                         COST.1,

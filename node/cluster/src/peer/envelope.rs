@@ -88,11 +88,12 @@ impl Interceptor for CheckEnvelope {
         let from = read(SENDER).or(read(FROM)).ok_or_else(missing)?;
         if cluster != self.cluster_id {
             let (own, mismatch) = (self.cluster_id, CLUSTER_ID_MISMATCH);
-            let text = format!("{mismatch}: this node belongs to cluster {own:x}, the call is for cluster {cluster:x}");
+            let text =
+                format!("{mismatch}: this node belongs to cluster {own:x}, but the request is for cluster {cluster:x}");
             return Err(Status::failed_precondition(text));
         }
         if target != self.node_id {
-            let text = format!("this is node {:x}, the call is for node {target:x}", self.node_id);
+            let text = format!("this is node {:x}, but the request is for node {target:x}", self.node_id);
             return Err(Status::failed_precondition(text));
         }
         if self.excludes_earlier_releases && read(SENDER).is_none() {

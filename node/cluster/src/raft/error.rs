@@ -10,7 +10,7 @@ pub enum RaftError {
     #[error(transparent)]
     Consensus(#[from] ConsensusError),
     /// No leader was found before the timeout, because no majority is reachable.
-    #[error("no majority of the cluster can be reached; changes are refused until one is")]
+    #[error("no majority of the cluster can be reached; changes are refused until enough nodes are back")]
     NoLeader,
     /// Another node became leader before the previous leader responded.
     #[error("the leader was replaced before it responded; the change may or may not have been made")]

@@ -47,7 +47,7 @@ pub fn hold_node_lease(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'
                     tracing::warn!(lease = id, "this node lost its lease; requesting a new one");
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "no lease for this node yet");
+                    tracing::debug!(%error, "cannot obtain a lease for this node yet");
                     if stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await.is_none() {
                         return;
                     }

@@ -197,7 +197,7 @@ async fn handshake(stream: TcpStream, keyring: &Keyring, limit: Duration) -> Res
         .export_keying_material([0; EXPORTER_BYTES], EXPORTER_LABEL, None)
         .map_err(|error| error.to_string())?;
     let name = match connection.peer_certificates().and_then(<[_]>::first) {
-        Some(certificate) => Some(PeerName::of(certificate).ok_or("its certificate names no node")?),
+        Some(certificate) => Some(PeerName::of(certificate).ok_or("its certificate contains no node id")?),
         None => None,
     };
     Ok((Stream::Tls(Box::new(TlsStream::from(stream))), TlsCaller { name, exporter }))

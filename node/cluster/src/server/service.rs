@@ -29,7 +29,8 @@ fn capped_timeout(timeout_ms: u32) -> Duration {
 /// The id of the calling node, from the checked envelope.
 fn call_from<T>(request: &Request<T>) -> Result<NodeId, Status> {
     let from = request.extensions().get::<CallFrom>().copied();
-    from.map(|CallFrom(node)| node).ok_or_else(|| Status::internal("the envelope was not checked"))
+    from.map(|CallFrom(node)| node)
+        .ok_or_else(|| Status::internal("the request's sender was not verified; this is a bug"))
 }
 
 /// The peer service of one node.

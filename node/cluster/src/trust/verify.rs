@@ -38,7 +38,7 @@ pub enum VerifyError {
         expected: String,
     },
     /// The cluster's CA issued the certificate, but it is not a node certificate.
-    #[error("its certificate names no node")]
+    #[error("its certificate contains no node id")]
     NoName,
     /// The certificate has expired.
     #[error("its certificate has expired; check the clocks of both machines")]

@@ -81,7 +81,7 @@ async fn renew_with_retries(ctx: &Context, config: &AcmeConfig) {
                 // Retry `NoPeerTls` without backoff: it is raised before the CA is contacted, and `radioctl cluster
                 // secure` fixes it.
                 let wait = if matches!(error, Error::NoPeerTls) { BACKOFF.0 } else { backoff.next_delay() };
-                (Some(format!("no new certificate for HTTPS: {why}")), wait)
+                (Some(format!("cannot obtain a new certificate for HTTPS: {why}")), wait)
             }
         };
         if ctx.problems.ordering.send_replace(problem.clone()) != problem

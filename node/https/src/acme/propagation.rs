@@ -68,7 +68,7 @@ async fn wait_for(server: String, address: SocketAddr, name: &str, values: &[Str
             None if last_response.elapsed() >= UNREACHABLE_TIMEOUT => {
                 tracing::warn!(
                     server,
-                    "a name server does not answer for the zone; not waiting for it to serve the ACME challenge"
+                    "a name server does not serve the zone; not waiting for it to serve the ACME challenge"
                 );
                 return Ok(());
             }

@@ -49,7 +49,7 @@ impl<'a> Input<'a> {
         self.buffer.drain(..std::mem::take(&mut self.position));
         let wanted = self.buffer.len().max(READ_BYTES);
         if self.source.take(wanted as u64).read_to_end(&mut self.buffer)? == 0 {
-            return Err(SnapshotError::Damaged("it is cut off".into()));
+            return Err(SnapshotError::Damaged("it is truncated".into()));
         }
         Ok(())
     }
