@@ -130,7 +130,7 @@ async fn feed_once(
 ) -> Result<FeedItem, FeedError> {
     let mut stream = with_timeout("connecting", TcpStream::connect(target.address)).await?;
     let head = request::source(mount, target.address, &target.secrets.source, start);
-    with_timeout("sending the head", stream.write_all(head.as_bytes())).await?;
+    with_timeout("sending the request headers", stream.write_all(head.as_bytes())).await?;
     let response = timeout(IO_TIMEOUT, read_head(&mut stream))
         .await
         .map_err(|_| FeedError::TimedOut("reading the response"))??;
@@ -153,7 +153,7 @@ async fn feed_once(
         match next {
             FeedItem::Audio(chunks) => {
                 for chunk in chunks {
-                    with_timeout("a write", writer.write_all(&chunk)).await?;
+                    with_timeout("sending audio", writer.write_all(&chunk)).await?;
                 }
             }
             FeedItem::Title(title) if sends_titles => set_title(mount, target, &title).await,

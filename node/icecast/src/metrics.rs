@@ -25,8 +25,8 @@ impl Metrics {
     pub fn register(&self, registry: &mut Registry) {
         // The names omit `_total`, because prometheus-client appends that suffix to counters.
         for (name, help, counter) in [
-            ("icecast_starts", "Starts of the local Icecast", &self.icecast_starts_total),
-            ("icecast_feeds", "Connections made to feed the local Icecast", &self.icecast_feeds_total),
+            ("icecast_starts", "Times that the local Icecast was started", &self.icecast_starts_total),
+            ("icecast_feeds", "Source connections opened to feed the local Icecast", &self.icecast_feeds_total),
         ] {
             registry.register(name, help, counter.clone());
         }

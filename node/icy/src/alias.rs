@@ -88,7 +88,7 @@ pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(
     let Some(sid) = mount.sid else { return Ok(()) };
     match catalog.mounts.iter().find(|(other, its)| *other != name && its.sid == Some(sid)) {
         Some((other, _)) => Err(format!(
-            "{other} has sid {sid} already; radioctl edit-mount {} --clear sid frees it",
+            "{other} has sid {sid} already; to free the id, run radioctl edit-mount {} --clear sid",
             shell::quote(other)
         )),
         None => Ok(()),

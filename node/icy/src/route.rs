@@ -149,11 +149,11 @@ fn bad(status: u16, reason: impl Into<String>) -> Route {
 fn source(path: &str, is_built_in: impl Fn(&str) -> bool) -> Route {
     let (path, passthrough) = strip_stream(path);
     if is_built_in(path) || split_playlist(path).1.is_some() {
-        return bad(403, format!("{path} is the server's own path and cannot be a mount; use another name"));
+        return bad(403, format!("{path} is reserved by the server and cannot be a mount; use another name"));
     }
     match mount_name(path) {
         Ok(mount) => Route::Source { mount, passthrough },
-        Err(reason) => bad(404, format!("this cannot be a mount: {reason}")),
+        Err(reason) => bad(404, format!("the path is not a valid mount name: {reason}")),
     }
 }
 

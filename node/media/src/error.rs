@@ -6,7 +6,7 @@ use crate::Position;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
     /// A newer epoch has superseded the frame's epoch.
-    #[error("epoch {epoch} is stale: epoch {newest} has begun")]
+    #[error("epoch {epoch} is stale: the newer epoch {newest} has started")]
     StaleEpoch {
         /// The epoch that was refused.
         epoch: u64,
@@ -25,7 +25,7 @@ pub enum LogError {
         newest: Option<Position>,
     },
     /// `begin_epoch` was not called for the frame's epoch.
-    #[error("epoch {epoch} has not begun")]
+    #[error("epoch {epoch} has not started yet")]
     NotBegun {
         /// The epoch of the rejected frame.
         epoch: u64,

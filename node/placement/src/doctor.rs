@@ -115,7 +115,7 @@ pub fn diagnose(
         0 => Finding::note(
             "cluster",
             "The cluster loses its majority if a voter fails.",
-            "Keep three nodes running. To add one: radioctl token create.",
+            "Keep three nodes running. To add a node, run radioctl token create.",
         ),
         some => Finding::ok(
             "cluster",

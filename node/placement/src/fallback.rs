@@ -130,7 +130,7 @@ pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), 
             return Err(format!("{name} cannot be its own fallback"));
         }
         if !view.catalog.mounts.contains_key(other) {
-            return Err(format!("there is no mount {other}; create it first, or give `silence`"));
+            return Err(format!("there is no mount {other}; create it first, or use `silence` as the fallback"));
         }
         let settings = view.catalog.mounts.get(other);
         if settings.and_then(|other| other.relay.as_ref()).is_some_and(|relay| relay.on_demand) {

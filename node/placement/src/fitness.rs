@@ -32,7 +32,7 @@ pub enum IneligibleReason {
     #[error("it has no majority, and no audio for some mounts")]
     Starved,
     /// The node is behind NAT, so listeners on the internet could not reach it.
-    #[error("it has only a private address, and others have public ones")]
+    #[error("it has only a private address, while other nodes have public addresses")]
     BehindNat,
     /// The node has reached its listener limit.
     #[error("it has as many listeners as --max-clients allows")]

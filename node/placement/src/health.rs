@@ -74,7 +74,7 @@ pub fn health(view: &ClusterView) -> Health {
     let closed = reach::find_blocked(view);
     if !view.quorum && reachable.len() >= fault_tolerance.quorum {
         problems.push(format!(
-            "No leader: {} of {} voters are reachable and are electing one. Streams continue; changes wait for the election.",
+            "No leader: {} of {} voters are reachable and are electing a leader. Streams continue; changes wait for the election.",
             reachable.len(),
             view.voters.len()
         ));
@@ -153,7 +153,10 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         )),
         // Do not advise removing a node only because this node started a second earlier.
         Err(IneligibleReason::Unreachable(None)) if has_just_started(view) => {
-            problems.push(format!("{name} has not reported yet: {} has just started.", node_label(view, view.me)));
+            problems.push(format!(
+                "The state of {name} is not known yet, because this node ({}) has just started.",
+                node_label(view, view.me)
+            ));
         }
         Err(IneligibleReason::Unreachable(None)) => problems.push(format!(
             "{name} has been unreachable since this node started. Start autoradio-node there, or remove the node."
@@ -163,7 +166,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
             "{name} gets no new listeners: {reason}. Raise the limit there or add a node."
         )),
         Err(reason @ IneligibleReason::BehindNat) => problems.push(format!(
-            "{name} gets no listeners: {reason}. Set --public-ip to the address that listeners reach it at."
+            "{name} gets no listeners: {reason}. Set --public-ip to the node's public address."
         )),
         Err(IneligibleReason::Starved) => problems.extend(view.loads.get(&id).map(|report| {
             let reason = isolation::reason(&report.load.starved);
@@ -252,7 +255,7 @@ mod tests {
         Icecast on host3 is not running: crashed, again in 8 s. The node's own port is not affected.
         host4 is not ready: it is starting, catching up or stopping.
         host5 has been unreachable since this node started. Start autoradio-node there, or remove the node.
-        host4 has no current copy of /a from host1. A new copy takes seconds; if this lasts, check the bandwidth and CPU load of both nodes.
+        host4 has no current copy of /a from host1. Replication normally starts within seconds; if this persists, check the bandwidth and CPU load of both nodes.
         "##);
     }
 
@@ -271,7 +274,10 @@ mod tests {
         let mut cluster = Example::nodes(3);
         cluster.view.loads.remove(&3);
         cluster.load(1).uptime_s = 1;
-        assert_eq!(health(&cluster.view).problems, ["host3 has not reported yet: host1 has just started."]);
+        assert_eq!(
+            health(&cluster.view).problems,
+            ["The state of host3 is not known yet, because this node (host1) has just started."]
+        );
         cluster.load(1).uptime_s = JUST_STARTED_S;
         assert!(health(&cluster.view).problems[0].ends_with("Start autoradio-node there, or remove the node."));
     }
@@ -317,7 +323,7 @@ mod tests {
         (cluster.view.quorum, cluster.view.leader) = (false, None);
         let found = health(&cluster.view);
         assert_eq!(found.status, HealthStatus::Unavailable);
-        let expected = "No leader: 3 of 3 voters are reachable and are electing one. Streams continue; changes wait for the election.";
+        let expected = "No leader: 3 of 3 voters are reachable and are electing a leader. Streams continue; changes wait for the election.";
         assert_eq!(found.problems, [expected]);
     }
 

@@ -49,7 +49,7 @@ impl Lifetime {
             left_s => format!("expires in {} days", left_s / DAY_S),
         };
         Some(format!(
-            "its certificate for HTTPS {when}; renew the certificate files, or check the acme-email setting and the leader's log"
+            "its HTTPS certificate {when}; renew the certificate files, or check the acme-email setting and the leader's log"
         ))
     }
 }

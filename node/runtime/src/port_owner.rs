@@ -20,7 +20,10 @@ pub fn explain_blocking(addr: SocketAddr, error: &io::Error) -> String {
         ErrorKind::AddrInUse => match owner(addr) {
             Some(program) => format!("{program} has this port"),
             None => port_service::conflict(addr.port()).unwrap_or_else(|| {
-                format!("another program has this port (as root, ss -tulpn 'sport = :{}' names it)", addr.port())
+                format!(
+                    "another program has this port (to find the program, run as root: ss -tulpn 'sport = :{}')",
+                    addr.port()
+                )
             }),
         },
         ErrorKind::PermissionDenied if socket_unit::has_failed() => port_service::socket_unit_failure(),

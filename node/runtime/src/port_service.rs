@@ -38,8 +38,10 @@ fn service(listed: &str) -> Option<&str> {
 fn suggest_fix(name: &str) -> String {
     let stop = format!("systemctl disable --now {}", shell::quote(name));
     match name {
-        "systemd-resolved" => "set DNSStubListener=no in /etc/systemd/resolved.conf, and restart it".into(),
-        "icecast2" => format!("a node runs its own Icecast: {stop}"),
+        "systemd-resolved" => {
+            "set DNSStubListener=no in /etc/systemd/resolved.conf, and restart systemd-resolved".into()
+        }
+        "icecast2" => format!("a node runs its own Icecast, so stop this service: {stop}"),
         "etcd" => format!(
             "to take its members' addresses over, leave /etc/default/etcd as it is and run on each member: {stop}; to keep the \
              keys see \"Take over from etcd\" in {GUIDE}/migrating/etcd.md"

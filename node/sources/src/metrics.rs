@@ -16,7 +16,7 @@ impl Metrics {
     pub fn register(&self, registry: &mut Registry) {
         // The names omit `_total`, because prometheus-client appends that suffix to counters.
         for (name, help, counter) in [
-            ("transcoder_starts", "Starts of liquidsoap for transcoding", &self.transcoder_starts_total),
+            ("transcoder_starts", "Times that liquidsoap was started for transcoding", &self.transcoder_starts_total),
             ("transcoder_failures", "Times that liquidsoap exited or failed to start", &self.transcoder_failures_total),
         ] {
             registry.register(name, help, counter.clone());

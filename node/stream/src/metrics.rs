@@ -35,8 +35,16 @@ impl Metrics {
             ("sources_silent", "Times that a source's audio became silent", &self.sources_silent_total),
             ("sources_frozen", "Times that a connected source stopped sending", &self.sources_frozen_total),
             ("received_bytes", "Bytes received from sources", &self.received_bytes_total),
-            ("splices_continued", "Epochs that continued the logical stream", &self.splices_continued_total),
-            ("splices_new_chain", "Epochs that began a new chain", &self.splices_new_chain_total),
+            (
+                "splices_continued",
+                "Changes of a mount's source or origin that continued the stream without new headers",
+                &self.splices_continued_total,
+            ),
+            (
+                "splices_new_chain",
+                "Changes of a mount's source or origin that restarted the stream with a new codec setup",
+                &self.splices_new_chain_total,
+            ),
             ("frames_lost", "Frames skipped because no node still had them", &self.frames_lost_total),
             ("fabric_sent_bytes", "Bytes of audio sent to other nodes", &self.replication_sent_bytes_total),
             (

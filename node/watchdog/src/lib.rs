@@ -158,7 +158,7 @@ impl Watchdog {
         let (tasks, queued) = (self.runtime.num_alive_tasks(), self.runtime.global_queue_depth());
         self.exit_reporter.report(format!(
             "autoradio-node: this process {why}; it exits with code {code} and can be restarted. {tasks} tasks, \
-             {queued} of them queued; its threads, and what each waits for in the kernel:\n{}",
+             {queued} of them queued; its threads and their kernel wait channels:\n{}",
             self.threads.describe()
         ));
         // Skip all cleanup, which could block on whatever is stuck.

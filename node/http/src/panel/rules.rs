@@ -94,7 +94,7 @@ impl<'a> Station<'a> {
             Some(format!("players cannot switch from {own} to {target}"))
         } else {
             let is_full = self.status.listeners + other.status.listeners > other.capacity;
-            is_full.then(|| format!("{} may have only {} listeners", other.name, other.capacity))
+            is_full.then(|| format!("the move would exceed the listener limit of {} ({})", other.name, other.capacity))
         }
     }
 

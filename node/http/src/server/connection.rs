@@ -132,7 +132,7 @@ async fn read_requests(
         // client.
         let is_proxy = number == 1 && !peer.is_secure && is_trusted(&ctx.config.trusted_proxies, peer.address.ip());
         let head = read_head(&mut stream, &mut read, is_proxy.then_some(&mut peer));
-        let head = short_responses::with_timeout(HEAD_TIMEOUT, "sending the head", head).await??;
+        let head = short_responses::with_timeout(HEAD_TIMEOUT, "receiving the request headers", head).await??;
         // Idle connections and port scanners end here without a response.
         let (mut head, body_offset) = match head {
             Head::Complete { head, body_offset } => (head, body_offset),
@@ -204,7 +204,7 @@ async fn read_head(
             match preamble(buffer) {
                 Preamble::Incomplete => continue,
                 Preamble::Bad => {
-                    return Ok(Head::Bad { status: 400, reason: "the PROXY protocol's header is damaged" });
+                    return Ok(Head::Bad { status: 400, reason: "the PROXY protocol's header is malformed" });
                 }
                 Preamble::None => {}
                 Preamble::Header(len, named) => {

@@ -230,7 +230,7 @@ async fn wait_for_playlist(
         {
             let mount = live.name();
             let why = format!(
-                "HLS carries MP3, AAC, Opus and FLAC, and {mount} uses another codec; radioctl edit-mount {} --hls-aac transcodes it",
+                "HLS carries MP3, AAC, Opus and FLAC, and {mount} uses another codec; to transcode it, run radioctl edit-mount {} --hls-aac",
                 shell::quote(mount)
             );
             return Err(RefusalReason::Other(404, why));
@@ -274,5 +274,8 @@ fn no_such_segment() -> RefusalReason {
 }
 
 fn no_recent_segment() -> RefusalReason {
-    RefusalReason::Busy("no recent segment: the mount's source or transcoder is not sending, or this node lags".into())
+    RefusalReason::Busy(
+        "no recent segment: the mount's source or transcoder is not sending, or replication to this node is lagging"
+            .into(),
+    )
 }

@@ -47,7 +47,7 @@ pub(crate) async fn serve(
         .initial_connection_window_size(WINDOW_BYTES)
         .max_send_buffer_size(SEND_BUFFER_BYTES)
         .handshake(transport);
-    let idle = || ConnectionError::TimedOut { what: "sending a request" };
+    let idle = || ConnectionError::TimedOut { what: "waiting for the client's next request" };
     let mut connection = timeout(IDLE_TIMEOUT, handshake).await.map_err(|_| idle())?.map_err(std::io::Error::other)?;
     let (mut requests, mut is_closing) = (JoinSet::new(), false);
     let ended = loop {

@@ -56,7 +56,7 @@ impl DisconnectReason {
     fn log(self, ctx: &Context, mount: &MountName) {
         match self {
             Self::Killed => tracing::info!(%mount, "listener disconnected by an operator"),
-            Self::Closed => tracing::debug!(%mount, "listener gone"),
+            Self::Closed => tracing::debug!(%mount, "listener closed the connection"),
             Self::TooSlow(why) => {
                 ctx.metrics.slow_listeners_total.inc();
                 tracing::info!(%mount, "listener dropped for being too slow: {why}");

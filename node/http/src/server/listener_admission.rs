@@ -151,7 +151,7 @@ fn refusal_for(reason: SlotError) -> RefusalReason {
     RefusalReason::Busy(match reason {
         SlotError::Full => "this node has reached its listener limit".into(),
         SlotError::TooMany => {
-            "too many listeners from this address; the remaining slots are reserved for others; try again later".into()
+            "too many listeners from this address; the remaining slots are reserved for other addresses; try again later".into()
         }
     })
 }

@@ -67,7 +67,10 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
             Some(after) => Some(after),
             None => {
                 return request
-                    .refuse(&RefusalReason::Other(400, "the parameter after must be EPOCH.SEQUENCE or now".into()))
+                    .refuse(&RefusalReason::Other(
+                        400,
+                        "the query parameter after= must be EPOCH.SEQUENCE or now".into(),
+                    ))
                     .await;
             }
         },
@@ -113,7 +116,7 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
     // Send an end marker. Without it, the player would reconnect at once.
     Ok(timeout(WRITE_INTERVAL, request.stream.write_all(b"{\"end\":\"kicked\"}\n"))
         .await
-        .map_err(|_| ConnectionError::TimedOut { what: "reading the end marker" })??)
+        .map_err(|_| ConnectionError::TimedOut { what: "sending the end marker to the player" })??)
 }
 
 fn position(text: &str) -> Option<Position> {
@@ -135,7 +138,7 @@ async fn join(
             if live.live() && live.with_log(|log| log.join_point(0).is_some() && Track::of(log).is_none()) {
                 return Err(RefusalReason::Other(
                     415,
-                    "the numbered stream supports only MP3, AAC, Opus, Vorbis and FLAC; request it without after="
+                    "the numbered stream supports only MP3, AAC, Opus, Vorbis and FLAC; request this mount without the after= parameter"
                         .into(),
                 ));
             }
@@ -169,7 +172,7 @@ async fn send(
         };
         timeout(WRITE_TIMEOUT, written)
             .await
-            .map_err(|_| ConnectionError::TimedOut { what: "reading the audio" })??;
+            .map_err(|_| ConnectionError::TimedOut { what: "sending audio to the player" })??;
         request.visit.record_sent(std::mem::take(&mut unsent).len() as u64);
         if chunk.is_some() {
             continue;

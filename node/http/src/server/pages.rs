@@ -179,5 +179,5 @@ impl Pages {
 }
 
 fn timed_out() -> ConnectionError {
-    ConnectionError::TimedOut { what: "reading the page" }
+    ConnectionError::TimedOut { what: "sending the page to the client" }
 }

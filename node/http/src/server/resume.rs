@@ -40,7 +40,12 @@ pub(crate) fn resume(front: &ServerState, limiter: &ConnectionLimiter, saved: Ha
         }
     }
     if total > 0 {
-        tracing::info!(listeners, sources, lost = total - listeners - sources, "taken over");
+        tracing::info!(
+            listeners,
+            sources,
+            lost = total - listeners - sources,
+            "connections taken over from the previous process"
+        );
     }
 }
 

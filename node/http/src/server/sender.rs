@@ -42,7 +42,7 @@ pub(crate) async fn run(
     if pump.would_repeat() {
         // Close without sending a report. Every version of `radioctl send` then tries the next node, which takes over
         // this claim.
-        tracing::info!(%mount, from = %client.address, "sender refused: another node has more of its stream");
+        tracing::info!(%mount, from = %client.address, "sender refused: another node has already received newer audio from this sender");
         return Ok(());
     }
     let counted = ctx.handover.stream();

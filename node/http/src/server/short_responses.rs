@@ -97,7 +97,7 @@ pub(crate) async fn write_last(
 }
 
 async fn with_write_timeout(written: impl Future<Output = io::Result<()>>) -> Result<(), ConnectionError> {
-    Ok(with_timeout(WRITE_TIMEOUT, "reading the response", written).await??)
+    Ok(with_timeout(WRITE_TIMEOUT, "sending the response", written).await??)
 }
 
 /// Runs `work` with a timeout. The clock is read only if `work` has to wait, which is rare.

@@ -40,7 +40,7 @@ pub(crate) async fn serve(
         }
         Ok(Ok((stream, client))) => return connection::serve(state, Transport::Tls(stream), client, permit).await,
         Ok(Err(error)) => Err(error.into()),
-        Err(_) => Err(ConnectionError::TimedOut { what: "the handshake" }),
+        Err(_) => Err(ConnectionError::TimedOut { what: "the TLS handshake" }),
     };
     if let Err(error) = served {
         tracing::debug!(%from, %error, "connection ended");
@@ -55,7 +55,7 @@ async fn handshake(
 ) -> io::Result<(Box<TlsConnection>, Box<Client>)> {
     timeout(CERTIFICATE_TIMEOUT, ctx.certificate.wait_until_set())
         .await
-        .map_err(|_| io::Error::other("there is no certificate"))?;
+        .map_err(|_| io::Error::other("this node has no HTTPS certificate"))?;
     let mut stream = TcpStream::from_std(stream)?;
     let named =
         if is_trusted(&ctx.config.trusted_proxies, from.ip()) { read_proxy_header(&mut stream).await? } else { None };
@@ -80,7 +80,7 @@ async fn read_proxy_header(stream: &mut TcpStream) -> io::Result<Option<Client>>
                 return Ok(client);
             }
             Preamble::Incomplete | Preamble::Bad => {
-                return Err(io::Error::other("the PROXY protocol's header is damaged"));
+                return Err(io::Error::other("the PROXY protocol's header is malformed"));
             }
         };
     }

@@ -134,7 +134,7 @@ pub const ROUTES: &[RouteEntry] = {
         page(
             "/static/player.js",
             Page::PlayerScript,
-            "The same script. The node's own pages use this path, because an old mount may have the other.",
+            "The web player's script at a reserved path, which no existing mount can hide. The node's own pages use this path.",
         ),
         page("/status.json", Page::Status, "The cluster's nodes and mounts as JSON."),
         page("/status-json.xsl", Page::IcecastStatus, "The cluster's totals in Icecast's JSON format."),
@@ -171,8 +171,8 @@ pub const ROUTES: &[RouteEntry] = {
             summary: "Authenticates a source that has connected to the node's Icecast.",
         },
         public(Mount(".m3u"), Playlist(PlaylistKind::M3u), "An M3U playlist of the best nodes for the mount."),
-        public(Mount(".pls"), Playlist(PlaylistKind::Pls), "The same playlist in PLS format."),
-        public(Mount(".xspf"), Playlist(PlaylistKind::Xspf), "The same playlist in XSPF format."),
+        public(Mount(".pls"), Playlist(PlaylistKind::Pls), "A PLS playlist of the best nodes for the mount."),
+        public(Mount(".xspf"), Playlist(PlaylistKind::Xspf), "An XSPF playlist of the best nodes for the mount."),
         public(Template("/{mount}.m3u8"), Hls, "The HLS media playlist."),
         public(Template("/{mount}.hls/variants.m3u8"), Hls, "The HLS playlist of the mount and its variants."),
         public(
@@ -199,7 +199,7 @@ pub const ROUTES: &[RouteEntry] = {
         public(Template("/;"), Alias, "The stream of the mount with stream id `sid=` (default 1)."),
         public(Template("/stream/{sid}"), Alias, "The stream of the mount with this stream id."),
         public(Template("/listen.pls"), Alias, "The PLS playlist of the mount with stream id `sid=` (default 1)."),
-        public(Template("/listen.m3u"), Alias, "The same playlist in M3U format."),
+        public(Template("/listen.m3u"), Alias, "The M3U playlist of the mount with stream id `sid=` (default 1)."),
         RouteEntry {
             methods: &["OPTIONS"],
             path: Any,

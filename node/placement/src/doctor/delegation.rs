@@ -43,7 +43,11 @@ pub(super) fn check(view: &ClusterView, found: Option<&Result<Delegation, String
     if !foreign.is_empty() {
         let fix =
             format!("Remove the address records of {domain} from {}, and wait for their TTL to expire.", found.parent);
-        findings.push(Finding::problem(TOPIC, format!("{domain} resolves to {foreign}, which no node has."), fix));
+        findings.push(Finding::problem(
+            TOPIC,
+            format!("{domain} resolves to {foreign}, which is not the address of any node."),
+            fix,
+        ));
     } else if findings.is_empty() && found.resolved.is_empty() {
         let fix = "Open UDP and TCP port 53 to the internet. After a change, wait for the resolver's cache to expire.";
         findings.push(Finding::problem(TOPIC, format!("{domain} is delegated, but does not resolve."), fix));
@@ -61,7 +65,7 @@ fn check_records(view: &ClusterView, Delegation { parent, servers, .. }: &Delega
     let missing: Vec<_> = wanted.iter().filter(|host| !servers.contains_key(*host)).collect();
     if !missing.is_empty() {
         let lines = missing.iter().map(|host| format!("\n{domain}. 3600 IN NS {host}.{}", glue(view, host)));
-        let fix = format!("Add to the zone {parent}:{}", lines.collect::<String>());
+        let fix = format!("Add these records to the zone {parent}:{}", lines.collect::<String>());
         let text = format!("{parent} does not delegate {domain} to {}.", comma_separated(&missing));
         // Report only a note if at least two name servers are delegated, because DNS then survives the loss of one
         // server.
@@ -78,7 +82,11 @@ fn check_records(view: &ClusterView, Delegation { parent, servers, .. }: &Delega
         } else if !own.is_empty() && (given.is_empty() || !given.is_subset(&own)) {
             let given = if given.is_empty() { "missing".to_owned() } else { comma_separated(given) };
             let fix = format!("Replace its glue records in the zone {parent} with:{}", glue(view, host));
-            findings.push(Finding::problem(TOPIC, format!("The glue of {host} is {given}."), fix));
+            findings.push(Finding::problem(
+                TOPIC,
+                format!("The glue record of {host} is {given}; it must list the name server's own addresses."),
+                fix,
+            ));
         }
     }
     findings

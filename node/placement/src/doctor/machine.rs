@@ -72,11 +72,11 @@ fn files(found: &Diagnostics) -> Finding {
     let Diagnostics { open_files: open, open_files_max: most, open_files_wanted: wanted, .. } = *found;
     let fix = |limit: u64| format!("Set LimitNOFILE={limit} (systemctl edit autoradio-node), or lower --max-clients.");
     if most < wanted {
-        Finding::problem("files", format!("may open {most} files, and needs {wanted}"), fix(wanted))
+        Finding::problem("files", format!("the open-file limit is {most}, and the node needs {wanted}"), fix(wanted))
     } else if open > most / 10 * 9 {
         Finding::problem("files", format!("has {open} of {most} files open"), fix(most.saturating_mul(2)))
     } else {
-        Finding::ok("files", format!("may open {most} files, and needs {wanted}"))
+        Finding::ok("files", format!("the open-file limit is {most}, and the node needs {wanted}"))
     }
 }
 

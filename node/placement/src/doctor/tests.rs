@@ -66,10 +66,10 @@ fn each_fault_of_the_delegation_is_one_problem() {
     assert_finds("\nradio.test. 3600 IN NS host2.radio.test.\nhost2.radio.test. 3600 IN A 192.0.2.2", |_, it| {
         it.servers.clear()
     });
-    assert_finds("glue of host2.radio.test is missing", |_, it| set(it, "host2.radio.test", &[]));
-    assert_finds("glue of host2.radio.test is 192.0.2.9", |_, it| set(it, "host2.radio.test", &[ip(9)]));
+    assert_finds("glue record of host2.radio.test is missing", |_, it| set(it, "host2.radio.test", &[]));
+    assert_finds("glue record of host2.radio.test is 192.0.2.9", |_, it| set(it, "host2.radio.test", &[ip(9)]));
     assert_finds("delegates to old.radio.test", |_, it| set(it, "old.radio.test", &[ip(9)]));
-    assert_finds("192.0.2.9, which no node has", |_, it| it.resolved = [ip(9)].into());
+    assert_finds("192.0.2.9, which is not the address of any node", |_, it| it.resolved = [ip(9)].into());
     assert_finds("does not resolve", |_, it| it.resolved.clear());
     assert_eq!(problems(|_, it| drop(it.servers.pop_last())), [""; 0], "two of three servers are enough");
 }

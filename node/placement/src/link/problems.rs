@@ -68,7 +68,10 @@ pub fn problems(view: &ClusterView, closed: &[BlockedPort]) -> Vec<Problem> {
         |(ends, shortfall): &(Ends, Shortfall<'_>)| Problem { node: ends.1, text: explain(view, *ends, shortfall) };
     let shown = if found.len() > LINES_MAX { LINES_MAX - 1 } else { LINES_MAX };
     let more = found.get(shown).map(|((_, node), _)| {
-        let text = format!("{} more links are behind; radioctl -o json doctor lists all links.", found.len() - shown);
+        let text = format!(
+            "{} more links have replication lag; radioctl -o json doctor lists all links.",
+            found.len() - shown
+        );
         Problem { node: *node, text }
     });
     found.iter().take(shown).map(line).chain(more).collect()
@@ -112,7 +115,7 @@ fn explain(view: &ClusterView, (from, to): Ends, shortfall: &Shortfall<'_>) -> S
         // The link may be fine: every mount lacks copies for a moment when it starts.
         (0, Some(uncopied)) if lossy.is_none() => {
             return format!(
-                "{receiver} has {uncopied} from {sender}{measured}. A new copy takes seconds; if this lasts, check the \
+                "{receiver} has {uncopied} from {sender}{measured}. Replication normally starts within seconds; if this persists, check the \
                  bandwidth and CPU load of both nodes."
             );
         }
@@ -126,7 +129,10 @@ fn explain(view: &ClusterView, (from, to): Ends, shortfall: &Shortfall<'_>) -> S
         }
         Some(_) => "The link is full or faulty. Add bandwidth, or report the loss to the provider.".to_owned(),
         None => match lagging_upstream(view, from, to) {
-            Some(upstream) => format!("{sender} itself is behind {}; fix that link first.", node_label(view, upstream)),
+            Some(upstream) => format!(
+                "{sender} itself receives the audio late from {}; fix that link first.",
+                node_label(view, upstream)
+            ),
             None => "Check the bandwidth and CPU load of both nodes.".to_owned(),
         },
     };
@@ -182,7 +188,10 @@ mod tests {
         let texts = texts(&cluster);
         assert_eq!(texts.len(), LINES_MAX);
         assert!(texts[0].starts_with("The link from host1 to host2 cannot"), "{texts:?}");
-        assert!(texts[1].ends_with("host2 itself is behind host1; fix that link first."), "{texts:?}");
+        assert!(
+            texts[1].ends_with("host2 itself receives the audio late from host1; fix that link first."),
+            "{texts:?}"
+        );
         assert!(texts[4].starts_with("45 more links"), "{texts:?}");
     }
 }

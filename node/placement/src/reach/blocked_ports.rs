@@ -84,12 +84,12 @@ pub(crate) fn describe_blocked(view: &ClusterView, closed: &BlockedPort) -> Stri
     }
     let does = |nodes: &[NodeId]| if nodes.len() == 1 { "does" } else { "do" };
     let detail = match why {
-        FailureKind::NoAnswer => "no answer",
+        FailureKind::NoAnswer => "no response",
         FailureKind::Refused => "refused",
         FailureKind::Other => said,
     };
     format!(
-        "{peers} {} not reach port {port} of {name} ({detail}, for {seconds} s), though {} {}: open it there to all nodes, or \
+        "{peers} {} not reach port {port} of {name} ({detail}, for {seconds} s), though {} {}: open that port to all nodes, or \
         fix the network between them.",
         does(&closed.to),
         node_labels(view, &closed.open_to),

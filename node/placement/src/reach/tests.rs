@@ -76,7 +76,7 @@ fn blocked_voter_does_not_count_in_the_removal_check() {
 fn partly_and_fully_blocked_ports_are_described_differently() {
     assert_eq!(
         problem_text(&partitioned(3, 2, &[(1, 3)])),
-        "host1 does not reach port 2380 of host3 (no answer, for 40 s), though host2 does: open it there to all nodes, or \
+        "host1 does not reach port 2380 of host3 (no response, for 40 s), though host2 does: open that port to all nodes, or \
          fix the network between them."
     );
     let many = problem_text(&partitioned(9, 1, &[(1, 9), (2, 9), (3, 9), (4, 9), (5, 9), (6, 9)]));

@@ -40,7 +40,7 @@ pub fn describe_exit(ended: io::Result<ExitStatus>) -> String {
             (None, Some(signal)) => format!("killed by signal {signal}"),
             (None, None) => "ended".to_owned(),
         },
-        Err(error) => format!("could not be waited for: {error}"),
+        Err(error) => format!("has an unknown exit status: {error}"),
     }
 }
 
@@ -49,7 +49,7 @@ pub fn signal(program: &str, child: &Child, signal: Signal) {
     let pid = child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
     let Some(pid) = pid else { return };
     if let Err(error) = kill_process(pid, signal) {
-        tracing::debug!(%error, ?signal, "{program} could not be signalled");
+        tracing::debug!(%error, ?signal, "cannot send a signal to {program}");
     }
 }
 

@@ -53,7 +53,7 @@ impl RenditionRequest {
         let why = match result {
             Ok(RenderOutcome::InWantedFormat) => return None,
             Ok(RenderOutcome::InOtherFormat) => format!(
-                "ffmpeg cannot match the source's encoding. The file plays in another format, and players that cannot follow are \
+                "ffmpeg cannot match the source's encoding. The file plays in another format, and players that cannot decode it are \
                  disconnected. Use a mount in the source's format as the fallback (radioctl edit-mount {} --fallback /OTHER)",
                 self.mount
             ),
@@ -79,7 +79,8 @@ pub(super) async fn render(
 ) -> Result<RenderOutcome, String> {
     let _permit = slots.acquire(wanted.file.bytes).await;
     let original = ctx.raft.read(|machine| machine.file_chunks(wanted.file));
-    let original = original.ok_or("parts of it were deleted from the store; upload it again with radioctl put-file")?;
+    let original =
+        original.ok_or("parts of the file were deleted from the store; upload it again with radioctl put-file")?;
     let (encoding, format) = choose(wanted, &original).await?;
     let is_match = is_compatible(wanted.format.as_ref(), Some(&format));
     if !is_stored(ctx, &RenditionRequest { format: Some(format), ..wanted.clone() }) {

@@ -190,7 +190,7 @@ async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mu
     }
     live.limit_deficit(settings.as_deref());
     if !choice.is_compatible {
-        tracing::warn!(mount = %live.name(), "the fallback is in another format ({}); players that cannot follow are disconnected", choice.format.describe());
+        tracing::warn!(mount = %live.name(), "the fallback is in another format ({}); players that cannot decode that format are disconnected", choice.format.describe());
     }
     writer.begin(&choice.content_type);
     writer.handle().set_codec(choice.format.describe());

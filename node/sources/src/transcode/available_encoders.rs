@@ -128,7 +128,7 @@ async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
             }
         });
         if let Ok(Some(why)) = ended.await {
-            tracing::debug!(?codecs, %why, "liquidsoap cannot encode all of these codecs");
+            tracing::debug!(?codecs, %why, "liquidsoap lacks an encoder for at least one of the probed codecs");
         }
         running.kill().await;
         let found = encoded(&files);

@@ -29,10 +29,10 @@ pub enum IngestError {
     #[error("this node has too many connections and closed this one; try again")]
     Evicted,
     /// This node is drained, and another node is healthy.
-    #[error("this node is drained and takes no new sources; send to another one")]
+    #[error("this node is drained and takes no new sources; connect to another node")]
     Drained,
     /// The sender wants to move only to a node with a majority, and this node has none.
-    #[error("this node cannot reach a majority either")]
+    #[error("the sender asked for a node that can reach a majority, and this node cannot")]
     SenderNeedsMajority,
     /// The cluster accepts sources only with a majority, and this node has none.
     #[error("this node cannot reach a majority, and the cluster setting sources-need-majority is on; try another node")]

@@ -63,7 +63,7 @@ impl Publisher {
                 (Some((handle, held)), false)
             }
             Start::Deferred(Deferral::Covered) => {
-                tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected, and waits while other audio is on air");
+                tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected; it is on standby while other audio is on air");
                 (None, true)
             }
             Start::Deferred(Deferral::UntilFirstFrame) => {

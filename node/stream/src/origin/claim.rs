@@ -178,7 +178,7 @@ async fn record(
                 return Err(StoreError::Changed);
             }
             let why = if matches!(error, StoreError::NoMajority) {
-                "a majority of the voters has not stored it".into()
+                "it is not yet stored on a majority of the voters".into()
             } else {
                 error.to_string()
             };

@@ -38,7 +38,7 @@ impl EpochGenerator {
     pub(super) fn open(data_dir: &Path) -> Self {
         let path = data_dir.join(LIMIT_FILE);
         let inherited = read_limit(&path).unwrap_or_else(|error| {
-            tracing::warn!(path = %path.display(), %error, "cannot read the epoch limit; epochs follow the clock");
+            tracing::warn!(path = %path.display(), %error, "cannot read the file with the highest reserved epoch; new epochs are derived from the clock alone");
             0
         });
         Self { path, inherited, limit: inherited.into(), writing: Mutex::default() }
@@ -55,7 +55,7 @@ impl EpochGenerator {
             let written =
                 timeout(WRITE_TIMEOUT, self.raise_limit(next)).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
             if let Err(error) = written {
-                tracing::warn!(path = %self.path.display(), %error, "cannot record the epoch limit");
+                tracing::warn!(path = %self.path.display(), %error, "cannot write the file with the highest reserved epoch");
             }
         }
         next

@@ -23,9 +23,9 @@ pub enum BodyError {
     #[error("the connection broke: {0}")]
     Io(#[from] std::io::Error),
     /// The chunked transfer encoding is invalid.
-    #[error("the source's body is damaged: {0}")]
+    #[error("the source's request body is malformed: {0}")]
     Chunked(#[from] ChunkedError),
     /// A numbered frame from `radioctl send` is invalid.
-    #[error("the source's body is damaged: {0}")]
+    #[error("the source's request body is malformed: {0}")]
     Numbered(SenderProtocolError),
 }

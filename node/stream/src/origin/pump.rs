@@ -358,7 +358,7 @@ impl Pump {
         let left_out_ms = overlap.dropped_us() / 1_000;
         if left_out_ms > 0 {
             self.regulator.expect_backlog();
-            tracing::info!(mount = %self.live.name(), epoch = self.epoch, left_out_ms, "skipped audio already played");
+            tracing::info!(mount = %self.live.name(), epoch = self.epoch, left_out_ms, "skipped audio that the source sent again, because it was already played");
         }
     }
 

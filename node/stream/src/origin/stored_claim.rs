@@ -23,7 +23,7 @@ pub enum StoreError {
     #[error("the claim or this node's lease has changed")]
     Changed,
     /// No leader or no node lease was available in time.
-    #[error("no majority of the cluster can be reached, so no mount can be claimed here")]
+    #[error("this node cannot reach a majority of the cluster, so it cannot claim a mount")]
     NoMajority,
     /// The proposal failed.
     #[error("the mount cannot be claimed: {0}")]

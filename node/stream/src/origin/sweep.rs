@@ -90,7 +90,7 @@ pub async fn sweep(ctx: Context) {
             let (raft, name) = (ctx.raft.clone(), mount.clone());
             match finding.clone() {
                 ClaimState::Orphaned(epoch) if *times >= ORPHAN_SWEEPS => {
-                    tracing::info!(%mount, epoch, "releasing a claim without a source");
+                    tracing::info!(%mount, epoch, "releasing this node's claim on a mount that has no source here");
                     release(&ctx, name, epoch);
                 }
                 ClaimState::Replaced(epoch) => release(&ctx, name, epoch),

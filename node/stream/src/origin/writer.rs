@@ -286,7 +286,7 @@ impl Writer {
             }
             SpliceKind::NewChain => {
                 metrics.splices_new_chain_total.inc();
-                tracing::warn!(%mount, epoch, "a new chain begins: the source's codec or its settings have changed");
+                tracing::warn!(%mount, epoch, "the stream restarts as a new chain: the source's codec or its settings have changed");
             }
         }
     }

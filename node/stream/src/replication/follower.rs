@@ -245,7 +245,7 @@ impl Follower {
         let worst_ms = pass.lag_ms.entry(node).or_default();
         *worst_ms = lag_ms(&self.live, copy, subscription).max(*worst_ms);
         if self.choice.is_too_slow(copy, node) {
-            tracing::info!(mount = %copy.mount, from = %hex_id(node), "changing the upstream: it sends slower than the stream plays");
+            tracing::info!(mount = %copy.mount, from = %hex_id(node), "switching to another upstream node: the current upstream sends audio slower than real time");
             subscription.share.retire();
             self.fail(Failure::Stalled, copy.now_ms);
         } else if pass.ctx.logs.connections().should_move(copy.view, &mut subscription.share, bits_per_s(copy, node)) {

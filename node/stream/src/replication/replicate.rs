@@ -101,7 +101,7 @@ pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatc
     }
     let header = batch.header.and_then(from_wire);
     if live.with_log(|log| has_other_headers(log, &start, header.as_ref())) && live.source().is_none() {
-        tracing::warn!(mount = %live.name(), "the stream's headers differ from those that this node's listeners received; they must reconnect");
+        tracing::warn!(mount = %live.name(), "the stream's headers have changed, so this node's listeners must reconnect");
         ctx.logs.discard(live);
         return Err(Status::aborted("the log's stream headers differ from the upstream's"));
     }

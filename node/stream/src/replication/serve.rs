@@ -51,7 +51,7 @@ impl ReplicationService for Replication {
         let live = self
             .live(&request.mount)?
             .filter(is_same_mount)
-            .ok_or_else(|| Status::not_found("this node has no log of that mount"))?;
+            .ok_or_else(|| Status::not_found("this node has no audio log for the requested mount"))?;
         let settings = self.ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
         // Find the start position inside the stream, so that the subscriber receives the response headers without
         // waiting for it.
@@ -91,7 +91,9 @@ impl ReplicationService for Replication {
 
     async fn listeners(&self, request: ListenersRequest) -> Result<ListenersReply, Status> {
         let mount = MountName::parse(&request.mount).map_err(Status::invalid_argument)?;
-        let action = request.action.ok_or_else(|| Status::unimplemented("this version does not know that action"))?;
+        let action = request.action.ok_or_else(|| {
+            Status::unimplemented("this node's version does not support the requested listener action")
+        })?;
         self.ctx.logs.audience().handle_action(&mount, action).map_err(Status::invalid_argument)
     }
 

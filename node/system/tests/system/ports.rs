@@ -94,7 +94,7 @@ fn port_closed_to_one_node_is_reported() {
         wait_until(&format!("host{n} says it"), Duration::from_secs(30), || {
             let problems = problems(&cluster, n);
             let said = problems.contains("host1 does not reach port 2380 of host3 (refused, for ")
-                && problems.contains("though host2 does: open it there to all nodes");
+                && problems.contains("though host2 does: open that port to all nodes");
             said.then_some(())
         });
     }

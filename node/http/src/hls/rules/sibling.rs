@@ -45,7 +45,7 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), S
         mount.variants.iter().find(|it| *it == name || !(catalog.mounts.contains_key(*it) || was_named(it)))
     {
         return Err(format!(
-            "variant {unknown} must be another existing mount with the same programme; create one with radioctl create-transcoding-mount"
+            "variant {unknown} must be another existing mount that carries the same audio; create one with radioctl create-transcoding-mount"
         ));
     }
     if !mount.hls_aac {

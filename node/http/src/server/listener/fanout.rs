@@ -43,7 +43,7 @@ impl Fanout {
         let start_one = |_| {
             let table = Table::new(delivery.clone());
             let table = table.inspect_err(
-                |error| tracing::warn!(%error, "cannot start a listener loop; listeners will use more CPU"),
+                |error| tracing::warn!(%error, "cannot start a shared poll loop for listeners; serving them will use more CPU"),
             );
             let (sender, waiting) = mpsc::channel(QUEUE_MAX);
             let own = (delivery.clone(), table.ok()?, waiting);
@@ -88,7 +88,7 @@ async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>
             Ok(()) = sealed.changed() => table.send_due().await,
             Some(row) = waiting.recv() => table.insert(row),
             _ = poll_ticks.tick(), if !table.is_empty() => if let Err(error) = table.poll_sockets().await {
-                return tracing::error!(%error, "a listener loop cannot poll its sockets");
+                return tracing::error!(%error, "a shared poll loop cannot poll its listeners' sockets");
             },
             Ok(()) = orders.changed() => table.keep_all_where(|row| !row.has_order()).await,
             _ = liveness_ticks.tick() => table.drop_dead_rows().await,

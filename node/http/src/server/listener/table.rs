@@ -132,7 +132,7 @@ impl Table {
         }
         let registry = self.sockets.registry();
         if let Err(error) = registry.register(&mut SourceFd(&row.socket.as_raw_fd()), Token(key), Interest::READABLE) {
-            tracing::debug!(%error, "cannot register a listener's socket; the listener keeps its task");
+            tracing::debug!(%error, "cannot add a listener's socket to the shared poll loop; a separate task serves the listener");
             return row.into_task(&self.delivery);
         }
         let line = || Group { cursor: listening.cursor(number), keys: BTreeSet::new() };

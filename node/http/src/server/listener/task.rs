@@ -95,7 +95,9 @@ impl Listener {
                     write_out(&mut stream, &mut progress).await?;
                     stream.shutdown().await
                 });
-                Ok(drained.await.map_err(|_| ConnectionError::TimedOut { what: "reading the last frames" })??)
+                Ok(drained
+                    .await
+                    .map_err(|_| ConnectionError::TimedOut { what: "sending the last frames to the listener" })??)
             }
         }
     }
@@ -197,7 +199,7 @@ async fn write(stream: &mut Transport, progress: &mut Progress) -> Result<(), Di
             _ => return Err(DisconnectReason::Closed),
         }
     }
-    Err(DisconnectReason::TooSlow("it paused for too long"))
+    Err(DisconnectReason::TooSlow("the player paused for too long"))
 }
 
 /// Writes the listener's pending bytes. Cancel safe, because `progress` keeps the unwritten bytes.

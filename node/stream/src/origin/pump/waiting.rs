@@ -37,7 +37,7 @@ impl Pump {
     pub(super) fn step_aside(&mut self, why: &str) {
         self.seat.displace = CancellationToken::new();
         if self.writer.take().is_some() {
-            tracing::info!(mount = %self.live.name(), epoch = self.epoch, "the source waits: {why}");
+            tracing::info!(mount = %self.live.name(), epoch = self.epoch, "the source is off the air but stays connected: {why}");
         }
         self.regulator.cover();
         (self.waiting, self.next_attempt) = (Some(WaitingSource::new(&self.live)), self.now() + DISPLACED_DELAY);
@@ -103,7 +103,7 @@ impl Pump {
                     let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
                     return self.return_with(writer);
                 }
-                Err(error) => tracing::debug!(mount = %name, "the source still waits: {error}"),
+                Err(error) => tracing::debug!(mount = %name, "the waiting source cannot go on air yet: {error}"),
             }
             self.next_attempt = self.now() + RETRY_AFTER;
         }
