@@ -17,7 +17,7 @@ use crate::{
 /// Summary of the cluster settings, appended to the help of `cluster set`.
 const CLUSTER_SETTINGS_HELP: &str = "\
 Settings:
-  domain            domain served in DNS and used in URLs; DNS is off without one
+  domain            domain served in DNS and used in URLs; DNS is off if this is unset
   nameservers       node names or full host names for the zone's NS records
   dns-ttl           how long resolvers cache addresses, including those of dead nodes
   dns-ns-ttl        how long resolvers cache NS records
@@ -101,7 +101,7 @@ pub(crate) enum Output {
 pub(crate) enum Command {
     /// Show the cluster's health, nodes and mounts
     Status {
-        /// Refresh every 2 seconds
+        /// Refresh the output every 2 seconds
         #[arg(short, long)]
         watch: bool,
         /// Show all problems, nodes and mounts, even if they do not fit the terminal. Piped and JSON output are always
@@ -177,7 +177,7 @@ pub(crate) enum Command {
         #[arg(short, long)]
         yes: bool,
     },
-    /// Stream to a mount, switching nodes without losing audio if one fails
+    /// Stream to a mount; if the node fails, switch to another node without losing audio
     #[command(after_help = send::HELP)]
     Send(SendArgs),
     /// Manage DJs, who stream to a mount with their own passwords
@@ -256,7 +256,7 @@ pub(crate) enum Command {
 /// Subcommands of `route`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RouteCommand {
-    /// Show each node's score and share of new listeners for a mount and client address
+    /// Show which nodes a listener would be sent to, with each node's score and share of new listeners
     #[command(after_help = "Example: radioctl route explain 203.0.113.9 /live.ogg")]
     Explain {
         /// The listener's IP address
@@ -290,10 +290,10 @@ pub(crate) enum TokenCommand {
 /// Raft role of a node that joins with a token.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Role {
-    /// Votes if the cluster has fewer than five voters
+    /// The node becomes a voter if the cluster has fewer than five voters
     #[default]
     Voter,
-    /// Never votes
+    /// The node serves listeners but never votes
     Learner,
 }
 
@@ -315,7 +315,7 @@ pub(crate) enum ClusterCommand {
         /// The setting's name, as shown by cluster show
         name: String,
     },
-    /// Switch a cluster that was created without TLS to TLS, with no downtime
+    /// Enable TLS between the nodes of a cluster that was created without TLS; no downtime is needed
     Secure {
         /// How long to wait for all nodes to switch
         #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::parse_limit)]
@@ -365,7 +365,7 @@ pub(crate) enum UserCommand {
 pub(crate) enum AuthCommand {
     /// Require all clients, including etcdctl, to log in; the admin socket is not affected
     Enable,
-    /// Give full access to anyone who can reach the client port
+    /// Turn authentication off, which gives full access to anyone who can reach the client port
     Disable,
 }
 

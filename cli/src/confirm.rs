@@ -65,11 +65,11 @@ fn question(command: &Command) -> Option<Question> {
         }
         Command::Node(NodeCommand::Remove { node, yes }) => {
             let node = sanitize::line(node);
-            let text = format!("Remove {node} from the cluster? It can only rejoin with a new id.");
+            let text = format!("Remove {node} from the cluster? The node can only rejoin with a new id.");
             (format!("node remove {node}"), text, yes)
         }
         Command::Node(NodeCommand::Leave { yes }) => {
-            let text = "Remove this node from its cluster? Its listeners will be disconnected, and it can only rejoin with a new id.";
+            let text = "Remove this node from its cluster? Its listeners will be disconnected. The node can only rejoin with a new id.";
             ("node leave".into(), text.into(), yes)
         }
         Command::User { command: UserCommand::Delete { name, yes } } => {
@@ -175,7 +175,7 @@ fn unless_declined(what: String) -> Result<(), CliError> {
         Ok(Some(false)) => Err(CliError::NotConfirmed(what)),
         Err(error) => Err(CliError::File {
             path: "standard input".into(),
-            reason: format!("cannot check for an answer: {error}; add --yes to run {what} without confirmation"),
+            reason: format!("cannot read the confirmation: {error}; add --yes to run {what} without confirmation"),
         }),
     }
 }

@@ -25,8 +25,8 @@ pub(crate) enum DjCommand {
         mount: String,
         /// User name that the DJ's encoder logs in with
         name: String,
-        /// A source with a higher priority takes over the mount until it disconnects; the mount's own user has priority
-        /// 0
+        /// The DJ's priority. Of all connected sources, the source with the highest priority is on air. The mount's own
+        /// user has priority 0
         #[arg(long, value_name = "-100..100", default_value_t, allow_hyphen_values = true)]
         priority: i32,
         /// When the DJ's access starts: a time such as 2026-12-31T22:00Z, or a delay such as 2h
@@ -56,12 +56,13 @@ pub(crate) enum DjCommand {
 /// Subcommands of `source`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SourceCommand {
-    /// Put a user on air regardless of priority; the current source stays connected and resumes afterwards
+    /// Put a user on air regardless of priority; the current source stays connected and resumes when that user
+    /// disconnects
     #[command(after_help = "Example: radioctl source takeover /live.ogg anna")]
     Takeover {
         /// The mount's path
         mount: String,
-        /// A DJ's name, or the mount's own user
+        /// The name of a DJ, or the mount's own user name
         name: String,
     },
     /// Disconnect the source that is on air; its encoder may reconnect
@@ -76,7 +77,7 @@ pub(crate) enum SourceCommand {
 
 /// Parses a timestamp, or a duration from now, into milliseconds since the Unix epoch.
 fn parse_time(text: &str) -> Result<u64, String> {
-    let out_of_range = "the time is out of range".to_owned();
+    let out_of_range = "the time is out of range: expected a time such as 2026-12-31T22:00Z".to_owned();
     if let Ok(time) = text.parse::<jiff::Timestamp>() {
         return u64::try_from(time.as_millisecond()).map_err(|_| out_of_range);
     }
@@ -172,7 +173,7 @@ impl Session {
         let (path, who, open) =
             (sanitize::line(mount), sanitize::line(user), duration::show(Duration::from_millis(open_ms)));
         let to_text =
-            || format!("{who} takes over {path} now if already connected, or else if they connect within {open}.\n");
+            || format!("{who} takes over {path} as soon as they are connected. They must connect within {open}.\n");
         Ok(self.format_outcome(to_text, || serde_json::json!({"takeover": user, "open_ms": open_ms})))
     }
 

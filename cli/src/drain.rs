@@ -16,7 +16,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Session {
     pub(crate) async fn wait_until_empty(&self, node: &str, limit: Duration) -> Result<(), CliError> {
-        let (bar, began, mut peak) = (progress::spinner("listeners gone"), Instant::now(), 0);
+        let (bar, began, mut peak) = (progress::spinner("waiting for listeners to leave"), Instant::now(), 0);
         loop {
             // Sleep first, so that the report includes listeners who connected just before the drain.
             sleep(POLL_INTERVAL).await;

@@ -62,7 +62,9 @@ pub(crate) enum CliError {
     Incomplete { what: String, lacks: &'static str },
     #[error("{path}: {reason}")]
     File { path: PathBuf, reason: String },
-    #[error("cannot listen on {at}: {error}; if Icecast uses that port, choose another for --listen and the encoder")]
+    #[error(
+        "cannot listen on {at}: {error}; if Icecast uses that port, choose another port for --listen and set it in the encoder"
+    )]
     Listen { at: SocketAddr, error: io::Error },
     #[error(transparent)]
     Send(#[from] SendError),
@@ -93,7 +95,7 @@ fn answer(status: &Status) -> String {
     };
     match status.code() {
         Code::OutOfRange if message.contains("message length too large") => format!(
-            "the request or its reply exceeds a size limit ({}); use fewer mounts at a time",
+            "the request or its reply exceeds a size limit ({}); retry with fewer mounts per command",
             message.trim_start_matches("Error, ")
         ),
         Code::Unavailable if !message.contains("majority") => {

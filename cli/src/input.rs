@@ -23,7 +23,7 @@ pub(crate) fn open(file: &Path) -> Result<Input, CliError> {
 pub(crate) fn read(file: &Path, bytes_max: u64) -> Result<Vec<u8>, CliError> {
     input::read(open(file)?, bytes_max).map_err(|error| match error.kind() {
         io::ErrorKind::FileTooLarge => {
-            CliError::Usage(format!("{}: {error}; check that it is the right input", file.display()))
+            CliError::Usage(format!("{}: {error}; check that you passed the right file", file.display()))
         }
         _ => unreadable(file, &error),
     })

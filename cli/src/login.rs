@@ -88,7 +88,11 @@ fn from_file(path: &Path) -> Result<String, CliError> {
     let wrong = |reason: String| CliError::NoPassword(format!("{}: {reason}", path.display()));
     let text = input::read_text(path, FILE_BYTES_MAX).map_err(|error| wrong(error.to_string()))?;
     let line = text.lines().next().unwrap_or_default();
-    if line.is_empty() { Err(wrong("the first line is empty".into())) } else { Ok(line.to_owned()) }
+    if line.is_empty() {
+        Err(wrong("the first line is empty, but it must contain the password".into()))
+    } else {
+        Ok(line.to_owned())
+    }
 }
 
 /// Prompts for the password on the terminal, without echo.

@@ -94,7 +94,7 @@ fn run(args: Args) -> Result<Exit, CliError> {
     if let Command::Send(what) = &args.command {
         if args.server.is_some() || args.socket.is_some() {
             return Err(CliError::Usage(
-                "send does not use --server or --socket: name the cluster with --to HOST".into(),
+                "send does not use --server or --socket: specify the cluster with --to HOST".into(),
             ));
         }
         return send::run(what, args.login, args.tls.cacert, args.output);

@@ -54,7 +54,7 @@ pub(crate) enum NodeCommand {
         #[arg(short, long)]
         yes: bool,
     },
-    /// Remove this node from its cluster, after handing over its leadership and sources
+    /// Remove this node from its cluster, after moving its leader role and its sources to other nodes
     Leave {
         /// Do not ask for confirmation
         #[arg(short, long)]

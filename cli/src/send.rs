@@ -29,8 +29,8 @@ use crate::{
 
 /// Text appended to the help of `send`.
 pub(crate) const HELP: &str = "\
-The password comes from --password-file FILE, AUTORADIO_PASSWORD or a prompt. The user is \"source\" unless \
---user NAME or AUTORADIO_USER names another, such as a DJ.
+The password comes from --password-file FILE, AUTORADIO_PASSWORD or a prompt. The user is \"source\" by default. \
+To log in as another user, such as a DJ, use --user NAME or AUTORADIO_USER.
 
 Example: radioctl send /live.mp3 --to radio.example.org --listen 127.0.0.1:8000
 Example: ffmpeg -f alsa -i default -f mp3 - | radioctl send /live.mp3 --to https://radio.example.org";
@@ -50,7 +50,7 @@ pub(crate) struct SendArgs {
     /// The cluster's domain, or a comma-separated list of nodes. The remaining nodes are discovered automatically
     #[arg(long, env = "AUTORADIO_TO", value_name = "[https://]HOST[:PORT]", default_value = "localhost")]
     to: String,
-    /// Accept Icecast encoders on this address, such as 127.0.0.1:8000; they log in with the mount's password
+    /// Accept Icecast encoders on this address, such as 127.0.0.1:8000; encoders log in with the mount's password
     #[arg(long, value_name = "IP:PORT", conflicts_with = "file")]
     listen: Option<SocketAddr>,
 }

@@ -19,12 +19,12 @@ const URL_INPUT_BYTES_MAX: u64 = 4 << 10;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum HookCommand {
-    /// Add a webhook; one node POSTs each matching event to the URL as JSON
+    /// Add a webhook; the cluster POSTs each matching event to the URL as JSON
     Add {
         /// The type of event to send
         #[arg(value_parser = EVENTS)]
         event: String,
-        /// The URL to POST to; use - to read it from standard input if it contains a secret
+        /// The URL to POST to. If the URL contains a secret, pass - and write the URL to standard input
         url: String,
     },
     /// List the webhooks

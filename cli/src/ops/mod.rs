@@ -32,7 +32,7 @@ const SLOW_COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) enum OpsCommand {
     /// Check DNS delegation, ports, clocks, file limits, programs, certificates and disks, and suggest fixes
     Doctor {
-        /// DNS resolver used to check the delegation from outside [default: the node's resolver]
+        /// DNS resolver used to check that the domain is delegated to the nodes [default: the node's resolver]
         #[arg(long, value_name = "ADDRESS")]
         resolver: Option<IpAddr>,
     },
@@ -62,7 +62,7 @@ pub(crate) enum OpsCommand {
     Import {
         /// The Icecast configuration file, or - for standard input
         file: PathBuf,
-        /// Also create this mount, which encoders use but the file does not list (can be repeated)
+        /// Also create this mount, even though the file does not list it (can be repeated)
         #[arg(long, value_name = "MOUNT")]
         mount: Vec<String>,
         /// Skip this mount (can be repeated)

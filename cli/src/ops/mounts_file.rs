@@ -42,7 +42,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
     // Reject a file without mounts. A program that fails to write the file often leaves it empty, and --prune would
     // then delete every mount.
     if all.is_empty() {
-        return Err("the file defines no mounts; see radioctl apply --help".into());
+        return Err("the file defines no mounts; for the file format, see radioctl apply --help".into());
     }
     check_count(all.len())?;
     let parse_entry = |(name, value): (String, Value)| match value {
@@ -96,7 +96,7 @@ pub(super) fn mount(name: &str, mut table: Table) -> Result<WantedMount, String>
     let username = table.remove("username").map(|value| text("username", &value)).transpose().map_err(with_name)?;
     let transcode = match table.remove("transcode") {
         Some(Value::Table(table)) => Some(options::<TranscodeArgs>(&table).map_err(with_name)?.to_wire()),
-        Some(_) => return Err(with_name("transcode must be a table with source and codec".into())),
+        Some(_) => return Err(with_name("transcode must be a table with the keys source and codec".into())),
         None => None,
     };
     let settings = Some(MountSettings { transcode, ..options::<Settings>(&table).map_err(with_name)?.to_wire() });
@@ -140,7 +140,7 @@ fn text(key: &str, value: &Value) -> Result<String, String> {
         Value::String(text) => Ok(text.clone()),
         Value::Integer(number) => Ok(number.to_string()),
         Value::Boolean(flag) => Ok(flag.to_string()),
-        other => Err(format!("{key} cannot be a {}", other.type_str())),
+        other => Err(format!("{key} does not accept a value of the TOML type {}", other.type_str())),
     }
 }
 

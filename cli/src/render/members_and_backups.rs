@@ -74,7 +74,7 @@ pub(crate) fn removed(reply: &RemoveNodeReply) -> String {
 /// The result of `node leave`.
 pub(crate) fn left(reply: &RemoveNodeReply) -> String {
     format!(
-        "{} is leaving the cluster; {}.\nThe node stops once the others have removed it. To rejoin with a new id: \
+        "{} is leaving the cluster; {}.\nThe node stops once the other nodes have removed it. To rejoin with a new id: \
         autoradio-node join HOST\n",
         label(reply),
         remaining_tolerance(reply.voters_left)
@@ -127,19 +127,19 @@ pub(crate) fn recovery(reply: &RecoverReply, style: OutputStyle) -> String {
     let reachable = reply.voters.iter().filter(|voter| voter.answers).count();
     let warnings = [
         format!(
-            "Bring the other nodes back instead if you can. Reachable now: {} of {}. The cluster resumes without data loss once {} are reachable.",
+            "If possible, restart the other nodes instead of recovering. Reachable now: {} of {}. The cluster resumes without data loss once {} are reachable.",
             reachable,
             plural(reply.voters.len(), "voter"),
             reply.voters.len() / 2 + 1
         ),
         format!(
-            "Acknowledged writes that {name} has not received will be lost permanently. It is at log entry {}, revision {}. \
-            Run radioctl raft recover on each surviving node, and recover on the one with the highest entry.",
+            "Acknowledged writes that {name} has not received will be lost permanently. This node is at log entry {}, revision {}. \
+            Run radioctl raft recover on each surviving node to compare, then confirm on the node with the highest entry.",
             reply.last_index, reply.revision
         ),
         format!("{name} will stop and start a new cluster with a new id. Its listeners and sources must reconnect."),
         "If the other nodes come back, they still belong to the old cluster and can neither join nor disturb the new one. \
-        To add one, stop it, move its data directory away, and run autoradio-node join there."
+        To add such a node to the new cluster, stop the node, move its data directory away, and run autoradio-node join there."
             .into(),
     ];
     for warning in warnings {

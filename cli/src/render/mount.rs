@@ -50,7 +50,7 @@ pub(crate) fn show(mount: &MountInfo) -> String {
     let playing = playing_of(mount);
     let mut rows = vec![("on air", on_air(mount)), ("playing", playing::full(&playing))];
     if !playing.waiting_sources.is_empty() {
-        rows.push(("waiting", format!("a source at {}", playing.waiting_sources.join(", "))));
+        rows.push(("waiting", format!("another source is connected to {}", playing.waiting_sources.join(", "))));
     }
     rows.extend(row_if_set("now", &mount.title));
     if !mount.origin.is_empty() {
@@ -178,7 +178,7 @@ fn on_air(mount: &MountInfo) -> String {
         return format!("waiting for its encoder, which was connected to {}", mount.origin);
     }
     if !mount.fallback.is_empty() {
-        return format!("no source: the fallback {} is heard (origin {})", mount.fallback, mount.origin);
+        return format!("no source: the fallback {} is heard by listeners (origin {})", mount.fallback, mount.origin);
     }
     let from = row_if_set(" from ", &mount.source).map_or_else(String::new, |(word, source)| format!("{word}{source}"));
     let by = row_if_set("", &mount.user_agent).map_or_else(String::new, |(_, agent)| format!(" ({agent})"));

@@ -38,8 +38,8 @@ impl Table {
             let Counts { heard, lost, repeated, .. } = counts;
             let again = connections.saturating_sub(1);
             lines.push(format!(
-                "{mount:<12} from {:<8} heard {:>7}  lost {}  twice {}  reconnected {again}x",
-                origin.as_deref().unwrap_or("nobody"),
+                "{mount:<12} from {:<8} played {:>7}  lost {}  repeated {}  reconnected {again}x",
+                origin.as_deref().unwrap_or("no node"),
                 seconds(*heard),
                 seconds(*lost),
                 seconds(*repeated),
@@ -59,7 +59,7 @@ impl Table {
         for (mount, before) in &kill.before {
             let now = self.mounts.iter().find(|(name, ..)| name == mount).map_or(*before, |(_, _, counts, _)| *counts);
             let (lost, twice) = (now.lost.saturating_sub(before.lost), now.repeated.saturating_sub(before.repeated));
-            line.push_str(&format!("; {mount} lost {}, twice {}", seconds(lost), seconds(twice)));
+            line.push_str(&format!("; {mount} lost {}, repeated {}", seconds(lost), seconds(twice)));
         }
         line
     }
@@ -74,7 +74,7 @@ impl Table {
         let cost = |(mount, _, counts, _): &(String, Option<String>, Counts, u64)| {
             let part = |time: Duration| if time.is_zero() { "nothing".to_owned() } else { seconds(time) };
             let (heard, lost, twice) = (seconds(counts.heard), part(counts.lost), part(counts.repeated));
-            format!("{mount} played {heard}, {lost} was lost and {twice} was heard twice")
+            format!("{mount} played {heard}, {lost} was lost and {twice} was repeated")
         };
         format!("{died}; {}.", self.mounts.iter().map(cost).collect::<Vec<_>>().join(", "))
     }
@@ -103,13 +103,13 @@ mod tests {
             [
                 "node1    dead",
                 "",
-                "/demo.mp3    from node2    heard   8.0 s  lost 0.6 s  twice 0.0 s  reconnected 0x",
+                "/demo.mp3    from node2    played   8.0 s  lost 0.6 s  repeated 0.0 s  reconnected 0x",
                 "",
-                "killed node1: no origin for 0.6 s; /demo.mp3 lost 0.4 s, twice 0.0 s",
-                "killed node1: no origin yet; /demo.mp3 lost 0.4 s, twice 0.0 s",
+                "killed node1: no origin for 0.6 s; /demo.mp3 lost 0.4 s, repeated 0.0 s",
+                "killed node1: no origin yet; /demo.mp3 lost 0.4 s, repeated 0.0 s",
             ]
         );
-        let sum = "2 nodes died; /demo.mp3 played 8.0 s, 0.6 s was lost and nothing was heard twice.";
+        let sum = "2 nodes died; /demo.mp3 played 8.0 s, 0.6 s was lost and nothing was repeated.";
         assert_eq!(table.summary(2), sum);
     }
 }

@@ -117,7 +117,7 @@ impl Dialer {
             }
         }
         Err(worst.unwrap_or_else(|| {
-            DialError::Unreachable(probes.problem.unwrap_or_else(|| "no node has an address".into()))
+            DialError::Unreachable(probes.problem.unwrap_or_else(|| "no node address was found; check --to".into()))
         }))
     }
 

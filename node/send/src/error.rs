@@ -11,10 +11,10 @@ pub enum SendError {
     #[error("{0}")]
     Usage(String),
     /// Reading the file or pipe failed.
-    #[error("the input cannot be read: {0}")]
+    #[error("cannot read the audio input: {0}")]
     Input(#[from] io::Error),
     /// The input is not in a supported audio format.
-    #[error("the input cannot be sent: {0}")]
+    #[error("cannot send the audio input: {0}")]
     Unplayable(#[from] UnplayableError),
     /// The node rejected the credentials.
     #[error(

@@ -41,7 +41,11 @@ pub(crate) async fn request(connection: &mut Box<dyn Connection>, head: &str) ->
             ResponseHeadResult::Complete { response: answer, body_offset } => {
                 return Ok((answer, read.split_off(body_offset)));
             }
-            ResponseHeadResult::Bad => return Err(io::Error::other("the response is not HTTP; try https://")),
+            ResponseHeadResult::Bad => {
+                return Err(io::Error::other(
+                    "the response is not HTTP; if the port uses TLS, put https:// before the host",
+                ));
+            }
         }
     }
 }

@@ -113,7 +113,7 @@ impl Inlet<'_> {
             Route::Bad { status, reason } => Err(RefusalReason::Other(status, reason)),
             _ => Err(RefusalReason::Other(
                 404,
-                format!("This is radioctl send: it only accepts a source and titles for {own}"),
+                format!("This is radioctl send: it only accepts audio and song titles for the mount {own}"),
             )),
         }
     }
@@ -142,7 +142,7 @@ impl Inlet<'_> {
             SendError::Input(error) => (400, error.to_string()),
             other => (415, other.to_string()),
         };
-        emit(self.events, Event::Problem(format!("the last encoder failed: {why}"))).await;
+        emit(self.events, Event::Problem(format!("the previous encoder connection failed: {why}"))).await;
         Err(RefusalReason::Other(status, why))
     }
 

@@ -46,7 +46,7 @@ impl Nodes {
 /// so callers with known addresses do not wait for this.
 pub(crate) async fn look_up(options: Arc<Options>) -> Result<Vec<Address>, String> {
     let looked = join_all(options.servers.iter().map(|(host, port)| lookup_host((host.as_str(), *port)))).await;
-    let (mut resolved, mut why) = (Vec::new(), "no node has an address".to_owned());
+    let (mut resolved, mut why) = (Vec::new(), "no node address was found; check --to".to_owned());
     for ((host, _), addresses) in options.servers.iter().zip(looked) {
         match addresses {
             Ok(addresses) => {

@@ -36,7 +36,7 @@ impl Options {
         let secure = urls.iter().filter(|url| url.scheme() == "https").count();
         if secure > 0 && secure < urls.len() {
             return Err(SendError::Usage(
-                "use https:// for all nodes or for none, because they all receive the same password".into(),
+                "use https:// for all nodes or for none, because the same password is sent to every node".into(),
             ));
         }
         let server = |url: &Url| {
@@ -67,7 +67,7 @@ fn connector(ca: Vec<CertificateDer<'static>>) -> Result<TlsConnector, SendError
     }
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
-        .map_err(|error| SendError::Usage(format!("TLS cannot be used: {error}")))?;
+        .map_err(|error| SendError::Usage(format!("cannot set up TLS: {error}")))?;
     Ok(TlsConnector::from(Arc::new(config.with_root_certificates(roots).with_no_client_auth())))
 }
 

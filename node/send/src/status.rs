@@ -44,13 +44,13 @@ impl fmt::Display for Status {
             State::Idle => f.write_str("nothing to send")?,
             State::Connecting => f.write_str("looking for a node")?,
             State::OnAir => write!(f, "on air at {}", self.node)?,
-            State::Waiting => write!(f, "waiting at {} for another source to end", self.node)?,
+            State::Waiting => write!(f, "connected to {}, waiting for another source to end", self.node)?,
         }
         let (sent_s, seconds) = (self.sent_ms / 1_000, |ms: u64| format!("{}.{} s", ms / 1_000, ms % 1_000 / 100));
         write!(f, ", sent {}:{:02}:{:02}", sent_s / 3_600, sent_s / 60 % 60, sent_s % 60)?;
         write!(f, ", behind by {}", seconds(self.behind_ms))?;
         if self.left_out_ms > 0 {
-            write!(f, ", left out {}", seconds(self.left_out_ms))?;
+            write!(f, ", dropped {}", seconds(self.left_out_ms))?;
         }
         if self.reconnects > 0 {
             write!(f, ", reconnects {}", self.reconnects)?;
@@ -80,7 +80,7 @@ mod tests {
             Status { state: State::Connecting, left_out_ms: 2_000, reconnects: 3, problem: "why".into(), ..healthy };
         assert_eq!(
             failing.to_string(),
-            "looking for a node, sent 1:02:05, behind by 0.1 s, left out 2.0 s, reconnects 3 (why)"
+            "looking for a node, sent 1:02:05, behind by 0.1 s, dropped 2.0 s, reconnects 3 (why)"
         );
     }
 }

@@ -17,10 +17,10 @@ use crate::{
 const TEXT_LIMITS: &str = "1024 bytes, no control characters";
 
 mount_settings! {
-    burst_ms: Setting::new("burst", Duration(Mount::BURST_MS), "How much audio a new listener receives at once")
+    burst_ms: Setting::new("burst", Duration(Mount::BURST_MS), "How much buffered audio a new listener receives on connecting")
         .default("5s, or 8s for Ogg and WebM")
         .shown_when_unset("default"),
-    hold_ms: Setting::new("hold", Duration(Mount::HOLD_MS), "How long listeners stay connected without a source")
+    hold_ms: Setting::new("hold", Duration(Mount::HOLD_MS), "How long listeners stay connected while the mount has no source")
         .default("the cluster's hold")
         .shown_when_unset("default"),
     max_listeners: Setting::new("max-listeners", Count(1..=u32::MAX), "Maximum number of listeners in the cluster")
@@ -34,7 +34,7 @@ mount_settings! {
     charset: Setting::new(
         "charset",
         Text("NAME"),
-        "Charset of song titles that are not UTF-8 and declare no charset, such as windows-1251",
+        "Charset, such as windows-1251, to assume for song titles that are not UTF-8 and declare no charset",
     )
     .default("guessed")
     .limits("a charset that browsers support"),
@@ -50,7 +50,7 @@ mount_settings! {
         "Send Ogg as a chained stream with song titles (true) or as one continuous stream (false)",
     )
     .default("chained, except to browsers"),
-    sid: Setting::new("sid", Number(1..=u32::MAX), "Stream id in SHOUTcast URLs. The mount with id 1 also plays at /;")
+    sid: Setting::new("sid", Number(1..=u32::MAX), "Stream id in SHOUTcast URLs. The mount with id 1 also plays at the path \"/;\"")
         .limits("unique in the cluster"),
     fallback: Setting::new(
         "fallback",
@@ -67,8 +67,8 @@ mount_settings! {
     silence_after_ms: Setting::new(
         "silence-after",
         Duration(Mount::SILENCE_AFTER_MS),
-        "Report a source whose audio is silent or frozen for this long, and play the fallback until it recovers. \
-         Needs ffmpeg",
+        "Report a source whose audio is silent or frozen for this long, and play the fallback until the source \
+         recovers. Needs ffmpeg",
     ),
     hls_aac: Setting::new(
         "hls-aac",
@@ -78,7 +78,7 @@ mount_settings! {
     variants: Setting::new(
         "variants",
         List("MOUNT", Mount::VARIANTS_MAX),
-        "Mounts with the same programme at other bit rates, listed in PATH.hls/variants.m3u8",
+        "Mounts that carry the same audio at other bit rates, listed in PATH.hls/variants.m3u8",
     ),
     relay: Setting::new("relay", Group(RELAY), "Pull the stream from another server"),
     transcode: Setting::new("transcode", Section(TRANSCODE), "Produce the stream by transcoding another mount"),
@@ -135,7 +135,7 @@ const TRANSCODE: &[Setting] = &[
     Setting::new(
         "quality",
         Integer,
-        "Quality instead of a bit rate: mp3 0 (best) to 9, vorbis -1 to 10 (best), flac 0 to 8 (smallest)",
+        "Encoding quality, used instead of a bit rate: mp3 0 (best) to 9, vorbis -1 to 10 (best), flac 0 to 8 (smallest)",
     )
     .limits("not for Opus and AAC")
     .template("quality {}"),
@@ -166,7 +166,9 @@ impl Stored<Option<TranscodeSettings>> for Option<Transcode> {
             bitrate_kbit_per_s: wire.bitrate_kbit_per_s,
             samplerate_hz: wire.samplerate_hz,
             channels: wire.channels.map(u8::try_from).transpose().map_err(|_| "channels must be 1 or 2")?,
-            quality: wire.quality.map(i8::try_from).transpose().map_err(|_| "the quality is out of range")?,
+            quality: wire.quality.map(i8::try_from).transpose().map_err(
+                |_| "the quality is out of range: expected 0 to 9 for mp3, -1 to 10 for vorbis, or 0 to 8 for flac",
+            )?,
             stereo_mode: wire.stereo_mode.as_deref().map(parse_choice).transpose()?,
         });
         Ok(())

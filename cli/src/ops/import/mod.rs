@@ -36,11 +36,14 @@ const CONVERTED_ELEMENTS: [&str; 8] =
     ["mount-name", "username", "password", "authentication", "public", "max-listeners", "fallback-mount", "relay"];
 /// Elements that are never imported, each with advice on what to use instead.
 const UNSUPPORTED_ELEMENTS: [(&[&str], &str); 8] = [
-    (&["burst-size"], "the burst is a duration, 5 s or more by default; change it with edit-mount --burst"),
-    (&["on-connect", "on-disconnect", "event-bindings"], "see radioctl hook add"),
+    (
+        &["burst-size"],
+        "autoradio measures the burst in seconds (5 s or more by default); set it with edit-mount --burst",
+    ),
+    (&["on-connect", "on-disconnect", "event-bindings"], "use a webhook instead; see radioctl hook add"),
     (&["fallback-override"], "listeners always return to the source when it reconnects"),
-    (&["master-server"], "create each of its mounts with create-mount --relay"),
-    (&["include"], "import each included file too, inside <icecast>"),
+    (&["master-server"], "relay each mount of the master server with create-mount --relay"),
+    (&["include"], "wrap each included file in an <icecast> element and import it separately"),
     (&["clients"], "use --max-clients on each node"),
     (&["accesslog"], "use --access-log on each node"),
     (&["alias", "resource", "directory", "yp-directory", "deny-ip", "allow-ip"], "autoradio has no equivalent"),
@@ -71,9 +74,9 @@ pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<I
     names.retain(|name| {
         let reason = match name {
             _ if except.contains(name) => return false,
-            _ if name.contains(WILDCARDS) => "it is a pattern; name each mount with --mount",
+            _ if name.contains(WILDCARDS) => "the name is a wildcard pattern; add each matching mount with --mount",
             _ if config.restricts_listeners || config.layers(name).into_iter().any(login::restricts_listeners) => {
-                "it requires listeners to log in, and after the import it would be open to everyone"
+                "the mount requires listeners to log in, but the imported mount would be open to everyone"
             }
             _ => return true,
         };
@@ -101,7 +104,7 @@ pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<I
     if more.is_empty() {
         imported
             .notes
-            .push("Icecast also accepts sources on mounts that its file does not list: add those with --mount.".into());
+            .push("Icecast also accepts sources on mounts that are not in its configuration. To import such a mount, name it with --mount.".into());
     }
     Ok(imported)
 }
@@ -118,7 +121,7 @@ impl Import {
             .map_err(|reason| format!("{name}: {reason}"))?;
         let mut table: Table = relayed.unwrap_or_default();
         if config.fallbacks.contains(name) && table.remove("relay-on-demand") == Some(true.into()) {
-            note("the relay runs permanently instead of on demand, because it is a fallback");
+            note("the relay runs permanently instead of on demand, because this mount is another mount's fallback");
         }
         let one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
         table.extend(
@@ -130,11 +133,13 @@ impl Import {
         }
         match given("fallback-mount").map(path).filter(|other| other != name) {
             Some(other) if all.contains(&other) => drop(table.insert("fallback".into(), other.into())),
-            Some(other) => note(&format!("its fallback is not imported, because {other} is left out")),
+            Some(other) => note(&format!("the fallback is not imported, because the mount {other} is left out")),
             None => {}
         }
         if relay.is_none() && layers.iter().all(is_default) && config.fallbacks.contains(name) {
-            note("it appears only as a fallback; if it was a file in the webroot, see radioctl put-file");
+            note(
+                "this mount appears only as a fallback; if it is a file in Icecast's webroot, upload the file with radioctl put-file",
+            );
         }
         let elements = layers.iter().flat_map(|mount| mount.children());
         let unknown: BTreeSet<_> = elements.map(Element::name).filter(|it| !is_known(it)).collect();

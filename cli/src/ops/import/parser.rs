@@ -173,7 +173,7 @@ impl Parser<'_> {
         let value = self.entity(name).ok_or_else(|| self.error(at, format!("unknown entity &{name};")))?;
         self.nested_references = if depth == 0 { 0 } else { self.nested_references + 1 };
         if depth >= ENTITY_DEPTH_MAX || self.nested_references > NESTED_REFERENCES_MAX {
-            return Err(self.error(at, "entities form a loop or refer to too many other entities"));
+            return Err(self.error(at, "XML entities form a loop, or one entity refers to too many other entities"));
         }
         self.read(value, depth + 1)
     }

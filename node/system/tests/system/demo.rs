@@ -25,9 +25,9 @@ fn the_demo_ends_by_itself_and_says_what_a_kill_cost() {
             after.and_then(|n| n.parse().ok()).unwrap_or_else(|| panic!("{before}: {heard}"))
         };
         // The demo runs for 24 s. The killed node had less than a second of audio that it had not replicated.
-        assert!(seconds("heard ") > 10.0, "{heard}");
+        assert!(seconds("played ") > 10.0, "{heard}");
         assert!(seconds("lost ") <= 1.0, "{heard}");
-        assert!(seconds("twice ") < 0.01, "{heard}");
+        assert!(seconds("repeated ") < 0.01, "{heard}");
         assert!(heard.contains("reconnected 0x"), "{heard}");
     }
 }
