@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use autoradio_admin::{NoNode, NodeHandle};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_etcd::WatchHub;
 use autoradio_events::Reporter;
@@ -9,6 +10,8 @@ use autoradio_placement::bandwidth::Limit;
 use autoradio_runtime::{connection_limits::FairLimiter, supervisor::Supervisor};
 use autoradio_sources::FallbackFiller;
 use autoradio_stream::{Replication, ingest::Ingest, logs::MountLogs, origin::Claims};
+use autoradio_watched::WatchExt;
+use tokio::sync::watch;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
@@ -84,6 +87,29 @@ impl Context {
         };
         Self { config, raft, view, peers, http, sources, etcd, https, metrics, stop, tasks, supervisor }
     }
+
+    /// The context of the administration API.
+    pub(crate) fn admin(&self) -> autoradio_admin::Context {
+        autoradio_admin::Context {
+            name: self.config.name.clone(),
+            raft: self.raft.clone(),
+            view: self.view.clone(),
+            peers: self.peers.clone(),
+            http: self.http.clone(),
+            inspector: Arc::new(self.clone()),
+            life: self.metrics.life.clone(),
+            stop: self.stop.clone(),
+            tasks: self.tasks.clone(),
+        }
+    }
+}
+
+/// The daemon's running node, or the reason why there is none.
+pub type NodeState = Result<Context, NoNode>;
+
+/// A handle with which the administration API finds the node that is running at the time of each call.
+pub(crate) fn admin_handle(state: watch::Receiver<NodeState>) -> NodeHandle {
+    NodeHandle::new(move || state.value().map(|context| context.admin()))
 }
 
 fn sources_context(

@@ -1,10 +1,9 @@
-//! The `autoradio-node` daemon. It reads the configuration, wires the other crates into a node, and serves the admin
-//! API and the status pages. See `docs/architecture.md`.
+//! The `autoradio-node` daemon. It reads the configuration, wires the other crates into a node, and serves the
+//! metrics and the web pages. See `docs/architecture.md`.
 //!
 //! Start with [`config::Config`], [`daemon::Node`] and [`context::Context`]. A node is a plain value, so the demo and
 //! the tests run several in one process.
 
-pub mod admin;
 pub mod config;
 pub mod context;
 pub mod daemon;

@@ -5,7 +5,7 @@ use autoradio_watchdog::notify;
 use autoradio_watched::WatchExt;
 use tokio::{signal::unix::Signal, sync::watch};
 
-use crate::{admin::NodeState, daemon::restart_turn};
+use crate::{context::NodeState, daemon::restart_turn};
 
 /// Returns when the process should exit for a restart. The result is true if a node is running, so that its connections
 /// can be handed over.

@@ -2,6 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
+use autoradio_admin::{self as admin, NodeHandle};
 use autoradio_cluster::tls::{ReloadableTls, TlsFileWatcher};
 use autoradio_etcd as etcd;
 use axum::{
@@ -21,16 +22,17 @@ use super::{
     ports, process_metrics,
     request_filter::{self, Names, is_grpc},
 };
-use crate::{admin, config::Config, context::Context, status};
+use crate::{config::Config, context::Context, status};
 
 /// Serves clients on these listeners until the node stops.
 pub(super) fn start(context: &Context, listeners: Listeners) {
-    let (_, ready) = tokio::sync::watch::channel(Ok(context.clone()));
-    let ours = Routes::new(admin::service(ready.clone()))
-        .add_service(admin::ops(ready.clone()))
-        .add_service(admin::people(ready.clone()));
+    let admin_context = context.admin();
+    let node = NodeHandle::new(move || Ok(admin_context.clone()));
+    let ours = Routes::new(admin::service(node.clone()))
+        .add_service(admin::ops(node.clone()))
+        .add_service(admin::people(node.clone()));
     let grpc = etcd::add_services(ours, &context.etcd).prepare().into_axum_router();
-    let grpc = grpc.layer(from_fn_with_state(ready, admin::authorize_apply));
+    let grpc = grpc.layer(from_fn_with_state(node, admin::authorize_apply));
     let calls = Arc::new(etcd::CallMetrics::new());
     let plain = Router::new()
         .route("/health", get(health::health))

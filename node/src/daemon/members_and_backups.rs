@@ -11,11 +11,12 @@ use autoradio_proto::keep::{
     BackupRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, RestoreReply,
     Voter, keep_server::Keep,
 };
+use autoradio_watched::WatchExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{Daemon, SetupError, StartError, backup_upload::Upload};
-use crate::{admin, context::Context};
+use crate::context::Context;
 
 /// How long a leaving node waits for the leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,7 +28,7 @@ pub(super) struct KeepService {
 
 impl KeepService {
     fn context(&self) -> Result<Context, Status> {
-        admin::ready(&self.daemon.watch_context())
+        Ok(self.daemon.watch_context().value()?)
     }
 
     /// Removes a member if that is safe. The reply has the number of remaining voters.
@@ -35,7 +36,7 @@ impl KeepService {
         let view = context.view.with_current_voters(&context.raft);
         membership::check_removal(&view, id).map_err(|refused| Status::failed_precondition(refused.to_string()))?;
         let remove = Command::MemberRemove { id };
-        let done = context.raft.propose_as(asker, remove).await.map_err(|error| admin::from_raft(&error))?;
+        let done = context.raft.propose_as(asker, remove).await.map_err(|error| autoradio_admin::from_raft(&error))?;
         let Answer::Member(Member { id, name, .. }) = done.response else {
             return Err(Status::internal("unexpected response to the member removal"));
         };
@@ -72,7 +73,9 @@ impl Keep for KeepService {
         let refused = |refused: membership::UnsafeRemoval| Status::failed_precondition(refused.to_string());
         membership::check_removal(&context.view.with_current_voters(raft), id).map_err(refused)?;
         let drained = MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() };
-        raft.propose_as(&asker, Command::MemberUpdate(drained)).await.map_err(|error| admin::from_raft(&error))?;
+        raft.propose_as(&asker, Command::MemberUpdate(drained))
+            .await
+            .map_err(|error| autoradio_admin::from_raft(&error))?;
         if raft.is_leader()
             && let Err(error) = raft.transfer_leadership(None, TRANSFER_TIMEOUT).await
         {

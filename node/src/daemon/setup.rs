@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use autoradio_admin::{self as admin, NoNode};
 use autoradio_cluster::{
     membership,
     trust::{JoinToken, TokenError},
@@ -42,9 +43,8 @@ use super::{
     socket::{self, OwnSocket},
 };
 use crate::{
-    admin::{self, NoNode, NodeState},
     config::Config,
-    context::Context,
+    context::{Context, NodeState, admin_handle},
 };
 
 /// How long a new node gets to be accepted and to catch up.
@@ -127,13 +127,14 @@ impl Daemon {
         let daemon = Self { inner: Arc::new(inner) };
         if let Some(listener) = listener {
             let setup = SetupServer::new(SetupService { daemon: daemon.clone() });
-            let admin = admin::service(daemon.inner.context.subscribe());
-            let people = admin::people(daemon.inner.context.subscribe());
+            let node = admin_handle(daemon.watch_context());
+            let admin = admin::service(node.clone());
+            let people = admin::people(node.clone());
             let keep = KeepServer::new(KeepService { daemon: daemon.clone() });
-            let trust = admin::trust_service(daemon.inner.context.subscribe());
+            let trust = admin::trust_service(node.clone());
             let services =
                 Routes::new(admin).add_service(people).add_service(setup).add_service(trust).add_service(keep);
-            let services = services.add_service(admin::ops(daemon.inner.context.subscribe()));
+            let services = services.add_service(admin::ops(node));
             let router = services.prepare().into_axum_router();
             let router = router.reset_fallback().fallback(client_port::unknown);
             let limits = Limits::with_connections(daemon.config().places.admin);

@@ -38,7 +38,7 @@ pub(super) async fn start(
     });
     let icecast_context = icecast_context(context);
     let icecast = autoradio_icecast::start(&icecast_context).map_err(|error| failed("Icecast", &error))?;
-    let pages = status::router(context.clone()).merge(crate::admin::panels(context.clone()));
+    let pages = status::router(context.clone()).merge(autoradio_admin::panels(context.admin()));
     let addresses = autoradio_http::start(http, listeners, pages, saved, icecast.as_ref().and_then(Icecast::inlets));
     tracing::info!(?addresses, "accepting sources and listeners");
     autoradio_events::start(&autoradio_events::Context {

@@ -3,14 +3,12 @@
 
 use std::net::SocketAddr;
 
+use autoradio_admin::NoNode;
 use autoradio_runtime::{accept_errors::AcceptErrorHandler, inherited, socket_unit};
 use autoradio_watched::WatchReceiverExt;
 use tokio::{net::TcpListener, task::JoinSet};
 
-use crate::{
-    admin::{NoNode, NodeState},
-    daemon::Daemon,
-};
+use crate::{context::NodeState, daemon::Daemon};
 
 /// Closes incoming connections while the daemon is not a cluster member.
 pub(super) async fn refuse(daemon: &Daemon) {

@@ -7,7 +7,7 @@ use std::{
 };
 
 /// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 27] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 28] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("node/text", &[]),
@@ -51,8 +51,26 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 27] = [
         ],
     ),
     (
+        "node/admin",
+        &[
+            "cluster",
+            "dns",
+            "http",
+            "icy",
+            "machine",
+            "placement",
+            "proto",
+            "runtime",
+            "settings",
+            "sources",
+            "store",
+            "text",
+        ],
+    ),
+    (
         "node",
         &[
+            "admin",
             "demo",
             "watchdog",
             "cluster",
@@ -67,7 +85,6 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 27] = [
             "placement",
             "proto",
             "runtime",
-            "settings",
             "sources",
             "store",
             "stream",

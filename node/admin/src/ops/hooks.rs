@@ -7,7 +7,7 @@ use autoradio_text::redact;
 use tonic::Status;
 use url::Url;
 
-use crate::admin::{
+use crate::{
     mounts::{ATTEMPTS_MAX, current, transact, unchanged_since},
     settings::{parse_variant, word},
 };

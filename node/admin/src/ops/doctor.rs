@@ -2,7 +2,7 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use autoradio_cluster::{server::Inspector, trust::now_ms};
+use autoradio_cluster::trust::now_ms;
 use autoradio_dns::lookup;
 use autoradio_machine::NodeId;
 use autoradio_placement::{
@@ -20,7 +20,7 @@ use futures_util::future::join_all;
 use tokio::{task::spawn_blocking, time::timeout};
 use tonic::{Code, Status};
 
-use crate::{admin::settings::word, context::Context};
+use crate::{context::Context, settings::word};
 
 /// Timeout for one node's report. The node's own probes take at most five seconds.
 const EXAMINE_TIMEOUT: Duration = Duration::from_secs(8);
@@ -78,7 +78,7 @@ async fn examine_node(context: &Context, node: NodeId) -> (NodeId, DiagnosticsRe
 
 async fn request_examination(context: &Context, node: NodeId) -> Result<Diagnostics, String> {
     let reply = if node == context.raft.node_id() {
-        context.examine().await
+        context.inspector.examine().await
     } else {
         let mut client = context.peers.client(node).map_err(|error| error.to_string())?;
         let why = |status: Status| match status.code() {

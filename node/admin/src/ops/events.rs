@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_cluster::{
-    caller::Requester,
-    server::{Announcements, Inspector},
-};
+use autoradio_cluster::{caller::Requester, server::Announcements};
 use autoradio_machine::NodeId;
 use autoradio_placement::label::node_label;
 use autoradio_proto::{
@@ -22,10 +19,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use crate::{
-    admin::{error::from_refusal, roles},
-    context::Context,
-};
+use crate::{context::Context, error::from_refusal, roles};
 
 /// Limits concurrent subscribers, because each subscriber opens an event stream from every node.
 static SUBSCRIBERS: Semaphore = Semaphore::const_new(16);
@@ -102,7 +96,7 @@ async fn follow_node(context: Context, node: NodeId, sink: Sink) {
 
 async fn call(context: &Context, node: NodeId) -> Option<Announcements> {
     if node == context.raft.node_id() {
-        return Some(context.events());
+        return Some(context.inspector.events());
     }
     let mut client = context.peers.client(node).ok()?;
     Some(timeout(CALL_TIMEOUT, client.announcements(AnnouncementsRequest {})).await.ok()?.ok()?.into_inner().boxed())

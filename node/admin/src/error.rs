@@ -6,7 +6,8 @@ use autoradio_store::ConsensusError;
 use tonic::{Code, Status};
 
 /// The status for a failed proposal or read.
-pub(crate) fn from_raft(error: &RaftError) -> Status {
+#[must_use]
+pub fn from_raft(error: &RaftError) -> Status {
     if let Some(Refusal::Auth(refusal)) = error.refusal() {
         return from_auth(refusal);
     }

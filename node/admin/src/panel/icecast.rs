@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use tonic::Status;
 
 use super::{Page, PanelRequest, listeners, login::login, no_source};
-use crate::admin::{djs, error::from_refusal, mounts};
+use crate::{djs, error::from_refusal, mounts};
 
 const READ_COMMANDS: [&str; 3] = ["stats", "listmounts", "listclients"];
 const WRITE_COMMANDS: [&str; 4] = ["killsource", "killclient", "moveclients", "fallbacks"];
@@ -47,7 +47,7 @@ fn stats(call: &PanelRequest, mounts: &[MountName]) -> String {
     let server = Server {
         scheme: call.client.scheme(),
         host: call.client.host.as_deref().or(call.view.settings.domain()).unwrap_or("localhost"),
-        start_ms: call.context.metrics.life.started_at().as_millisecond().unsigned_abs(),
+        start_ms: call.context.life.started_at().as_millisecond().unsigned_abs(),
         strftime: |ms, format| {
             let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
             time.unwrap_or_default().strftime(format).to_string()
@@ -86,7 +86,7 @@ async fn set_fallback(call: &PanelRequest, asker: &Requester, name: &MountName) 
     let asked = call.head.parameter("fallback").ok_or_else(|| missing("fallback"))?;
     let changed = mounts::change(&call.context.raft, asker, name, |mount| {
         mount.fallback = asked.split_terminator(',').map(str::parse).collect::<Result<_, _>>()?;
-        crate::admin::files::check(&call.context.raft, mount)?;
+        crate::files::check(&call.context.raft, mount)?;
         fallback::check(&call.view, name, mount)
     });
     changed.await?;

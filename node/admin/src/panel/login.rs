@@ -8,7 +8,7 @@ use autoradio_machine::{Access, Catalog, Mount, MountName};
 use tonic::Status;
 
 use super::{PanelRequest, no_source};
-use crate::admin::error::{from_raft, from_refusal};
+use crate::error::{from_raft, from_refusal};
 
 /// Maximum number of slow password hashes that are checked when a request names no mount. Without a limit, one request
 /// could trigger a thousand checks.

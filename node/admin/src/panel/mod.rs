@@ -81,7 +81,7 @@ fn no_source() -> Status {
 }
 
 /// Routes for the admin pages.
-pub(crate) fn panels(context: Context) -> Router {
+pub fn panels(context: Context) -> Router {
     panel_paths().fold(Router::new(), |router, path| router.route(path, get(serve))).with_state(context)
 }
 

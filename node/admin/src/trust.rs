@@ -13,13 +13,9 @@ use autoradio_proto::admin::{
     trust_server::{Trust, TrustServer},
 };
 use autoradio_text::shell;
-use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
-use super::{
-    error::from_raft,
-    no_node::{NodeState, ready},
-};
+use super::{context::NodeHandle, error::from_raft};
 use crate::context::Context;
 
 /// Default lifetime of a join token. It gives the operator time to log in to the new node and use the token.
@@ -27,17 +23,17 @@ const TTL_DEFAULT_MS: u64 = 60 * 60 * 1_000;
 
 /// The Trust service. Calls fail while the daemon has no running node.
 #[must_use]
-pub fn trust_service(context: watch::Receiver<NodeState>) -> TrustServer<impl Trust> {
-    TrustServer::new(Service { context })
+pub fn trust_service(node: NodeHandle) -> TrustServer<impl Trust> {
+    TrustServer::new(Service { node })
 }
 
 struct Service {
-    context: watch::Receiver<NodeState>,
+    node: NodeHandle,
 }
 
 impl Service {
     fn context(&self) -> Result<Context, Status> {
-        ready(&self.context)
+        self.node.context()
     }
 }
 
@@ -69,7 +65,7 @@ impl Trust for Service {
         Ok(Response::new(CreateTokenReply {
             token: token.reveal(),
             info: Some(info(id, &made, now_ms)),
-            host: context.config.name.clone(),
+            host: context.name.clone(),
         }))
     }
 

@@ -7,18 +7,13 @@ use axum::{
     middleware::Next,
     response::Response,
 };
-use tokio::sync::watch;
 
-use crate::admin::{NodeState, service::AdminService};
+use crate::{NodeHandle, service::AdminService};
 
 const APPLY_PATH: &str = "/autoradio.admin.v1.Ops/ApplyMounts";
 
 /// Middleware for the client port.
-pub(crate) async fn authorize_apply(
-    State(node): State<watch::Receiver<NodeState>>,
-    request: Request,
-    next: Next,
-) -> Response {
+pub async fn authorize_apply(State(node): State<NodeHandle>, request: Request, next: Next) -> Response {
     if request.uri().path() == APPLY_PATH {
         let asker = Requester::from_parts(request.extensions(), request.headers());
         if let Err(status) = AdminService::new(node).for_owner(&asker).await {

@@ -14,7 +14,7 @@ use autoradio_proto::admin::{
 };
 use tonic::{Request, Response, Status};
 
-pub(crate) use self::early_check::authorize_apply;
+pub use self::early_check::authorize_apply;
 use super::service::AdminService;
 
 #[tonic::async_trait]

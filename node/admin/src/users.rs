@@ -7,12 +7,11 @@ use autoradio_proto::admin::{
     ListUsersRequest, ResetUserPasswordRequest, SetAuthReply, SetAuthRequest, UserInfo, UserReply,
     people_server::People,
 };
-use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use super::{
+    context::NodeHandle,
     error::{from_raft, from_refusal},
-    no_node::{NodeState, ready},
     roles::{self, Role},
 };
 use crate::context::Context;
@@ -25,13 +24,13 @@ const NAME_BYTES_MAX: usize = 64;
 
 /// Users and the audit log.
 pub struct PeopleService {
-    pub(super) context: watch::Receiver<NodeState>,
+    pub(super) node: NodeHandle,
 }
 
 impl PeopleService {
     /// Waits for a linearizable read, checks that the caller is an owner, and returns the node's context.
     async fn for_owner(&self, asker: &Requester) -> Result<Context, Status> {
-        let context = ready(&self.context)?;
+        let context = self.node.context()?;
         context.raft.barrier().await.map_err(|error| from_raft(&error))?;
         let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Root)).await;
         permitted.map_err(|refusal| from_refusal(&refusal))?;

@@ -14,30 +14,29 @@ use autoradio_proto::admin::{
     SetSettingRequest, SettingInfo, StatusReply, StatusRequest, TakeOverReply, TakeOverRequest, admin_server::Admin,
 };
 use autoradio_sources::relay::rules as relay;
-use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use super::{
-    cluster_settings, djs,
+    cluster_settings,
+    context::NodeHandle,
+    djs,
     error::{from_raft, from_refusal},
-    files, mounts,
-    no_node::{NodeState, ready},
-    replies, roles, settings,
+    files, mounts, replies, roles, settings,
 };
 use crate::context::Context;
 
 /// The gRPC service that handles radioctl's requests.
 pub struct AdminService {
-    context: watch::Receiver<NodeState>,
+    node: NodeHandle,
 }
 
 impl AdminService {
-    pub(super) fn new(context: watch::Receiver<NodeState>) -> Self {
-        Self { context }
+    pub(super) fn new(node: NodeHandle) -> Self {
+        Self { node }
     }
 
     fn context(&self) -> Result<Context, Status> {
-        ready(&self.context)
+        self.node.context()
     }
 
     /// Returns the node's context if the caller may view the cluster. Uses local state, so it also works without a

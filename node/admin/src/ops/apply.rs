@@ -16,10 +16,7 @@ use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use super::difference::difference;
-use crate::{
-    admin::{files, mounts, relay_urls, service::parse, settings},
-    context::Context,
-};
+use crate::{context::Context, files, mounts, relay_urls, service::parse, settings};
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const BATCH_CHANGES_MAX: usize = 64;
