@@ -22,10 +22,8 @@ mod json;
 mod login;
 mod members_and_backups;
 mod mount_settings;
-mod near_words;
 mod on_air;
 mod ops;
-mod people;
 mod piped_answer;
 mod progress;
 #[cfg(test)]
@@ -34,8 +32,10 @@ mod render;
 mod route;
 mod screen;
 mod send;
+mod synonyms;
 mod tls;
 mod trust;
+mod users;
 
 use std::{
     io::{self, IsTerminal, Write},
@@ -68,7 +68,7 @@ fn main() -> ExitCode {
             .map_or_else(|error| report(&CliError::Output(error), Output::Table), |()| Exit::Ok)
             .into();
     }
-    let args = match near_words::parse(&std::env::args_os().collect::<Vec<_>>()) {
+    let args = match synonyms::parse(&std::env::args_os().collect::<Vec<_>>()) {
         Ok(args) => args,
         Err(error) if error.use_stderr() && is_check() => return check_failed(&error).into(),
         Err(error) => return report_clap_error(&error).into(),

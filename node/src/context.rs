@@ -122,13 +122,13 @@ fn sources_context(
         raft: stream.raft.clone(),
         view: stream.view.clone(),
         peers: stream.peers.clone(),
-        on_air: stream.logs.clone(),
+        logs: stream.logs.clone(),
         transcoders: autoradio_sources::Transcoders::default(),
         rendition_formats: autoradio_sources::RenditionFormats::default(),
         problems: metrics.stream.problems.clone(),
         metrics: metrics.sources.clone(),
         tasks: stream.tasks.clone(),
-        lasting: stream.supervisor.clone(),
+        supervisor: stream.supervisor.clone(),
     }
 }
 

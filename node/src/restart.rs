@@ -5,7 +5,7 @@ use autoradio_watchdog::notify;
 use autoradio_watched::WatchExt;
 use tokio::{signal::unix::Signal, sync::watch};
 
-use crate::{context::NodeState, daemon::restart_turn};
+use crate::{context::NodeState, daemon::restart_lock};
 
 /// Returns when the process should exit for a restart. The result is true if a node is running, so that its connections
 /// can be handed over.
@@ -27,7 +27,7 @@ pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<No
                 logged = status;
             }
         };
-        restart_turn::acquire(&context.raft, &context.config.name, waiting).await;
+        restart_lock::acquire(&context.raft, &context.config.name, waiting).await;
         notify::extend_timeout("handing listeners and sources over");
         return true;
     }

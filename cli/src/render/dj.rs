@@ -6,8 +6,8 @@ use autoradio_text::shell;
 use super::{
     OutputStyle,
     mount::encoder,
-    people::time,
     table::{Column, table},
+    users::time,
 };
 use crate::sanitize;
 

@@ -8,13 +8,13 @@ mod members_and_backups;
 mod mount;
 mod mount_settings;
 mod ops;
-mod people;
 mod playing;
 mod route;
 mod status;
 mod table;
 mod token;
 mod units;
+mod users;
 
 #[cfg(test)]
 pub(crate) mod example;
@@ -25,11 +25,11 @@ pub(crate) use files::files;
 pub(crate) use members_and_backups::{left, nodes, recovery, removed, restored};
 pub(crate) use mount::{created, list, reset, show};
 pub(crate) use ops::{applied, event, findings, hooks};
-pub(crate) use people::{added, audit, password_reset, users};
 pub(crate) use playing::{impaired_mounts, playing_sentence};
 pub(crate) use route::route;
 pub(crate) use status::status;
 pub(crate) use token::tokens;
+pub(crate) use users::{added, audit, password_reset, users};
 
 /// Width and colour support of the output.
 #[derive(Clone, Copy, Debug, Default)]

@@ -7,7 +7,7 @@ use autoradio_machine::{Member, Mount, MountName, hex_id};
 use autoradio_placement::{
     ClusterView,
     balance::{NodeRating, explain},
-    fitness::is_alive,
+    eligibility::is_alive,
     health::{health, without_majority},
     label::{compare_names, node_label, sorted_labels},
     link::{self, peer_status},

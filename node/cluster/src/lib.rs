@@ -12,7 +12,6 @@
 //! - `server`: the services that other nodes call.
 
 pub mod caller;
-pub mod gathered_writes;
 pub mod membership;
 pub mod password;
 pub mod peer;
@@ -21,5 +20,6 @@ pub mod server;
 pub mod tls;
 pub mod trust;
 pub mod view;
+pub mod write_coalescing;
 
-pub use gathered_writes::CoalescingStream;
+pub use write_coalescing::CoalescingStream;

@@ -12,7 +12,7 @@ use autoradio_placement::host::nameservers;
 use autoradio_placement::{
     ClusterView,
     balance::weigh,
-    fitness::{has_fresh_report, usable},
+    eligibility::{has_fresh_report, usable},
     host::node_host,
     seeded_hash::Rng,
     settings::ClusterSettings,

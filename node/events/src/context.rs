@@ -1,4 +1,4 @@
-//! What the event and webhook tasks need from the rest of the node.
+//! The handles and settings that the event and webhook tasks use.
 
 use std::sync::Arc;
 
@@ -22,5 +22,5 @@ pub struct Context {
     /// Tracks short-lived tasks.
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
-    pub lasting: Supervisor,
+    pub supervisor: Supervisor,
 }

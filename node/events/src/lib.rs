@@ -29,8 +29,8 @@ pub use self::{context::Context, metrics::Metrics};
 
 /// Starts announcing events and delivering webhooks. Both run until the node stops.
 pub fn start(ctx: &Context) {
-    ctx.lasting.supervise("webhook sender", ctx.clone(), |ctx, stop| Box::pin(webhooks::dispatch(ctx, stop)));
-    ctx.lasting.supervise("event announcer", ctx.clone(), |ctx, stop| Box::pin(events::announce(ctx, stop)));
+    ctx.supervisor.supervise("webhook sender", ctx.clone(), |ctx, stop| Box::pin(webhooks::dispatch(ctx, stop)));
+    ctx.supervisor.supervise("event announcer", ctx.clone(), |ctx, stop| Box::pin(events::announce(ctx, stop)));
 }
 
 /// Receives a node's events and access log entries.

@@ -1,4 +1,4 @@
-//! What the HTTP server's handlers need from the rest of the node.
+//! The handles and settings that the HTTP server's handlers use.
 
 use std::{net::SocketAddr, sync::Arc};
 

@@ -6,7 +6,7 @@ use autoradio_icy::paths::url_path;
 use autoradio_machine::{Mount, MountName, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView,
-    fitness::{eligibility, is_alive},
+    eligibility::{eligibility, is_alive},
     health::{HealthStatus, health, without_majority},
     label::{compare_names, node_label, sorted_labels},
     log_holders::LogHolders,

@@ -1,4 +1,4 @@
-//! What the local Icecast's tasks need from the rest of the node.
+//! The handles and settings that the local Icecast's tasks use.
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
@@ -38,7 +38,7 @@ pub struct Context {
     /// The current view of the cluster.
     pub view: ViewHandle,
     /// This node's mount logs.
-    pub on_air: MountLogs,
+    pub logs: MountLogs,
     /// The problems shown in `radioctl status`.
     pub problems: Problems,
     /// The metrics of this crate.
@@ -46,5 +46,5 @@ pub struct Context {
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
     /// Restarts tasks that must run for as long as the node does.
-    pub lasting: Supervisor,
+    pub supervisor: Supervisor,
 }

@@ -101,7 +101,7 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
         stop: ctx.stop.clone(),
         health_check_interval: child::HEALTH_CHECK_INTERVAL,
     };
-    ctx.lasting.supervise("Icecast supervisor", supervisor, |supervisor, stop| {
+    ctx.supervisor.supervise("Icecast supervisor", supervisor, |supervisor, stop| {
         Box::pin(async move {
             if let Some(Ok(_)) = stop.run_until_cancelled(supervisor.config.until(|text| !text.is_empty())).await {
                 supervisor.run().await;
@@ -112,7 +112,7 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
     let target =
         Target::new(reachable(ctx.config.icecast_listen), secrets, layout, ctx.metrics.icecast_feeds_total.clone());
     let own = (ctx.clone(), target.clone(), ConfigInputs::default(), reloads);
-    ctx.lasting.supervise("Icecast configuration", own, move |(ctx, target, wanted, reloads), stop| {
+    ctx.supervisor.supervise("Icecast configuration", own, move |(ctx, target, wanted, reloads), stop| {
         Box::pin(async move {
             let both =
                 async { tokio::join!(configure(ctx, share, target, wanted, reloads), reloads.confirm(ctx, target)) };
@@ -131,17 +131,18 @@ impl Icecast {
 
     /// Feeds Icecast every mount whose log this node keeps up to date. Runs until the node stops.
     pub fn feed(&self, ctx: &Context) {
-        let (live, own) = (ctx.on_air.watch_maintained(), ctx.clone());
-        let tap = move |name: &MountName| {
-            Some(tap::LogTap::new(&own.on_air.get(name)?, own.view.clone(), own.on_air.clone()))
-        };
+        let (live, own) = (ctx.logs.watch_maintained(), ctx.clone());
+        let tap =
+            move |name: &MountName| Some(tap::LogTap::new(&own.logs.get(name)?, own.view.clone(), own.logs.clone()));
         let own = (ctx.clone(), self.target.clone());
-        ctx.lasting.supervise("Icecast listener counter", own, |(ctx, target), stop| {
+        ctx.supervisor.supervise("Icecast listener counter", own, |(ctx, target), stop| {
             Box::pin(listener_counts::watch(ctx, target, stop))
         });
         let feeds_max = ctx.config.places.feeds;
-        ctx.lasting.supervise("Icecast feeds", (self.target.clone(), live, tap), move |(target, live, tap), stop| {
-            Box::pin(feeds::run(target, feeds_max, live, &*tap, stop))
-        });
+        ctx.supervisor.supervise(
+            "Icecast feeds",
+            (self.target.clone(), live, tap),
+            move |(target, live, tap), stop| Box::pin(feeds::run(target, feeds_max, live, &*tap, stop)),
+        );
     }
 }

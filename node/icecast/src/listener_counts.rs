@@ -18,11 +18,11 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn watch(ctx: &Context, target: &Target, stop: CancellationToken) {
     while stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.is_some() {
         let may_have_listeners =
-            matches!(ctx.metrics.icecast.get(), State::Running | State::Unresponsive) && !ctx.on_air.all().is_empty();
+            matches!(ctx.metrics.icecast.get(), State::Running | State::Unresponsive) && !ctx.logs.all().is_empty();
         match if may_have_listeners { fetch_counts(target).await } else { Ok(BTreeMap::new()) } {
             Ok(counts) => {
                 ctx.metrics.icecast_listeners.set(counts.values().copied().map(i64::from).sum());
-                ctx.on_air.set_indirect_listeners(counts);
+                ctx.logs.set_indirect_listeners(counts);
             }
             // Keep the previous counts, which are a better estimate than zero.
             Err(error) => tracing::debug!(error, "cannot read the local Icecast's listener counts"),

@@ -42,7 +42,7 @@ pub(crate) struct LogTap {
     name: MountName,
     appends: watch::Receiver<u64>,
     view: ViewHandle,
-    on_air: MountLogs,
+    logs: MountLogs,
     /// The position of the first frame that was sent on the current connection to Icecast.
     first: Option<Position>,
     at: Option<Position>,
@@ -52,13 +52,13 @@ pub(crate) struct LogTap {
 
 impl LogTap {
     #[must_use]
-    pub(crate) fn new(live: &Arc<LiveMount>, view: ViewHandle, on_air: MountLogs) -> Self {
+    pub(crate) fn new(live: &Arc<LiveMount>, view: ViewHandle, logs: MountLogs) -> Self {
         Self {
             live: Arc::downgrade(live),
             name: live.name().clone(),
             appends: live.appends(),
             view,
-            on_air,
+            logs,
             first: None,
             at: None,
             content_type: String::new(),
@@ -77,8 +77,8 @@ impl LogTap {
         let has_source = catalog.origins.contains_key(&self.name);
         let will_resume = has_source || catalog.mounts.get(&self.name).is_some_and(|mount| !mount.fallback.is_empty());
         self.hold().is_some_and(|hold| silent < hold || (has_source && silent < SOURCE_PAUSE_MAX))
-            && !self.on_air.isolation().is_starved(&self.name)
-            && (silent < NO_LISTENER_HOLD || will_resume || self.on_air.indirect_listeners(&self.name) > 0)
+            && !self.logs.isolation().is_starved(&self.name)
+            && (silent < NO_LISTENER_HOLD || will_resume || self.logs.indirect_listeners(&self.name) > 0)
     }
 
     /// Starts at a join point. Returns `None` if the mount is not live or has no join point.
@@ -197,10 +197,10 @@ mod tests {
 
     #[test]
     fn incompatible_format_causes_one_reconnect() {
-        let (on_air, name) = (MountLogs::default(), MountName::parse("/live.mp3").unwrap());
+        let (logs, name) = (MountLogs::default(), MountName::parse("/live.mp3").unwrap());
         let (_views, view) = ViewHandle::channel(fixture::view());
-        let live = on_air.open(&name, &Catalog::default());
-        let mut tap = LogTap::new(&live, view, on_air.clone());
+        let live = logs.open(&name, &Catalog::default());
+        let mut tap = LogTap::new(&live, view, logs.clone());
         let is_audio = |next| matches!(next, Some(FeedItem::Audio(frames)) if frames.len() == 2);
         append(&live, 1, 0x90);
         assert!(tap.join(&live).is_some() && is_audio(tap.read(&live)));
@@ -213,10 +213,10 @@ mod tests {
 
     #[test]
     fn title_from_an_older_origin_is_sanitized() {
-        let (on_air, name) = (MountLogs::default(), MountName::parse("/live.mp3").unwrap());
+        let (logs, name) = (MountLogs::default(), MountName::parse("/live.mp3").unwrap());
         let (_views, view) = ViewHandle::channel(fixture::view());
-        let live = on_air.open(&name, &Catalog::default());
-        let mut tap = LogTap::new(&live, view, on_air.clone());
+        let live = logs.open(&name, &Catalog::default());
+        let mut tap = LogTap::new(&live, view, logs.clone());
         append(&live, 1, 0x90);
         assert!(tap.join(&live).is_some() && tap.read(&live).is_some());
         let (position, data) = (Position { epoch: 1, seq: 2 }, Bytes::from_static(b"a';StreamUrl='b\r\n"));
@@ -228,18 +228,18 @@ mod tests {
 
     #[test]
     fn without_a_hold_a_source_may_still_pause_between_its_frames() {
-        let (on_air, name) = (MountLogs::default(), MountName::parse("/live.ogg").unwrap());
-        let live = on_air.open(&name, &Catalog::default());
+        let (logs, name) = (MountLogs::default(), MountName::parse("/live.ogg").unwrap());
+        let live = logs.open(&name, &Catalog::default());
         let is_held = |view: &ClusterView, silent_s| {
             let (_views, view) = ViewHandle::channel(view.clone());
-            LogTap::new(&live, view, on_air.clone()).is_held(Duration::from_secs(silent_s))
+            LogTap::new(&live, view, logs.clone()).is_held(Duration::from_secs(silent_s))
         };
         let mut view = fixture::view();
         Arc::make_mut(view.catalog.mounts.get_mut(&name).unwrap()).hold_ms = Some(0);
         assert!(is_held(&view, 1) && !is_held(&view, 10));
-        on_air.isolation().set(Some([name.clone()].into()));
+        logs.isolation().set(Some([name.clone()].into()));
         assert!(!is_held(&view, 1), "the mount is starved");
-        on_air.isolation().set(None);
+        logs.isolation().set(None);
         view.catalog.origins.remove(&name);
         assert!(!is_held(&view, 1));
     }
@@ -247,13 +247,13 @@ mod tests {
     /// If the feed kept the log alive, mounts that have ended would stay in the status forever.
     #[tokio::test]
     async fn tap_does_not_keep_an_unused_log_alive() {
-        let (on_air, name) = (MountLogs::default(), MountName::parse("/live.ogg").unwrap());
+        let (logs, name) = (MountLogs::default(), MountName::parse("/live.ogg").unwrap());
         let (_views, view) = ViewHandle::channel(fixture::view());
-        let live = on_air.open(&name, &Catalog::default());
-        let mut tap = LogTap::new(&live, view, on_air.clone());
-        assert!(on_air.remove_unused(&live));
+        let live = logs.open(&name, &Catalog::default());
+        let mut tap = LogTap::new(&live, view, logs.clone());
+        assert!(logs.remove_unused(&live));
         drop(live);
-        assert!(on_air.get(&name).is_none());
+        assert!(logs.get(&name).is_none());
         assert_eq!(timeout(Duration::from_secs(10), tap.begin()).await, Ok(None));
         assert_eq!(timeout(Duration::from_secs(10), tap.next()).await, Ok(FeedItem::End));
     }

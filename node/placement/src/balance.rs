@@ -8,7 +8,7 @@ use autoradio_machine::{Filter, LbPolicy, Member, MountName, NodeId, Policy};
 use crate::{
     ClusterView, Load,
     bandwidth::{Limit, Room, has_room, listener_bytes_per_s, reported_bits_per_s, used_bytes_per_s},
-    fitness::{IneligibleReason, eligibility, is_in_service, usable},
+    eligibility::{IneligibleReason, eligibility, is_in_service, usable},
     host::node_host,
     seeded_hash::Rng,
 };

@@ -11,7 +11,7 @@ pub use ledger::Ledger;
 
 use autoradio_machine::{Member, MountName};
 
-use crate::{ClusterView, Load, fitness::FULL_PERCENT};
+use crate::{ClusterView, Load, eligibility::FULL_PERCENT};
 
 /// The bit rate that is assumed for a mount whose bit rate is not known yet. 128 kbit/s is the most common rate.
 const ASSUMED_BITS_PER_S: u64 = 128_000;

@@ -2,7 +2,7 @@
 
 use autoradio_machine::NodeId;
 
-use crate::{ClusterView, fitness::is_alive};
+use crate::{ClusterView, eligibility::is_alive};
 
 /// Two clocks count as agreeing if they differ by at most this much. Certificates tolerate this skew, because they are
 /// backdated by one day.

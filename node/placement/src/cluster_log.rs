@@ -6,7 +6,7 @@ use autoradio_machine::NodeId;
 
 use crate::{
     ClusterView,
-    fitness::is_alive,
+    eligibility::is_alive,
     label::{node_label, node_labels},
 };
 

@@ -6,7 +6,7 @@ use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName, NodeId, Shar
 
 use crate::{
     ClusterView,
-    fitness::{eligibility, has_fresh_report, is_alive},
+    eligibility::{eligibility, has_fresh_report, is_alive},
     seeded_hash::{hash, mix},
     settings::ClusterSettings,
     task_assignment,

@@ -5,12 +5,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use crate::fitness::has_fresh_report;
+use crate::eligibility::has_fresh_report;
 use autoradio_machine::{Claim, MountName, NodeId, SharedMap};
 
 use crate::{
     ClusterView,
-    fitness::{IneligibleReason, eligibility, is_alive},
+    eligibility::{IneligibleReason, eligibility, is_alive},
     seeded_hash::{hash, mix},
 };
 

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::{
     ClusterView, clocks,
-    fitness::{IneligibleReason, eligibility, is_alive},
+    eligibility::{IneligibleReason, eligibility, is_alive},
     host::node_host,
     isolation,
     label::{members_by_name, node_label, node_labels},

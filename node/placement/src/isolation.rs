@@ -10,7 +10,7 @@ use autoradio_machine::{Catalog, MountName, NodeId};
 
 use crate::{
     ClusterView,
-    fitness::{eligibility, is_alive},
+    eligibility::{eligibility, is_alive},
     senders::may_be_cut_off,
 };
 
@@ -90,8 +90,8 @@ mod tests {
 
     use super::*;
     use crate::{
+        eligibility::{IneligibleReason, usable},
         example::{Example, name},
-        fitness::{IneligibleReason, usable},
     };
 
     /// Node 1 has lost nodes 2 and 3. `/a` was on air at node 2.

@@ -3,7 +3,7 @@
 
 use autoradio_machine::{MountName, NodeId};
 
-use crate::{ClusterView, LoadReport, fitness::is_alive};
+use crate::{ClusterView, LoadReport, eligibility::is_alive};
 
 /// Epoch and sequence of a frame.
 pub type LogPosition = (u64, u64);

@@ -10,11 +10,11 @@ pub mod claims;
 pub mod clocks;
 pub mod cluster_log;
 pub mod doctor;
+pub mod eligibility;
 pub mod epoch;
 #[cfg(any(test, feature = "sample"))]
 pub mod example;
 pub mod fallback;
-pub mod fitness;
 #[cfg(feature = "sample")]
 pub mod fixture;
 pub mod followers;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{Claim, MountName, NodeId};
 
-use crate::{ClusterView, MountLoad, fitness::is_alive};
+use crate::{ClusterView, MountLoad, eligibility::is_alive};
 
 /// A mount's log, and the node that holds it.
 pub type NodeLog<'a> = (NodeId, &'a MountLoad);

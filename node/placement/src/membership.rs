@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_machine::{LogIndex, Member, NodeId, SharedMap};
 
-use crate::fitness::LIVENESS_TIMEOUT_MS;
+use crate::eligibility::LIVENESS_TIMEOUT_MS;
 
 mod removal;
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use autoradio_machine::Member;
 
-use crate::{ClusterView, fitness::is_alive};
+use crate::{ClusterView, eligibility::is_alive};
 
 /// Whether an address is private (RFC 1918, 6598, 4193) or link-local, and so unreachable from the internet.
 #[must_use]
@@ -45,8 +45,8 @@ pub fn is_behind_nat(view: &ClusterView, member: &Member) -> bool {
 mod tests {
     use super::*;
     use crate::{
+        eligibility::{IneligibleReason, eligibility},
         example::Example,
-        fitness::{IneligibleReason, eligibility},
         health::health,
     };
 

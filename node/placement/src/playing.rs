@@ -6,7 +6,7 @@ use autoradio_machine::{Mount, MountName, Origin};
 use autoradio_text::redact;
 use serde::Serialize;
 
-use crate::{ClusterView, fallback::DEAD_AIR, fitness::is_alive, label::sorted_labels, log_holders::LogHolders};
+use crate::{ClusterView, eligibility::is_alive, fallback::DEAD_AIR, label::sorted_labels, log_holders::LogHolders};
 
 /// The longest time that a node needs to notice a change in what a mount plays. A change that is noticed within this
 /// time after the claim gets the claim's timestamp, so that all nodes show the same time.

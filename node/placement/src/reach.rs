@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterView,
-    fitness::{LIVENESS_TIMEOUT_MS, is_alive},
+    eligibility::{LIVENESS_TIMEOUT_MS, is_alive},
     link::grace_ms,
 };
 

@@ -2,7 +2,7 @@
 
 use autoradio_machine::{Catalog, MountName};
 
-use crate::{ClusterView, fitness::is_alive, followers::FollowerPool};
+use crate::{ClusterView, eligibility::is_alive, followers::FollowerPool};
 
 /// After this long a node counts as ready even if it lacks audio, so that one bad link does not keep it from serving
 /// its other mounts.

@@ -8,7 +8,7 @@ use url::Url;
 
 use crate::{
     ClusterView,
-    fitness::{eligibility, has_fresh_report},
+    eligibility::{eligibility, has_fresh_report},
 };
 
 /// Whether this node lacks a majority while the other voters could still form one. That is never the case with two

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{ClusterView, fitness::is_alive, health::health, log_holders::LogHolders, playing::of_active_mounts};
+use crate::{ClusterView, eligibility::is_alive, health::health, log_holders::LogHolders, playing::of_active_mounts};
 
 /// The maximum number of mounts that are listed by name. More are only counted.
 const NAMED_MAX: usize = 3;

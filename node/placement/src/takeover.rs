@@ -6,7 +6,7 @@ use autoradio_machine::{
     Claim, FALLBACK_PRIORITY, MountName, NodeId, Origin, RELAY_PRIORITY, Revision, TRANSCODER_PRIORITY,
 };
 
-use crate::{ClusterView, fallback::is_received, fitness::is_alive, link};
+use crate::{ClusterView, eligibility::is_alive, fallback::is_received, link};
 
 /// A holder loses its mount after this long without a response. A brief stall of its machine must not cost a working
 /// source the mount.

@@ -8,7 +8,7 @@ use autoradio_machine::{MountName, NodeId};
 
 use crate::{
     ClusterView, Load,
-    fitness::is_alive,
+    eligibility::is_alive,
     followers::FollowerPool,
     seeded_hash::{hash, mix},
 };

@@ -9,7 +9,7 @@ use autoradio_machine::{MountName, NodeId};
 
 use crate::{
     ClusterView,
-    fitness::{has_fresh_report, is_alive},
+    eligibility::{has_fresh_report, is_alive},
     followers::upstreams,
     lag::{self, LagDetector, LogPosition},
     link,

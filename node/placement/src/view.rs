@@ -46,7 +46,7 @@ impl ClusterView {
     pub fn refused(&self, mount: &MountName) -> Option<&String> {
         self.loads
             .iter()
-            .find_map(|(id, report)| report.load.refused.get(mount).filter(|_| crate::fitness::is_alive(self, *id)))
+            .find_map(|(id, report)| report.load.refused.get(mount).filter(|_| crate::eligibility::is_alive(self, *id)))
     }
 
     /// The voter sets that must each have a majority.

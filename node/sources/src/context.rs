@@ -1,4 +1,4 @@
-//! What relays, fallbacks and transcoders need from the rest of the node.
+//! The handles and settings that relays, fallbacks and transcoders use.
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
@@ -34,7 +34,7 @@ pub struct Context {
     /// Connections to the other nodes.
     pub peers: Peers,
     /// This node's mount logs.
-    pub on_air: MountLogs,
+    pub logs: MountLogs,
     /// The transcoders that this node runs.
     pub transcoders: Transcoders,
     /// The formats of the files that fallbacks play.
@@ -46,5 +46,5 @@ pub struct Context {
     /// Tracks short-lived tasks.
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
-    pub lasting: Supervisor,
+    pub supervisor: Supervisor,
 }

@@ -13,7 +13,7 @@ use tokio::{task::JoinSet, time::Instant};
 
 use super::{
     Bootstrap, FirstMember, Start, StartError,
-    ask_to_join::{JoinRetry, applicant, request_join},
+    join_request::{JoinRetry, applicant, request_join},
 };
 use crate::config::{ClusterState, Config};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use autoradio_cluster::caller::Requester;
 use autoradio_etcd::backup;
 use autoradio_machine::{Command, Machine, Member, MemberUpdate, NodeId, Response as Answer, hex_id};
-use autoradio_placement::{ClusterView, fitness, label::node_label, membership};
+use autoradio_placement::{ClusterView, eligibility, label::node_label, membership};
 use autoradio_proto::keep::{
     BackupRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, RestoreReply,
     Voter, keep_server::Keep,
@@ -148,7 +148,7 @@ fn recovery_preview(context: &Context) -> RecoverReply {
     let (view, status) = (context.view.now(), context.raft.status());
     let voter = |id: &NodeId| Voter {
         name: node_label(&view, *id),
-        answers: fitness::is_alive(&view, *id),
+        answers: eligibility::is_alive(&view, *id),
         heard_ms: view.loads.get(id).map(|report| report.age_ms),
     };
     RecoverReply {

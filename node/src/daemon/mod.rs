@@ -1,20 +1,20 @@
 //! Starts and stops a node. A node is a plain value, so the demo and the tests run several in one process.
 
-mod ask_to_join;
 mod backup_upload;
+mod bootstrap_record;
 mod client_port;
 mod cluster_tls;
 mod copied_folder_mark;
 mod core_tasks;
+mod data_dir_lock;
 mod error;
 mod etcdctl_authority;
 mod fd_store;
 mod first_release;
-mod folder;
-mod founding;
 mod health;
 mod http;
 pub(crate) mod identity;
+mod join_request;
 mod members_and_backups;
 mod node;
 mod ports;
@@ -23,13 +23,13 @@ mod ready;
 mod recover;
 mod removed;
 mod request_filter;
-pub(crate) mod restart_turn;
+pub(crate) mod restart_lock;
 mod setup;
 pub(crate) mod socket;
 mod startup;
 mod wrong_cluster;
 
+pub use bootstrap_record::{Bootstrap, FirstMember};
 pub use error::StartError;
-pub use founding::{Bootstrap, FirstMember};
 pub use node::{Node, Start};
 pub use setup::{Daemon, SetupError};

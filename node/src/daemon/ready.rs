@@ -31,7 +31,7 @@ pub(super) async fn announce(context: Context) {
             catch_up(&context).await;
         }
         // Release the restart lock, unless another restart of this node has already started.
-        context.http.handover.until_begun(super::restart_turn::release(&context.raft, &context.config.name)).await;
+        context.http.handover.until_begun(super::restart_lock::release(&context.raft, &context.config.name)).await;
     };
     context.stop.run_until_cancelled(announce).await;
 }

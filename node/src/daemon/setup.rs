@@ -34,7 +34,7 @@ use tonic::{Request, Response, Status, service::Routes};
 
 use super::{
     Node, Start, StartError, client_port,
-    folder::DataDirLock,
+    data_dir_lock::DataDirLock,
     http::{self, Limits, Listener},
     identity,
     members_and_backups::KeepService,

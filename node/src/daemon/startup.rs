@@ -47,7 +47,7 @@ pub(super) async fn start(
         reporter: http.reporter.clone(),
         metrics: context.metrics.events.clone(),
         tasks: context.tasks.clone(),
-        lasting: context.supervisor.clone(),
+        supervisor: context.supervisor.clone(),
     });
     autoradio_stream::start(http.claims.context());
     autoradio_sources::start(&context.sources, &http.claims);
@@ -61,11 +61,11 @@ fn icecast_context(context: &Context) -> autoradio_icecast::Context {
     autoradio_icecast::Context {
         config: Arc::new(context.config.icecast()),
         view: context.view.clone(),
-        on_air: context.http.logs.clone(),
+        logs: context.http.logs.clone(),
         problems: context.metrics.stream.problems.clone(),
         metrics: context.metrics.icecast.clone(),
         stop: context.stop.clone(),
-        lasting: context.supervisor.clone(),
+        supervisor: context.supervisor.clone(),
     }
 }
 

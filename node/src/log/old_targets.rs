@@ -1,10 +1,10 @@
 //! Keeps `--log-level` working with the module names of earlier releases.
 //!
-//! The code of `autoradio_air`, `autoradio_policy` and `autoradio_process` is now in other crates. A level given for an
-//! old name applies to the modules that hold the same code.
+//! A level that is given for an old name applies to the modules that now hold the same code.
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
+/// The crates that no longer exist.
 const OLD_CRATES: [&str; 3] = ["autoradio_air", "autoradio_policy", "autoradio_process"];
 
 /// Pairs of old and current module paths. An unlisted submodule moved together with its parent.
@@ -26,6 +26,14 @@ const MOVES: &[(&str, &str)] = &[
     ("autoradio_air::show_keeper", "autoradio_stream::show_tracker"),
     ("autoradio_air::startup", "autoradio_node::daemon::startup"),
     ("autoradio_air::transcoders", "autoradio_sources::transcode::transcoders"),
+    ("autoradio_cluster::gathered_writes", "autoradio_cluster::write_coalescing"),
+    ("autoradio_cluster::membership::report_in", "autoradio_cluster::membership::incoming_reports"),
+    ("autoradio_node::admin", "autoradio_admin"),
+    ("autoradio_node::daemon::ask_to_join", "autoradio_node::daemon::join_request"),
+    ("autoradio_node::daemon::folder", "autoradio_node::daemon::data_dir_lock"),
+    ("autoradio_node::daemon::founding", "autoradio_node::daemon::bootstrap_record"),
+    ("autoradio_node::daemon::restart_turn", "autoradio_node::daemon::restart_lock"),
+    ("autoradio_node::watchdog", "autoradio_watchdog"),
     ("autoradio_policy", "autoradio_icy"),
     ("autoradio_policy", "autoradio_placement"),
     ("autoradio_policy::compaction", "autoradio_cluster::raft::retention"),
@@ -46,11 +54,13 @@ const MOVES: &[(&str, &str)] = &[
 
 /// Adds a current name for each old name in `targets`. An entry that already has that current name takes precedence.
 pub(super) fn with_aliases(targets: Targets) -> Targets {
-    let (old, current): (Vec<_>, Vec<_>) =
-        targets.iter().partition(|(module, _)| OLD_CRATES.iter().any(|name| module.starts_with(name)));
+    let is_old = |module: &str| MOVES.iter().any(|(from, _)| module.starts_with(crate_of(from)));
+    let old: Vec<_> = targets.iter().filter(|(module, _)| is_old(module)).collect();
     if old.is_empty() {
         return targets;
     }
+    let current: Vec<_> =
+        targets.iter().filter(|(module, _)| !OLD_CRATES.iter().any(|name| module.starts_with(name))).collect();
     let default = targets.default_level().unwrap_or(LevelFilter::OFF);
     let mut aliased = targets.clone();
     for &(from, to) in MOVES {
@@ -61,6 +71,10 @@ pub(super) fn with_aliases(targets: Targets) -> Targets {
         aliased = aliased.with_targets(submodules.map(|(rest, level)| (format!("{to}{rest}"), level)));
     }
     aliased.with_targets(current)
+}
+
+fn crate_of(module: &str) -> &str {
+    module.split_once("::").map_or(module, |(name, _)| name)
 }
 
 /// The level of the longest entry that is a prefix of `module`, which is how [`Targets`] matches.

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use autoradio_placement::{
-    fitness::{IneligibleReason, eligibility},
+    eligibility::{IneligibleReason, eligibility},
     status_line::status_line,
 };
 use autoradio_runtime::{port_service, socket_unit};

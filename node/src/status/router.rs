@@ -8,7 +8,7 @@ use autoradio_icy::{
     forwarded::Client,
     route::table::{Page, status_pages},
 };
-use autoradio_placement::{ClusterView, fitness, isolation};
+use autoradio_placement::{ClusterView, eligibility, isolation};
 use axum::{
     Router,
     extract::{Request, State},
@@ -158,12 +158,12 @@ fn unhealthy(pages: &Pages, view: &ClusterView) -> Option<String> {
         return Some(format!("this node gets no new listeners: {}", isolation::reason(&own.load.starved)));
     }
     // A node without a majority is healthy while it has audio (invariant 5). A node at its limits is healthy too.
-    match fitness::eligibility(view, view.me) {
+    match eligibility::eligibility(view, view.me) {
         Ok(())
         | Err(
-            fitness::IneligibleReason::ClientsFull
-            | fitness::IneligibleReason::BandwidthFull
-            | fitness::IneligibleReason::Starved,
+            eligibility::IneligibleReason::ClientsFull
+            | eligibility::IneligibleReason::BandwidthFull
+            | eligibility::IneligibleReason::Starved,
         ) => None,
         Err(why) => Some(format!("this node gets no new listeners: {why}")),
     }

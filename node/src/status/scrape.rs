@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_placement::{
-    ClusterView, fitness,
+    ClusterView, eligibility,
     health::{DNS_SERVING, health},
     link::peer_status,
     log_holders::LogHolders,
@@ -108,12 +108,12 @@ fn nodes(registry: &mut Registry, view: &ClusterView) {
     let unreached = view.reachability.get(&view.me).map(|told| told.unreached.clone()).unwrap_or_default();
     for member in view.catalog.members.values() {
         let label = vec![("node", member.name.clone())];
-        up.get_or_create(&label).set(i64::from(fitness::is_alive(view, member.id)));
-        fit.get_or_create(&label).set(i64::from(fitness::eligibility(view, member.id).is_ok()));
+        up.get_or_create(&label).set(i64::from(eligibility::is_alive(view, member.id)));
+        fit.get_or_create(&label).set(i64::from(eligibility::eligibility(view, member.id).is_ok()));
         if member.id != view.me {
             reached.get_or_create(&label).set(i64::from(!unreached.contains_key(&member.id)));
         }
-        if let Some(report) = view.loads.get(&member.id).filter(|_| fitness::is_alive(view, member.id)) {
+        if let Some(report) = view.loads.get(&member.id).filter(|_| eligibility::is_alive(view, member.id)) {
             listeners.get_or_create(&label).set(i64::from(report.load.listeners));
             sent.get_or_create(&label).set(number(report.load.sent_bytes_per_s));
             if let Some(bytes_per_s) = report.load.needed_bytes_per_s {

@@ -1,4 +1,4 @@
-//! What origins and replication need from the rest of the node.
+//! The handles and settings that origins and replication use.
 
 use std::{path::PathBuf, sync::Arc};
 

@@ -11,10 +11,10 @@
 //!
 //! Start with [`runtime`] and [`Timeouts`]. [`notify`] reports the state of the process to systemd.
 
-mod ending;
-mod judge;
-mod last_words;
+mod forced_exit;
+mod freeze_detector;
 pub mod notify;
+mod shutdown;
 mod threads;
 
 use std::{
@@ -31,10 +31,10 @@ use std::{
 use autoradio_runtime::aligned;
 use tokio::runtime::{Builder, Runtime, RuntimeMetrics};
 
-pub use self::ending::{Shutdown, signals};
+pub use self::shutdown::{Shutdown, signals};
 use self::{
-    judge::{FreezeDetector, Verdict, WorkerProgress},
-    last_words::ExitReporter,
+    forced_exit::ExitReporter,
+    freeze_detector::{FreezeDetector, Verdict, WorkerProgress},
     threads::Threads,
 };
 

@@ -11,7 +11,7 @@ use std::{
     },
 };
 
-use super::judge::ThreadState;
+use super::freeze_detector::ThreadState;
 
 /// Maximum number of threads listed in the final message. This covers the runtime's threads, the store's threads and
 /// some threads that wait for a disk.

@@ -8,7 +8,7 @@ use autoradio_machine::NodeId;
 use autoradio_placement::{
     ClusterView,
     doctor::{Delegation, Diagnostics, DiagnosticsResult, Finding, diagnose},
-    fitness::is_alive,
+    eligibility::is_alive,
     label::node_label,
 };
 use autoradio_proto::{

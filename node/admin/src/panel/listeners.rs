@@ -5,7 +5,7 @@ use std::time::Duration;
 use autoradio_cluster::{peer::Lane, server::ReplicationService};
 use autoradio_http::panel::rules::Listener;
 use autoradio_machine::{MountName, NodeId};
-use autoradio_placement::{fitness::is_alive, label::node_label};
+use autoradio_placement::{eligibility::is_alive, label::node_label};
 use autoradio_proto::peer::{ListenerInfo, ListenersReply, ListenersRequest, listeners_request::Action};
 use futures_util::future::join_all;
 use tokio::time::timeout;

@@ -4,6 +4,7 @@ mod begin_tls;
 mod certificate_renewal;
 pub(crate) mod certificates;
 mod first_release;
+pub(crate) mod incoming_reports;
 pub(crate) mod join;
 pub(crate) mod join_limits;
 mod missing_voters;
@@ -11,7 +12,6 @@ mod own_entry;
 mod reconciler;
 pub(crate) mod removed_member;
 mod report;
-pub(crate) mod report_in;
 mod token_join;
 mod voters_clocks;
 

@@ -19,8 +19,8 @@ use super::{
     stream::{Monitored, Stream},
 };
 use crate::{
-    gathered_writes::CoalescingStream,
     trust::{Keyring, PeerName, TlsMode, explain},
+    write_coalescing::CoalescingStream,
 };
 
 /// The largest message in either direction. It fits a snapshot chunk (3 MiB) or a batch of frames, with room to spare.

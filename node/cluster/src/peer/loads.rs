@@ -9,7 +9,7 @@ use std::{
 use autoradio_machine::NodeId;
 use autoradio_placement::{
     Load, LoadReport,
-    fitness::LIVENESS_TIMEOUT_MS,
+    eligibility::LIVENESS_TIMEOUT_MS,
     load_change::has_urgent_change,
     reach::{ConnectFailure, ReachabilityReport},
 };

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use autoradio_machine::{Catalog, MountName, NodeId, Origin, SharedMap};
 use autoradio_placement::{
     claims::{ClaimInputs, ClaimReport, ClaimReports, EXPIRY_MS, to_relay},
-    fitness::LIVENESS_TIMEOUT_MS,
+    eligibility::LIVENESS_TIMEOUT_MS,
 };
 use autoradio_runtime::aligned;
 use autoradio_watched::WatchExt;

@@ -17,10 +17,10 @@ use super::{
     service::PeerService,
 };
 use crate::{
-    gathered_writes::CoalescingStream,
     membership::{join::JoinService, join_limits::JoinLimits},
     peer::{Loads, MESSAGE_MAX_BYTES, envelope::CheckEnvelope, monitor::KeepAlive},
     raft::RaftHandle,
+    write_coalescing::CoalescingStream,
 };
 
 /// Maximum number of streams per connection: enough to replicate 1,000 mounts, with room to spare.

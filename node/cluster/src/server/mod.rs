@@ -2,11 +2,11 @@
 
 mod accept;
 mod calls;
-mod fabric_service;
 mod inspector;
 mod listen;
+mod replication_service;
 mod service;
 
-pub use fabric_service::{BatchStream, ReplicationService};
 pub use inspector::{Announcements, Inspector};
 pub use listen::{bind, serve};
+pub use replication_service::{BatchStream, ReplicationService};

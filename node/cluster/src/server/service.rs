@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::{Announcements, BatchStream, Inspector, ReplicationService, calls::CallServer};
 use crate::{
-    membership::{certificates, removed_member, report_in::ReportReceiver},
+    membership::{certificates, incoming_reports::ReportReceiver, removed_member},
     peer::{CallFrom, Loads, stream::ConnectionInfo, wire},
     raft::{PROPOSE_TIMEOUT, RaftHandle},
 };

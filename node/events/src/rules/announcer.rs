@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_machine::{Claim, MountName, NodeId, SharedMap, Topic, hex_id};
-use autoradio_placement::{ClusterView, fitness::is_alive, label::node_label};
+use autoradio_placement::{ClusterView, eligibility::is_alive, label::node_label};
 use autoradio_text::Title;
 
 use super::{Details, Event};

@@ -7,7 +7,7 @@ use autoradio_placement::{
     ClusterView, Load,
     balance::{WeightedNode, is_stalled, url_at, weigh},
     bandwidth::{has_room, listener_bytes_per_s, reported_bits_per_s},
-    fitness::{eligibility, is_in_service},
+    eligibility::{eligibility, is_in_service},
     seeded_hash::Rng,
 };
 

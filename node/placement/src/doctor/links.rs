@@ -7,7 +7,7 @@ use autoradio_machine::NodeId;
 use super::Finding;
 use crate::{
     ClusterView,
-    fitness::is_alive,
+    eligibility::is_alive,
     label::{node_label, node_labels},
     link::{ALLOW_BBR, LOSSY_PPM, Link, describe, peer_status},
 };

@@ -10,7 +10,7 @@ use url::Url;
 use super::{DiagnosticsResult, Finding};
 use crate::{
     ClusterView,
-    fitness::is_alive,
+    eligibility::is_alive,
     health::DNS_SERVING,
     label::{node_label, node_labels},
 };

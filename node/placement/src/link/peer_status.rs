@@ -3,7 +3,7 @@
 use autoradio_machine::NodeId;
 
 use super::{Link, reported};
-use crate::{ClusterView, fitness::is_alive};
+use crate::{ClusterView, eligibility::is_alive};
 
 /// A node as this node sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

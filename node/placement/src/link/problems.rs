@@ -7,7 +7,7 @@ use autoradio_machine::{MountName, NodeId};
 use super::{Link, describe, reported};
 use crate::{
     ClusterView, MountLoad,
-    fitness::is_alive,
+    eligibility::is_alive,
     followers::{FOLLOWERS, FollowerPool},
     label::node_label,
     log_holders::LogHolders,

@@ -5,7 +5,7 @@ use autoradio_machine::NodeId;
 use super::{ConnectFailure, FailureKind, PortState, fresh_report, port_state};
 use crate::{
     ClusterView,
-    fitness::is_alive,
+    eligibility::is_alive,
     label::{node_label, node_labels},
 };
 

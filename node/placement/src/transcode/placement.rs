@@ -13,7 +13,7 @@ use autoradio_machine::{
 use super::TranscoderLoad;
 use crate::{
     ClusterView,
-    fitness::{IneligibleReason, eligibility, is_alive},
+    eligibility::{IneligibleReason, eligibility, is_alive},
     seeded_hash::{hash, mix},
     takeover::{Decision, HolderResponse, response_timeout_ms},
     task_assignment::turn,

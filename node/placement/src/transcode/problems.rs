@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::{Codec, MountName, NodeId};
 
-use crate::{ClusterView, fitness::is_alive, label::node_label};
+use crate::{ClusterView, eligibility::is_alive, label::node_label};
 
 /// One sentence for each required codec that no node can encode, and one for each node that reports a transcoder
 /// failure.

@@ -7,6 +7,7 @@ mod candidates;
 mod feed;
 mod gaps;
 mod mount_reader;
+mod playback;
 mod playlist;
 mod reconciler;
 mod render;
@@ -14,7 +15,6 @@ mod render_slots;
 mod rendition_formats;
 mod renditions;
 mod silence_check;
-mod stand_in;
 mod vacancy;
 
 pub use self::gaps::FallbackFiller;
@@ -25,7 +25,7 @@ use crate::Context;
 
 /// Starts the fallback tasks. They run until the node stops.
 pub(crate) fn start(ctx: &Context, claims: &Claims) {
-    ctx.lasting.supervise("fallback file transcoder", ctx.clone(), |ctx, stop| {
+    ctx.supervisor.supervise("fallback file transcoder", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(async {
                 tokio::join!(renditions::reconcile(ctx), renditions::sweep(ctx), silence_check::watch(ctx))
@@ -33,7 +33,7 @@ pub(crate) fn start(ctx: &Context, claims: &Claims) {
             .await;
         })
     });
-    ctx.lasting.supervise("fallback reconciler", (ctx.clone(), claims.clone()), |(ctx, claims), stop| {
+    ctx.supervisor.supervise("fallback reconciler", (ctx.clone(), claims.clone()), |(ctx, claims), stop| {
         Box::pin(reconciler::reconcile(ctx, claims, stop))
     });
 }

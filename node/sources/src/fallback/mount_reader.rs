@@ -40,7 +40,7 @@ impl MountReader {
     /// timeout.
     pub(super) async fn open(ctx: &Context, other: &MountName) -> Option<(Self, Format)> {
         let catalog = ctx.raft.catalog();
-        let (listening, live) = (ctx.on_air.listen(other, &catalog).as_probe(), ctx.on_air.open(other, &catalog));
+        let (listening, live) = (ctx.logs.listen(other, &catalog).as_probe(), ctx.logs.open(other, &catalog));
         let mut appends = live.appends();
         let describe = |log: &MountLog| {
             Some((log.epoch_start(log.join_point(0)?.first.epoch)?.content_type.clone(), Format::of(log)?))

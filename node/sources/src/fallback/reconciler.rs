@@ -11,7 +11,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{
     candidates::Candidates,
-    stand_in::{Outage, play_fallbacks},
+    playback::{Outage, play_fallbacks},
     vacancy::{Vacancy, VacancyClock},
 };
 use crate::Context;
@@ -86,14 +86,14 @@ pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: Cancellation
 
 impl Reconciler {
     fn poll(&mut self, ctx: &Context, claims: &Claims, catalog: &Catalog, stop: &CancellationToken) {
-        let (view, logs, now) = (ctx.view.now(), ctx.on_air.all(), ctx.on_air.clock().total());
+        let (view, logs, now) = (ctx.view.now(), ctx.logs.all(), ctx.logs.clock().total());
         if now >= std::mem::replace(&mut self.polled, now) + PAUSE_MIN {
             self.woke = now;
         }
         self.running.retain(|_, stand_in| !stand_in.task.is_finished());
         for name in self.candidates.poll(catalog, logs.iter().map(|live| live.name())) {
             let mount = catalog.mounts.get(&name).filter(|mount| !mount.fallback.is_empty());
-            ctx.on_air.get(&name).iter().for_each(|live| live.set_has_fallback(mount.is_some()));
+            ctx.logs.get(&name).iter().for_each(|live| live.set_has_fallback(mount.is_some()));
             let Some(mount) = mount else {
                 self.mounts.remove(&name);
                 self.running.remove(&name);
@@ -138,7 +138,7 @@ impl Reconciler {
 fn has_stream_to_play(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName, mount: &Mount) -> bool {
     mount.fallback.iter().any(|fallback| match fallback {
         Fallback::Mount(other) => fallback::has_audio_for(view, catalog, other, name),
-        Fallback::Silence => ctx.on_air.get(name).is_some_and(|live| live.newest().is_some()),
+        Fallback::Silence => ctx.logs.get(name).is_some_and(|live| live.newest().is_some()),
         Fallback::File(_) => false,
     })
 }

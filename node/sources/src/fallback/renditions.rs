@@ -116,7 +116,7 @@ fn turn(ctx: &Context, mount: &MountName) -> u32 {
 
 /// The rendition that the mount needs now. `None` if this node cannot determine that.
 fn wanted(ctx: &Context, mount: &MountName, name: &FileName) -> Option<RenditionRequest> {
-    let live = ctx.on_air.get(mount);
+    let live = ctx.logs.get(mount);
     if ctx.raft.catalog().origins.contains_key(mount) && !live.as_ref().is_some_and(|live| live.live()) {
         // The mount is live but not replicated to this node, so only other nodes know its format.
         return None;

@@ -19,7 +19,7 @@ pub(super) async fn watch(ctx: &Context) {
     loop {
         aligned::sleep(POLL_INTERVAL).await;
         let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut problems));
-        for live in ctx.on_air.all() {
+        for live in ctx.logs.all() {
             let name = live.name();
             let origin = catalog.origins.get(name).map(|claim| claim.origin.node);
             let is_reporter = origin.map_or(before.contains_key(name), |node| node == ctx.raft.node_id());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::Context;
 use autoradio_machine::{Catalog, Mount, MountName, NodeId};
 use autoradio_media::playout::PlayerBuffer;
-use autoradio_placement::{ClusterView, fallback, fitness::is_alive};
+use autoradio_placement::{ClusterView, eligibility::is_alive, fallback};
 use autoradio_stream::logs::LiveMount;
 
 /// Probing an unreachable origin and waiting for its last frames takes about this long, so the takeover starts that
@@ -93,7 +93,7 @@ impl Vacancy {
         catalog: &Catalog,
         (name, mount): (&MountName, &Mount),
     ) -> Option<Self> {
-        let live = ctx.on_air.get(name);
+        let live = ctx.logs.get(name);
         let source = live.as_ref().and_then(|live| live.source());
         // Ignore a log that lags behind the origin, because its playout clock does not show how much audio listeners
         // have missed.

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, time::Duration};
 use autoradio_machine::{Catalog, MountName, NodeId, Origin, Relay};
 use autoradio_placement::{
     ClusterView,
+    eligibility::is_alive,
     fallback::{DEAD_AIR, is_received},
-    fitness::is_alive,
 };
 use autoradio_stream::{Context, logs::LiveMount, origin::Claims};
 use tokio::{

@@ -9,7 +9,7 @@ use std::{cmp::Reverse, time::Duration};
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
-    fitness::{eligibility, is_alive},
+    eligibility::{eligibility, is_alive},
     seeded_hash::{hash, mix},
     task_assignment,
 };

@@ -13,7 +13,7 @@ use autoradio_placement::transcode::TranscoderLoad;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{liquidsoap::Liquidsoap, processors::CpuTicks};
+use super::{idle_cpu::CpuTicks, liquidsoap::Liquidsoap};
 use crate::Context;
 use crate::transcode::script::probe_script;
 

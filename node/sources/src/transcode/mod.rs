@@ -5,10 +5,10 @@
 
 mod available_encoders;
 mod holders;
+mod idle_cpu;
 mod job;
 mod leases;
 mod liquidsoap;
-mod processors;
 mod reconciler;
 mod run;
 mod script;
@@ -21,9 +21,9 @@ use crate::Context;
 
 /// Starts the transcoding tasks. They run until the node stops.
 pub(crate) fn start(ctx: &Context, claims: &Claims) {
-    ctx.lasting
+    ctx.supervisor
         .supervise("liquidsoap encoder probe", ctx.clone(), |ctx, stop| Box::pin(available_encoders::watch(ctx, stop)));
-    ctx.lasting.supervise("transcode reconciler", (ctx.clone(), claims.clone()), |(ctx, claims), stop| {
+    ctx.supervisor.supervise("transcode reconciler", (ctx.clone(), claims.clone()), |(ctx, claims), stop| {
         Box::pin(reconciler::reconcile(ctx, claims, stop))
     });
 }

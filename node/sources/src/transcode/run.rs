@@ -73,7 +73,7 @@ async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
     ctx.metrics.transcoder_starts_total.inc();
     let mut polls = interval(POLL_INTERVAL);
     polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let clock = ctx.on_air.clock();
+    let clock = ctx.logs.clock();
     let mut sent = clock.now();
     loop {
         tokio::select! {
@@ -85,7 +85,7 @@ async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
             _ = polls.tick() => {}
         }
         titles::copy_titles(ctx, &outputs.job());
-        let source_sends = ctx.on_air.get(&job.source).is_some_and(|live| live.live());
+        let source_sends = ctx.logs.get(&job.source).is_some_and(|live| live.live());
         if registration.sending() > 0 || !source_sends {
             sent = clock.now();
         } else if clock.now().saturating_sub(sent) >= OUTPUT_TIMEOUT {

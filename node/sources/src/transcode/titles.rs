@@ -10,8 +10,8 @@ use autoradio_stream::logs::LiveMount;
 /// Copies the source mount's title to each output that has a different title.
 pub(super) fn copy_titles(ctx: &Context, job: &Job) {
     let title_of = |live: &LiveMount| live.with_log(MountLog::title);
-    let Some(title) = ctx.on_air.get(&job.source).and_then(|source| title_of(&source)) else { return };
-    for live in job.outputs.keys().filter_map(|output| ctx.on_air.get(output)) {
+    let Some(title) = ctx.logs.get(&job.source).and_then(|source| title_of(&source)) else { return };
+    for live in job.outputs.keys().filter_map(|output| ctx.logs.get(output)) {
         // Set the title only while the transcoder feeds the output mount. Any other source has its own titles.
         let is_ours = live.source().is_some_and(|source| source.priority == TRANSCODER_PRIORITY);
         if is_ours && title_of(&live).as_ref() != Some(&title) {

@@ -13,7 +13,7 @@ pub(super) use transport::{Encrypted, Listener};
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
-use autoradio_cluster::gathered_writes::CoalescingStream;
+use autoradio_cluster::write_coalescing::CoalescingStream;
 use autoradio_runtime::{
     accept_errors::AcceptErrorHandler,
     connection_limits::{ConnectionLimiter, ConnectionPermit, LogThrottle},

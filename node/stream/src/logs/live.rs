@@ -24,6 +24,7 @@ use super::awake_clock::AwakeClock;
 
 mod copying;
 mod cursor;
+mod delivery_mode;
 mod lag;
 mod listening;
 mod playout;
@@ -31,18 +32,17 @@ mod saved;
 mod source_handle;
 #[cfg(test)]
 mod tests;
-mod way;
 
 use copying::CopyStatus;
 pub use copying::Subscriber;
 pub use cursor::{ChunkFeedId, Cursor, Next};
+use delivery_mode::ChunkFeed;
+pub use delivery_mode::Delivery;
 use lag::KnownEnd;
 pub use listening::ListenerHandle;
 use playout::Playout;
 pub use source_handle::SourceHandle;
 pub use source_handle::WaitingSource;
-use way::ChunkFeed;
-pub use way::Delivery;
 
 /// A mount is live if it has received a frame within this time.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);

@@ -2,12 +2,12 @@
 //!
 //! Start with [`MountLogs`], the registry, and [`LiveMount`], the state of one mount.
 
-mod audience;
 mod awake_clock;
 mod burst;
 mod chunks;
 mod hls_window;
 mod isolation;
+mod listener_registry;
 mod live;
 #[cfg(test)]
 mod ogg_tests;
@@ -16,12 +16,12 @@ mod registry;
 mod replication_state;
 mod shows;
 
-pub use audience::{AGENT_CHARS_MAX, Audience, ListenerCommand, ListenerRegistration, PAGE_SIZE, Session};
 pub use awake_clock::AwakeClock;
 pub use burst::Burst;
 pub use chunks::{Chunk, Lagged, ListenerStart};
 pub use hls_window::{MediaPlaylist, Window};
 pub use isolation::Isolation;
+pub use listener_registry::{AGENT_CHARS_MAX, Audience, ListenerCommand, ListenerRegistration, PAGE_SIZE, Session};
 pub use live::{ChunkFeedId, Cursor, Delivery, Next, Subscriber, WaitingSource};
 pub use live::{ListenerHandle, LiveMount, SourceControl, SourceHandle, SourceState};
 pub use peer_queries::{PeerQueries, Tail};

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_placement::{
-    fitness::has_fresh_report,
+    eligibility::has_fresh_report,
     takeover::{
         Decision, HolderResponse, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_idle_since,
         is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,

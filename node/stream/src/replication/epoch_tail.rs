@@ -9,7 +9,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::NodeId;
 use autoradio_media::Position;
-use autoradio_placement::{fitness::is_alive, lag, tail_timeouts as timeouts, takeover::HolderResponse};
+use autoradio_placement::{eligibility::is_alive, lag, tail_timeouts as timeouts, takeover::HolderResponse};
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_watched::WatchExt;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
-use autoradio_placement::fitness::is_alive;
+use autoradio_placement::eligibility::is_alive;
 use autoradio_proto::peer::HeadRequest;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};

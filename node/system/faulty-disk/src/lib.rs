@@ -5,17 +5,17 @@
 //! [`History`] records a disk's operations, and [`History::power_failures`] replays them with a power failure at any
 //! point.
 
-mod dice;
 mod disk;
 mod fuse;
 mod history;
 mod loss;
 mod mounted;
+mod rng;
 mod state;
 
-pub use dice::Rng;
 pub use disk::{Disk, Faults};
 pub use history::{History, PowerFailure};
 pub use loss::Loss;
 pub use mounted::{MountGuard, fuse_unavailable};
+pub use rng::Rng;
 pub use state::State;

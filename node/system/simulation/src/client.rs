@@ -18,8 +18,8 @@ use bytes::Bytes;
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    dice::Rng,
     net::{Net, UNPOISONED},
+    rng::Rng,
     wire::{Address, Failure, Reply, Request},
 };
 

@@ -13,7 +13,7 @@ use autoradio_machine::LogIndex;
 use autoradio_store::{Cell, Disk, Files, SyncCallback, Tree, Visitor};
 use tokio::sync::Notify;
 
-use crate::{dice::Rng, net::UNPOISONED, scenario::Planted};
+use crate::{net::UNPOISONED, rng::Rng, scenario::Planted};
 
 /// The duration of a normal sync. The next two constants describe occasional slow syncs.
 const SYNC_MS: RangeInclusive<u64> = 1..=4;

@@ -11,8 +11,8 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     client::{Clients, LeaderGuess},
-    dice::Rng,
     net::UNPOISONED,
+    rng::Rng,
     wire::{Address, Failure, Reply, Request},
 };
 

@@ -12,8 +12,8 @@ use tokio::time::sleep;
 
 use crate::{
     client::{Clients, LeaderGuess},
-    dice::Rng,
     net::UNPOISONED,
+    rng::Rng,
     server::{CLUSTER, address},
     wire::{Failure, Reply, Request},
 };

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use autoradio_store::Role;
 
-use crate::{alone::ActiveFault, dice::Rng, scenario::SingleFault, wire::Address, world::World};
+use crate::{alone::ActiveFault, rng::Rng, scenario::SingleFault, wire::Address, world::World};
 
 /// The time between two faults.
 const PAUSE_MS: RangeInclusive<u64> = 150..=3_500;

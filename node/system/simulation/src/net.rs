@@ -9,7 +9,7 @@ use std::{
 use tokio::sync::oneshot;
 
 use crate::{
-    dice::Rng,
+    rng::Rng,
     trace::Trace,
     wire::{Address, Failure, Reply, Request},
 };

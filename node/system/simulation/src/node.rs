@@ -11,13 +11,13 @@ use tokio::{
 
 use crate::{
     air::{Mounts, SharedLedger, push},
-    dice::Rng,
     disk::SimDisk,
     findings::Findings,
     leases::{Leases, keep_leases},
     net::{Net, Packet},
     observer::{ApplyObserver, SharedHistory},
     reconciler::reconcile_membership,
+    rng::Rng,
     scenario::Planted,
     server::{CLUSTER, Disks, LastSeen, Server, SimTransport},
     wire::{Failure, Reply},

@@ -7,8 +7,8 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     client::{Clients, LeaderGuess},
-    dice::Rng,
     net::UNPOISONED,
+    rng::Rng,
     wire::{Address, Reply, Request},
 };
 

@@ -10,13 +10,13 @@ use autoradio_store::Role;
 
 use crate::{
     client::{Clients, KEYS, value},
-    dice::Rng,
     findings::{Findings, Report},
     member::{Admin, Order, Orders},
     nemesis::Nemesis,
     net::{Net, Packet, UNPOISONED},
     node::{Shared, Slot, VirtualRuntime},
     panics,
+    rng::Rng,
     scenario::Scenario,
     server::address,
     trace::Trace,

@@ -1,6 +1,6 @@
 //! Admission of listeners by bandwidth. The tests stream at 128 kbit/s, so 1 Mbit/s is enough for seven listeners.
 
-use autoradio_placement::fitness::eligibility;
+use autoradio_placement::eligibility::eligibility;
 use futures_util::future::join_all;
 
 use super::{

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use autoradio_machine::{Claim, Origin, Revision};
 use autoradio_media::Position;
 use autoradio_placement::{
+    eligibility::is_alive,
     epoch,
-    fitness::is_alive,
     takeover::{Decision, HolderResponse, by_priority, by_turn, by_urgency, decide, is_idle_since, may_be_reconnect},
 };
 

@@ -8,7 +8,7 @@ use super::{
     origin::{Connection, Programme, Resume},
     plan::{EncoderKind, EncoderPlan},
 };
-use crate::dice::Rng;
+use crate::rng::Rng;
 
 #[derive(Clone, Copy)]
 pub(super) struct Link {

@@ -3,7 +3,7 @@
 use autoradio_machine::NodeId;
 use autoradio_media::playout::TOLERANCE_US;
 
-use crate::dice::Rng;
+use crate::rng::Rng;
 
 /// The earliest time of a fault. All players have started by then.
 pub(super) const FAULTS_FROM_MS: u64 = 9_000;

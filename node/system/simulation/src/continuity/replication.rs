@@ -5,7 +5,7 @@ use autoradio_media::{
     EpochStart, Frame, Position,
     playout::{PlayoutClock, missing_after_fork},
 };
-use autoradio_placement::{fitness::is_alive, followers::upstreams};
+use autoradio_placement::{eligibility::is_alive, followers::upstreams};
 
 use super::{
     BUFFER, FRAME_MS, FRAME_US, Planted, at,

@@ -7,7 +7,7 @@ use autoradio_machine::{
 use autoradio_placement::claims::EXPIRY_MS;
 
 use super::net::Net;
-use crate::dice::Rng;
+use crate::rng::Rng;
 
 /// A node's copy of the store, which survives a reboot.
 #[derive(Clone, Default)]

@@ -11,7 +11,7 @@ use super::{
     plan::{Fault, Plan},
     store::Store,
 };
-use crate::dice::Rng;
+use crate::rng::Rng;
 
 /// How long a run is checked after it has recovered from its last fault.
 const FINAL_MS: u64 = 3_000;

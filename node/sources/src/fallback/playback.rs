@@ -65,7 +65,7 @@ pub(super) async fn play_fallbacks(
     (cause, outage): (Cause, Outage),
     stop: CancellationToken,
 ) {
-    let live = ctx.on_air.open(name, &ctx.raft.catalog());
+    let live = ctx.logs.open(name, &ctx.raft.catalog());
     let (displaced, mut held) = (live.source().map(|source| source.epoch), None);
     while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
         let available = available(ctx, &live, &mount);
