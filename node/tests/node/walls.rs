@@ -7,7 +7,7 @@ use std::{
 };
 
 /// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 28] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 29] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("node/text", &[]),
@@ -32,9 +32,11 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 28] = [
     ("node/sources", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"]),
     ("node/icecast", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"]),
     ("node/events", &["cluster", "icy", "machine", "placement", "runtime", "text", "watched"]),
+    ("node/access", &["cluster", "icy", "machine", "placement", "runtime", "text", "watched"]),
     (
         "node/http",
         &[
+            "access",
             "cluster",
             "events",
             "icecast",
@@ -53,6 +55,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 28] = [
     (
         "node/admin",
         &[
+            "access",
             "cluster",
             "dns",
             "http",
@@ -70,6 +73,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 28] = [
     (
         "node",
         &[
+            "access",
             "admin",
             "demo",
             "watchdog",

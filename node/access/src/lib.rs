@@ -1,0 +1,5 @@
+//! Decides who may listen to a mount.
+
+#![warn(clippy::pedantic)]
+
+pub mod link;
