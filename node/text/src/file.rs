@@ -1,0 +1,245 @@
+//! Decodes a text file as editors save it. Every file that users write goes through [`TextFile`].
+//!
+//! Decoding never fails, because an invalid byte in a comment must not make a file unusable. A parser calls
+//! [`Line::check`] or [`TextFile::check`] on the parts that it uses, and gets a [`LineError`] for an invalid byte there.
+
+use std::{fmt, ops::Range};
+
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+
+const BYTE_ORDER_MARK: char = '\u{feff}';
+/// Ctrl-Z, which `copy` on Windows appends to a text file.
+const END_OF_FILE_MARK: char = '\u{1a}';
+/// How many leading bytes are examined to detect UTF-16 without a byte order mark.
+const SAMPLE_BYTES: usize = 256;
+
+/// A mistake in a file. It is displayed as `line 2: REASON`; the caller adds the file's name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LineError {
+    /// The line number, from 1.
+    pub line: usize,
+    /// The cause, and how to fix it.
+    pub reason: String,
+}
+
+impl fmt::Display for LineError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "line {}: {}", self.line, self.reason)
+    }
+}
+
+impl std::error::Error for LineError {}
+
+/// The text of a file, without byte order marks and with `\n` for every line ending (LF, CRLF or CR).
+#[derive(Clone)]
+pub struct TextFile {
+    text: String,
+    encoding: &'static Encoding,
+    /// Whether the decoder replaced invalid bytes with U+FFFD.
+    is_damaged: bool,
+}
+
+// Omit the text, because files contain passwords.
+impl fmt::Debug for TextFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TextFile").field("encoding", &self.encoding).finish_non_exhaustive()
+    }
+}
+
+impl TextFile {
+    /// Decodes UTF-8 or UTF-16, with or without a byte order mark.
+    #[must_use]
+    pub fn decode(bytes: &[u8]) -> Self {
+        Self::decode_as(bytes, unicode_encoding(bytes).unwrap_or(UTF_8))
+    }
+
+    /// Decodes a file whose first line declares the encoding `label`, as XML does. A byte order mark, UTF-16 and valid
+    /// UTF-8 take precedence, because editors convert a file without updating its declaration.
+    ///
+    /// # Errors
+    /// The file needs the declared encoding, and `label` is not a known one.
+    pub fn decode_declared(bytes: &[u8], label: &str) -> Result<Self, LineError> {
+        let unicode = Self::decode(bytes);
+        if !unicode.is_damaged || unicode_encoding(bytes).is_some() {
+            return Ok(unicode);
+        }
+        let declared = Encoding::for_label_no_replacement(label.as_bytes()).ok_or_else(|| LineError {
+            line: 1,
+            reason: format!("the encoding {label:?} is not supported; save the file as UTF-8"),
+        })?;
+        // The declaration was readable as ASCII, so a declared UTF-16 is wrong. `output_encoding` maps it to UTF-8.
+        Ok(Self::decode_as(bytes, declared.output_encoding()))
+    }
+
+    fn decode_as(bytes: &[u8], encoding: &'static Encoding) -> Self {
+        let (decoded, is_damaged) = encoding.decode_without_bom_handling(bytes);
+        Self { text: normalize(decoded.trim_end_matches(END_OF_FILE_MARK)), encoding, is_damaged }
+    }
+
+    /// The whole text. Invalid bytes appear as U+FFFD.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Returns the whole text if all of it is valid.
+    ///
+    /// # Errors
+    /// Names the first line with an invalid byte.
+    pub fn into_checked(self) -> Result<String, LineError> {
+        self.check(0..self.text.len())?;
+        Ok(self.text)
+    }
+
+    /// Checks that a byte range of [`text`](Self::text) was decoded without loss.
+    ///
+    /// # Errors
+    /// Names the first line in the range with an invalid byte.
+    pub fn check(&self, range: Range<usize>) -> Result<(), LineError> {
+        let start = range.start;
+        match self.first_invalid(self.text.get(range).unwrap_or_default()) {
+            Some((at, reason)) => Err(LineError { line: line_at(&self.text, start + at), reason }),
+            None => Ok(()),
+        }
+    }
+
+    /// All lines, without their line endings.
+    pub fn lines(&self) -> impl Iterator<Item = Line<'_>> {
+        self.text.lines().zip(1..).map(|(text, number)| Line { number, text, file: self })
+    }
+
+    /// The entries of a list with one entry per line, each [`trim`]med. Skips blank lines and lines that start with `#`.
+    pub fn entries(&self) -> impl Iterator<Item = Line<'_>> {
+        let trimmed = self.lines().map(|line| Line { text: trim(line.text), ..line });
+        trimmed.filter(|line| !line.text.is_empty() && !line.text.starts_with('#'))
+    }
+
+    fn first_invalid(&self, part: &str) -> Option<(usize, String)> {
+        let at = part.find(|c: char| c == '\0' || (self.is_damaged && c == char::REPLACEMENT_CHARACTER))?;
+        let reason = if part[at..].starts_with('\0') {
+            "the line has a NUL byte, so the file is binary or mixes encodings; save it as UTF-8".to_owned()
+        } else {
+            format!("the text is not valid {}; save the file as UTF-8", self.encoding.name())
+        };
+        Some((at, reason))
+    }
+}
+
+/// One line of a [`TextFile`].
+#[derive(Clone, Copy)]
+pub struct Line<'a> {
+    /// The line number, from 1.
+    pub number: usize,
+    /// The line's text. Invalid bytes appear as U+FFFD.
+    pub text: &'a str,
+    file: &'a TextFile,
+}
+
+impl Line<'_> {
+    /// Returns `part`, which is this line's text or was taken from it, if it was decoded without loss.
+    ///
+    /// # Errors
+    /// `part` has an invalid byte.
+    pub fn check<'p>(&self, part: &'p str) -> Result<&'p str, LineError> {
+        self.file.first_invalid(part).map_or(Ok(part), |(_, reason)| Err(self.error(reason)))
+    }
+
+    /// Creates an error for this line.
+    #[must_use]
+    pub fn error(&self, reason: impl Into<String>) -> LineError {
+        LineError { line: self.number, reason: reason.into() }
+    }
+}
+
+/// The number, from 1, of the line that contains the byte at `offset`.
+#[must_use]
+pub fn line_at(text: &str, offset: usize) -> usize {
+    text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1
+}
+
+/// Whether a character is invisible: white space, including no-break spaces, or a character of zero width.
+#[must_use]
+pub fn is_blank(c: char) -> bool {
+    c.is_whitespace() || matches!(c, '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2060}' | BYTE_ORDER_MARK)
+}
+
+/// Removes [blank](is_blank) characters from both ends.
+#[must_use]
+pub fn trim(text: &str) -> &str {
+    text.trim_matches(is_blank)
+}
+
+/// The encoding that a byte order mark, or the zero bytes of UTF-16, reveal.
+fn unicode_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
+    if let Some((encoding, _)) = Encoding::for_bom(bytes) {
+        return Some(encoding);
+    }
+    // In UTF-16, every ASCII character has one zero byte. Assume that a quarter of the characters or more are ASCII.
+    let units = || bytes[..bytes.len().min(SAMPLE_BYTES)].chunks_exact(2);
+    let ascii = |zero_at: usize| units().filter(|unit| unit[zero_at] == 0 && unit[1 - zero_at] != 0).count();
+    let (encoding, count) = if ascii(1) >= ascii(0) { (UTF_16LE, ascii(1)) } else { (UTF_16BE, ascii(0)) };
+    (count > 0 && count * 4 >= units().count() && bytes.len() % 2 == 0).then_some(encoding)
+}
+
+/// Unifies line endings. Removes byte order marks from the start of every line, because `cat` leaves them there.
+fn normalize(text: &str) -> String {
+    let mut normal = String::with_capacity(text.len());
+    for piece in text.split_inclusive('\n') {
+        // A file that was converted to CRLF twice has two CRs before each LF.
+        let (body, ending) = piece.strip_suffix('\n').map_or((piece, ""), |body| (body.trim_end_matches('\r'), "\n"));
+        for (index, line) in body.split('\r').enumerate() {
+            normal.push_str(if index > 0 { "\n" } else { "" });
+            normal.push_str(line.trim_start_matches(BYTE_ORDER_MARK));
+        }
+        normal.push_str(ending);
+    }
+    normal
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn text(bytes: &[u8]) -> Result<String, String> {
+        TextFile::decode(bytes).into_checked().map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn unicode_encodings_and_line_endings_give_the_same_text() {
+        for ending in ["\n", "\r\n", "\r", "\r\r\n"] {
+            for mark in ["", "\u{feff}", "\u{feff}\u{feff}"] {
+                let file = format!("{mark}a=Größe{ending}{ending}{mark}b=Волна{ending}\u{1a}");
+                let utf_16 = |bytes: fn(u16) -> [u8; 2]| file.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
+                for bytes in [file.clone().into_bytes(), utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes)] {
+                    assert_eq!(text(&bytes).unwrap(), "a=Größe\n\nb=Волна\n", "{bytes:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn errors_name_the_line_of_the_first_invalid_byte() {
+        let expected = "line 2: the text is not valid UTF-8; save the file as UTF-8";
+        for bytes in [&b"a\n\xe4\n\xe4"[..], b"a\r\xe4", b"\xef\xbb\xbfa\r\n\xe4"] {
+            assert_eq!(text(bytes).unwrap_err(), expected);
+        }
+        assert!(text(b"name=a long first line\nb\0").unwrap_err().starts_with("line 2: the line has a NUL byte"));
+    }
+
+    #[test]
+    fn entries_skip_comments_even_if_they_are_not_valid_text() {
+        let file = TextFile::decode(b"# gepr\xfcft\r\n\r\n one\xc2\xa0\r\ntw\xf6");
+        let entries: Vec<_> = file.entries().map(|line| line.check(line.text).map_err(|error| error.line)).collect();
+        assert_eq!(entries, [Ok("one"), Err(4)]);
+    }
+
+    #[test]
+    fn declared_encoding_applies_only_to_files_that_are_not_unicode() {
+        let declared = |bytes: &[u8], label| TextFile::decode_declared(bytes, label)?.into_checked();
+        assert_eq!(declared(b"\xc2\xee\xeb\xed\xe0", "windows-1251").unwrap(), "Волна");
+        assert_eq!(declared("Волна".as_bytes(), "windows-1251").unwrap(), "Волна");
+        assert_eq!(declared(b"plain", "runes").unwrap(), "plain");
+        assert!(declared(b"\xe4", "runes").unwrap_err().reason.contains("\"runes\" is not supported"));
+        assert_eq!(declared(b"a\n\xe4b", "UTF-16").unwrap_err().line, 2);
+    }
+}
