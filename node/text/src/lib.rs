@@ -1,10 +1,12 @@
 //! Handling of text that comes from users, shared by the daemon and `radioctl`.
 //!
 //! - [`Title`] is a cleaned, bounded song title. Every input constructs one and every output takes one.
+//! - [`file`](mod@file) decodes the files that users write, and names the line of a mistake.
 //! - [`redact`] removes secrets from URLs, messages and JSON before they are shown or logged.
 //! - [`sanitize`] makes text safe to print on a terminal or in a log.
 //! - [`shell`] quotes the arguments of commands that people copy.
 
+pub mod file;
 pub mod redact;
 pub mod sanitize;
 pub mod shell;
