@@ -31,9 +31,8 @@ pub fn of_mount(catalog: &Catalog, name: &MountName) -> BTreeMap<String, String>
 /// The mount's setting for `key`. A transcoding mount without the setting inherits it from its input.
 #[must_use]
 pub fn configured<'a>(catalog: &'a Catalog, name: &MountName, key: &str) -> Option<&'a str> {
-    let mounts = std::iter::successors(catalog.mounts.get(name), |mount| {
-        catalog.mounts.get(&mount.transcode.as_ref()?.source)
-    });
+    let mounts =
+        std::iter::successors(catalog.mounts.get(name), |mount| catalog.mounts.get(&mount.transcode.as_ref()?.source));
     mounts.take(SEARCHED_MOUNTS_MAX).find_map(|mount| setting(mount, key))
 }
 
