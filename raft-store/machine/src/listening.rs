@@ -1,0 +1,44 @@
+//! The data that decides who may listen: listener accounts, bans and the key that signs links.
+//!
+//! The keys lie below `autoradio/cluster/`, where `apply` accepts any key in every version. Writing them needs
+//! [`crate::Level::FIFTH`].
+
+mod account;
+mod ban;
+mod link_key;
+
+pub use account::{ACCOUNTS_MAX, Accounts, ListenerAccount, MD5_PREFIX};
+pub use ban::{BANS_MAX, Ban, BanTarget, Bans, USER_AGENT_BANS_MAX};
+pub use link_key::{LINK_KEY, LinkKey};
+
+use crate::MountName;
+
+/// What a key of this module stores.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ListeningKey {
+    /// The account with this name on this mount.
+    Account(MountName, String),
+    Ban(BanTarget),
+    LinkKey,
+}
+
+impl ListeningKey {
+    /// Classifies a key. Returns `None` for the keys of other modules.
+    pub(crate) fn of(key: &[u8]) -> Option<Self> {
+        let key = std::str::from_utf8(key).ok()?;
+        if key == LINK_KEY {
+            return Some(Self::LinkKey);
+        }
+        let account = account::parse_key(key).map(|(mount, name)| Self::Account(mount, name.to_owned()));
+        account.or_else(|| BanTarget::from_key(key).map(Self::Ban))
+    }
+
+    /// Checks that this version can use the key's value.
+    pub(crate) fn check(&self, value: &[u8]) -> Result<(), String> {
+        match self {
+            Self::Account(..) => ListenerAccount::from_json(value)?.check(),
+            Self::Ban(_) => Ban::from_json(value)?.check(),
+            Self::LinkKey => LinkKey::from_value(value).map(drop),
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! Listener accounts, each stored under `autoradio/cluster/listeners/PATH?NAME`.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::{MountName, SharedMap};
+
+const PREFIX: &str = "autoradio/cluster/listeners";
+/// Separates the mount from the account's name in a key. A mount's path cannot contain it.
+const SEPARATOR: char = '?';
+
+/// Maximum number of listener accounts in the cluster. Every node keeps them in memory, and deleting a mount deletes
+/// its accounts in one command.
+pub const ACCOUNTS_MAX: usize = 100_000;
+/// Maximum length of an account's name. Stations often use email addresses, for which RFC 5321 sets this limit.
+const NAME_BYTES_MAX: usize = 254;
+/// Maximum length of a password hash. The longest supported format needs about 100 bytes.
+const HASH_BYTES_MAX: usize = 256;
+
+/// Marks an unsalted MD5 hash from an htpasswd file of Icecast. 32 lower-case hexadecimal digits follow.
+pub const MD5_PREFIX: &str = "$md5$";
+/// The prefixes of salted hashes: PBKDF2 for generated passwords, Argon2 for chosen ones, and bcrypt from Icecast 2.5.
+const SALTED_PREFIXES: [&str; 5] = ["$pbkdf2-sha256$", "$argon2id$", "$2a$", "$2b$", "$2y$"];
+
+/// One mount's listener accounts, by name.
+pub type Accounts = SharedMap<String, Arc<ListenerAccount>>;
+
+/// The login of one listener on one mount.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListenerAccount {
+    /// The password's hash: a PHC string (PBKDF2 or Argon2id), a bcrypt hash, or [`MD5_PREFIX`] and a digest.
+    pub password_hash: String,
+}
+
+impl ListenerAccount {
+    /// The store key of the account `name` on `mount`.
+    #[must_use]
+    pub fn key(mount: &MountName, name: &str) -> Bytes {
+        format!("{PREFIX}{mount}{SEPARATOR}{name}").into()
+    }
+
+    /// Checks that a player can send this name with Basic authentication.
+    ///
+    /// # Errors
+    /// A message that describes the valid names.
+    pub fn check_name(name: &str) -> Result<(), String> {
+        if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(|c| c == ':' || c.is_control()) {
+            return Err(format!("a listener's name must be 1 to {NAME_BYTES_MAX} bytes without colons or control characters"));
+        }
+        Ok(())
+    }
+
+    /// Checks the format of the hash. The node checks its cost before it proposes the account.
+    ///
+    /// # Errors
+    /// A message that lists the supported formats.
+    pub fn check(&self) -> Result<(), String> {
+        let hash = &self.password_hash;
+        let is_digest = |hex: &str| hex.len() == 32 && hex.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
+        let is_salted = SALTED_PREFIXES.iter().any(|prefix| hash.starts_with(prefix)) && hash.len() <= HASH_BYTES_MAX;
+        if is_salted || hash.strip_prefix(MD5_PREFIX).is_some_and(is_digest) {
+            return Ok(());
+        }
+        Err("the password hash must be MD5 or bcrypt, as Icecast writes them, or Argon2id or PBKDF2".into())
+    }
+
+    pub(crate) fn from_json(json: &[u8]) -> Result<Self, String> {
+        serde_json::from_slice(json).map_err(|error| format!("is not a listener account's JSON: {error}"))
+    }
+}
+
+/// Splits an account's key into the mount and the account's name.
+pub(super) fn parse_key(key: &str) -> Option<(MountName, &str)> {
+    let (mount, name) = key.strip_prefix(PREFIX)?.split_once(SEPARATOR)?;
+    Some((MountName::parse(mount).ok()?, name))
+}
