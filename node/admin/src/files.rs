@@ -1,4 +1,4 @@
-//! Uploads, lists and deletes the audio files used as fallbacks.
+//! Uploads, lists and deletes the audio files used as fallbacks and intros.
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
@@ -92,16 +92,23 @@ pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
     machine.files().into_iter().map(info).collect()
 }
 
-/// Deletes a file and its content, unless a mount uses it as a fallback.
+/// Deletes a file and its content, unless a mount uses it as a fallback or as its intro.
 pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> Result<(), Status> {
     let name: FileName = name.parse().map_err(Status::invalid_argument)?;
     raft.barrier().await.map_err(|error| from_raft(&error))?;
     let file = raft.read(|machine| machine.file(&name)).ok_or_else(|| Status::not_found(no_file(&name)))?;
     if let Some(mount) = raft.read(|machine| machine.file_users(&name)).first() {
-        let why = format!(
-            "the file is a fallback of {mount}; change the fallback first: radioctl edit-mount {} --fallback …",
-            shell::quote(mount)
-        );
+        let is_intro = raft.catalog().mounts.get(mount).is_some_and(|it| it.intro.as_ref() == Some(&name));
+        let quoted = shell::quote(mount);
+        let why = if is_intro {
+            format!(
+                "the file is the intro of {mount}; remove the intro first: radioctl edit-mount {quoted} --clear intro"
+            )
+        } else {
+            format!(
+                "the file is a fallback of {mount}; change the fallback first: radioctl edit-mount {quoted} --fallback …"
+            )
+        };
         return Err(Status::failed_precondition(why));
     }
     propose(raft, asker, Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() })).await?;
@@ -109,10 +116,10 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> 
     Ok(())
 }
 
-/// Rejects a mount whose fallback names a missing file.
+/// Rejects a mount whose fallback or intro names a missing file.
 pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
     mount
-        .files()
+        .all_files()
         .find(|name| raft.read(|machine| machine.file(name)).is_none())
         .map_or(Ok(()), |name| Err(no_file(name)))
 }

@@ -32,15 +32,12 @@ fn view() -> (ClusterView, MountName, Mount) {
         ..Origin::default()
     };
     let catalog = Catalog {
-        hooks: Default::default(),
         revision: 9,
         mounts: SharedMap::unit(name.clone(), Arc::new(mount.clone())),
         members: SharedMap::from_iter([member(1), member(2), member(3)]),
         origins: SharedMap::unit(name.clone(), Claim { epoch: 7, origin: Arc::new(origin) }),
         created: SharedMap::unit(name.clone(), 5),
-        transcoders: Default::default(),
-        settings: Arc::default(),
-        acme_challenge: None,
+        ..Catalog::default()
     };
     let loads = [report(1, 0, 2), report(2, 100, 3), report(3, 60_000, 50)].into();
     let voters = vec![1, 2, 3];

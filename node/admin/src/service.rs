@@ -158,8 +158,10 @@ impl Admin for AdminService {
             if settings.transcode.is_some() {
                 transcode::check(&context.raft.catalog(), &name, mount)?;
             }
-            if !settings.fallback.is_empty() {
+            if !settings.fallback.is_empty() || settings.intro.is_some() {
                 files::check(&context.raft, mount)?;
+            }
+            if !settings.fallback.is_empty() {
                 fallback::check(&view_now(&context), &name, mount)?;
             }
             Ok(())

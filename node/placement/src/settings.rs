@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{DEFAULT_LB_POLICY, LbPolicy, Setting, Settings, time_ms};
+use autoradio_machine::{DEFAULT_LB_POLICY, LbPolicy, Level, Setting, Settings, time_ms};
 use autoradio_text::{redact, shell};
 
 /// The settings in force.
@@ -33,6 +33,12 @@ pub struct ClusterSettings {
     pub hsts_s: u32,
     /// Whether a node without a majority rejects new sources, because it cannot know of revoked passwords.
     pub sources_need_majority: bool,
+    /// Further ports on which every node serves HTTP, in ascending order.
+    pub extra_http_ports: Vec<u16>,
+    /// The URL of the YP directory; empty if no mount is announced.
+    pub directory: String,
+    /// The path of the mmdb file for country rules; empty for none.
+    pub country_database: String,
 }
 
 impl Default for ClusterSettings {
@@ -62,6 +68,9 @@ impl ClusterSettings {
             acme_directory: text(Setting::AcmeDirectory).to_owned(),
             hsts_s: seconds(Setting::Hsts),
             sources_need_majority: text(Setting::SourcesNeedMajority) == "true",
+            extra_http_ports: text(Setting::ExtraHttpPorts).split(',').filter_map(|port| port.parse().ok()).collect(),
+            directory: text(Setting::Directory).to_owned(),
+            country_database: text(Setting::CountryDatabase).to_owned(),
         }
     }
 
@@ -76,7 +85,12 @@ impl ClusterSettings {
 #[must_use]
 pub const fn default_of(setting: Setting) -> &'static str {
     match setting {
-        Setting::Domain | Setting::Nameservers | Setting::AcmeEmail => "",
+        Setting::Domain
+        | Setting::Nameservers
+        | Setting::AcmeEmail
+        | Setting::ExtraHttpPorts
+        | Setting::Directory
+        | Setting::CountryDatabase => "",
         Setting::AcmeDirectory => "https://acme-v02.api.letsencrypt.org/directory",
         Setting::Hsts => "0s",
         Setting::DnsTtl | Setting::DnsNegativeTtl => "10s",
@@ -94,11 +108,15 @@ pub fn in_force(setting: Setting, value: Option<&String>) -> &str {
     value.map(String::as_str).filter(|text| !text.is_empty()).unwrap_or(default_of(setting))
 }
 
-/// The settings that a new cluster stores. It stores all of them, so that the options of nodes that join later have no
-/// effect.
+/// The settings that a new cluster stores. It stores all that are also options of the daemon, so that the options of
+/// nodes that join later have no effect. The others need a feature level that a new cluster has not reached yet.
 #[must_use]
 pub fn initial_settings(options: &Settings) -> Settings {
-    Setting::ALL.into_iter().map(|setting| (setting, options.get(&setting).cloned().unwrap_or_default())).collect()
+    Setting::ALL
+        .into_iter()
+        .filter(|setting| setting.level() == Level::FIRST)
+        .map(|setting| (setting, options.get(&setting).cloned().unwrap_or_default()))
+        .collect()
 }
 
 /// This node's options for which the cluster has no stored value.
@@ -154,7 +172,7 @@ mod tests {
         assert_eq!((all.domain(), all.hold, all.dns_ttl_s), (Some("a.example"), Duration::from_secs(30), 60));
         assert_eq!(not_stored(&stored, &options), settings(&[(Setting::DnsTtl, "1m")]));
         let founded = initial_settings(&options);
-        assert_eq!((founded.len(), founded[&Setting::Domain].as_str()), (Setting::ALL.len(), "b.example"));
+        assert_eq!((founded.len(), founded[&Setting::Domain].as_str()), (12, "b.example"));
         assert!(not_stored(&founded, &stored).is_empty(), "a joining node's options have no effect");
     }
 

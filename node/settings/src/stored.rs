@@ -4,6 +4,7 @@ use std::{fmt::Display, str::FromStr};
 
 use autoradio_machine::Mount;
 use autoradio_proto::admin::MountSettings;
+use autoradio_text::redact;
 
 use crate::{ALL, Kind, table};
 
@@ -84,7 +85,10 @@ impl<T: Display + FromStr<Err: Display>> Stored<Vec<String>> for Vec<T> {
 #[must_use]
 pub fn to_wire(mount: &Mount) -> MountSettings {
     // Unlike other switches, `public` is present in responses even when it is false.
-    MountSettings { public: Some(mount.public), ..table::read(mount) }
+    let public = Some(mount.public);
+    let [auth_url, auth_remove_url] =
+        [&mount.auth_url, &mount.auth_remove_url].map(|url| url.as_deref().map(redact::url));
+    MountSettings { public, auth_url, auth_remove_url, ..table::read(mount) }
 }
 
 /// Stores the settings that are present in `settings`, and leaves the others unchanged.
@@ -94,6 +98,9 @@ pub fn to_wire(mount: &Mount) -> MountSettings {
 pub fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), String> {
     let mut changed = mount.clone();
     table::update(&mut changed, settings)?;
+    for code in changed.allow_countries.iter_mut().chain(&mut changed.deny_countries) {
+        *code = code.trim().to_ascii_uppercase();
+    }
     changed.check_settings()?;
     *mount = changed;
     Ok(())

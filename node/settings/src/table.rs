@@ -3,7 +3,7 @@
 //! A new setting needs a field in `MountSettings` (`admin.proto`), a field of the same name in `Mount`, and an entry
 //! here. The code does not compile while one of the three is missing.
 
-use autoradio_machine::{Mount, MountName, Relay, Transcode};
+use autoradio_machine::{FileName, Mount, MountName, Relay, Transcode};
 use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
 use autoradio_text::redact;
 use serde::de::{DeserializeOwned, IntoDeserializer, value::Error};
@@ -15,6 +15,8 @@ use crate::{
 };
 
 const TEXT_LIMITS: &str = "1024 bytes, no control characters";
+const AUTH_URL_LIMITS: &str = "http or https, 1024 bytes; only an owner may set it";
+const HEADER_LIMITS: &str = "256 bytes";
 
 mount_settings! {
     burst_ms: Setting::new("burst", Duration(Mount::BURST_MS), "How much buffered audio a new listener receives on connecting")
@@ -26,7 +28,7 @@ mount_settings! {
     max_listeners: Setting::new("max-listeners", Count(1..=u32::MAX), "Maximum number of listeners in the cluster")
         .default("no limit")
         .shown_when_unset("no limit"),
-    public: Setting::new("public", Switch, "Allow stream directories to list the mount").shown_when_unset("no"),
+    public: Setting::new("public", Switch, "List the mount in the directory that the cluster setting directory names").shown_when_unset("no"),
     title: Setting::new("title", Text("TEXT"), "Name of the stream").limits(TEXT_LIMITS),
     description: Setting::new("description", Text("TEXT"), "Description of the stream").limits(TEXT_LIMITS),
     genre: Setting::new("genre", Text("TEXT"), "Genre of the stream").limits(TEXT_LIMITS),
@@ -80,8 +82,77 @@ mount_settings! {
         List("MOUNT", Mount::VARIANTS_MAX),
         "Mounts that carry the same audio at other bit rates, listed in PATH.hls/variants.m3u8",
     ),
+    hidden: Setting::new("hidden", Switch, "Keep the mount off all public pages and status documents. Its URLs still play"),
+    intro: Setting::new("intro", Text("file:NAME"), "File, uploaded with put-file, that each new listener hears first"),
+    shoutcast: Setting::new("shoutcast", Switch, "Accept SHOUTcast v1 sources"),
+    shoutcast_port: Setting::new(
+        "shoutcast-port",
+        Number(Mount::SHOUTCAST_PORTS),
+        "Port for SHOUTcast v1 sources. It is one higher than the port that is entered in the encoder",
+    )
+    .default("8001"),
+    private: Setting::new("private", Switch, "Require a signed link to listen: see radioctl link"),
+    require_account: Setting::new(
+        "require-account",
+        Switch,
+        "Require a listener account to listen. radioctl listener add turns this on",
+    ),
+    auth_url: Setting::new("auth-url", Text("URL"), "URL that admits or rejects each new listener, like Icecast's listener_add")
+        .limits(AUTH_URL_LIMITS),
+    auth_remove_url: Setting::new(
+        "auth-remove-url",
+        Text("URL"),
+        "URL that is notified when a listener leaves, like Icecast's listener_remove",
+    )
+    .limits(AUTH_URL_LIMITS),
+    auth_header: Setting::new("auth-header", Text("HEADER"), "Response header with which the auth URL admits a listener")
+        .default("icecast-auth-user: 1")
+        .limits(HEADER_LIMITS),
+    auth_timelimit_header: Setting::new(
+        "auth-timelimit-header",
+        Text("HEADER"),
+        "Response header in which the auth URL limits the listening time, in seconds",
+    )
+    .default("icecast-auth-timelimit")
+    .limits(HEADER_LIMITS),
+    auth_forward_headers: Setting::new(
+        "auth-forward-headers",
+        List("HEADER", Mount::AUTH_FORWARD_HEADERS_MAX),
+        "Request headers of the listener that are sent to the auth URL",
+    ),
+    auth_header_prefix: Setting::new("auth-header-prefix", Text("TEXT"), "Prefix of the form fields that carry the forwarded headers")
+        .limits(HEADER_LIMITS),
+    allow_countries: Setting::new(
+        "allow-countries",
+        List("CODE", Mount::COUNTRIES_MAX),
+        "Admit only listeners from these countries, such as DE,AT. Needs the cluster setting country-database",
+    ),
+    deny_countries: Setting::new(
+        "deny-countries",
+        List("CODE", Mount::COUNTRIES_MAX),
+        "Reject listeners from these countries. Needs the cluster setting country-database",
+    ),
+    max_listen_time_ms: Setting::new(
+        "max-listen-time",
+        Duration(Mount::MAX_LISTEN_TIME_MS),
+        "How long a listener may stay connected",
+    )
+    .default("no limit"),
     relay: Setting::new("relay", Group(RELAY), "Pull the stream from another server"),
     transcode: Setting::new("transcode", Section(TRANSCODE), "Produce the stream by transcoding another mount"),
+}
+
+impl Stored<Option<String>> for Option<FileName> {
+    fn to_wire(&self) -> Option<String> {
+        self.as_ref().map(FileName::to_reference)
+    }
+
+    fn update(&mut self, wire: Option<String>) -> Result<(), String> {
+        if let Some(reference) = wire {
+            *self = Some(FileName::from_reference(&reference)?);
+        }
+        Ok(())
+    }
 }
 
 const RELAY: &[Setting] = &[

@@ -21,6 +21,8 @@ fn only(setting: &Setting, value: Value) -> MountSettings {
 fn example(setting: &Setting) -> Value {
     let text = |placeholder: &str| match placeholder {
         "URL" => "http://radio.example/a",
+        "file:NAME" => "file:jingle.mp3",
+        "CODE" => "DE",
         _ if placeholder.starts_with("MOUNT") => "/other",
         _ => "text",
     };

@@ -10,7 +10,7 @@ use autoradio_cluster::{
     view::{self, ViewHandle},
 };
 use autoradio_etcd::WatchHub;
-use autoradio_machine::{Command, Refusal, Setting};
+use autoradio_machine::{Command, Refusal};
 use autoradio_placement::{
     reach::successor,
     settings::{initial_settings, not_stored},
@@ -291,7 +291,8 @@ async fn complete_bootstrap(context: &Context, record: &Bootstrap) {
     loop {
         let is_member = raft.read(|machine| machine.cluster_id().is_some())
             && raft.catalog().members.contains_key(&record.identity.node_id);
-        let is_decided = !record.founder || raft.catalog().settings.len() >= Setting::ALL.len();
+        let missing = not_stored(&raft.catalog().settings, &initial_settings(raft.configured_settings()));
+        let is_decided = !record.founder || missing.is_empty();
         if is_member && is_decided {
             let config = context.config.clone();
             let forgotten = tokio::task::spawn_blocking(move || Bootstrap::forget(&config.data_dir)).await;
@@ -302,11 +303,7 @@ async fn complete_bootstrap(context: &Context, record: &Bootstrap) {
         }
         if record.founder && status.latest().role == Role::Leader {
             let done = if is_member {
-                raft::init_settings(
-                    raft,
-                    &not_stored(&raft.catalog().settings, &initial_settings(raft.configured_settings())),
-                )
-                .await
+                raft::init_settings(raft, &missing).await
             } else {
                 raft.propose(Command::Init(record.init_request())).await.map(drop)
             };

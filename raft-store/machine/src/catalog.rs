@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use crate::{
-    ACME_CHALLENGE_KEY, Event, EventKind, HOOKS_KEY, Hook, KeyValue, Member, Mount, MountName, NodeId, Origin,
-    Revision, Settings, Transcoding,
+    ACME_CHALLENGE_KEY, Accounts, Ban, Bans, Event, EventKind, HOOKS_KEY, Hook, KeyValue, LinkKey, ListenerAccount,
+    Member, Mount, MountName, NodeId, Origin, Revision, Settings, Transcoding,
+    listening::ListeningKey,
     mvcc::{Mvcc, Pair},
     schema::{self, KeyKind},
     span::Span,
@@ -34,6 +35,12 @@ pub struct Catalog {
     pub settings: Arc<Settings>,
     /// The value of [`ACME_CHALLENGE_KEY`].
     pub acme_challenge: Option<Arc<str>>,
+    /// The listener accounts of each mount that has any.
+    pub accounts: SharedMap<MountName, Accounts>,
+    /// The banned networks and user agents.
+    pub bans: Bans,
+    /// The secret that signs links; `None` until it is first needed.
+    pub link_key: Option<LinkKey>,
 }
 
 /// A node's claim to be a mount's origin.
@@ -100,8 +107,33 @@ impl Catalog {
                 KeyKind::Job(None) if event.kv.key == ACME_CHALLENGE_KEY => {
                     self.acme_challenge = put.map(|kv| String::from_utf8_lossy(&kv.value).into());
                 }
-                KeyKind::Job(None) | KeyKind::Setting(None) | KeyKind::Foreign => {}
+                KeyKind::Setting(None) => self.apply_listening_event(&event.kv.key, put.map(|kv| &kv.value[..])),
+                KeyKind::Job(None) | KeyKind::Foreign => {}
             }
+        }
+    }
+
+    /// `value` is `None` if the key was deleted.
+    fn apply_listening_event(&mut self, key: &[u8], value: Option<&[u8]>) {
+        match ListeningKey::of(key) {
+            Some(ListeningKey::Account(mount, name)) => {
+                let mut accounts = self.accounts.remove(&mount).unwrap_or_default();
+                match value.and_then(|value| ListenerAccount::from_json(value).ok()) {
+                    Some(account) => accounts.insert(name, Arc::new(account)),
+                    None => accounts.remove(&name),
+                };
+                if !accounts.is_empty() {
+                    self.accounts.insert(mount, accounts);
+                }
+            }
+            Some(ListeningKey::Ban(target)) => {
+                match value.and_then(|value| Ban::from_json(value).ok()) {
+                    Some(ban) => self.bans.insert(target, Arc::new(ban)),
+                    None => self.bans.remove(&target),
+                };
+            }
+            Some(ListeningKey::LinkKey) => self.link_key = value.and_then(|value| LinkKey::from_value(value).ok()),
+            None => {}
         }
     }
 

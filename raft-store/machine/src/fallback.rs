@@ -58,3 +58,37 @@ impl<'de> Deserialize<'de> for Fallback {
         String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
     }
 }
+
+impl FileName {
+    /// Parses a reference to an uploaded file: `file:NAME`.
+    ///
+    /// # Errors
+    /// The prefix is missing, or the name is invalid.
+    pub fn from_reference(text: &str) -> Result<Self, String> {
+        let missing = || format!("{text:?} does not name an uploaded file: give {FILE}NAME; see radioctl list-files");
+        text.strip_prefix(FILE).ok_or_else(missing)?.parse()
+    }
+
+    /// The inverse of [`FileName::from_reference`].
+    #[must_use]
+    pub fn to_reference(&self) -> String {
+        format!("{FILE}{self}")
+    }
+}
+
+/// Stores a mount's intro as `file:NAME`, like a file among its fallbacks.
+pub(crate) mod intro_serde {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+
+    use crate::FileName;
+
+    #[allow(clippy::ref_option, reason = "serde passes a reference to the field")]
+    pub(crate) fn serialize<S: Serializer>(intro: &Option<FileName>, serializer: S) -> Result<S::Ok, S::Error> {
+        intro.as_ref().map(FileName::to_reference).serialize(serializer)
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<FileName>, D::Error> {
+        let text = Option::<String>::deserialize(deserializer)?;
+        text.as_deref().map(FileName::from_reference).transpose().map_err(D::Error::custom)
+    }
+}

@@ -32,8 +32,12 @@ impl Level {
     pub const THIRD: Self = Self(3);
     /// From this level on, nodes choose their own epochs and can claim mounts without a majority. `apply` is unchanged.
     pub const FOURTH: Self = Self(4);
+    /// Adds listener rules, accounts, bans and signed links, hidden mounts, intros, SHOUTcast sources, and the cluster
+    /// settings for extra ports, the directory and the country database. Earlier versions would serve a protected mount
+    /// to everybody.
+    pub const FIFTH: Self = Self(5);
     /// The highest level that this version supports.
-    pub const LATEST: Self = Self::FOURTH;
+    pub const LATEST: Self = Self::FIFTH;
 
     /// The level after this one.
     #[must_use]
@@ -101,7 +105,14 @@ impl Machine {
 
     /// Rejects a command that needs a higher level than the cluster's.
     pub(crate) fn check_level(&self, command: &Command) -> Result<(), Refusal> {
-        let needed = command.level();
+        self.require_level(command.level())
+    }
+
+    /// Checks that the cluster has reached a feature level.
+    ///
+    /// # Errors
+    /// [`Refusal::LevelTooLow`].
+    pub fn require_level(&self, needed: Level) -> Result<(), Refusal> {
         if needed > self.level { Err(Refusal::LevelTooLow { needed, level: self.level }) } else { Ok(()) }
     }
 

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
-    Command, ContentStore, DeleteRequest, Event, EventKind, Fallback, Level, Machine, MountName, Op, PutRequest, Span,
+    Command, ContentStore, DeleteRequest, Event, EventKind, Level, Machine, MountName, Op, PutRequest, Span,
     TxnRequest, Value, mvcc::Pair, values,
 };
 
@@ -235,20 +235,19 @@ impl Machine {
         ))
     }
 
-    /// The mounts that use this file as a fallback.
+    /// The mounts that use this file as a fallback or as their intro.
     #[must_use]
     pub fn file_users(&self, name: &FileName) -> Vec<MountName> {
-        let fallback = Fallback::File(name.clone());
-        let users = self.catalog.mounts.iter().filter(|(_, mount)| mount.fallback.contains(&fallback));
+        let users = self.catalog.mounts.iter().filter(|(_, mount)| mount.all_files().any(|file| file == name));
         users.map(|(name, _)| name.clone()).collect()
     }
 
-    /// For each file, the mounts that use it as a fallback.
+    /// For each file, the mounts that use it as a fallback or as their intro.
     #[must_use]
     pub fn users_by_file(&self) -> BTreeMap<&FileName, Vec<&MountName>> {
         let mut users: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (path, mount) in &self.catalog.mounts {
-            for name in BTreeSet::from_iter(mount.files()) {
+            for name in BTreeSet::from_iter(mount.all_files()) {
                 users.entry(name).or_default().push(path);
             }
         }
@@ -312,7 +311,7 @@ fn upload_of(key: &[u8]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Mount;
+    use crate::{Fallback, Mount};
 
     #[test]
     fn files_are_complete_or_absent_and_orphans_are_swept() {

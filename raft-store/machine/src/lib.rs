@@ -25,6 +25,7 @@ mod ids;
 mod job;
 mod kv;
 mod lb_policy;
+mod listening;
 mod machine;
 mod member;
 mod mount;
@@ -78,6 +79,10 @@ pub use job::{
 };
 pub use kv::{Event, EventKind, KeyValue};
 pub use lb_policy::{DEFAULT_LB_POLICY, Filter, LbPolicy, LbPolicyError, Policy};
+pub use listening::{
+    ACCOUNTS_MAX, Accounts, BANS_MAX, Ban, BanTarget, Bans, LINK_KEY, LinkKey, ListenerAccount, MD5_PREFIX,
+    USER_AGENT_BANS_MAX,
+};
 pub use machine::{LeaseInfo, Machine};
 pub use member::{MEMBERS_PREFIX, Member, PublicFace};
 pub use mount::{MOUNTS_PREFIX, Mount, MountName};

@@ -6,6 +6,7 @@
 mod account;
 mod ban;
 mod link_key;
+mod rules;
 
 pub use account::{ACCOUNTS_MAX, Accounts, ListenerAccount, MD5_PREFIX};
 pub use ban::{BANS_MAX, Ban, BanTarget, Bans, USER_AGENT_BANS_MAX};

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, ops::RangeInclusive, str::FromStr, sync::A
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Dj, Fallback, FileName, Relay, Takeover, Transcode, format_time, values};
+use crate::{Dj, Fallback, FileName, Level, Relay, Takeover, Transcode, format_time, values};
 
 /// A mount's key is this prefix followed by its name: `autoradio/mounts/live.ogg`.
 pub const MOUNTS_PREFIX: &str = "autoradio/mounts";
@@ -22,6 +22,26 @@ const DJS_MAX: usize = 200;
 
 /// The prefixes of password hashes: PBKDF2 for generated passwords, Argon2 for passwords that a person chose.
 const HASH_PREFIXES: [&str; 2] = ["$pbkdf2-sha256$", "$argon2id$"];
+
+/// The fields that need [`Level::FIFTH`]. They are stored only while they are set, so that a mount without them is
+/// stored exactly as earlier versions store it.
+const FIFTH_LEVEL_FIELDS: [&str; 15] = [
+    "hidden",
+    "intro",
+    "shoutcast",
+    "shoutcast_port",
+    "private",
+    "require_account",
+    "auth_url",
+    "auth_remove_url",
+    "auth_header",
+    "auth_timelimit_header",
+    "auth_forward_headers",
+    "auth_header_prefix",
+    "allow_countries",
+    "deny_countries",
+    "max_listen_time_ms",
+];
 
 /// A mount's path, such as `/live.ogg`. It is always valid, because [`MountName::parse`] is the only constructor.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -66,7 +86,7 @@ pub struct Mount {
     /// Whether stream directories may list the mount.
     #[serde(default)]
     pub public: bool,
-    /// The station name, used unless the source sends one.
+    /// The station name. It takes precedence over the name that the source sends.
     #[serde(default)]
     pub title: Option<String>,
     /// A description of the stream.
@@ -97,6 +117,51 @@ pub struct Mount {
     /// The source mount and encoder settings, if this is a transcoding mount.
     #[serde(default)]
     pub transcode: Option<Transcode>,
+    /// Whether the mount is left off all public pages and status documents.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub hidden: bool,
+    /// The uploaded file that each new listener hears first. It is stored as `file:NAME`.
+    #[serde(default, skip_serializing_if = "is_default", with = "crate::fallback::intro_serde")]
+    pub intro: Option<FileName>,
+    /// Whether the mount accepts SHOUTcast v1 sources.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shoutcast: bool,
+    /// The port for SHOUTcast v1 sources: see [`Mount::shoutcast_source_port`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shoutcast_port: Option<u32>,
+    /// Whether listeners need a signed link.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub private: bool,
+    /// Whether listeners need an account. It stays set when the last account is deleted.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub require_account: bool,
+    /// The URL that decides on each new listener (Icecast's `listener_add`).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub auth_url: Option<String>,
+    /// The URL that is notified when a listener leaves (Icecast's `listener_remove`).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub auth_remove_url: Option<String>,
+    /// The response header that admits a listener. `None` means `icecast-auth-user: 1`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub auth_header: Option<String>,
+    /// The response header with the time limit, with or without a colon. `None` means `icecast-auth-timelimit:`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub auth_timelimit_header: Option<String>,
+    /// The names of the listener's request headers that are sent to `auth_url`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub auth_forward_headers: Vec<String>,
+    /// The prefix of the form fields that carry `auth_forward_headers`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub auth_header_prefix: Option<String>,
+    /// If not empty, the only countries whose listeners are admitted, as ISO 3166-1 codes in upper case.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub allow_countries: Vec<String>,
+    /// The countries whose listeners are rejected, as ISO 3166-1 codes in upper case.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub deny_countries: Vec<String>,
+    /// How long a listener may stay connected. `None` means no limit.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub max_listen_time_ms: Option<u32>,
     /// The DJs who may send in addition to `username`, by name.
     #[serde(default)]
     pub djs: BTreeMap<String, Dj>,
@@ -191,6 +256,10 @@ impl Mount {
     pub const FALLBACKS_MAX: usize = 8;
     /// The maximum length of `variants`.
     pub const VARIANTS_MAX: usize = 8;
+    /// The valid values of `shoutcast_port`.
+    pub const SHOUTCAST_PORTS: RangeInclusive<u32> = 1..=65_535;
+    /// The default of `shoutcast_port`. An encoder that is set to port 8000 sends its audio to the next port.
+    pub const SHOUTCAST_PORT_DEFAULT: u16 = 8_001;
 
     /// Serializes the mount for the store.
     #[must_use]
@@ -201,6 +270,31 @@ impl Mount {
     /// The files among the mount's fallbacks, in order.
     pub fn files(&self) -> impl Iterator<Item = &FileName> {
         self.fallback.iter().filter_map(|fallback| if let Fallback::File(name) = fallback { Some(name) } else { None })
+    }
+
+    /// Every file that the mount plays: its fallback files, then its intro.
+    pub fn all_files(&self) -> impl Iterator<Item = &FileName> {
+        self.files().chain(&self.intro)
+    }
+
+    /// The port on which the mount accepts SHOUTcast v1 sources; `None` if it accepts none.
+    #[must_use]
+    pub fn shoutcast_source_port(&self) -> Option<u16> {
+        let port = self.shoutcast_port.and_then(|port| u16::try_from(port).ok());
+        self.shoutcast.then(|| port.unwrap_or(Self::SHOUTCAST_PORT_DEFAULT))
+    }
+
+    /// The lowest feature level at which every node understands this mount.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        let fields = values::object(self);
+        if FIFTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+            Level::FIFTH
+        } else if self.files().next().is_some() {
+            Level::SECOND
+        } else {
+            Level::FIRST
+        }
     }
 
     /// The priority that a takeover currently grants to `dj`. An empty name stands for the mount's own user.
@@ -226,7 +320,8 @@ impl Mount {
         let mount = Self::from_json(json)?;
         mount.check()?;
         let fields: values::Object = serde_json::from_slice(json).map_err(|e| e.to_string())?;
-        let (known, stored) = (values::object(&mount), serde_json::from_slice::<values::Object>(stored).ok());
+        let (mut known, stored) = (values::object(&mount), serde_json::from_slice::<values::Object>(stored).ok());
+        known.extend(FIFTH_LEVEL_FIELDS.map(|field| (field.to_owned(), serde_json::Value::Null)));
         let is_kept = |name, value| stored.as_ref().is_some_and(|stored| stored.get(name) == Some(value));
         match fields.iter().find(|(name, value)| !known.contains_key(*name) && !is_kept(*name, *value)) {
             Some((unknown, _)) => {
@@ -253,6 +348,17 @@ impl Mount {
         check_duration("hold_ms", self.hold_ms, Self::HOLD_MS)?;
         check_duration("fallback_after_ms", self.fallback_after_ms, Self::FALLBACK_AFTER_MS)?;
         check_duration("silence_after_ms", self.silence_after_ms, Self::SILENCE_AFTER_MS)?;
+        check_duration("source_timeout_ms", self.source_timeout_ms, Self::SOURCE_TIMEOUT_MS)?;
+        if self.sid == Some(0) {
+            return Err("sid must be at least 1".into());
+        }
+        if self.max_listeners == Some(0) {
+            return Err("max_listeners must be at least 1; omit it for no limit".into());
+        }
+        if self.shoutcast_port.is_some_and(|port| !Self::SHOUTCAST_PORTS.contains(&port)) {
+            return Err("shoutcast_port must be 1 to 65535".into());
+        }
+        self.check_listener_rules()?;
         check_text("title", self.title.as_deref())?;
         check_text("description", self.description.as_deref())?;
         check_text("genre", self.genre.as_deref())?;
@@ -288,19 +394,15 @@ impl Mount {
     pub fn check(&self) -> Result<(), String> {
         check_username(&self.username)?;
         check_hash(&self.password_hash)?;
-        self.check_settings()?;
-        check_duration("source_timeout_ms", self.source_timeout_ms, Self::SOURCE_TIMEOUT_MS)?;
-        if self.sid == Some(0) {
-            return Err("sid must be at least 1".into());
-        }
-        if self.max_listeners == Some(0) {
-            return Err("max_listeners must be at least 1; omit it for no limit".into());
-        }
-        Ok(())
+        self.check_settings()
     }
 }
 
-fn check_duration(field: &str, ms: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), String> {
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+pub(crate) fn check_duration(field: &str, ms: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), String> {
     if ms.is_none_or(|ms| valid.contains(&ms)) {
         return Ok(());
     }

@@ -3,7 +3,7 @@
 use autoradio_text::redact;
 use serde::{Deserialize, Serialize};
 
-const URL_BYTES_MAX: usize = 1_024;
+pub(crate) const URL_BYTES_MAX: usize = 1_024;
 
 /// The upstream URLs and options of a relay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,11 +34,16 @@ impl Relay {
     }
 }
 
-fn check_url(url: &str) -> Result<(), String> {
+/// Whether `url` is an `http://` or `https://` URL with a host, within the length limit.
+pub(crate) fn is_http_url(url: &str) -> bool {
     let rest = ["http://", "https://"].iter().find_map(|scheme| url.strip_prefix(scheme));
     let host = rest.and_then(|rest| rest.split('/').next()).unwrap_or_default();
     let is_plain = url.chars().all(|c| !c.is_control() && !c.is_whitespace() && !"\"<>\\".contains(c));
-    if host.is_empty() || !is_plain || url.len() > URL_BYTES_MAX {
+    !host.is_empty() && is_plain && url.len() <= URL_BYTES_MAX
+}
+
+fn check_url(url: &str) -> Result<(), String> {
+    if !is_http_url(url) {
         let url = redact::url(url);
         return Err(format!("{url:?} is not a valid stream URL; give one such as https://radio.example.org/live.mp3"));
     }

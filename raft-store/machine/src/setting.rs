@@ -1,10 +1,14 @@
 //! Cluster settings, stored as text under `autoradio/cluster/NAME`: `etcdctl put autoradio/cluster/hold 2m`.
 
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    num::NonZeroU16,
+};
 
 use bytes::Bytes;
 
-use crate::LbPolicy;
+use crate::{LbPolicy, Level, relay};
 
 /// A setting's key is this prefix followed by its name.
 pub const SETTINGS_PREFIX: &str = "autoradio/cluster/";
@@ -21,6 +25,10 @@ const HSTS_MS_MAX: u64 = 730 * DAY_MS;
 /// Maximum length of the ACME email address and of the ACME directory URL. RFC 5321 sets this limit for email
 /// addresses.
 const WORD_BYTES_MAX: usize = 254;
+/// Maximum number of extra HTTP ports. Every node keeps a socket open for each, and hands it over at a restart.
+const EXTRA_PORTS_MAX: usize = 16;
+/// Maximum length of a file's path: Linux's `PATH_MAX`, without the final zero byte.
+const PATH_BYTES_MAX: usize = 4_095;
 const DNS_TTL_MS_MAX: u64 = HOUR_MS;
 const DNS_NS_TTL_MS_MAX: u64 = 7 * DAY_MS;
 const SECOND_MS: u64 = 1_000;
@@ -57,6 +65,12 @@ pub enum Setting {
     Hsts,
     /// Whether a node without a majority rejects new sources.
     SourcesNeedMajority,
+    /// Further ports on which every node serves HTTP.
+    ExtraHttpPorts,
+    /// The URL of the YP directory that lists the public mounts.
+    Directory,
+    /// The path, on each node, of the mmdb file that maps addresses to countries.
+    CountryDatabase,
 }
 
 /// Values in the form that [`Setting::parse`] returns. An empty value explicitly selects the default. A missing entry
@@ -65,7 +79,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 15] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -78,7 +92,19 @@ impl Setting {
         Self::AcmeDirectory,
         Self::Hsts,
         Self::SourcesNeedMajority,
+        Self::ExtraHttpPorts,
+        Self::Directory,
+        Self::CountryDatabase,
     ];
+
+    /// The lowest feature level at which the setting may be stored.
+    #[must_use]
+    pub const fn level(self) -> Level {
+        match self {
+            Self::ExtraHttpPorts | Self::Directory | Self::CountryDatabase => Level::FIFTH,
+            _ => Level::FIRST,
+        }
+    }
 
     /// The setting's name, as used in its key, in radioctl and in the daemon's option.
     #[must_use]
@@ -96,6 +122,9 @@ impl Setting {
             Self::AcmeDirectory => "acme-directory",
             Self::Hsts => "hsts",
             Self::SourcesNeedMajority => "sources-need-majority",
+            Self::ExtraHttpPorts => "extra-http-ports",
+            Self::Directory => "directory",
+            Self::CountryDatabase => "country-database",
         }
     }
 
@@ -115,6 +144,9 @@ impl Setting {
             Self::AcmeDirectory => "ACME directory of the CA that issues the HTTPS certificates",
             Self::Hsts => "How long browsers must use only HTTPS. 0 turns HSTS off",
             Self::SourcesNeedMajority => "Reject new sources on a node that cannot reach a majority",
+            Self::ExtraHttpPorts => "Further ports on which every node serves HTTP, such as those of a former Icecast",
+            Self::Directory => "YP directory that lists the public mounts. Without it, no mount is announced",
+            Self::CountryDatabase => "Path, on each node, of the mmdb file that country rules use",
         }
     }
 
@@ -133,6 +165,9 @@ impl Setting {
             Self::AcmeEmail => ("email address", format!("{WORD_BYTES_MAX} bytes")),
             Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
             Self::Hsts => ("duration", format!("0s to {}", format_time(HSTS_MS_MAX))),
+            Self::ExtraHttpPorts => ("list of ports", format!("{EXTRA_PORTS_MAX} items")),
+            Self::Directory => ("http or https URL", format!("{} bytes", relay::URL_BYTES_MAX)),
+            Self::CountryDatabase => ("absolute path", format!("{PATH_BYTES_MAX} bytes")),
         }
     }
 
@@ -181,6 +216,9 @@ impl Setting {
             Self::AcmeEmail => email(text),
             Self::AcmeDirectory => directory(text),
             Self::Hsts => time(text, HSTS_MS_MAX),
+            Self::ExtraHttpPorts => ports(text),
+            Self::Directory => yp_directory(text),
+            Self::CountryDatabase => absolute_path(text),
         }
     }
 
@@ -227,6 +265,29 @@ fn directory(text: &str) -> Result<String, String> {
     is_valid
         .then(|| text.to_owned())
         .ok_or_else(|| "give an https URL, such as https://ca.example.org/directory".into())
+}
+
+fn yp_directory(text: &str) -> Result<String, String> {
+    let invalid = || "give an http or https URL, such as https://dir.xiph.org/cgi-bin/yp-cgi".into();
+    relay::is_http_url(text).then(|| text.to_owned()).ok_or_else(invalid)
+}
+
+fn absolute_path(text: &str) -> Result<String, String> {
+    let is_valid = text.starts_with('/') && text.len() <= PATH_BYTES_MAX && !text.chars().any(char::is_control);
+    let invalid = || "give an absolute path, such as /var/lib/GeoIP/GeoLite2-Country.mmdb".into();
+    is_valid.then(|| text.to_owned()).ok_or_else(invalid)
+}
+
+/// Sorts a list of ports and removes duplicates.
+fn ports(text: &str) -> Result<String, String> {
+    let ports: Result<BTreeSet<NonZeroU16>, _> = text.split(',').map(|port| port.trim().parse()).collect();
+    match ports {
+        Ok(ports) if ports.len() <= EXTRA_PORTS_MAX => {
+            Ok(ports.iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
+        }
+        Ok(_) => Err(format!("give at most {EXTRA_PORTS_MAX} ports")),
+        Err(_) => Err("give ports from 1 to 65535, such as 8000 or 8000,8080".into()),
+    }
 }
 
 fn nameservers(text: &str) -> Result<String, String> {
@@ -299,6 +360,7 @@ mod tests {
             (Setting::LbPolicy, "listeners_score, best", "listeners_score,best"),
             (Setting::Autopilot, "off", "false"),
             (Setting::Hold, " ", ""),
+            (Setting::ExtraHttpPorts, "8080, 8000,8080", "8000,8080"),
         ] {
             let parsed = setting.parse(given).expect(given);
             assert_eq!(parsed, canonical, "{setting} {given}");

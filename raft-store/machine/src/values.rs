@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::{
     Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountName, Op, PutRequest, Refusal, Setting, TxnRequest,
+    listening::ListeningKey,
     schema::{self, KeyKind},
 };
 
@@ -42,8 +43,26 @@ impl Machine {
         command.each_put(&mut |put| match schema::kind(&put.key) {
             _ if put.ignore_value => Ok(()),
             Ok(KeyKind::Mount(name)) => self.check_mount(&name, &put.value),
+            Ok(KeyKind::Setting(setting)) => self.check_setting(setting, put),
             _ => check(&put.key, &put.value),
         })
+    }
+
+    /// Checks a put below `autoradio/cluster/`.
+    fn check_setting(&self, setting: Option<Setting>, put: &PutRequest) -> Result<(), Refusal> {
+        let needed = match ListeningKey::of(&put.key) {
+            // Only the commands of radioctl enforce the limits, and tie an account to its mount.
+            Some(ListeningKey::Account(..) | ListeningKey::Ban(_)) => {
+                return Err(schema::invalid(
+                    &put.key,
+                    "use radioctl listener add or radioctl ban add to write this key",
+                ));
+            }
+            Some(ListeningKey::LinkKey) => Level::FIFTH,
+            None => setting.map_or(Level::FIRST, Setting::level),
+        };
+        check(&put.key, &put.value)?;
+        self.require_level(needed)
     }
 
     fn check_mount(&self, name: &MountName, value: &[u8]) -> Result<(), Refusal> {
@@ -53,8 +72,7 @@ impl Machine {
         // An existing mount keeps its path, even if the path was reserved after the mount was created.
         let mut new = mount.named_mounts().chain([name]).filter(|name| self.store.get(&name.key()).is_none());
         new.try_for_each(MountName::check_not_reserved).map_err(|reason| schema::invalid(&key, reason))?;
-        let needed = if mount.files().next().is_some() { Level::SECOND } else { Level::FIRST };
-        if needed > self.level { Err(Refusal::LevelTooLow { needed, level: self.level }) } else { Ok(()) }
+        self.require_level(mount.level())
     }
 }
 
@@ -68,8 +86,11 @@ pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
             Hook::list_from_json(value).map(drop).map_err(|reason| schema::invalid(key, reason))
         }
         KeyKind::Setting(_) => {
-            let checked = Setting::from_key(key).and_then(|setting| setting.parse_value(value));
-            checked.map(drop).map_err(|reason| schema::invalid(key, reason))
+            let checked = match ListeningKey::of(key) {
+                Some(listening) => listening.check(value),
+                None => Setting::from_key(key).and_then(|setting| setting.parse_value(value)).map(drop),
+            };
+            checked.map_err(|reason| schema::invalid(key, reason))
         }
         _ => Ok(()),
     }

@@ -165,6 +165,9 @@ impl ClaimTable {
                 & share_if_equal(&old.transcoders, &mut new.transcoders)
                 && old.mounts.ptr_eq(&new.mounts)
                 && old.members.ptr_eq(&new.members)
+                && old.accounts.ptr_eq(&new.accounts)
+                && old.bans.ptr_eq(&new.bans)
+                && old.link_key == new.link_key
                 && old.acme_challenge == new.acme_challenge
                 && Arc::ptr_eq(&old.settings, &new.settings);
             *old = new;

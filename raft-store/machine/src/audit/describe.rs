@@ -8,6 +8,7 @@ use crate::{
     PermissionKind, Setting, TrustCommand,
     alarm::is_internal_key,
     auth::Auth,
+    listening::ListeningKey,
     schema::{self, KeyKind},
 };
 
@@ -80,6 +81,16 @@ fn key_change(level: Level, event: &Event) -> Change {
         // Below level 4, log this setting as a plain key. Older versions do not know the setting, and all versions must
         // write the same audit entry (invariant 6).
         Ok(KeyKind::Setting(Some(Setting::SourcesNeedMajority))) if level < Level::FOURTH => ("key", plain()),
+        Ok(KeyKind::Setting(Some(setting))) if level < setting.level() => ("key", plain()),
+        Ok(KeyKind::Setting(None)) if level >= Level::FIFTH => match ListeningKey::of(key) {
+            Some(ListeningKey::Account(mount, name)) => ("listener account", format!("{mount} {name}")),
+            Some(ListeningKey::Ban(target)) => ("ban", target.to_string()),
+            // The secret is not passed to `difference`, which would show a secret that happens to be a JSON object.
+            Some(ListeningKey::LinkKey) => {
+                return Change { action: format!("link secret {}", verb(event)), ..Change::default() };
+            }
+            None => ("key", plain()),
+        },
         Ok(KeyKind::Setting(Some(setting))) => {
             let text = |kv: &KeyValue| {
                 let value = String::from_utf8_lossy(&kv.value);
@@ -91,15 +102,18 @@ fn key_change(level: Level, event: &Event) -> Change {
         }
         _ => ("key", plain()),
     };
-    let verb = match (event.kind, &event.prev_kv) {
-        (EventKind::Delete, _) => "deleted",
-        (EventKind::Put, None) => "created",
-        (EventKind::Put, Some(_)) => "changed",
-    };
     let old = event.prev_kv.as_ref().map(|kv| &kv.value[..]);
     let new = (event.kind == EventKind::Put).then_some(&event.kv.value[..]);
     let (old, new) = difference(level, old, new);
-    Change { action: format!("{noun} {verb}"), target, old, new }
+    Change { action: format!("{noun} {}", verb(event)), target, old, new }
+}
+
+fn verb(event: &Event) -> &'static str {
+    match (event.kind, &event.prev_kv) {
+        (EventKind::Delete, _) => "deleted",
+        (EventKind::Put, None) => "created",
+        (EventKind::Put, Some(_)) => "changed",
+    }
 }
 
 fn range(key: &[u8], end: &[u8]) -> String {

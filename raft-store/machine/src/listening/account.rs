@@ -47,7 +47,9 @@ impl ListenerAccount {
     /// A message that describes the valid names.
     pub fn check_name(name: &str) -> Result<(), String> {
         if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(|c| c == ':' || c.is_control()) {
-            return Err(format!("a listener's name must be 1 to {NAME_BYTES_MAX} bytes without colons or control characters"));
+            return Err(format!(
+                "a listener's name must be 1 to {NAME_BYTES_MAX} bytes without colons or control characters"
+            ));
         }
         Ok(())
     }
