@@ -6,6 +6,7 @@
 mod access_log;
 mod context;
 mod events;
+pub mod http_client;
 mod metrics;
 mod request_accounting;
 pub mod rules;

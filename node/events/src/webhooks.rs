@@ -1,7 +1,5 @@
 //! Posts each event that this node announces to the webhooks that subscribe to it.
 
-mod client;
-
 use std::{
     collections::BTreeMap,
     sync::Arc,
@@ -18,8 +16,12 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use url::Url;
 
-use self::client::{PostError, WebhookClient};
-use crate::{TimedEvent, context::Context, rules::Event};
+use crate::{
+    TimedEvent,
+    context::Context,
+    http_client::{HttpClient, Post, PostError, require_success},
+    rules::Event,
+};
 
 /// The number of events that one lane (a delivery queue of a webhook) holds. Further events are dropped and counted.
 const LANE_CAPACITY: usize = 4_096;
@@ -29,6 +31,8 @@ const LISTENER_LANES: u8 = 4;
 /// The maximum number of delivery attempts per event. With the delays of `BACK_OFF`, the attempts last long enough for
 /// a receiver to restart.
 const ATTEMPTS_MAX: u32 = 4;
+/// The timeout of one attempt, from the DNS lookup to the response head.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(4));
 
 /// An ordered queue of events for one URL, and the task that posts them.
@@ -39,7 +43,7 @@ struct Lane {
 
 /// Distributes events to their lanes until `stop` is cancelled.
 pub(crate) async fn dispatch(ctx: &Context, stop: CancellationToken) {
-    let client = WebhookClient::default();
+    let client = HttpClient::default();
     let mut events = ctx.reporter.events.subscribe();
     let mut lanes: BTreeMap<(String, u8), Lane> = BTreeMap::new();
     loop {
@@ -56,7 +60,8 @@ pub(crate) async fn dispatch(ctx: &Context, stop: CancellationToken) {
         for hook in hooks.iter().filter(|hook| hook.event == announced.event.event) {
             let lane = lanes.entry((hook.url.clone(), lane_of(&announced.event))).or_insert_with(|| {
                 let (queue, waiting) = mpsc::channel(LANE_CAPACITY);
-                let poster = ctx.tasks.spawn(post_all(ctx.clone(), client.clone(), hook.url.clone(), waiting));
+                let poster =
+                    ctx.tasks.spawn(post_all(ctx.clone(), client.with_own_lookups(), hook.url.clone(), waiting));
                 Lane { queue, _poster: AbortOnDropHandle::new(poster) }
             });
             if lane.queue.try_send(announced.clone()).is_err() {
@@ -75,7 +80,7 @@ fn lane_of(event: &Event) -> u8 {
     }
 }
 
-async fn post_all(ctx: Context, client: WebhookClient, url: String, mut waiting: mpsc::Receiver<Arc<TimedEvent>>) {
+async fn post_all(ctx: Context, client: HttpClient, url: String, mut waiting: mpsc::Receiver<Arc<TimedEvent>>) {
     let throttle = LogThrottle::default();
     while let Some(announced) = waiting.recv().await {
         if !ctx.raft.catalog().hooks.iter().any(|hook| hook.url == url && hook.event == announced.event.event) {
@@ -98,13 +103,15 @@ async fn post_all(ctx: Context, client: WebhookClient, url: String, mut waiting:
     }
 }
 
-async fn post(client: &WebhookClient, url: &str, body: &str) -> Result<(), PostError> {
+async fn post(client: &HttpClient, url: &str, body: &str) -> Result<(), PostError> {
     let url = Url::parse(url)?;
+    let post =
+        Post { url: &url, content_type: "application/json", body, authorization: None, timeout: RESPONSE_TIMEOUT };
     let (mut backoff, mut attempts) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 1);
     loop {
-        match client.post(&url, body).await {
+        match client.post(&post).await.and_then(require_success) {
             Err(error) if error.is_retryable() && attempts < ATTEMPTS_MAX => attempts += 1,
-            result => return result,
+            result => return result.map(drop),
         }
         sleep(backoff.next_delay()).await;
     }

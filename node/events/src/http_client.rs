@@ -1,12 +1,13 @@
-//! The HTTP client for webhooks. Each request has its own connection, and redirects are not followed.
+//! The HTTP client for webhooks, listener authentication and directory listings. Each request has its own connection,
+//! and redirects are not followed.
 
 use std::{convert::Infallible, error::Error, future::ready, io, iter, net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_cluster::tls::provider;
-use autoradio_icy::response::authorization;
+use autoradio_icy::response::{ResponseHead, authorization};
 use http_body_util::Full;
 use hyper::{
-    Request, StatusCode,
+    Request,
     body::Bytes,
     header::{AUTHORIZATION, CONNECTION, CONTENT_TYPE, USER_AGENT},
 };
@@ -26,41 +27,52 @@ use tokio::{
 };
 use url::{Position, Url};
 
-/// The timeout of one attempt, from the DNS lookup to the response head.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The media type of a form.
+pub const FORM: &str = "application/x-www-form-urlencoded";
 /// The connect timeout for each address of the receiver.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Limits concurrent DNS lookups, because they share the blocking threads with disk IO.
 static DNS_LOOKUPS: Semaphore = Semaphore::const_new(32);
+/// The concurrent DNS lookups of one client. An unresponsive name server so leaves lookups for the other clients.
+const CLIENT_LOOKUPS_MAX: usize = 8;
 
-/// Why a webhook request failed. No message contains the URL's credentials, path or query.
+/// Why a request failed. No message contains the URL's credentials, path or query.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PostError {
+pub enum PostError {
+    /// The URL cannot be parsed.
     #[error("invalid URL: {0}")]
     Url(#[from] url::ParseError),
+    /// The URL or a header is not valid in HTTP.
     #[error("invalid request: {0}")]
     InvalidRequest(#[from] hyper::http::Error),
+    /// The DNS lookup failed.
     #[error("cannot resolve the host: {0}")]
     Resolve(io::Error),
+    /// The machine has no usable CA certificates.
     #[error("cannot load the trusted CA certificates: {0}; install the package ca-certificates")]
     Certificates(io::Error),
+    /// The TLS configuration is invalid.
     #[error("cannot set up TLS: {0}")]
     Tls(#[from] rustls::Error),
+    /// The connection failed, or the response is not HTTP.
     #[error("the request failed: {}", root_cause(.0))]
     Transport(#[from] legacy::Error),
-    #[error("no response within {RESPONSE_TIMEOUT:?}")]
-    TimedOut,
-    #[error("the receiver returned HTTP {}", .0.as_u16())]
-    Status(StatusCode),
+    /// The response did not arrive in time.
+    #[error("no response within {0:?}")]
+    TimedOut(Duration),
+    /// The response has a status that the caller does not accept.
+    #[error("the receiver returned HTTP {0}")]
+    Status(u16),
 }
 
 impl PostError {
     /// Whether another attempt may succeed.
-    pub(super) fn is_retryable(&self) -> bool {
+    #[must_use]
+    pub fn is_retryable(&self) -> bool {
         match self {
             Self::Url(_) | Self::InvalidRequest(_) => false,
-            Self::Status(status) => matches!(status.as_u16(), 408 | 429 | 500..),
-            Self::Resolve(_) | Self::Certificates(_) | Self::Tls(_) | Self::Transport(_) | Self::TimedOut => true,
+            Self::Status(status) => matches!(status, 408 | 429 | 500..),
+            Self::Resolve(_) | Self::Certificates(_) | Self::Tls(_) | Self::Transport(_) | Self::TimedOut(_) => true,
         }
     }
 }
@@ -71,27 +83,57 @@ fn root_cause(error: &legacy::Error) -> String {
     causes.last().map_or_else(|| error.to_string(), ToString::to_string)
 }
 
-/// Posts JSON to webhook receivers. Cheap to clone.
+/// One POST request.
+#[derive(Clone, Copy)]
+pub struct Post<'a> {
+    /// The receiver. Credentials in the URL are sent as Basic authentication.
+    pub url: &'a Url,
+    /// The body's media type.
+    pub content_type: &'static str,
+    /// The body.
+    pub body: &'a str,
+    /// The value of the `Authorization` header, used only if the URL has no credentials.
+    pub authorization: Option<&'a str>,
+    /// The timeout from the DNS lookup to the response head.
+    pub timeout: Duration,
+}
+
+/// Posts to URLs that an owner has configured. Cheap to clone.
 ///
-/// Private addresses are allowed: only owners can add webhooks, and most receivers are on private networks.
-#[derive(Clone, Default)]
-pub(super) struct WebhookClient {
+/// Private addresses are allowed, because most receivers are on private networks.
+#[derive(Clone, Debug)]
+pub struct HttpClient {
     /// The TLS configuration. It is loaded for the first HTTPS request, so that plain HTTP works on a machine without
     /// CA certificates.
     tls: Arc<OnceCell<Arc<ClientConfig>>>,
+    lookups: Arc<Semaphore>,
 }
 
-impl WebhookClient {
-    /// Makes one attempt, which succeeds on a 2xx status. Credentials in the URL are sent as Basic authentication.
-    pub(super) async fn post(&self, url: &Url, json: &str) -> Result<(), PostError> {
-        let status = timeout(RESPONSE_TIMEOUT, self.send(url, json)).await.map_err(|_| PostError::TimedOut)??;
-        if status.is_success() { Ok(()) } else { Err(PostError::Status(status)) }
+impl Default for HttpClient {
+    fn default() -> Self {
+        Self { tls: Arc::default(), lookups: Arc::new(Semaphore::new(CLIENT_LOOKUPS_MAX)) }
+    }
+}
+
+impl HttpClient {
+    /// A client that shares this client's CA certificates, but has its own limit on DNS lookups.
+    #[must_use]
+    pub fn with_own_lookups(&self) -> Self {
+        Self { tls: self.tls.clone(), ..Self::default() }
     }
 
-    async fn send(&self, url: &Url, json: &str) -> Result<StatusCode, PostError> {
-        let request = request(url, json)?;
-        let tls = self.tls_config(url).await?;
-        let addresses = resolve(url.clone()).await.map_err(PostError::Resolve)?;
+    /// Makes one attempt, and returns the response's head whatever its status is.
+    ///
+    /// # Errors
+    /// No response arrived.
+    pub async fn post(&self, post: &Post<'_>) -> Result<ResponseHead, PostError> {
+        timeout(post.timeout, Box::pin(self.send(post))).await.map_err(|_| PostError::TimedOut(post.timeout))?
+    }
+
+    async fn send(&self, post: &Post<'_>) -> Result<ResponseHead, PostError> {
+        let request = request(post)?;
+        let tls = self.tls_config(post.url).await?;
+        let addresses = self.resolve(post.url.clone()).await.map_err(PostError::Resolve)?;
         // Scale the connect timeout by the size of the larger address family. hyper divides the timeout among the
         // addresses of each family, and tries both families at once.
         let ipv4 = addresses.iter().filter(|address| address.is_ipv4()).count();
@@ -110,7 +152,11 @@ impl WebhookClient {
             .http1_allow_spaces_after_header_name_in_responses(true)
             .http1_allow_obsolete_multiline_headers_in_responses(true)
             .build(HttpsConnector::from((tcp, tls)));
-        Ok(client.request(request).await?.status())
+        let response = client.request(request).await?;
+        let headers = response.headers().iter();
+        let headers = headers
+            .map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).trim().to_owned()));
+        Ok(ResponseHead { status: response.status().as_u16(), headers: headers.collect() })
     }
 
     async fn tls_config(&self, url: &Url) -> Result<Arc<ClientConfig>, PostError> {
@@ -124,28 +170,41 @@ impl WebhookClient {
         };
         self.tls.get_or_try_init(load).await.cloned().map_err(PostError::Certificates)
     }
+
+    async fn resolve(&self, url: Url) -> io::Result<Vec<SocketAddr>> {
+        if url.domain().is_none() {
+            return url.socket_addrs(|| None);
+        }
+        let own = self.lookups.clone().acquire_owned().await.map_err(io::Error::other)?;
+        let shared = DNS_LOOKUPS.acquire().await.map_err(io::Error::other)?;
+        // An unresponsive name server blocks the thread even after the caller times out. The permits therefore move
+        // into the thread, and are released only when the lookup ends.
+        spawn_blocking(move || {
+            let _permits = (own, shared);
+            url.socket_addrs(|| None)
+        })
+        .await?
+    }
 }
 
-fn request(url: &Url, json: &str) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
+fn request(post: &Post<'_>) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
+    let url = post.url;
     let mut request = Request::post(format!("{}://{}", url.scheme(), &url[Position::BeforeHost..Position::AfterQuery]))
         .header(USER_AGENT, concat!("autoradio/", env!("CARGO_PKG_VERSION")))
-        .header(CONTENT_TYPE, "application/json")
+        .header(CONTENT_TYPE, post.content_type)
         .header(CONNECTION, "close");
-    if let Some(credentials) = authorization(url) {
+    if let Some(credentials) = authorization(url).as_deref().or(post.authorization) {
         request = request.header(AUTHORIZATION, credentials);
     }
-    request.body(Full::from(json.to_owned()))
+    request.body(Full::from(post.body.to_owned()))
 }
 
-async fn resolve(url: Url) -> io::Result<Vec<SocketAddr>> {
-    let permit = DNS_LOOKUPS.acquire().await.map_err(io::Error::other)?;
-    // An unresponsive name server blocks the thread even after the caller times out. The permit therefore moves into
-    // the thread, and is released only when the lookup ends.
-    spawn_blocking(move || {
-        let _permit = permit;
-        url.socket_addrs(|| None)
-    })
-    .await?
+/// Accepts a response with a 2xx status.
+///
+/// # Errors
+/// The response has another status.
+pub fn require_success(response: ResponseHead) -> Result<ResponseHead, PostError> {
+    if (200..300).contains(&response.status) { Ok(response) } else { Err(PostError::Status(response.status)) }
 }
 
 #[cfg(test)]
@@ -167,8 +226,10 @@ mod tests {
             stream.write_all(format!("{head}\r\n\r\n").as_bytes()).await.unwrap();
             String::from_utf8(request).unwrap()
         };
-        let (client, url) = (WebhookClient::default(), Url::parse(&url).unwrap());
-        tokio::join!(receive, client.post(&url, "{}"))
+        let (client, url) = (HttpClient::default(), Url::parse(&url).unwrap());
+        let (authorization, timeout) = (Some("Basic unused"), Duration::from_secs(20));
+        let post = Post { url: &url, content_type: "application/json", body: "{}", authorization, timeout };
+        tokio::join!(receive, async { client.post(&post).await.and_then(require_success).map(drop) })
     }
 
     #[tokio::test]
