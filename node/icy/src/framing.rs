@@ -38,6 +38,21 @@ impl Framing {
         matches!(self, Self::Ended)
     }
 
+    /// Whether the connection's next bytes show that the body does not have this framing. For a chunked body, `raw` must
+    /// be its first bytes.
+    #[must_use]
+    pub fn is_contradicted_by(&self, raw: &[u8]) -> bool {
+        match self {
+            Self::Unframed => false,
+            Self::Ended => !raw.is_empty(),
+            Self::Length(left) => raw.len() as u64 > *left,
+            Self::Chunked(_) => {
+                let digits = raw.iter().take_while(|byte| byte.is_ascii_hexdigit()).count();
+                raw.get(digits).is_some_and(|next| digits == 0 || !(next.is_ascii_whitespace() || *next == b';'))
+            }
+        }
+    }
+
     /// Consumes the connection's next bytes and returns the ranges of `raw` that hold body data.
     ///
     /// # Errors

@@ -10,7 +10,9 @@ use base64::{
 
 use crate::charset::to_text;
 
+mod lenient;
 mod parse;
+pub use lenient::source_path;
 pub use parse::{head_from_parts, parse_head, parse_head_with_charset};
 
 /// Maximum size of a head. hyper and nginx have similar limits, and encoders send less than 1 KiB.
@@ -148,11 +150,11 @@ impl RequestHead {
         mime_type(&self.headers)
     }
 
-    /// The stream information from the `ice-*` and `icy-*` headers.
+    /// The stream information from the `ice-*`, `icy-*` and `x-audiocast-*` headers.
     ///
     /// Keys are in lower case without the prefix (`ice-name` becomes `name`). Values are truncated and have no control
     /// characters.
-    /// `ice-` takes precedence over `icy-`. `icy-br` and `icy-pub` get the keys of their `ice-` equivalents, `bitrate`
+    /// The prefixes take precedence in that order. `icy-br` and `icy-pub` get the keys of their `ice-` equivalents, `bitrate`
     /// and `public`.
     #[must_use]
     pub fn ice(&self) -> BTreeMap<String, String> {
@@ -207,10 +209,10 @@ pub(crate) fn mime_type(headers: &[(String, String)]) -> Option<String> {
 /// Extracts stream information from request or response headers. See [`RequestHead::ice`].
 pub(crate) fn ice_headers(headers: &[(String, String)]) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
-    for prefix in ["ice-", "icy-"] {
+    for prefix in ["ice-", "icy-", "x-audiocast-"] {
         for (name, value) in headers {
             let Some(name) =
-                name.strip_prefix(prefix).filter(|n| !n.is_empty() && !["metadata", "metaint"].contains(n))
+                name.strip_prefix(prefix).filter(|n| !n.is_empty() && !["metadata", "metaint", "password"].contains(n))
             else {
                 continue;
             };

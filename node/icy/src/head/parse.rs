@@ -2,7 +2,7 @@
 
 use encoding_rs::Encoding;
 
-use super::{HeadResult, MAX_HEAD_BYTES, MAX_HEADERS, RequestHead, Version};
+use super::{HeadResult, MAX_HEAD_BYTES, MAX_HEADERS, RequestHead, Version, lenient};
 use crate::{
     charset::{self, to_text},
     target::parse_target,
@@ -26,7 +26,8 @@ const MALFORMED_HEADER: Rejection = (400, "a header line is malformed");
 /// target (some encoders do not escape titles).
 ///
 /// Rejects anything that two parsers could interpret differently: spaces before a colon, bare carriage returns, NUL,
-/// conflicting lengths, a length together with chunked encoding, and duplicate `Host` headers.
+/// conflicting lengths, a length together with chunked encoding, and duplicate `Host` headers. Sources and title updates
+/// are exempt from these checks, so the caller must not read another request from their connections.
 #[must_use]
 pub fn parse_head(bytes: &[u8]) -> HeadResult {
     parse_head_with_charset(bytes, None)
@@ -83,8 +84,15 @@ fn read(bytes: &[u8], fallback: Option<&'static Encoding>) -> Result<Option<(Req
     check_method_so_far(rest)?;
     let Some(line_end) = rest.iter().position(|b| *b == b'\n') else { return Ok(None) };
     let line = rest.get(..line_end).unwrap_or_default();
-    let line = request_line(line.strip_suffix(b"\r").unwrap_or(line))?;
+    let (uses_crlf, line) = (line.ends_with(b"\r"), request_line(line)?);
     let after_line = rest.get(line_end + 1..).unwrap_or_default();
+    if lenient::applies(line.0, line.1) {
+        let Some((raw, length)) = lenient::headers(after_line, uses_crlf) else { return Ok(None) };
+        if raw.len() > MAX_HEADERS {
+            return Err(TOO_MANY_HEADERS);
+        }
+        return Ok(Some((decode(line, raw.into_iter(), fallback)?, blank + line_end + 1 + length)));
+    }
     let mut header_slots = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let (length, raw) = match httparse::parse_headers(after_line, &mut header_slots) {
         Ok(httparse::Status::Complete(found)) => found,
@@ -104,7 +112,7 @@ fn decode<'a>(
 ) -> Result<RequestHead, Rejection> {
     let headers = headers.map(|(name, value)| (name.to_ascii_lowercase(), trimmed(to_text(value, fallback)))).collect();
     let decoded = parse_target(target, fallback).map_err(|reason| (400, reason))?;
-    let head = RequestHead {
+    let mut head = RequestHead {
         method: to_text(method, None),
         target: to_text(target, None),
         path: decoded.path,
@@ -112,8 +120,12 @@ fn decode<'a>(
         version,
         headers,
     };
-    check_framing(&head)?;
-    check_host(&head)?;
+    if lenient::applies(method, target) {
+        lenient::normalize(&mut head);
+    } else {
+        check_framing(&head)?;
+        check_host(&head)?;
+    }
     Ok(head)
 }
 
@@ -137,23 +149,30 @@ fn check_method_so_far(rest: &[u8]) -> Result<(), Rejection> {
     }
     let well_formed = method.iter().all(|b| is_token_byte(*b)) && !(end.is_some() && method.is_empty());
     if !well_formed || method.len() > MAX_METHOD_BYTES {
-        return Err((400, "this is not an HTTP request; sources must use HTTP (PUT or SOURCE)"));
+        return Err((
+            400,
+            "this is not an HTTP request; a SHOUTcast encoder needs a mount with --shoutcast, and that mount's port",
+        ));
     }
     Ok(())
 }
 
-fn is_token_byte(byte: u8) -> bool {
+pub(super) fn is_token_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte)
 }
 
 /// Splits `METHOD target VERSION` at the first and last space, so the target may contain spaces.
 fn request_line(line: &[u8]) -> Result<(&[u8], &[u8], Version), Rejection> {
+    let mut words = line.split(|b| *b == b' ').filter(|word| !word.is_empty());
+    let is_lenient = words.next().zip(words.next()).is_some_and(|(method, target)| lenient::applies(method, target));
+    let line = if is_lenient { line.trim_ascii_end() } else { line.strip_suffix(b"\r").unwrap_or(line) };
     check_no_controls(line)?;
     let malformed = (400, "the request line must be METHOD /path HTTP/1.x");
     let first = line.iter().position(|b| *b == b' ').ok_or(malformed)?;
     let last = line.iter().rposition(|b| *b == b' ').filter(|last| *last > first).ok_or(malformed)?;
     let (method, target) = (line.get(..first).unwrap_or_default(), line.get(first + 1..last).unwrap_or_default());
     let version = match line.get(last + 1..).unwrap_or_default() {
+        other if is_lenient => lenient::version(other).ok_or(malformed)?,
         b"HTTP/1.0" => Version::Http10,
         b"HTTP/1.1" => Version::Http11,
         b"ICE/1.0" => Version::Ice10,

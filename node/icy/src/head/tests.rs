@@ -93,7 +93,7 @@ fn ambiguous_requests_are_rejected() {
     ] {
         assert_eq!(status(&get(headers)), expected, "{headers:?}");
     }
-    assert_eq!(status("PUT /a HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n"), 400);
+    assert_eq!(status("POST /a HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n"), 400);
     assert_eq!(status("GET /a HTTP/2.0\r\n\r\n"), 505);
     assert_eq!(status("GET /a\r\n\r\n"), 400);
     assert_eq!(status("GET /a XTTP/1.0\r\n\r\n"), 400);

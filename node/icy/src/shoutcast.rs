@@ -1,0 +1,244 @@
+//! The SHOUTcast v1 source protocol: its ports, its handshake, and the mounts that a password may belong to.
+//!
+//! The encoder connects to the source port and sends a password on one line. The server responds with [`ACCEPTED`]. The
+//! encoder then sends `icy-*` headers, an empty line and the audio. It sends titles to `/admin.cgi` on the port below.
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::{Catalog, Mount, MountName};
+
+use crate::{
+    charset::{self, to_text},
+    head::{HeadResult, MAX_AUTHORIZATION_BYTES, RequestHead, bounded_text, parse_head_with_charset},
+};
+
+/// The source port of a mount that sets none.
+const DEFAULT_PORT: u16 = 8001;
+/// The stream id that encoders use unless they are given another.
+const DEFAULT_SID: u32 = 1;
+/// The maximum length of a rejection, because encoders read the response into small buffers.
+const REJECTION_BYTES_MAX: usize = 200;
+
+/// The response to a correct password, as Icecast sends it.
+pub const ACCEPTED: &[u8] = b"OK2\r\nicy-caps:11\r\n\r\n";
+/// The response to a wrong password. Encoders look for these words.
+pub const INVALID_PASSWORD: &str = "invalid password";
+/// The password with which libshout probes a server before it logs in. It expects a rejection.
+pub const PROBE_PASSWORD: &str = "!POKE";
+
+/// A mount and the password to check against it.
+pub type Candidate<'a> = (MountName, &'a str);
+
+/// The port on which the mount accepts SHOUTcast sources, if it does.
+#[must_use]
+pub fn source_port(mount: &Mount) -> Option<u16> {
+    mount.shoutcast.then(|| mount.shoutcast_port.map_or(Some(DEFAULT_PORT), |port| u16::try_from(port).ok())).flatten()
+}
+
+/// The ports on which mounts accept SHOUTcast sources.
+#[must_use]
+pub fn source_ports(catalog: &Catalog) -> BTreeSet<u16> {
+    catalog.mounts.values().filter_map(|mount| source_port(mount)).collect()
+}
+
+/// The HTTP ports to which SHOUTcast encoders send titles. Source ports are left out, because they serve HTTP too.
+#[must_use]
+pub fn title_ports(catalog: &Catalog) -> BTreeSet<u16> {
+    let sources = source_ports(catalog);
+    sources.iter().map(|port| port.saturating_sub(1)).filter(|port| *port > 0 && !sources.contains(port)).collect()
+}
+
+/// The mounts that a source on `port` may mean, in the order in which to check them. A password that ends in `:#SID`
+/// selects the mount with that stream id. It is then also tried unchanged, because a real password may end that way.
+#[must_use]
+pub fn source_candidates<'a>(catalog: &Catalog, port: u16, password: &'a str) -> Vec<Candidate<'a>> {
+    with_passwords(catalog, &mounts_on(catalog, |own| own == port), password)
+}
+
+/// The mounts that a title without `mount=` may be meant for, in the order in which to check them. The title arrived on
+/// `port`. `selected` is the mount that `sid=` selects, or the default mount.
+#[must_use]
+pub fn title_candidates<'a>(
+    catalog: &Catalog,
+    port: u16,
+    (sid, selected): (Option<u32>, Option<MountName>),
+    password: &'a str,
+) -> Vec<Candidate<'a>> {
+    let mut mounts = Vec::new();
+    if sid.is_none_or(|sid| sid == DEFAULT_SID) {
+        mounts = mounts_on(catalog, |own| own.checked_sub(1) == Some(port));
+        mounts.extend(mounts_on(catalog, |own| own == port));
+        if mounts.is_empty() {
+            mounts.extend(selected.clone());
+            mounts.extend(mounts_on(catalog, |_| true).into_iter().filter(|name| Some(name) != selected.as_ref()));
+        }
+    }
+    if let Some(selected) = selected.filter(|selected| !mounts.contains(selected)) {
+        mounts.push(selected);
+    }
+    with_passwords(catalog, &mounts, password)
+}
+
+/// The SHOUTcast mounts on the wanted ports: first by stream id, then those without an id by name.
+fn mounts_on(catalog: &Catalog, is_wanted: impl Fn(u16) -> bool) -> Vec<MountName> {
+    let mut mounts: Vec<_> =
+        catalog.mounts.iter().filter(|(_, mount)| source_port(mount).is_some_and(&is_wanted)).collect();
+    mounts.sort_by_key(|(_, mount)| mount.sid.unwrap_or(u32::MAX));
+    mounts.into_iter().map(|(name, _)| name.clone()).collect()
+}
+
+fn with_passwords<'a>(catalog: &Catalog, mounts: &[MountName], password: &'a str) -> Vec<Candidate<'a>> {
+    let mut candidates = Vec::new();
+    if let Some((bare, sid)) = password.rsplit_once(":#")
+        && let Ok(sid) = sid.parse::<u32>()
+    {
+        match mounts.iter().find(|name| catalog.mounts.get(*name).is_some_and(|mount| mount.sid == Some(sid))) {
+            Some(name) => candidates.push((name.clone(), bare)),
+            None if sid == DEFAULT_SID => candidates.extend(mounts.iter().map(|name| (name.clone(), bare))),
+            None => {}
+        }
+    }
+    candidates.extend(mounts.iter().map(|name| (name.clone(), password)));
+    candidates
+}
+
+/// Whether a connection's first bytes start an HTTP request instead of a password.
+#[must_use]
+pub fn is_http(first_bytes: &[u8]) -> bool {
+    ["GET /", "HEAD /", "PUT /", "SOURCE /", "OPTIONS "].iter().any(|start| first_bytes.starts_with(start.as_bytes()))
+}
+
+/// The result of parsing one step of the handshake from the bytes received so far.
+#[derive(Clone, PartialEq, Eq)]
+pub enum Parsed<T> {
+    /// More bytes are needed.
+    Incomplete,
+    /// The value, and the number of bytes that it took.
+    Complete(T, usize),
+    /// The input is invalid, for this reason.
+    Invalid(&'static str),
+}
+
+/// Parses the password line, which may end in LF, CRLF or CRCRLF.
+#[must_use]
+pub fn parse_password(bytes: &[u8]) -> Parsed<String> {
+    // SHOUTcast v2 starts with Ultravox's sync byte and a zero, and TLS with a handshake record. Neither sends a line.
+    match bytes {
+        [0x5a, 0, ..] => return Parsed::Invalid("SHOUTcast v2 is not supported; choose SHOUTcast v1 or Icecast"),
+        [0x16, 3, ..] => return Parsed::Invalid("the SHOUTcast port has no TLS; turn TLS off in the encoder"),
+        _ => {}
+    }
+    match bytes.iter().take(MAX_AUTHORIZATION_BYTES).position(|byte| *byte == b'\n') {
+        Some(end) => Parsed::Complete(to_text(&bytes[..end], None).trim_end_matches('\r').to_owned(), end + 1),
+        None if bytes.len() >= MAX_AUTHORIZATION_BYTES => Parsed::Invalid("the password line is longer than 1 KiB"),
+        None => Parsed::Incomplete,
+    }
+}
+
+/// Parses the headers that follow the password, as those of an Icecast source. `charset` is the mount's setting.
+#[must_use]
+pub fn parse_headers(bytes: &[u8], charset: Option<&str>) -> Parsed<RequestHead> {
+    const REQUEST_LINE: &[u8] = b"SOURCE / HTTP/1.0\n";
+    // Some encoders send an empty line after the password. It ends the headers only if no header follows.
+    let blank = bytes.iter().take(MAX_AUTHORIZATION_BYTES).take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
+    let Some(start) = bytes.get(blank..blank + 3) else { return Parsed::Incomplete };
+    let is_header = [b"icy", b"ice", b"con"].iter().any(|name| start.eq_ignore_ascii_case(*name));
+    let skipped = if is_header { blank } else { 0 };
+    match parse_head_with_charset(&[REQUEST_LINE, &bytes[skipped..]].concat(), charset) {
+        HeadResult::Incomplete => Parsed::Incomplete,
+        HeadResult::Head { head, body_offset } => Parsed::Complete(head, skipped + body_offset - REQUEST_LINE.len()),
+        HeadResult::Bad { reason, .. } => Parsed::Invalid(reason),
+    }
+}
+
+/// The line that rejects a source. It never contains `OK`, which libshout accepts anywhere in the response.
+#[must_use]
+pub fn rejection(reason: &str) -> Vec<u8> {
+    format!("{}\r\n", bounded_text(reason, REJECTION_BYTES_MAX).replace("OK", "Ok")).into_bytes()
+}
+
+/// Decodes a title request's query again, in the charset of the mount that the password has selected.
+#[must_use]
+pub fn with_charset(head: &RequestHead, charset: Option<&str>) -> RequestHead {
+    let charset = charset.and_then(|name| charset::by_label(name.as_bytes()));
+    let query = crate::target::parse_target(head.target.as_bytes(), charset).map(|target| target.query);
+    RequestHead { query: query.unwrap_or_else(|_| head.query.clone()), ..head.clone() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn catalog() -> Catalog {
+        let mut catalog = Catalog::default();
+        for (name, shoutcast, shoutcast_port, sid) in [
+            ("/a", true, None, None),
+            ("/b", true, Some(8001), Some(2)),
+            ("/c", true, Some(8002), None),
+            ("/plain", false, Some(9001), Some(3)),
+        ] {
+            let mount = Mount { shoutcast, shoutcast_port, sid, ..Mount::default() };
+            catalog.mounts.insert(MountName::parse(name).unwrap(), mount.into());
+        }
+        catalog
+    }
+
+    fn listed(candidates: &[Candidate<'_>]) -> String {
+        candidates.iter().map(|(name, password)| format!("{name}={password}")).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn only_shoutcast_mounts_open_ports() {
+        assert_eq!(source_ports(&catalog()), BTreeSet::from([8001, 8002]));
+        assert_eq!(title_ports(&catalog()), BTreeSet::from([8000]));
+    }
+
+    #[test]
+    fn port_and_stream_id_select_the_mounts_of_a_source() {
+        for (port, password, expected) in [
+            (8001, "p", "/b=p /a=p"),
+            (8001, "p:#2", "/b=p /b=p:#2 /a=p:#2"),
+            (8002, "p:#1", "/c=p /c=p:#1"),
+            (8002, "p:#2", "/c=p:#2"),
+            (9001, "p", ""),
+        ] {
+            assert_eq!(listed(&source_candidates(&catalog(), port, password)), expected);
+        }
+    }
+
+    #[test]
+    fn port_and_stream_id_select_the_mounts_of_a_title() {
+        let plain = MountName::parse("/plain").ok();
+        for (port, selection, expected) in [
+            (8000, (None, None), "/b=p /a=p"),
+            (8000, (Some(1), plain.clone()), "/b=p /a=p /plain=p"),
+            (8000, (Some(3), plain.clone()), "/plain=p"),
+            (8001, (None, None), "/c=p /b=p /a=p"),
+            (80, (None, plain), "/plain=p /b=p /a=p /c=p"),
+        ] {
+            assert_eq!(listed(&title_candidates(&catalog(), port, selection, "p")), expected);
+        }
+    }
+
+    #[test]
+    fn handshake_accepts_every_line_ending() {
+        for end in ["\n", "\r\n", "\r\r\n"] {
+            let line = format!("a b{end}");
+            assert!(parse_password(format!("{line}icy").as_bytes()) == Parsed::Complete("a b".into(), line.len()));
+            for lead in ["", end] {
+                let text = format!("{lead}icy-name:Radio{end}icy-irc:{end}{end}audio");
+                let Parsed::Complete(head, length) = parse_headers(text.as_bytes(), None) else { panic!("{text:?}") };
+                assert_eq!((head.ice()["name"].as_str(), &text[length..]), ("Radio", "audio"));
+            }
+        }
+        assert!(matches!(parse_headers(b"\r\n\xff\xfb\x90", None), Parsed::Complete(_, 2)));
+    }
+
+    #[test]
+    fn other_protocols_and_endless_lines_are_invalid() {
+        for bytes in [&b"\x5a\0\x10\x09"[..], b"\x16\x03\x01", &[b'a'; MAX_AUTHORIZATION_BYTES]] {
+            assert!(matches!(parse_password(bytes), Parsed::Invalid(_)));
+        }
+        assert_eq!(rejection("DJ OKAN\nis early"), b"DJ OkANis early\r\n");
+    }
+}
