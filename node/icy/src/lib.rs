@@ -15,6 +15,7 @@ pub mod response;
 pub mod response_heads;
 pub mod route;
 pub mod sender_messages;
+pub mod shoutcast;
 pub mod stream_info;
 pub mod target;
 pub mod xml;

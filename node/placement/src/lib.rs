@@ -33,6 +33,7 @@ pub mod own_address;
 pub mod playing;
 pub mod reach;
 pub mod readiness;
+pub mod rejected_sources;
 pub mod seeded_hash;
 pub mod senders;
 pub mod settings;

@@ -12,6 +12,7 @@ use crate::{
     link::Link,
     playing::ChangeTimes,
     reach::{ConnectFailure, ReachabilityReport},
+    rejected_sources::RejectedSource,
     settings::ClusterSettings,
     transcode::TranscoderLoad,
 };
@@ -141,6 +142,9 @@ pub struct Load {
     /// Why the node recently refused the data from these mounts' sources.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub refused: BTreeMap<MountName, String>,
+    /// The sources that the node has recently rejected, newest first. Not for public pages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rejected_sources: Vec<RejectedSource>,
     /// Why the node's last attempts to fetch these relayed mounts failed. Secrets are redacted.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub relay_failures: BTreeMap<MountName, String>,
