@@ -1,9 +1,7 @@
-//! Renders `/status.json` (our format) and `/status-json.xsl` (Icecast's format, with totals for the cluster).
+//! Renders `/status.json`. The page is public, so it leaves out hidden mounts and the addresses of sources.
 
-use std::sync::Arc;
-
-use autoradio_icy::paths::url_path;
-use autoradio_machine::{Mount, MountName, NodeId, hex_id};
+use autoradio_icy::visibility::{is_hidden, is_protected, is_public, public_problems};
+use autoradio_machine::{Catalog, Mount, MountName, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView,
     eligibility::{eligibility, is_alive},
@@ -15,7 +13,6 @@ use autoradio_placement::{
 };
 use autoradio_text::Title;
 use serde::Serialize;
-use serde_json::{Map, Value, json};
 
 /// The body of `/status.json`. Field names are stable within an `apiVersion`, but new fields may be added.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -104,7 +101,7 @@ pub struct MountStatus {
     pub origin: Option<String>,
     /// The epoch of the claim.
     pub epoch: Option<u64>,
-    /// The source's address and user agent.
+    /// Always `null`, because the source's address is not public.
     pub source: Option<String>,
     /// The stream's MIME type.
     pub content_type: Option<String>,
@@ -121,6 +118,18 @@ pub struct MountStatus {
     pub refused: Option<String>,
     /// The nodes that hold the mount's log.
     pub holders: Vec<String>,
+    /// Whether the mount is offered to stream directories.
+    pub public: bool,
+    /// Whether listeners need an account, a signed link or the approval of an authentication URL.
+    pub protected: bool,
+}
+
+impl MountStatus {
+    /// Removes the name of a hidden mount that plays as this mount's fallback.
+    pub(crate) fn into_public(mut self, catalog: &Catalog) -> Self {
+        self.playing.name.take_if(|name| MountName::parse(name).is_ok_and(|name| is_hidden(catalog, &name)));
+        self
+    }
 }
 
 /// Builds the status from a cluster view.
@@ -132,7 +141,7 @@ pub fn status(view: &ClusterView) -> Status {
     let alive_nodes = || nodes.iter().filter(|n| n.is_alive);
     let cluster = ClusterStatus {
         health: health.status,
-        problems: health.problems,
+        problems: public_problems(&view.catalog, health.problems),
         revision: view.catalog.revision,
         leader: view.leader.map(|id| node_label(view, id)),
         has_quorum: view.quorum,
@@ -143,7 +152,8 @@ pub fn status(view: &ClusterView) -> Status {
         listeners: alive_nodes().map(|n| u64::from(n.listeners)).sum(),
         sent_bits_per_s: alive_nodes().fold(0, |sum, n| sum.saturating_add(n.sent_bits_per_s)),
     };
-    let mounts = view.catalog.mounts.iter().map(|(name, mount)| mount_status(view, &logs, name, mount)).collect();
+    let shown = view.catalog.mounts.iter().filter(|(name, _)| !is_hidden(&view.catalog, name));
+    let mounts = shown.map(|(name, mount)| mount_status(view, &logs, name, mount).into_public(&view.catalog)).collect();
     Status { api_version: "v1", cluster, nodes, mounts }
 }
 
@@ -205,14 +215,13 @@ pub(crate) fn mount_status(
         _ => "held",
     };
     let best = best.filter(|_| state != "silent");
-    let source = claim.map(|c| format!("{} {}", c.origin.source, c.origin.user_agent).trim().to_owned());
     MountStatus {
         name: mount.to_string(),
         state,
         playing: playing(view, logs, mount, settings),
         origin: claim.map(|c| node_label(view, c.origin.node)),
         epoch: claim.map(|c| c.epoch),
-        source,
+        source: None,
         content_type: claim.map(|claim| logs.content_type(mount, claim).to_owned()),
         codec: best.map(|l| l.codec.clone()).unwrap_or_default(),
         bitrate_bits_per_s: best.map(|l| l.bitrate_bits_per_s).unwrap_or_default(),
@@ -220,97 +229,9 @@ pub(crate) fn mount_status(
         title: best.map(|l| l.title.clone()).unwrap_or_default(),
         refused: view.refused(mount).cloned(),
         holders: sorted_labels(view, held().map(|(id, _)| id)),
+        public: is_public(&view.catalog, mount),
+        protected: is_protected(&view.catalog, mount),
     }
-}
-
-/// The server details shown in `/status-json.xsl`.
-#[derive(Clone, Copy, Debug)]
-pub struct IcecastServer<'a> {
-    /// The administrator's contact address.
-    pub admin: &'a str,
-    /// The server's location, as free text.
-    pub location: &'a str,
-    /// Program and version.
-    pub server_id: &'a str,
-    /// When the process started, ISO 8601.
-    pub start_iso8601: &'a str,
-}
-
-/// Placeholder for the requested host. It cannot occur elsewhere in the page, because control characters are removed
-/// from all untrusted text.
-const HOST: &str = "\u{1}\u{1}";
-
-/// [`HOST`] after JSON escaping.
-const HOST_IN_JSON: &str = r"\u0001\u0001";
-
-/// A rendered `/status-json.xsl` with a placeholder for the host, so that one rendering serves requests for any host
-/// name.
-#[derive(Clone, Debug)]
-pub struct IcecastStatus(String);
-
-impl IcecastStatus {
-    /// The page for a request to `host`, which may include a port. `host` is not escaped, so the caller must have
-    /// validated it.
-    #[must_use]
-    pub fn for_host(&self, scheme: &str, host: &str) -> String {
-        self.0.replace(&format!("http://{HOST_IN_JSON}"), &format!("{scheme}://{host}")).replace(HOST_IN_JSON, host)
-    }
-}
-
-/// Renders `/status-json.xsl`. As in Icecast, `source` is an object for one mount on air, an array for several, and
-/// absent for none.
-/// Listener peaks and stream start times are omitted, because the view does not have them.
-#[must_use]
-pub fn icecast_status_json(view: &ClusterView, server: &IcecastServer<'_>) -> IcecastStatus {
-    let logs = LogHolders::of(view);
-    let mut sources: Vec<Value> = view
-        .catalog
-        .mounts
-        .iter()
-        .filter(|(name, _)| view.catalog.origins.contains_key(*name))
-        .map(|(name, mount)| icecast_source(view, name, mount, &mount_status(view, &logs, name, mount)))
-        .collect();
-    let mut stats = Map::new();
-    stats.insert("admin".into(), json!(server.admin));
-    stats.insert("host".into(), json!(HOST));
-    stats.insert("location".into(), json!(server.location));
-    stats.insert("server_id".into(), json!(server.server_id));
-    stats.insert("server_start_iso8601".into(), json!(server.start_iso8601));
-    match sources.len() {
-        0 => {}
-        1 => drop(stats.insert("source".into(), sources.swap_remove(0))),
-        _ => drop(stats.insert("source".into(), Value::Array(sources))),
-    }
-    IcecastStatus(json!({ "icestats": stats }).to_string())
-}
-
-fn icecast_source(view: &ClusterView, name: &MountName, mount: &Arc<Mount>, status: &MountStatus) -> Value {
-    let claim = view.catalog.origins.get(name);
-    let announced = |key: &str| claim.and_then(|c| c.origin.ice.get(key)).filter(|v| !v.is_empty()).cloned();
-    let mut out = Map::new();
-    let mut put = |key: &str, value: Option<String>| {
-        if let Some(value) = value {
-            let clean = value.chars().filter(|c| !c.is_control()).collect();
-            out.insert(key.to_owned(), Value::String(clean));
-        }
-    };
-    put("audio_info", announced("audio-info"));
-    put("genre", announced("genre").or_else(|| mount.genre.clone()));
-    put("playing", Some(status.playing.kind.to_string()));
-    put("playing_name", status.playing.name.clone());
-    put("playing_reason", Some(status.playing.reason.clone()));
-    put("server_description", announced("description").or_else(|| mount.description.clone()));
-    put("server_name", announced("name").or_else(|| mount.title.clone()));
-    put("server_type", status.content_type.clone());
-    put("server_url", announced("url").or_else(|| mount.url.clone()));
-    put("title", Some(status.title.text().to_owned()).filter(|t| !t.is_empty()));
-    out.extend(status.playing.since_ms.map(|since_ms| ("playing_since_ms".into(), json!(since_ms))));
-    out.insert("listenurl".into(), json!(format!("http://{HOST}{}", url_path(name))));
-    out.insert("bitrate".into(), json!(status.bitrate_bits_per_s.saturating_add(500) / 1000));
-    out.insert("listeners".into(), json!(status.listeners));
-    // Icecast's own template ends each source with a `dummy` field, and some programs expect it.
-    out.insert("dummy".into(), Value::Null);
-    Value::Object(out)
 }
 
 #[cfg(test)]

@@ -2,10 +2,9 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use autoradio_machine::Mount;
-
 use crate::{
-    head::bounded_text,
+    audio_info,
+    head::{MAX_HEAD_BYTES, bounded_text},
     media_type::{self, SANDBOX_HEADERS},
 };
 
@@ -34,10 +33,10 @@ pub struct ListenerResponse<'a> {
     pub date: &'a str,
     /// The media type that the source announced. It is served only if it is on the allow-list.
     pub content_type: &'a str,
-    /// The source's stream information ([`crate::head::RequestHead::ice`]).
+    /// The stream's details ([`crate::stream_info::of_mount`]).
     pub ice: &'a BTreeMap<String, String>,
-    /// The mount's settings.
-    pub mount: &'a Mount,
+    /// Whether the mount is offered to stream directories ([`crate::visibility::is_public`]).
+    pub is_public: bool,
     /// Whether the stream carries a metadata block after every [`METAINT_BYTES`] of audio.
     pub icy_metadata: bool,
     /// The measured bit rate, used if the source announced none. 0 while unknown.
@@ -48,28 +47,27 @@ pub struct ListenerResponse<'a> {
 /// for `Range: bytes=0-`. Icecast does the same, and players expect it of a live stream.
 #[must_use]
 pub fn listener_head(response: &ListenerResponse<'_>) -> Response {
-    let ListenerResponse { date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s } = *response;
+    let ListenerResponse { date, content_type, ice, is_public, icy_metadata, bitrate_bits_per_s } = *response;
     let mut out = start(200, "OK", "Close", date);
     out.add_headers(&[("Content-Type", media_type::for_listeners(content_type)), ("Accept-Ranges", "none")]);
     out.add_headers(&SANDBOX_HEADERS);
     out.add_headers(&NO_CACHE_HEADERS);
     out.add_header("Access-Control-Expose-Headers", EXPOSE_HEADERS);
-    let announced = |name: &str| ice.get(name).map(String::as_str).filter(|v| !v.is_empty());
-    let set = |value: &'_ Option<String>| value.clone().filter(|v| !v.is_empty());
-    let mut icy = |name: &'static str, value: Option<String>| {
-        if let Some(value) = value.as_deref().map(clean).filter(|v| !v.is_empty()) {
+    let mut icy = |name: &'static str, value: Option<&str>| {
+        if let Some(value) = value.map(clean).filter(|v| !v.is_empty()) {
             out.add_header(name, value.into_owned());
         }
     };
-    icy("icy-br", bitrate_kbit_per_s(ice, bitrate_bits_per_s).map(|rate| rate.to_string()));
-    icy("icy-description", announced("description").map(str::to_owned).or_else(|| set(&mount.description)));
-    icy("icy-genre", announced("genre").map(str::to_owned).or_else(|| set(&mount.genre)));
-    icy("icy-name", announced("name").map(str::to_owned).or_else(|| set(&mount.title)));
-    icy("icy-pub", Some(if mount.public && announced("public") != Some("0") { "1" } else { "0" }.to_owned()));
-    icy("icy-url", announced("url").map(str::to_owned).or_else(|| set(&mount.url)));
+    let info = |key: &str| ice.get(key).map(String::as_str);
+    icy("icy-br", bitrate_kbit_per_s(ice, bitrate_bits_per_s).map(|rate| rate.to_string()).as_deref());
+    icy("icy-description", info("description"));
+    icy("icy-genre", info("genre"));
+    icy("icy-name", info("name"));
+    icy("icy-pub", Some(if is_public { "1" } else { "0" }));
+    icy("icy-url", info("url"));
     if icy_metadata {
-        icy("icy-metadata", Some("1".to_owned()));
-        icy("icy-metaint", Some(METAINT_BYTES.to_string()));
+        icy("icy-metadata", Some("1"));
+        icy("icy-metaint", Some(&METAINT_BYTES.to_string()));
     }
     out
 }
@@ -90,21 +88,13 @@ const EXPOSE_HEADERS: &str = "icy-br, icy-description, icy-genre, icy-metaint, i
 
 /// A stream's bit rate as announced by its source, or else as measured.
 pub fn bitrate_kbit_per_s(ice: &BTreeMap<String, String>, measured_bits_per_s: u64) -> Option<u64> {
-    let announced = [ice.get("bitrate").cloned(), audio_info(ice, "bitrate")].into_iter().flatten();
+    let in_audio_info = audio_info::entries(ice).find(|(name, _)| matches!(*name, "bitrate" | "ice-bitrate"));
+    let announced =
+        [ice.get("bitrate").map(String::as_str), in_audio_info.map(|(_, value)| value)].into_iter().flatten();
     announced
         .filter_map(|announced| announced.parse().ok())
         .chain([measured_bits_per_s.saturating_add(500) / 1_000])
         .find(|rate| *rate > 0)
-}
-
-/// A number from `ice-audio-info` (`ice-bitrate=128;ice-channels=2`, with or without the prefix).
-fn audio_info(ice: &BTreeMap<String, String>, wanted: &str) -> Option<String> {
-    ice.get("audio-info")?.split(';').find_map(|pair| {
-        let (name, value) = pair.split_once('=')?;
-        let name = name.trim();
-        let name = name.strip_prefix("ice-").unwrap_or(name);
-        (name == wanted).then(|| value.trim().to_owned())
-    })
 }
 
 /// Sanitizes a header value: removes control characters and truncates it to [`MAX_VALUE_BYTES`].
@@ -122,6 +112,8 @@ pub enum RefusalReason {
     Unauthorized,
     /// 403: another source is sending.
     MountInUse,
+    /// 403: the DJ's password is right, but the DJ may not send now. The text says when the time slot is.
+    OutsideSlot(String),
     /// 404: no such mount.
     UnknownMount,
     /// 404: the mount exists but has no source.
@@ -138,7 +130,7 @@ impl RefusalReason {
     pub fn status(&self) -> u16 {
         match self {
             Self::Unauthorized => 401,
-            Self::MountInUse => 403,
+            Self::MountInUse | Self::OutsideSlot(_) => 403,
             Self::UnknownMount | Self::NoSource => 404,
             Self::Busy(_) => 503,
             Self::Other(status, _) => *status,
@@ -153,7 +145,9 @@ impl RefusalReason {
             Self::MountInUse => "Mountpoint in use: another source is sending to it".into(),
             Self::UnknownMount => "The file you requested could not be found: there is no such mount".into(),
             Self::NoSource => "The mount exists, but no source is sending to it now; try again later".into(),
-            Self::Busy(reason) | Self::Other(_, reason) => bounded_text(reason, MAX_VALUE_BYTES),
+            Self::OutsideSlot(reason) | Self::Busy(reason) | Self::Other(_, reason) => {
+                bounded_text(reason, MAX_VALUE_BYTES)
+            }
         }
     }
 }
@@ -162,8 +156,11 @@ impl RefusalReason {
 #[must_use]
 pub fn refusal(refuse: &RefusalReason, date: &str, with_body: bool) -> Response {
     // Encoders show the reason phrase to their users, so it matches Icecast's.
-    let phrase =
-        if *refuse == RefusalReason::MountInUse { "Mountpoint in use" } else { reason_phrase(refuse.status()) };
+    let phrase = match refuse {
+        RefusalReason::MountInUse => "Mountpoint in use",
+        RefusalReason::OutsideSlot(_) => "Outside your time slot",
+        _ => reason_phrase(refuse.status()),
+    };
     let mut out = start(refuse.status(), phrase, "Close", date);
     match refuse {
         RefusalReason::Unauthorized => out.add_header("WWW-Authenticate", format!("Basic realm=\"{SERVER}\"")),
@@ -207,10 +204,11 @@ pub const METADATA_UPDATED: &str = "Metadata update successful";
 /// Redirects a listener to another node. Uses 302, the only redirect that Icecast's relays and old players follow.
 #[must_use]
 pub fn redirect(location: &str, date: &str, with_body: bool) -> Response {
-    let location = clean(location);
+    // The location may carry a listener's token, so it can be as long as the request was.
+    let location = bounded_text(location, MAX_HEAD_BYTES);
     let body = ["This stream is at ", &location, "\n"].concat();
     let mut out = start(302, "Found", "Close", date);
-    out.add_header("Location", location.into_owned());
+    out.add_header("Location", location);
     finish(out, PLAIN_TEXT, &body, with_body)
 }
 

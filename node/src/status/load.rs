@@ -17,7 +17,8 @@ fn complaint(ctx: &Context) -> String {
 /// Builds this node's report, including its state of each mount. Each call uses the next sequence number, so only one
 /// task may call it.
 #[must_use]
-pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
+pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load {
+    ctx.http.logs.shows().add_listener_peaks(&mut mounts);
     let metrics = &ctx.metrics;
     let mut https = ctx.https.load(ctx.http.https_ports.open());
     https.problems.extend(ctx.http.https_ports.problem());
@@ -25,6 +26,7 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         sequence: metrics.next_report(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         uptime_s: metrics.life.uptime().as_secs(),
+        started_ms: u64::try_from(metrics.life.started_at().as_millisecond()).ok(),
         listeners: u32::try_from(metrics.http.listeners.get() + metrics.icecast.icecast_listeners.get()).unwrap_or(0),
         // Take the larger rate, because listeners may be served through a network device that is not measured.
         sent_bytes_per_s: metrics.sent_rate().max(metrics.device_rate(ctx.config.detected.device.as_deref())),

@@ -3,12 +3,10 @@
 mod by_mount;
 pub mod exposition;
 pub mod load;
-mod page_cache;
 mod router;
 mod scrape;
 pub(crate) mod statsd;
 mod web;
 
-use page_cache::PageCache;
 pub use router::router;
 pub(crate) use scrape::{ByLabel, register};

@@ -1,14 +1,10 @@
-//! The pages: `/`, `/player.js`, `/player.html`, `/status.json`, `/status-json.xsl`, `/metrics`, `/healthz`.
+//! Connects the public pages of the route table to their handlers.
 
 use std::sync::Arc;
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
-use autoradio_http::status_json::{IcecastServer, IcecastStatus, icecast_status_json, status};
-use autoradio_icy::{
-    forwarded::Client,
-    route::table::{Page, status_pages},
-};
-use autoradio_placement::{ClusterView, eligibility, isolation};
+use autoradio_http::pages::{self, StatusPages};
+use autoradio_icy::route::table::{Page, status_pages};
 use axum::{
     Router,
     extract::{Request, State},
@@ -17,76 +13,60 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use bytes::Bytes;
 use prometheus_client::registry::Registry;
 
 use super::{
-    PageCache,
     scrape::{self, ByLabel},
     web,
 };
 use crate::{context::Context, metrics::Metrics};
 
-/// State of the page handlers.
+/// Renders this node's metrics.
 #[derive(Clone)]
-pub(super) struct Pages {
-    pub(super) view: ViewHandle,
-    pub(super) metrics: Arc<Metrics>,
+pub(super) struct MetricsPage {
+    view: ViewHandle,
+    metrics: Arc<Metrics>,
     /// `None` in tests of the pages alone.
-    pub(super) raft: Option<RaftHandle>,
-    pub(super) stop: tokio_util::sync::CancellationToken,
-    pub(super) caches: Caches,
+    raft: Option<RaftHandle>,
+    by_label: ByLabel,
 }
 
-impl Pages {
-    pub(super) fn of(ctx: &Context) -> Self {
-        let Context { view, metrics, raft, stop, .. } = ctx.clone();
-        Self {
-            view,
-            metrics,
-            raft: Some(raft),
-            stop,
-            caches: Caches { by_label: ByLabel::of(ctx), ..Caches::default() },
-        }
+impl MetricsPage {
+    pub(super) fn new(ctx: &Context, by_label: ByLabel) -> Self {
+        Self { view: ctx.view.clone(), metrics: ctx.metrics.clone(), raft: Some(ctx.raft.clone()), by_label }
     }
 
     /// The text of `/metrics`.
-    pub(super) async fn metrics(&self) -> String {
+    pub(super) async fn text(&self) -> String {
         let view = self.view.now();
-        let by_label = self.caches.by_label.text(view.clone()).await;
+        let by_label = self.by_label.text(view.clone()).await;
         let register = |registry: &mut Registry| scrape::register(registry, &view, self.raft.as_ref());
         self.metrics.render(register, &by_label, &Registry::default())
     }
 }
 
-/// The caches of the expensive pages.
-#[derive(Clone, Default)]
-pub(super) struct Caches {
-    status: PageCache<Bytes>,
-    icecast: PageCache<Arc<IcecastStatus>>,
-    by_label: ByLabel,
-}
-
 /// The pages of this node.
 pub fn router(ctx: Context) -> Router {
-    routes(Pages::of(&ctx))
+    let metrics = MetricsPage::new(&ctx, ByLabel::of(&ctx).without_hidden_mounts());
+    routes(StatusPages::new(ctx.view, ctx.metrics.life.clone(), Some(ctx.raft), ctx.stop), &metrics)
 }
 
-pub(super) fn routes(pages: Pages) -> Router {
+fn routes(status: StatusPages, metrics_page: &MetricsPage) -> Router {
     let handler = |page| match page {
         Page::Index => get(web::index),
+        Page::IcecastIndex => get(pages::to_front_page),
         Page::PlayerScript => get(web::player),
         Page::PlayerFrame => get(web::frame),
-        Page::Status => get(status_json),
-        Page::IcecastStatus => get(icecast_json),
-        Page::Metrics => get(metrics),
-        Page::Health => get(healthz),
+        Page::Status => get(pages::status_json),
+        Page::IcecastStatus => get(pages::icecast_json),
+        Page::Metrics => get(metrics).with_state(metrics_page.clone()),
+        Page::Health => get(pages::healthz),
     };
     status_pages()
         .fold(Router::new(), |router, (path, page)| router.route(path, handler(page)))
         .fallback(not_found)
         .layer(middleware::from_fn(secure))
-        .with_state(pages)
+        .with_state(status)
 }
 
 /// Adds the security and caching headers to every response.
@@ -111,89 +91,13 @@ async fn secure(request: Request, next: Next) -> Response {
     response
 }
 
-async fn status_json(State(pages): State<Pages>) -> Response {
-    let view = pages.view.now();
-    let write = move || {
-        let mut status = status(&view);
-        for mount in &mut status.mounts {
-            // Remove the source's address, because this page is public.
-            mount.source = None;
-        }
-        Bytes::from(serde_json::to_vec(&status).expect("plain data always serializes"))
-    };
-    match pages.caches.status.get(write).await {
-        Some(text) => ([(header::CONTENT_TYPE, "application/json")], text).into_response(),
-        None => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-    }
-}
-
-async fn metrics(State(pages): State<Pages>) -> Response {
-    let text = pages.metrics().await;
+async fn metrics(State(page): State<MetricsPage>) -> Response {
+    let text = page.text().await;
     ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], text).into_response()
-}
-
-/// For load balancers and supervisors: whether this node should get listeners.
-async fn healthz(State(pages): State<Pages>) -> Response {
-    match unhealthy(&pages, &pages.view.now()) {
-        // Streams keep playing on a full disk, so the node is still healthy.
-        None if pages.raft.as_ref().is_some_and(|raft| raft.space().full) => {
-            (StatusCode::OK, "ok; the disk is full, and changes are refused until there is room\n").into_response()
-        }
-        None => (StatusCode::OK, "ok\n").into_response(),
-        Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response(),
-    }
-}
-
-fn unhealthy(pages: &Pages, view: &ClusterView) -> Option<String> {
-    if pages.stop.is_cancelled() {
-        return Some("the node is stopping".to_owned());
-    }
-    if let Some(fatal) = pages.raft.as_ref().and_then(|raft| raft.status().fatal) {
-        return Some(format!("Raft has stopped: {fatal}"));
-    }
-    if !pages.metrics.life.ready() {
-        return Some("the node is starting".to_owned());
-    }
-    if let Some(own) = view.loads.get(&view.me).filter(|_| isolation::fails_health_check(view)) {
-        return Some(format!("this node gets no new listeners: {}", isolation::reason(&own.load.starved)));
-    }
-    // A node without a majority is healthy while it has audio (invariant 5). A node at its limits is healthy too.
-    match eligibility::eligibility(view, view.me) {
-        Ok(())
-        | Err(
-            eligibility::IneligibleReason::ClientsFull
-            | eligibility::IneligibleReason::BandwidthFull
-            | eligibility::IneligibleReason::Starved,
-        ) => None,
-        Err(why) => Some(format!("this node gets no new listeners: {why}")),
-    }
 }
 
 async fn not_found() -> Response {
     (StatusCode::NOT_FOUND, "There is nothing here. The stations of this cluster are listed on /\n").into_response()
-}
-
-/// The cluster's totals in Icecast's format. Web players on other sites read this page.
-async fn icecast_json(State(pages): State<Pages>, request: Request) -> Response {
-    let client = request.extensions().get::<Client>();
-    let (scheme, host) = client.map_or(("http", None), |client| (client.scheme(), client.host.as_deref()));
-    let (view, started_at) = (pages.view.now(), pages.metrics.life.started_at());
-    let settings = view.settings.clone();
-    let host = host.or(settings.domain()).unwrap_or("localhost");
-    let write = move || {
-        let server = IcecastServer {
-            admin: "",
-            location: "",
-            server_id: concat!("autoradio ", env!("CARGO_PKG_VERSION")),
-            start_iso8601: &started_at.to_string(),
-        };
-        Arc::new(icecast_status_json(&view, &server))
-    };
-    let Some(status) = pages.caches.icecast.get(write).await else {
-        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
-    };
-    let headers = [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"), (header::CONTENT_TYPE, "application/json")];
-    (headers, status.for_host(scheme, host)).into_response()
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use autoradio_icy::forwarded::Client;
 use axum::body::Body;
 use base64::Engine;
 use http_body_util::BodyExt;
@@ -11,22 +12,25 @@ use super::*;
 
 const PAGE: &str = include_str!("web/index.html");
 
+struct Pages {
+    router: Router,
+    metrics: Arc<Metrics>,
+    stop: CancellationToken,
+}
+
 fn pages() -> Pages {
-    let metrics = Arc::new(Metrics::default());
+    let (metrics, stop) = (Arc::new(Metrics::default()), CancellationToken::new());
     metrics.life.set_ready(true);
-    Pages {
-        view: ViewHandle::channel(autoradio_placement::fixture::view()).1,
-        metrics,
-        raft: None,
-        stop: CancellationToken::new(),
-        caches: Caches::default(),
-    }
+    let view = ViewHandle::channel(autoradio_placement::fixture::view()).1;
+    let status = StatusPages::new(view.clone(), metrics.life.clone(), None, stop.clone());
+    let page = MetricsPage { view, metrics: metrics.clone(), raft: None, by_label: ByLabel::default() };
+    Pages { router: routes(status, &page), metrics, stop }
 }
 
 async fn get_from(pages: &Pages, path: &str) -> (StatusCode, axum::http::HeaderMap, String) {
     let client = Client { host: Some("radio.test:8000".into()), ..Client::at(([192, 0, 2, 1], 9).into()) };
     let request = Request::builder().uri(path).extension(client).body(Body::empty()).unwrap();
-    let response = routes(pages.clone()).oneshot(request).await.unwrap();
+    let response = pages.router.clone().oneshot(request).await.unwrap();
     let (status, headers) = (response.status(), response.headers().clone());
     let body = response.into_body().collect().await.unwrap().to_bytes();
     (status, headers, String::from_utf8(body.to_vec()).unwrap())

@@ -4,6 +4,9 @@
 use std::sync::Arc;
 
 use autoradio_cluster::raft::RaftHandle;
+use autoradio_http::pages::PageCache;
+use autoradio_icy::visibility::is_hidden;
+use autoradio_machine::MountName;
 use autoradio_placement::{
     ClusterView, eligibility,
     health::{DNS_SERVING, health},
@@ -22,7 +25,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use super::{PageCache, by_mount::ByMount};
+use super::by_mount::ByMount;
 use crate::{context::Context, metrics::exposition};
 
 type ByName = Family<Vec<(&'static str, String)>, Gauge>;
@@ -56,23 +59,31 @@ pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option
 pub(crate) struct ByLabel {
     text: PageCache<Arc<str>>,
     mount_logs: MountLogs,
+    omits_hidden_mounts: bool,
 }
 
 impl ByLabel {
     pub(crate) fn of(context: &Context) -> Self {
-        Self { text: PageCache::default(), mount_logs: context.http.logs.clone() }
+        Self { text: PageCache::default(), mount_logs: context.http.logs.clone(), omits_hidden_mounts: false }
+    }
+
+    /// The gauges for the public ports.
+    pub(super) fn without_hidden_mounts(self) -> Self {
+        Self { text: PageCache::default(), omits_hidden_mounts: true, ..self }
     }
 
     /// Renders the gauges for `view`, or returns text cached less than a second ago.
     pub(crate) async fn text(&self, view: Arc<ClusterView>) -> Arc<str> {
-        let mount_logs = self.mount_logs.clone();
+        let (mount_logs, omits_hidden_mounts) = (self.mount_logs.clone(), self.omits_hidden_mounts);
         let write = move || {
+            let is_shown = |name: &&MountName| !(omits_hidden_mounts && is_hidden(&view.catalog, name));
+            let names: Vec<&MountName> = view.catalog.mounts.keys().filter(is_shown).collect();
             let text = exposition(|registry| {
                 nodes(registry, &view);
                 links(registry, &view);
-                mounts(registry, &view);
-                logs(registry, &view, &mount_logs);
-                playing(registry, &view);
+                mounts(registry, &view, &names);
+                logs(registry, &view, &names, &mount_logs);
+                playing(registry, &view, &names);
                 cluster_health(registry, &view);
             });
             Arc::from(text)
@@ -144,11 +155,11 @@ fn links(registry: &mut Registry, view: &ClusterView) {
     registry.register("node_replication_lag_milliseconds", "How far a node's slowest copy of a mount is behind", lag);
 }
 
-fn mounts(registry: &mut Registry, view: &ClusterView) {
+fn mounts(registry: &mut Registry, view: &ClusterView, names: &[&MountName]) {
     let (mut listeners, mut live, mut epoch) = (ByMount::new(), ByMount::new(), ByMount::new());
     let (mut bitrate, mut source) = (ByMount::new(), ByMount::new());
     let here = view.loads.get(&view.me);
-    for name in view.catalog.mounts.keys() {
+    for &name in names {
         let log = here.and_then(|report| report.load.mounts.get(name));
         listeners.add(name, ConstGauge::new(log.map_or(0, |log| i64::from(log.listeners))));
         live.add(name, ConstGauge::new(i64::from(log.is_some_and(|log| log.live))));
@@ -164,11 +175,11 @@ fn mounts(registry: &mut Registry, view: &ClusterView) {
     registry.register("mount_epoch", "Epoch of a mount's newest frame on this node", epoch);
 }
 
-fn playing(registry: &mut Registry, view: &ClusterView) {
+fn playing(registry: &mut Registry, view: &ClusterView, names: &[&MountName]) {
     let (mut kinds, mut times, active) =
         (ByMount::new(), ByMount::new(), of_active_mounts(view, &LogHolders::of(view)));
     let changes = view.loads.get(&view.me).map(|own| own.load.playing_changed_ms.clone()).unwrap_or_default();
-    for name in view.catalog.mounts.keys() {
+    for &name in names {
         let idle = || (Kind::Nothing, changes.get(name).copied());
         let (kind, since_ms) = active.get(name).map_or_else(idle, |playing| (playing.kind, playing.since_ms));
         kinds.add(name, ConstGauge::new(kind as i64));
@@ -187,9 +198,9 @@ fn playing(registry: &mut Registry, view: &ClusterView) {
 
 /// Registers replication lag and gaps. Reads the mount logs directly, because this node's load report may be a second
 /// older than the origin's.
-fn logs(registry: &mut Registry, view: &ClusterView, mount_logs: &MountLogs) {
+fn logs(registry: &mut Registry, view: &ClusterView, names: &[&MountName], mount_logs: &MountLogs) {
     let (mut lag, mut gaps, reported) = (ByMount::new(), ByMount::new(), LogHolders::of(view));
-    for name in view.catalog.mounts.keys() {
+    for &name in names {
         let live = mount_logs.get(name);
         let at_origin = view.catalog.origins.get(name).and_then(|claim| reported.on(name, claim.origin.node));
         let behind = match (at_origin, live.as_ref().and_then(|live| live.newest())) {

@@ -14,7 +14,7 @@ use tokio::{
     time::{MissedTickBehavior, interval},
 };
 
-use super::{exposition, router::Pages};
+use super::{ByLabel, exposition, router::MetricsPage};
 use crate::{config::Statsd, context::Context};
 
 /// statsd's default flush interval.
@@ -37,12 +37,13 @@ pub(crate) fn start(context: &Context) {
 }
 
 async fn run(context: &Context, address: &str) {
-    let (pages, mut sent, mut has_failed) = (Pages::of(context), Arc::new(LastCounters::new()), false);
+    let page = MetricsPage::new(context, ByLabel::of(context));
+    let (mut sent, mut has_failed) = (Arc::new(LastCounters::new()), false);
     let mut ticks = interval(FLUSH_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let (text, context, to, before) = (pages.metrics().await, context.clone(), address.to_owned(), sent.clone());
+        let (text, context, to, before) = (page.text().await, context.clone(), address.to_owned(), sent.clone());
         let sending = spawn_blocking(move || {
             let client = connect(&to, &context.config.name)?;
             send(&client, &text, &context.metrics.events, &before)

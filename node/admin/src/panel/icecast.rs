@@ -1,71 +1,89 @@
 //! Icecast's commands below `/admin`.
 
 use autoradio_cluster::caller::Requester;
-use autoradio_http::panel::rules::icecast::{self, Server};
-use autoradio_icy::xml::{XML, response};
+use autoradio_http::panel::rules::icecast;
+use autoradio_icy::visibility::is_hidden;
 use autoradio_machine::{MountName, Right};
 use autoradio_placement::fallback;
 use autoradio_proto::peer::listeners_request::Action;
-use jiff::Timestamp;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::{Page, PanelRequest, listeners, login::login, no_source};
 use crate::{djs, error::from_refusal, mounts};
 
-const READ_COMMANDS: [&str; 3] = ["stats", "listmounts", "listclients"];
+const READ_COMMANDS: [&str; 7] =
+    ["stats", "listmounts", "listclients", "streamlist", "streamlist.txt", "updatemetadata", "buildm3u"];
 const WRITE_COMMANDS: [&str; 4] = ["killsource", "killclient", "moveclients", "fallbacks"];
 
 pub(super) async fn serve(call: &PanelRequest, command: &str) -> Page {
-    if WRITE_COMMANDS.contains(&command) {
+    // Without a destination, `moveclients` only lists the possible destinations.
+    let lists_destinations = command == "moveclients" && call.head.parameter("destination").is_none();
+    if WRITE_COMMANDS.contains(&command) && !lists_destinations {
         call.may_change()?;
-    } else if !READ_COMMANDS.contains(&command) {
+    } else if command == "manageauth" {
+        return Err(Status::invalid_argument("manageauth is not supported; manage accounts with radioctl listener"));
+    } else if !READ_COMMANDS.contains(&command) && !lists_destinations {
         let known = [&READ_COMMANDS[..], &WRITE_COMMANDS].concat().join(", ");
-        return Err(Status::invalid_argument(format!(
-            "Unrecognised command; supported commands (all XML): metadata, {known}"
-        )));
+        return Err(Status::invalid_argument(format!("Unrecognised command; supported commands: metadata, {known}")));
     }
     let mount = call.head.parameter("mount").map(MountName::parse).transpose().map_err(|_| no_source())?;
-    let login = login(call, mount.as_ref()).await?;
+    let (login, format) = (login(call, mount.as_ref()).await?, call.format);
     let body = match (command, &mount) {
-        ("stats", _) => stats(call, &login.mounts),
-        ("listmounts", _) => icecast::mounts(&call.stations(&login.mounts)),
+        ("stats", _) => icecast::stats(format, &call.server(), &call.stations(&login.mounts)),
+        ("listmounts" | "streamlist", _) => icecast::mounts(format, &call.stations(&login.mounts), None),
+        ("streamlist.txt", _) => return Ok(stream_list(call, login.mounts)),
         (_, None) => return Err(missing("mount")),
-        ("listclients", Some(mount)) => icecast::clients(&call.station(mount)?, &listeners::list(call, mount).await),
+        ("listclients", Some(mount)) => {
+            icecast::clients(format, &call.station(mount)?, &listeners::list(call, mount).await)
+        }
+        ("updatemetadata", Some(mount)) => icecast::title_form(format, &call.station(mount)?),
+        ("buildm3u", Some(mount)) => return playlist_with_login(call, mount),
         ("killsource", Some(mount)) => kill_source(call, &login.asker, mount).await?,
         ("killclient", Some(mount)) => kill_client(call, mount, "id").await?,
+        ("moveclients", Some(mount)) if lists_destinations => destinations(call, mount).await?,
         ("moveclients", Some(mount)) => move_clients(call, &login.asker, mount).await?,
         (_, Some(mount)) => set_fallback(call, &login.asker, mount).await?,
     };
-    Ok((XML, body))
+    Ok((format.mime(), body))
 }
 
 fn missing(parameter: &str) -> Status {
     Status::invalid_argument(format!("Missing parameter: {parameter}="))
 }
 
-fn stats(call: &PanelRequest, mounts: &[MountName]) -> String {
-    let server = Server {
-        scheme: call.client.scheme(),
-        host: call.client.host.as_deref().or(call.view.settings.domain()).unwrap_or("localhost"),
-        start_ms: call.context.life.started_at().as_millisecond().unsigned_abs(),
-        strftime: |ms, format| {
-            let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-            time.unwrap_or_default().strftime(format).to_string()
-        },
+/// Leaves out hidden mounts, because the Icecast that relays them would list them.
+fn stream_list(call: &PanelRequest, mut mounts: Vec<MountName>) -> (&'static str, String) {
+    mounts.retain(|mount| !is_hidden(&call.view.catalog, mount));
+    ("text/plain; charset=utf-8", icecast::stream_list(&call.stations(&mounts)))
+}
+
+fn playlist_with_login(call: &PanelRequest, mount: &MountName) -> Page {
+    let required = |name| call.head.parameter(name).ok_or_else(|| missing(name));
+    let (user, password) = (required("username")?, required("password")?);
+    Ok(("audio/x-mpegurl", icecast::playlist_with_login((call.client.scheme(), call.host()), mount, user, password)))
+}
+
+/// Lists the mounts that the request's login controls.
+async fn destinations(call: &PanelRequest, mount: &MountName) -> Result<String, Status> {
+    let mounts = match login(call, None).await {
+        Ok(login) => login.mounts,
+        // The password of an imported mount may be checked only when the request names that mount.
+        Err(status) if status.code() == Code::Unauthenticated => vec![mount.clone()],
+        Err(status) => return Err(status),
     };
-    icecast::stats(&server, &call.stations(mounts))
+    Ok(icecast::mounts(call.format, &call.stations(&mounts), Some(mount)))
 }
 
 pub(super) async fn kill_source(call: &PanelRequest, asker: &Requester, mount: &MountName) -> Result<String, Status> {
     djs::kick(&call.context.raft, asker, mount).await?;
-    Ok(response("Source Removed", true))
+    Ok(call.format.response("Source Removed", true))
 }
 
 /// Disconnects the listener whose id is in this parameter.
 pub(super) async fn kill_client(call: &PanelRequest, mount: &MountName, parameter: &str) -> Result<String, Status> {
     let id = call.head.parameter(parameter).and_then(|id| id.parse().ok()).ok_or_else(|| missing(parameter))?;
     let is_done = listeners::apply_action(call, mount, Action::Kill(id)).await? > 0;
-    Ok(response(&format!("Client {id} {}", if is_done { "removed" } else { "not found" }), is_done))
+    Ok(call.format.response(&format!("Client {id} {}", if is_done { "removed" } else { "not found" }), is_done))
 }
 
 async fn move_clients(call: &PanelRequest, asker: &Requester, mount: &MountName) -> Result<String, Status> {
@@ -78,7 +96,7 @@ async fn move_clients(call: &PanelRequest, asker: &Requester, mount: &MountName)
         return Err(Status::failed_precondition(why));
     }
     listeners::apply_action(call, mount, Action::MoveTo(other.to_string())).await?;
-    Ok(response(&format!("Clients moved from {mount} to {other}"), true))
+    Ok(call.format.response(&format!("Clients moved from {mount} to {other}"), true))
 }
 
 /// Works like `radioctl edit-mount --fallback`. An empty value clears the fallback.
@@ -90,5 +108,5 @@ async fn set_fallback(call: &PanelRequest, asker: &Requester, name: &MountName) 
         fallback::check(&call.view, name, mount)
     });
     changed.await?;
-    Ok(response("Fallback configured", true))
+    Ok(call.format.response("Fallback configured", true))
 }

@@ -6,13 +6,14 @@ mod listeners;
 mod login;
 mod shoutcast;
 
-use autoradio_http::panel::rules::Station;
-use autoradio_icy::{
-    forwarded::Client,
-    head::RequestHead,
-    route::table::panel_paths,
-    xml::{XML, response},
+use autoradio_http::{
+    pages::to_front_page,
+    panel::rules::{
+        Station,
+        icecast::{Server, server_version},
+    },
 };
+use autoradio_icy::{forwarded::Client, head::RequestHead, route::table::panel_paths, xml::Format};
 use autoradio_machine::MountName;
 use autoradio_placement::{ClusterView, log_holders::LogHolders};
 use axum::{
@@ -36,17 +37,25 @@ struct PanelRequest {
     view: ClusterView,
     client: Client,
     head: RequestHead,
+    /// HTML for the `.xsl` URLs, otherwise XML.
+    format: Format,
 }
 
 impl PanelRequest {
     /// Returns the stations for these mounts. Unknown mounts are skipped.
     fn stations<'a>(&'a self, names: &'a [MountName]) -> Vec<Station<'a>> {
         let logs = LogHolders::of_mounts(&self.view, names);
-        let (shows, now_ms) = (self.context.http.logs.shows(), self.context.peers.keyring().time().now_ms());
-        names
-            .iter()
-            .filter_map(|name| Station::of(&self.view, &logs, name, shows.listener_peak(name), now_ms))
-            .collect()
+        let now_ms = self.context.peers.keyring().time().now_ms();
+        names.iter().filter_map(|name| Station::of(&self.view, &logs, name, now_ms)).collect()
+    }
+
+    /// The host name that the client requested.
+    fn host(&self) -> &str {
+        self.client.host.as_deref().or(self.view.settings.domain()).unwrap_or("localhost")
+    }
+
+    fn server(&self) -> Server<'_> {
+        Server::of(&self.view, self.client.scheme(), self.host())
     }
 
     fn station<'a>(&'a self, name: &'a MountName) -> Result<Station<'a>, Status> {
@@ -90,20 +99,24 @@ async fn serve(
     Extension(client): Extension<Client>,
     Extension(head): Extension<RequestHead>,
 ) -> Response {
-    let call = PanelRequest { view: view_now(&context), context, client, head };
-    let page = match call.head.path.strip_prefix("/admin/") {
-        Some(command) => icecast::serve(&call, command.trim_end_matches(".xml")).await,
-        None => shoutcast::serve(&call).await,
+    let format = if head.path.ends_with(".xsl") || head.path == "/admin/" { Format::Html } else { Format::Xml };
+    let call = PanelRequest { view: view_now(&context), context, client, head, format };
+    let page = match (call.head.path.as_str(), call.head.path.strip_prefix("/admin/")) {
+        ("/auth.xsl", _) => return to_front_page().await,
+        ("/server_version.xsl", _) => Ok((format.mime(), server_version(&call.server()))),
+        (_, Some("")) => icecast::serve(&call, "stats").await,
+        (_, Some(command)) => icecast::serve(&call, command.trim_end_matches(".xml").trim_end_matches(".xsl")).await,
+        (_, None) => shoutcast::serve(&call).await,
     };
     let (status, (mime, body)) = match page {
         Ok(page) => (StatusCode::OK, page),
-        Err(refusal) => (http_status(refusal.code()), (XML, response(refusal.message(), false))),
+        Err(refusal) => (http_status(refusal.code()), (format.mime(), format.response(refusal.message(), false))),
     };
     let headers = [
         (header::CONTENT_TYPE, mime),
         (header::CACHE_CONTROL, "no-store"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        (header::CONTENT_SECURITY_POLICY, "default-src 'none'"),
+        (header::CONTENT_SECURITY_POLICY, "default-src 'none'; frame-ancestors 'none'"),
         // Allow any origin. With `*`, browsers still hide responses fetched with a remembered password from scripts.
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
     ];

@@ -1,9 +1,9 @@
 //! SHOUTcast's status pages and `admin.cgi`. The HTTP server handles the `updinfo` mode itself.
 
 use autoradio_http::panel::rules::shoutcast;
-use autoradio_icy::{alias, xml::XML};
+use autoradio_icy::{alias, visibility::is_hidden, xml::XML};
 use autoradio_machine::MountName;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::{Page, PanelRequest, icecast, listeners, login::login};
 
@@ -11,19 +11,29 @@ const JSON: &str = "application/json";
 /// The `viewjson` page that contains only the listeners.
 const LISTENERS_PAGE: &str = "3";
 
+fn no_mount() -> Status {
+    Status::not_found(
+        "select a mount with mount=/PATH, or assign this stream id to a mount: radioctl edit-mount /PATH --sid 1",
+    )
+}
+
 pub(super) async fn serve(call: &PanelRequest) -> Page {
-    let mount = alias::selected_mount(&call.view.catalog, &call.head).ok_or_else(|| {
-        Status::not_found(
-            "select a mount with mount=/PATH, or assign this stream id to a mount: radioctl edit-mount /PATH --sid 1",
-        )
-    })?;
-    let station = call.station(&mount)?;
+    let catalog = &call.view.catalog;
+    let mount = alias::selected_mount(catalog, &call.head).ok_or_else(no_mount)?;
+    if call.head.path == "/admin.cgi" {
+        return admin(call, &mount).await;
+    }
+    if is_hidden(catalog, &mount) {
+        // Without a login, a hidden mount gets the same response as a mount that does not exist.
+        let hide = |status: Status| if status.code() == Code::Unavailable { status } else { no_mount() };
+        login(call, Some(&mount)).await.map_err(hide)?;
+    }
+    let station = call.station(&mount)?.into_public(catalog);
     Ok(match call.head.path.as_str() {
         "/7.html" => ("text/html; charset=utf-8", shoutcast::seven_html(&station)),
         "/currentsong" => ("text/plain; charset=utf-8", station.title().to_owned()),
-        "/stats" if call.head.parameter("json") == Some("1") => (JSON, shoutcast::json(&station, None).to_string()),
-        "/stats" => (XML, shoutcast::xml(&station, None)),
-        _ => return admin(call, &mount).await,
+        _ if call.head.parameter("json") == Some("1") => (JSON, shoutcast::json(&station, None).to_string()),
+        _ => (XML, shoutcast::xml(&station, None)),
     })
 }
 

@@ -1,10 +1,14 @@
 //! Renders Icecast's and SHOUTcast's admin pages for station panels, with figures for the whole cluster.
 
 pub mod icecast;
+mod icecast_fields;
+pub mod icecast_json;
 pub mod shoutcast;
 
-use autoradio_icy::response_heads::bitrate_kbit_per_s;
-use autoradio_machine::{Mount, MountName, Origin};
+use std::collections::BTreeMap;
+
+use autoradio_icy::{response_heads::bitrate_kbit_per_s, stream_info, visibility::authenticator};
+use autoradio_machine::{Catalog, Mount, MountName, Origin};
 use autoradio_placement::{ClusterView, log_holders::LogHolders};
 
 use crate::status_json::{MountStatus, mount_status};
@@ -34,32 +38,37 @@ pub struct Station<'a> {
     mount: &'a Mount,
     /// `None` while the mount has no source.
     origin: Option<&'a Origin>,
+    /// The source's `ice-*` headers, with the mount's settings applied.
+    info: BTreeMap<String, String>,
     status: MountStatus,
     peak: u64,
     /// The maximum number of listeners.
     capacity: u64,
     connected_s: u64,
+    /// Icecast's name for the way in which listeners log in.
+    authenticator: Option<&'static str>,
 }
 
 impl<'a> Station<'a> {
-    /// Collects a mount's data from the view. `peak` is its peak listener count so far. Returns `None` if the mount
-    /// does not exist.
+    /// Collects a mount's data from the view. Returns `None` if the mount does not exist.
     #[must_use]
-    pub fn of(
-        view: &'a ClusterView,
-        logs: &LogHolders<'_>,
-        name: &'a MountName,
-        peak: u64,
-        now_ms: u64,
-    ) -> Option<Self> {
+    pub fn of(view: &'a ClusterView, logs: &LogHolders<'_>, name: &'a MountName, now_ms: u64) -> Option<Self> {
         let mount = view.catalog.mounts.get(name)?;
         let status = mount_status(view, logs, name, mount);
         let origin = view.catalog.origins.get(name).map(|claim| &*claim.origin);
         let total_slots = || view.catalog.members.values().map(|member| u64::from(member.public.max_clients)).sum();
         let connected_s =
             origin.and_then(|origin| origin.since_ms).map_or(0, |since| now_ms.saturating_sub(since) / 1_000);
-        let (peak, capacity) = (peak.max(status.listeners), mount.max_listeners.map_or_else(total_slots, u64::from));
-        Some(Self { name, mount, origin, status, peak, capacity, connected_s })
+        let peak = logs.listener_peak(name, status.epoch.unwrap_or(0));
+        let capacity = mount.max_listeners.map_or_else(total_slots, u64::from);
+        let (info, authenticator) = (stream_info::of_mount(&view.catalog, name), authenticator(&view.catalog, name));
+        Some(Self { name, mount, origin, info, status, peak, capacity, connected_s, authenticator })
+    }
+
+    /// Removes what a page without a login must not show.
+    #[must_use]
+    pub fn into_public(self, catalog: &Catalog) -> Self {
+        Self { status: self.status.into_public(catalog), ..self }
     }
 
     /// The current title, or an empty string if the mount has no source.
@@ -98,28 +107,16 @@ impl<'a> Station<'a> {
         }
     }
 
-    /// The source's `ice-*` value for `key`, or else the value `configured` in the mount's settings.
-    fn stream_info(&self, key: &str, configured: &'a Option<String>) -> &'a str {
-        let announced = self.origin.and_then(|origin| origin.ice.get(key)).filter(|said| !said.is_empty());
-        announced.or(configured.as_ref()).map_or("", String::as_str)
+    /// The value of one of the stream's details, or an empty string.
+    fn info(&self, key: &str) -> &str {
+        self.info.get(key).map_or("", String::as_str)
     }
 
     fn bitrate_kbit_per_s(&self) -> u64 {
-        self.origin.and_then(|origin| bitrate_kbit_per_s(&origin.ice, self.status.bitrate_bits_per_s)).unwrap_or(0)
+        self.origin.and_then(|_| bitrate_kbit_per_s(&self.info, self.status.bitrate_bits_per_s)).unwrap_or(0)
     }
 
     fn content_type(&self) -> &str {
         self.status.content_type.as_deref().unwrap_or_default()
-    }
-
-    /// Parses the sample rate and channel count from a codec description such as `mp3 44100 Hz stereo`.
-    fn sample_rate_and_channels(&self) -> Option<(u32, u32)> {
-        let (before, after) = self.status.codec.split_once(" Hz ")?;
-        let channels = match after.split(' ').next()? {
-            "mono" => 1,
-            "stereo" => 2,
-            number => number.parse().ok()?,
-        };
-        Some((before.rsplit(' ').next()?.parse().ok()?, channels))
     }
 }

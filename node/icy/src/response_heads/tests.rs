@@ -10,30 +10,29 @@ fn text(response: &Response) -> String {
     format!("{}\n\n{body}", head.replace("\r\n", "\n"))
 }
 
-fn listener(ice: &[(&str, &str)], mount: &Mount, icy_metadata: bool) -> String {
+fn listener(ice: &[(&str, &str)], is_public: bool, icy_metadata: bool) -> String {
     let ice = ice.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect();
     text(&listener_head(&ListenerResponse {
         bitrate_bits_per_s: 0,
         date: DATE,
         content_type: "audio/mpeg",
         ice: &ice,
-        mount,
+        is_public,
         icy_metadata,
     }))
 }
 
 #[test]
 fn listeners() {
-    let ice =
-        [("name", "Radio X"), ("audio-info", "ice-samplerate=44100;ice-bitrate=128"), ("public", "1"), ("url", "")];
-    let mount = Mount {
-        genre: Some("talk".into()),
-        url: Some("https://radio.test/".into()),
-        title: Some("not shown".into()),
-        public: true,
-        ..Mount::default()
-    };
-    insta::assert_snapshot!(listener(&ice, &mount, true), @r##"
+    let ice = [
+        ("name", "Radio X"),
+        ("audio-info", "ice-samplerate=44100;ice-bitrate=128"),
+        ("public", "0"),
+        ("description", ""),
+        ("genre", "talk"),
+        ("url", "https://radio.test/"),
+    ];
+    insta::assert_snapshot!(listener(&ice, true, true), @r##"
     HTTP/1.0 200 OK
     Server: autoradio
     Connection: Close
@@ -55,7 +54,7 @@ fn listeners() {
     icy-metadata: 1
     icy-metaint: 16000
     "##);
-    insta::assert_snapshot!(listener(&[], &Mount::default(), false), @r##"
+    insta::assert_snapshot!(listener(&[], false, false), @r##"
     HTTP/1.0 200 OK
     Server: autoradio
     Connection: Close
@@ -75,9 +74,9 @@ fn listeners() {
 
 #[test]
 fn header_injection_is_prevented() {
-    let mount = Mount { genre: Some("a\r\nX-Evil: 1\r\n\r\nbody".into()), ..Mount::default() };
+    let genre = "a\r\nX-Evil: 1\r\n\r\nbody";
     let long = "ü".repeat(2000);
-    let head = listener(&[("name", "x\nX-Evil: 2"), ("description", &long)], &mount, false);
+    let head = listener(&[("name", "x\nX-Evil: 2"), ("description", &long), ("genre", genre)], false, false);
     assert!(!head.contains("\nX-Evil"), "{head}");
     assert!(head.contains("icy-genre: aX-Evil: 1body\n"));
     assert!(head.lines().all(|line| line.len() < 600));

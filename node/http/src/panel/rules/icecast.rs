@@ -1,28 +1,17 @@
-//! Icecast's pages below `/admin`, with the element names of Icecast 2.4.
+//! Icecast's pages below `/admin`, with the element names of Icecast 2.4. Each is XML, or HTML at its `.xsl` URL.
 
-use autoradio_icy::{paths::url_path, xml::Xml};
+use autoradio_icy::{
+    paths::url_path,
+    target::percent_encode,
+    xml::{Format, Xml, escaped, html_page},
+};
+use autoradio_machine::MountName;
 
-use super::{Listener, SERVER_ID, Station};
-
-/// The server details shown in `/admin/stats`.
-#[derive(Clone, Copy, Debug)]
-pub struct Server<'a> {
-    /// `http` or `https`.
-    pub scheme: &'a str,
-    /// The host name that the panel requested.
-    pub host: &'a str,
-    /// When the node started, in milliseconds since 1970.
-    pub start_ms: u64,
-    /// Formats a time in milliseconds since 1970 with a `strftime` pattern.
-    pub strftime: fn(u64, &str) -> String,
-}
-
-impl Server<'_> {
-    fn time(&self, xml: &mut Xml, name: &str, at_ms: u64) {
-        xml.text(name, (self.strftime)(at_ms, "%a, %d %b %Y %H:%M:%S %z"));
-        xml.text(&format!("{name}_iso8601"), (self.strftime)(at_ms, "%Y-%m-%dT%H:%M:%S%z"));
-    }
-}
+pub use super::icecast_fields::Server;
+use super::{
+    Listener, Station,
+    icecast_fields::{Fields, playing_fields, private_source_fields, public_source_fields},
+};
 
 fn on_air<'a>(stations: &'a [Station<'a>]) -> impl Iterator<Item = &'a Station<'a>> {
     stations.iter().filter(|station| station.origin.is_some())
@@ -32,85 +21,71 @@ fn source(xml: &mut Xml, station: &Station<'_>, fill: impl FnOnce(&mut Xml)) {
     xml.element("source", Some(("mount", station.name.as_str())), fill);
 }
 
+fn write(xml: &mut Xml, fields: Fields) {
+    for (name, value) in fields {
+        xml.text(name, value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+    }
+}
+
+/// Renders `/server_version.xsl`.
+#[must_use]
+pub fn server_version(server: &Server<'_>) -> String {
+    Format::Html.document("icestats", |xml| write(xml, server.fields()))
+}
+
 /// Renders `/admin/stats`.
 #[must_use]
-pub fn stats(server: &Server<'_>, stations: &[Station<'_>]) -> String {
+pub fn stats(format: Format, server: &Server<'_>, stations: &[Station<'_>]) -> String {
     let listeners: u64 = stations.iter().map(|station| station.status.listeners).sum();
     let sources = on_air(stations).count() as u64;
-    Xml::document("icestats", |xml| {
-        xml.text("admin", "");
-        xml.text("clients", listeners + sources);
-        xml.text("host", server.host);
-        xml.text("listeners", listeners);
-        xml.text("location", "");
-        xml.text("server_id", SERVER_ID);
-        server.time(xml, "server_start", server.start_ms);
-        xml.text("sources", sources);
-        on_air(stations).for_each(|station| source(xml, station, |xml| source_stats(xml, server, station)));
+    let mut totals = server.fields();
+    totals.extend([
+        ("clients", (listeners + sources).into()),
+        ("listeners", listeners.into()),
+        ("sources", sources.into()),
+    ]);
+    format.document("icestats", |xml| {
+        write(xml, totals);
+        for station in on_air(stations) {
+            let mut fields = public_source_fields(server, station);
+            fields.extend(private_source_fields(station));
+            source(xml, station, |xml| write(xml, fields));
+        }
     })
 }
 
-fn source_stats(xml: &mut Xml, server: &Server<'_>, station: &Station<'_>) {
-    let mount = station.mount;
-    xml.text("audio_info", station.stream_info("audio-info", &None));
-    xml.text("bitrate", station.bitrate_kbit_per_s());
-    if let Some((samplerate, channels)) = station.sample_rate_and_channels() {
-        xml.text("channels", channels);
-        xml.text("samplerate", samplerate);
-    }
-    xml.text("genre", station.stream_info("genre", &mount.genre));
-    xml.text("listener_peak", station.peak);
-    xml.text("listeners", station.status.listeners);
-    xml.text("listenurl", format!("{}://{}{}", server.scheme, server.host, url_path(station.name)));
-    xml.text("max_listeners", mount.max_listeners.map_or("unlimited".into(), |most| most.to_string()));
-    xml.text("public", u8::from(mount.public));
-    xml.text("server_description", station.stream_info("description", &mount.description));
-    xml.text("server_name", station.stream_info("name", &mount.title));
-    xml.text("server_type", station.content_type());
-    xml.text("server_url", station.stream_info("url", &mount.url));
-    xml.text("title", station.title());
-    playing(xml, station);
-    let Some(origin) = station.origin else { return };
-    xml.text("source_ip", &origin.source);
-    xml.text("user_agent", &origin.user_agent);
-    if let Some(since_ms) = origin.since_ms {
-        server.time(xml, "stream_start", since_ms);
-    }
-}
-
-/// Writes our extensions to Icecast's elements: what the mount is playing, since when, and why.
-fn playing(xml: &mut Xml, station: &Station<'_>) {
-    let playing = &station.status.playing;
-    xml.text("playing", playing.kind);
-    if let Some(name) = &playing.name {
-        xml.text("playing_name", name);
-    }
-    xml.text("playing_reason", &playing.reason);
-    if let Some(since_ms) = playing.since_ms {
-        xml.text("playing_since_ms", since_ms);
-    }
-}
-
-/// Renders `/admin/listmounts`.
+/// Renders `/admin/listmounts`. `current` is the mount of a `moveclients` request that names no destination.
 #[must_use]
-pub fn mounts(stations: &[Station<'_>]) -> String {
-    Xml::document("icestats", |xml| {
+pub fn mounts(format: Format, stations: &[Station<'_>], current: Option<&MountName>) -> String {
+    format.document("icestats", |xml| {
+        if let Some(current) = current {
+            xml.text("current_source", current);
+        }
         for station in on_air(stations) {
             source(xml, station, |xml| {
                 xml.text("fallback", station.mount.fallback.first().map(ToString::to_string).unwrap_or_default());
                 xml.text("listeners", station.status.listeners);
+                if let Some(kind) = station.authenticator {
+                    xml.text("authenticator", kind);
+                }
                 xml.text("Connected", station.connected_s);
                 xml.text("content-type", station.content_type());
-                playing(xml, station);
+                write(xml, playing_fields(station));
             });
         }
     })
 }
 
+/// Renders `/admin/streamlist.txt`, from which another Icecast learns which mounts to relay.
+#[must_use]
+pub fn stream_list(stations: &[Station<'_>]) -> String {
+    on_air(stations).flat_map(|station| [station.name.as_str(), "\r\n"]).collect()
+}
+
 /// Renders `/admin/listclients`.
 #[must_use]
-pub fn clients(station: &Station<'_>, listeners: &[Listener]) -> String {
-    Xml::document("icestats", |xml| {
+pub fn clients(format: Format, station: &Station<'_>, listeners: &[Listener]) -> String {
+    format.document("icestats", |xml| {
         source(xml, station, |xml| {
             // Write both spellings. Icecast 2.4 uses `Listeners`, but panels written for icecast-kh look for
             // `listeners`.
@@ -126,4 +101,25 @@ pub fn clients(station: &Station<'_>, listeners: &[Listener]) -> String {
             }
         });
     })
+}
+
+/// Renders `/admin/updatemetadata`. Its HTML is a form that sets the title.
+#[must_use]
+pub fn title_form(format: Format, station: &Station<'_>) -> String {
+    if format == Format::Xml {
+        return format.document("icestats", |xml| source(xml, station, |_| {}));
+    }
+    let (mount, title) = (escaped(station.name.as_str()), escaped(station.title()));
+    html_page(&format!(
+        "<form action=\"/admin/metadata.xsl\"><input type=\"hidden\" name=\"mode\" value=\"updinfo\">\
+         <input type=\"hidden\" name=\"charset\" value=\"UTF-8\"><input type=\"hidden\" name=\"mount\" value=\"{mount}\">\
+         <label>Title of {mount} <input name=\"song\" value=\"{title}\"></label> <button>Update</button></form>"
+    ))
+}
+
+/// Renders `/admin/buildm3u`: a playlist whose URL contains a listener's credentials.
+#[must_use]
+pub fn playlist_with_login(origin: (&str, &str), mount: &MountName, user: &str, password: &str) -> String {
+    let ((scheme, host), encoded) = (origin, |text| percent_encode(text, b"-._~"));
+    format!("{scheme}://{}:{}@{host}{}\r\n", encoded(user), encoded(password), url_path(mount))
 }

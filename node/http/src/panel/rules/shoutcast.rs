@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use autoradio_icy::xml::Xml;
+use autoradio_icy::{audio_info::sample_rate_and_channels, xml::Xml};
 use serde_json::{Map, Value};
 
 use super::{Listener, SERVER_ID, Station};
@@ -13,22 +13,22 @@ type Fields = Vec<(&'static str, Value)>;
 /// The statistics fields of a mount. `uniquelisteners` counts distinct addresses only if `listeners` is given, because
 /// the listener list is not collected for every request.
 fn fields(station: &Station<'_>, listeners: Option<&[Listener]>) -> Fields {
-    let (mount, current, playing) = (station.mount, station.status.listeners, &station.status.playing);
+    let (current, playing) = (station.status.listeners, &station.status.playing);
     let duplicates = listeners.map_or(0, |all| all.len() - all.iter().map(|it| &it.ip).collect::<BTreeSet<_>>().len());
     vec![
         ("currentlisteners", current.into()),
         ("peaklisteners", station.peak.into()),
         ("maxlisteners", station.capacity.into()),
         ("uniquelisteners", current.saturating_sub(duplicates as u64).into()),
-        ("servergenre", station.stream_info("genre", &mount.genre).into()),
-        ("serverurl", station.stream_info("url", &mount.url).into()),
-        ("servertitle", station.stream_info("name", &mount.title).into()),
+        ("servergenre", station.info("genre").into()),
+        ("serverurl", station.info("url").into()),
+        ("servertitle", station.info("name").into()),
         ("songtitle", station.title().into()),
         ("streamstatus", u8::from(station.origin.is_some()).into()),
         ("streampath", station.name.as_str().into()),
         ("streamuptime", station.connected_s.into()),
         ("bitrate", station.bitrate_kbit_per_s().into()),
-        ("samplerate", station.sample_rate_and_channels().map_or(0, |(rate, _)| rate).into()),
+        ("samplerate", sample_rate_and_channels(&station.status.codec).map_or(0, |(rate, _)| rate).into()),
         ("content", station.content_type().into()),
         ("version", SERVER_ID.into()),
         // The remaining fields are autoradio's extensions. SHOUTcast does not have them.

@@ -12,7 +12,7 @@ const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// A cached value. Clones share the cache.
 #[derive(Debug)]
-pub(crate) struct PageCache<T> {
+pub struct PageCache<T> {
     made: Arc<Mutex<Option<(Instant, T)>>>,
 }
 
@@ -31,7 +31,7 @@ impl<T> Clone for PageCache<T> {
 impl<T: Clone + Send + 'static> PageCache<T> {
     /// Returns the cached page, or runs `make` on a blocking thread if it is stale. Concurrent callers wait for that
     /// result, which is cached even if the first caller disconnects. Returns `None` if `make` panicked.
-    pub(crate) async fn get(&self, make: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+    pub async fn get(&self, make: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let mut slot = self.made.clone().lock_owned().await;
         if let Some((_, page)) = slot.as_ref().filter(|(at, _)| at.elapsed() < MAX_AGE) {
             return Some(page.clone());
