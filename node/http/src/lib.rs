@@ -8,6 +8,7 @@ pub mod handover;
 pub mod hls;
 mod https_ports;
 mod metrics;
+pub mod pages;
 pub mod panel;
 mod peer_service;
 mod redirect;

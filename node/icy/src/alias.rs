@@ -11,6 +11,7 @@ use crate::{
         Route, route_among,
         table::{self, Handler},
     },
+    visibility::is_hidden,
 };
 
 /// Routes a request, given the catalog's mounts. If the path is an alias, `head.path` becomes the canonical path.
@@ -41,11 +42,13 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
     let path = match segments[..] {
         _ if MountName::parse(&path).is_ok_and(|mount| catalog.mounts.contains_key(&mount)) => Some(path),
         _ if !is_read => None,
-        _ if table::find(&head.method, &head.path) == Some(Handler::ShoutcastPage) => return Route::Http,
+        _ if table::find(&head.method, &head.path) == Some(Handler::PanelPage) => return Route::Http,
         [] if head.path.contains(';') || head.wants_icy_metadata() => chosen(),
         ["listen.pls"] => chosen().map(|mount| mount + ".pls"),
         ["listen.m3u"] => chosen().map(|mount| mount + ".m3u"),
-        ["stream", sid] => sid.parse().ok().and_then(|sid| mount_with_sid(catalog, sid)).map(|mount| mount.to_string()),
+        ["stream", sid] => {
+            sid.parse().ok().and_then(|sid| mount_with_sid(catalog, sid, false)).map(|mount| mount.to_string())
+        }
         ["admin.cgi"] => {
             let mount = chosen();
             head.query.extend(mount.map(|mount| ("mount".to_owned(), mount)));
@@ -64,20 +67,26 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
 pub fn selected_mount(catalog: &Catalog, head: &RequestHead) -> Option<MountName> {
     match head.parameter("mount") {
         Some(name) => MountName::parse(name).ok().filter(|mount| catalog.mounts.contains_key(mount)),
-        None => mount_with_sid(catalog, head.parameter("sid").map_or(Ok(1), str::parse).ok()?),
+        None => {
+            let sid = head.parameter("sid").map_or(Ok(1), str::parse).ok()?;
+            mount_with_sid(catalog, sid, head.path == "/admin.cgi")
+        }
     }
 }
 
 /// Returns the mount with this SHOUTcast stream id. If no mount has id 1, then id 1 selects the only mount that exists,
-/// or else the only mount that is on air.
-fn mount_with_sid(catalog: &Catalog, sid: u32) -> Option<MountName> {
+/// or else the only mount that is on air. Hidden mounts count for that choice only if the request `needs_login`.
+fn mount_with_sid(catalog: &Catalog, sid: u32, needs_login: bool) -> Option<MountName> {
     let set = catalog.mounts.iter().find(|(_, mount)| mount.sid == Some(sid)).map(|(name, _)| name);
-    let only = match (sid, catalog.mounts.len(), catalog.origins.len()) {
-        (1, 1, _) => catalog.mounts.keys().next(),
-        (1, _, 1) => catalog.origins.keys().next(),
-        _ => None,
-    };
-    set.or(only).cloned()
+    if set.is_some() || sid != 1 {
+        return set.cloned();
+    }
+    let counts = |name: &&MountName| needs_login || !is_hidden(catalog, name);
+    only(catalog.mounts.keys().filter(counts)).or_else(|| only(catalog.origins.keys().filter(counts))).cloned()
+}
+
+fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
+    items.next().filter(|_| items.next().is_none())
 }
 
 /// Checks that no other mount has this mount's stream id.

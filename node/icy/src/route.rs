@@ -134,7 +134,7 @@ pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -
             | Handler::Hls
             | Handler::Alias
             | Handler::Page(_)
-            | Handler::ShoutcastPage
+            | Handler::PanelPage
             | Handler::IcecastAdmin,
         ) => get(head, method == "HEAD", is_built_in),
         None if is_built_in(&head.path) => Route::Http,

@@ -36,6 +36,18 @@ pub fn configured<'a>(catalog: &'a Catalog, name: &MountName, key: &str) -> Opti
     mounts.take(SEARCHED_MOUNTS_MAX).find_map(|mount| setting(mount, key))
 }
 
+/// Returns `value`, or Icecast's placeholder for `key` if `value` is empty. Widgets and directories expect a name, a
+/// description and a genre.
+#[must_use]
+pub fn or_placeholder<'a>(key: &str, value: &'a str) -> &'a str {
+    match (key, value) {
+        ("name", "") => "Unspecified name",
+        ("description", "") => "Unspecified description",
+        ("genre", "") => "various",
+        _ => value,
+    }
+}
+
 fn setting<'a>(mount: &'a Mount, key: &str) -> Option<&'a str> {
     let text = match key {
         "name" => &mount.title,

@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_http::status_json::{IcecastServer, icecast_status_json, status_json};
+use autoradio_http::{panel::rules::icecast_json::IcecastStatus, status_json::status_json};
 use autoradio_machine::{Claim, Member, Mount, MountName, NodeId, Origin, PublicFace};
 use autoradio_placement::{
     ClusterView, Load, LoadReport, MountLoad,
@@ -36,6 +36,7 @@ fn log(n: u64, seq: u64) -> MountLoad {
         seq,
         live: true,
         listeners: 12,
+        listener_peak: 600,
         bitrate_bits_per_s: 128_000,
         codec: "mp3 44100 Hz stereo".into(),
         content_type: "audio/mpeg".into(),
@@ -117,8 +118,7 @@ fn main() {
     row("first load report", bytes(serde_json::to_vec(&after)));
     row("each later load report (one per second)", bytes(serde_json::to_vec(&LoadChange::between(before, &after))));
     row("`/status.json`, built once per second", ms(fastest(|| status_json(&view))));
-    let server = IcecastServer { admin: "", location: "", server_id: "autoradio", start_iso8601: "" };
-    row("`/status-json.xsl`, built once per second", ms(fastest(|| icecast_status_json(&view, &server))));
-    let page = icecast_status_json(&view, &server);
-    row("`/status-json.xsl`, per request", ms(fastest(|| page.for_host("http", "radio.example.org"))));
+    row("`/status-json.xsl`, built once per second", ms(fastest(|| IcecastStatus::of(&view))));
+    let page = IcecastStatus::of(&view);
+    row("`/status-json.xsl`, per request", ms(fastest(|| page.page("http", "radio.example.org", None))));
 }

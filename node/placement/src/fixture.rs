@@ -24,6 +24,7 @@ pub fn view() -> ClusterView {
                 seq: 100 - id,
                 live: true,
                 listeners: 5,
+                listener_peak: 10,
                 codec: "ogg vorbis".into(),
                 content_type: String::new(),
                 title: format!("as host{id} has it").as_str().into(),

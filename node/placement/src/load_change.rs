@@ -45,6 +45,8 @@ struct MountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     listeners: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    listener_peak: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     bitrate_bits_per_s: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     codec: Option<String>,
@@ -75,6 +77,7 @@ impl MountChange {
             seq: if_changed(&before.seq, &after.seq),
             live: if_changed(&before.live, &after.live),
             listeners: if_changed(&before.listeners, &after.listeners),
+            listener_peak: if_changed(&before.listener_peak, &after.listener_peak),
             bitrate_bits_per_s: if_changed(&before.bitrate_bits_per_s, &after.bitrate_bits_per_s),
             codec: if_changed(&before.codec, &after.codec),
             content_type: if_changed(&before.content_type, &after.content_type),
@@ -89,6 +92,7 @@ impl MountChange {
         set_if_some(&mut to.seq, self.seq);
         set_if_some(&mut to.live, self.live);
         set_if_some(&mut to.listeners, self.listeners);
+        set_if_some(&mut to.listener_peak, self.listener_peak);
         set_if_some(&mut to.bitrate_bits_per_s, self.bitrate_bits_per_s);
         set_if_some(&mut to.codec, self.codec);
         set_if_some(&mut to.content_type, self.content_type);
@@ -181,6 +185,7 @@ mod tests {
                 seq,
                 live,
                 listeners,
+                listener_peak: listeners * 2,
                 bitrate_bits_per_s,
                 codec,
                 content_type,

@@ -40,6 +40,19 @@ impl<'a> LogHolders<'a> {
         self.0.get(mount).map_or(&[], Vec::as_slice)
     }
 
+    /// A mount's listeners on all nodes.
+    #[must_use]
+    pub fn listeners(&self, mount: &MountName) -> u64 {
+        self.of_mount(mount).iter().map(|(_, log)| u64::from(log.listeners)).sum()
+    }
+
+    /// The highest listener count that any node has seen for the source of `epoch`, including the current count.
+    #[must_use]
+    pub fn listener_peak(&self, mount: &MountName, epoch: u64) -> u64 {
+        let current = self.of_mount(mount).iter().filter(|(_, log)| log.epoch >= epoch);
+        current.map(|(_, log)| u64::from(log.listener_peak)).fold(self.listeners(mount), u64::max)
+    }
+
     /// The detected MIME type of a mount's audio, or the type that the source announced if no audio has arrived yet.
     #[must_use]
     pub fn content_type<'b>(&self, mount: &MountName, claim: &'b Claim) -> &'b str

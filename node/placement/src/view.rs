@@ -95,6 +95,9 @@ pub struct Load {
     pub version: String,
     /// How long the process has run, in seconds.
     pub uptime_s: u64,
+    /// When the node started, in milliseconds since 1970. Earlier releases do not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started_ms: Option<u64>,
     /// The number of connected listeners.
     pub listeners: u32,
     /// The bytes per second sent in the last few seconds: the network device's rate or the rate to listeners, whichever
@@ -179,6 +182,9 @@ pub struct MountLoad {
     pub live: bool,
     /// The mount's listeners on this node.
     pub listeners: u32,
+    /// The most listeners that the mount has had on all nodes together, since the encoder of this epoch first
+    /// connected. Earlier releases report 0.
+    pub listener_peak: u32,
     /// Bit rate measured over the log, in bits a second.
     pub bitrate_bits_per_s: u64,
     /// The detected format, such as `mp3 44100 Hz stereo` or `ogg vorbis`.

@@ -32,9 +32,9 @@ fn poll(ctx: &Context, changes: &mut ChangeTracker) {
     let (shows, view) = (ctx.logs.shows(), ctx.view.now());
     let logs = LogHolders::of(&view);
     for (mount, claim) in &view.catalog.origins {
-        let listeners = logs.of_mount(mount).iter().map(|(_, log)| u64::from(log.listeners)).sum();
+        let peak = (claim.epoch, logs.listener_peak(mount, claim.epoch));
         let at_origin = logs.on(mount, claim.origin.node).filter(|log| log.live);
-        shows.record_load(mount, listeners, at_origin.map(|log| (log.epoch, &log.title)));
+        shows.record_load(mount, peak, at_origin.map(|log| (log.epoch, &log.title)));
     }
     shows.set_change_times(changes.observe(&view, &logs, ctx.peers.keyring().time().now_ms()));
     shows.retain(&ctx.raft.catalog());

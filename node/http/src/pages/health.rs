@@ -38,12 +38,15 @@ fn unhealthy(pages: &StatusPages, view: &ClusterView) -> Option<String> {
     }
     if let Some(own) = view.loads.get(&view.me).filter(|_| isolation::fails_health_check(view)) {
         let shown: Vec<_> = own.load.starved.iter().filter(|name| !is_hidden(&view.catalog, name)).cloned().collect();
-        let reason = if shown.is_empty() { "it has no majority, and no audio".into() } else { isolation::reason(&shown) };
+        let reason =
+            if shown.is_empty() { "it has no majority, and no audio".into() } else { isolation::reason(&shown) };
         return Some(format!("this node gets no new listeners: {reason}"));
     }
     // A node without a majority is healthy while it has audio (invariant 5). A node at its limits is healthy too.
     match eligibility(view, view.me) {
-        Ok(()) | Err(IneligibleReason::ClientsFull | IneligibleReason::BandwidthFull | IneligibleReason::Starved) => None,
+        Ok(()) | Err(IneligibleReason::ClientsFull | IneligibleReason::BandwidthFull | IneligibleReason::Starved) => {
+            None
+        }
         Err(why) => Some(format!("this node gets no new listeners: {why}")),
     }
 }

@@ -11,8 +11,8 @@ use super::PlaylistKind;
 pub const HEALTH_PATH: &str = "/healthz";
 
 /// Paths that are reserved although no route uses them.
-pub const UNUSED_RESERVED_PATHS: [&str; 7] =
-    ["/.well-known", "/api", "/debug", "/favicon.ico", "/readyz", "/robots.txt", "/status.xsl"];
+pub const UNUSED_RESERVED_PATHS: [&str; 6] =
+    ["/.well-known", "/api", "/debug", "/favicon.ico", "/readyz", "/robots.txt"];
 
 /// One route.
 #[derive(Clone, Copy, Debug)]
@@ -62,7 +62,7 @@ pub enum Handler {
     /// Updates the title if `mode=updinfo`. The daemon's panel router serves the other modes.
     ShoutcastAdmin,
     /// A public page of the daemon's panel router. Its path is not reserved, so a mount may have it.
-    ShoutcastPage,
+    PanelPage,
     /// An admin command of the daemon's panel router, which matches the path.
     IcecastAdmin,
     /// Authenticates a source for the local Icecast.
@@ -80,6 +80,8 @@ pub enum Handler {
 pub enum Page {
     /// The status page.
     Index,
+    /// Icecast's status page, which redirects to ours.
+    IcecastIndex,
     /// The web player's script.
     PlayerScript,
     /// The embeddable web player.
@@ -123,9 +125,7 @@ const fn admin(path: PathPattern, handler: Handler, access: Access, summary: &'s
 
 /// All routes. The first match wins, so exact paths come before suffixes, and the plain stream comes after both.
 pub const ROUTES: &[RouteEntry] = {
-    use Handler::{
-        Alias, Hls, IcecastAdmin, Listen, Metadata, Numbered, Playlist, Poke, ShoutcastAdmin, ShoutcastPage,
-    };
+    use Handler::{Alias, Hls, IcecastAdmin, Listen, Metadata, Numbered, PanelPage, Playlist, Poke, ShoutcastAdmin};
     use PathPattern::{Any, Exact, Mount, Template};
     &[
         page("/", Page::Index, "The status page, with the stations and their players."),
@@ -137,12 +137,19 @@ pub const ROUTES: &[RouteEntry] = {
             "The web player's script at a reserved path, which no existing mount can hide. The node's own pages use this path.",
         ),
         page("/status.json", Page::Status, "The cluster's nodes and mounts as JSON."),
-        page("/status-json.xsl", Page::IcecastStatus, "The cluster's totals in Icecast's JSON format."),
+        page(
+            "/status-json.xsl",
+            Page::IcecastStatus,
+            "The cluster's totals in Icecast's JSON format. `mount=/PATH` selects one mount.",
+        ),
+        page("/status.xsl", Page::IcecastIndex, "Redirects to the status page."),
+        public(Exact("/auth.xsl"), PanelPage, "Redirects to the status page."),
+        public(Exact("/server_version.xsl"), PanelPage, "The server's version and start time as HTML."),
         page("/metrics", Page::Metrics, "The node's metrics in OpenMetrics format."),
         page(HEALTH_PATH, Page::Health, "200 if the node should get listeners, otherwise 503 with the reason."),
-        public(Exact("/stats"), ShoutcastPage, "SHOUTcast's statistics as XML, or as JSON with `json=1`."),
-        public(Exact("/7.html"), ShoutcastPage, "SHOUTcast's one-line statistics."),
-        public(Exact("/currentsong"), ShoutcastPage, "The current title as text."),
+        public(Exact("/stats"), PanelPage, "SHOUTcast's statistics as XML, or as JSON with `json=1`."),
+        public(Exact("/7.html"), PanelPage, "SHOUTcast's one-line statistics."),
+        public(Exact("/currentsong"), PanelPage, "The current title as text."),
         admin(
             Exact("/admin/metadata"),
             Metadata,
@@ -156,11 +163,12 @@ pub const ROUTES: &[RouteEntry] = {
             Access::Panel,
             "SHOUTcast's modes `viewxml`, `viewjson`, `kicksrc` and `kickdst`. Mode `updinfo` sets the title and needs a source's password.",
         ),
+        admin(Exact("/admin/"), IcecastAdmin, Access::Panel, "The same as `/admin/stats.xsl`."),
         admin(
             Template("/admin/{command}"),
             IcecastAdmin,
             Access::Panel,
-            "Icecast's commands `stats`, `listmounts`, `listclients`, `killsource`, `killclient`, `moveclients` and `fallbacks`.",
+            "Icecast's commands `stats`, `listmounts`, `listclients`, `killsource`, `killclient`, `moveclients`, `fallbacks`, `streamlist`, `streamlist.txt`, `updatemetadata` and `buildm3u`. With the suffix `.xsl`, the response is HTML.",
         ),
         public(Exact("/admin/!POKE"), Poke, "Always 400. libshout uses this probe to identify the server."),
         RouteEntry {
@@ -243,7 +251,7 @@ pub fn panel_paths() -> impl Iterator<Item = &'static str> {
     ROUTES.iter().filter_map(|route| match (route.path, route.handler) {
         (
             PathPattern::Exact(path) | PathPattern::Template(path),
-            Handler::ShoutcastPage | Handler::ShoutcastAdmin | Handler::IcecastAdmin,
+            Handler::PanelPage | Handler::ShoutcastAdmin | Handler::IcecastAdmin,
         ) => Some(path),
         _ => None,
     })

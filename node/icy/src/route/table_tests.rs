@@ -28,7 +28,7 @@ const NOTES: &str = "
 A source or a listener that puts `/_stream` before the mount's path is never redirected.
 
 SHOUTcast's routes select a mount with `mount=/PATH` or `sid=N`. A mount whose own path is that of a public SHOUTcast
-route takes precedence over the route.
+route, `/server_version.xsl` or `/auth.xsl` takes precedence over the route.
 
 ## Reserved paths
 
@@ -86,8 +86,8 @@ fn routes_use_exactly_the_reserved_paths() {
     let mut paths = BTreeSet::from(UNUSED_RESERVED_PATHS.map(str::to_owned));
     paths.insert(STREAM_PREFIX.to_owned());
     let mut suffixes = BTreeSet::new();
-    // Skip aliases and SHOUTcast pages. Their paths are not reserved, so a mount may use them.
-    for route in ROUTES.iter().filter(|route| !matches!(route.handler, Handler::Alias | Handler::ShoutcastPage)) {
+    // Skip aliases and public panel pages. Their paths are not reserved, so a mount may use them.
+    for route in ROUTES.iter().filter(|route| !matches!(route.handler, Handler::Alias | Handler::PanelPage)) {
         let path = path_text(route);
         match (path.strip_prefix("/{mount}"), path.split('/').nth(1)) {
             (Some(suffix), _) if suffix.starts_with('.') && !suffix.contains('/') => {
@@ -134,10 +134,9 @@ fn every_route_reaches_its_handler() {
             | (Handler::IcecastLogin, Route::IcecastLogin)
             | (Handler::Poke, Route::Poke)
             | (Handler::Options, Route::Options)
-            | (
-                Handler::Page(_) | Handler::ShoutcastPage | Handler::ShoutcastAdmin | Handler::IcecastAdmin,
-                Route::Http,
-            ) => true,
+            | (Handler::Page(_) | Handler::PanelPage | Handler::ShoutcastAdmin | Handler::IcecastAdmin, Route::Http) => {
+                true
+            }
             _ => false,
         };
         assert!(is_reached, "{method} {target} is routed to {route:?}, not to {:?}", entry.handler);

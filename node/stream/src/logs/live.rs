@@ -441,6 +441,8 @@ impl LiveMount {
             seq: newest.seq,
             live: self.live(),
             listeners: self.reported_listeners(),
+            // `Shows::add_listener_peaks` sets it.
+            listener_peak: 0,
             bitrate_bits_per_s: bitrate,
             codec: self.codec(),
             content_type,

@@ -9,7 +9,7 @@ use std::{
 
 use autoradio_icy::head::first_chars;
 use autoradio_machine::{Catalog, MountName, Origin, Relay};
-use autoradio_placement::playing::ChangeTimes;
+use autoradio_placement::{MountLoad, playing::ChangeTimes};
 use autoradio_text::{Title, redact, sanitize};
 use autoradio_watched::WatchExt;
 use tokio::sync::watch;
@@ -36,6 +36,9 @@ struct Show {
     follows_another: bool,
     title: Option<Title>,
     listener_peak: u64,
+    /// The epoch of the mount's latest claim, which may be a fallback's. Nodes exchange peaks only within one epoch, so
+    /// that a node that has not yet seen a new show cannot pass on the previous show's peak.
+    peak_epoch: u64,
     /// Why a source was refused, and when.
     refused: Option<(String, Instant)>,
     relay_failure: Option<RelayFailure>,
@@ -65,23 +68,32 @@ impl Shows {
     /// Records a source's claim. A claim by a different encoder starts a new show.
     pub fn record_claim(&self, mount: &MountName, epoch: u64, origin: &Origin) {
         self.with(mount, |show| {
+            show.peak_epoch = show.peak_epoch.max(epoch);
             if epoch <= show.epochs.1 || origin.is_fallback() {
                 return;
             }
             let encoder = (origin.dj.clone(), origin.user_agent.clone(), origin.ice.get("name").cloned());
             let follows_another = show.epochs.1 > 0;
             if encoder != show.encoder || !follows_another {
-                *show = Show { encoder, follows_another, refused: show.refused.take(), ..Show::default() };
+                *show = Show {
+                    encoder,
+                    follows_another,
+                    peak_epoch: epoch,
+                    refused: show.refused.take(),
+                    ..Show::default()
+                };
             }
             show.relay_failure = None;
             show.epochs = (show.epochs.1, epoch);
         });
     }
 
-    /// Records a mount's listener count and, if it is live, its current epoch and title.
-    pub fn record_load(&self, mount: &MountName, listeners: u64, title: Option<(u64, &Title)>) {
+    /// Records the listener peak of a claim's epoch and, if the mount is live, its current epoch and title.
+    pub fn record_load(&self, mount: &MountName, (epoch, peak): (u64, u64), title: Option<(u64, &Title)>) {
         self.with(mount, |show| {
-            show.listener_peak = show.listener_peak.max(listeners);
+            if epoch == show.peak_epoch {
+                show.listener_peak = show.listener_peak.max(peak);
+            }
             if let Some((_, title)) = title.filter(|(epoch, _)| *epoch == show.epochs.1) {
                 show.title = Some(title.clone());
                 show.refused = None;
@@ -153,10 +165,13 @@ impl Shows {
         self.shows.lock().expect(UNPOISONED).iter().filter_map(recent).take(REFUSALS_MAX).collect()
     }
 
-    /// The show's peak listener count across the cluster, as observed since this node started.
-    #[must_use]
-    pub fn listener_peak(&self, mount: &MountName) -> u64 {
-        self.shows.lock().expect(UNPOISONED).get(mount).map_or(0, |show| show.listener_peak)
+    /// Adds each show's peak listener count to this node's load report, from which the other nodes adopt it.
+    pub fn add_listener_peaks(&self, loads: &mut BTreeMap<MountName, MountLoad>) {
+        for (mount, load) in loads {
+            let peak = |show: &Show| (show.peak_epoch == load.epoch).then_some(show.listener_peak);
+            let peak = self.shows.lock().expect(UNPOISONED).get(mount).and_then(peak);
+            load.listener_peak = u32::try_from(peak.unwrap_or(0)).unwrap_or(u32::MAX);
+        }
     }
 }
 
@@ -172,10 +187,25 @@ mod tests {
             shows.first_title(&mount, logged)
         };
         assert_eq!(begins(2, "butt", 1), None, "a node that has just started cannot tell whose title the log has");
-        shows.record_load(&mount, 1, Some((2, &"Own".into())));
+        shows.record_load(&mount, (2, 1), Some((2, &"Own".into())));
         assert_eq!(begins(3, "butt", 2), None);
         assert_eq!(begins(5, "butt", 4), Some("Own".into()), "after a fallback");
         assert_eq!(begins(6, "Mixxx", 5), Some(Title::default()));
+    }
+
+    #[test]
+    fn peak_survives_a_reconnection_and_ends_with_the_show() {
+        let (shows, mount) = (Shows::default(), MountName::parse("/a").unwrap());
+        let peak_after = |epoch, program: &str, reported| {
+            shows.record_claim(&mount, epoch, &Origin { user_agent: program.into(), ..Origin::default() });
+            shows.record_load(&mount, reported, None);
+            let mut loads = BTreeMap::from([(mount.clone(), MountLoad { epoch, ..MountLoad::default() })]);
+            shows.add_listener_peaks(&mut loads);
+            loads[&mount].listener_peak
+        };
+        assert_eq!(peak_after(2, "butt", (2, 9)), 9);
+        assert_eq!(peak_after(3, "butt", (3, 1)), 9);
+        assert_eq!(peak_after(4, "Mixxx", (3, 9)), 0, "a late report about the previous show");
     }
 
     #[test]
