@@ -5,15 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_machine::{Catalog, MountName};
 
 use crate::{
     charset::{self, to_text},
     head::{HeadResult, MAX_AUTHORIZATION_BYTES, RequestHead, bounded_text, parse_head_with_charset},
 };
 
-/// The source port of a mount that sets none.
-const DEFAULT_PORT: u16 = 8001;
 /// The stream id that encoders use unless they are given another.
 const DEFAULT_SID: u32 = 1;
 /// The maximum length of a rejection, because encoders read the response into small buffers.
@@ -29,16 +27,10 @@ pub const PROBE_PASSWORD: &str = "!POKE";
 /// A mount and the password to check against it.
 pub type Candidate<'a> = (MountName, &'a str);
 
-/// The port on which the mount accepts SHOUTcast sources, if it does.
-#[must_use]
-pub fn source_port(mount: &Mount) -> Option<u16> {
-    mount.shoutcast.then(|| mount.shoutcast_port.map_or(Some(DEFAULT_PORT), |port| u16::try_from(port).ok())).flatten()
-}
-
 /// The ports on which mounts accept SHOUTcast sources.
 #[must_use]
 pub fn source_ports(catalog: &Catalog) -> BTreeSet<u16> {
-    catalog.mounts.values().filter_map(|mount| source_port(mount)).collect()
+    catalog.mounts.values().filter_map(|mount| mount.shoutcast_source_port()).collect()
 }
 
 /// The HTTP ports to which SHOUTcast encoders send titles. Source ports are left out, because they serve HTTP too.
@@ -82,7 +74,7 @@ pub fn title_candidates<'a>(
 /// The SHOUTcast mounts on the wanted ports: first by stream id, then those without an id by name.
 fn mounts_on(catalog: &Catalog, is_wanted: impl Fn(u16) -> bool) -> Vec<MountName> {
     let mut mounts: Vec<_> =
-        catalog.mounts.iter().filter(|(_, mount)| source_port(mount).is_some_and(&is_wanted)).collect();
+        catalog.mounts.iter().filter(|(_, mount)| mount.shoutcast_source_port().is_some_and(&is_wanted)).collect();
     mounts.sort_by_key(|(_, mount)| mount.sid.unwrap_or(u32::MAX));
     mounts.into_iter().map(|(name, _)| name.clone()).collect()
 }
@@ -167,6 +159,8 @@ pub fn with_charset(head: &RequestHead, charset: Option<&str>) -> RequestHead {
 
 #[cfg(test)]
 mod tests {
+    use autoradio_machine::Mount;
+
     use super::*;
 
     fn catalog() -> Catalog {

@@ -1,9 +1,17 @@
 //! Converts HTTP credentials for [`Ingest`](autoradio_stream::ingest::Ingest), and converts its errors to HTTP
-//! responses.
+//! responses. Reports the sources that are rejected before they reach `Ingest::publish`.
 
-use autoradio_icy::{head::RequestHead, response_heads::RefusalReason};
+use std::net::IpAddr;
+
+use autoradio_icy::{
+    head::{RequestHead, source_path},
+    response_heads::RefusalReason,
+};
+use autoradio_machine::MountName;
 use autoradio_sources::TranscoderOutput;
 use autoradio_stream::ingest::{Credentials, IngestError};
+
+use crate::context::Context;
 
 /// The credentials in a request's `Authorization` header.
 pub(crate) fn basic_credentials(head: &RequestHead) -> Credentials {
@@ -19,7 +27,8 @@ pub(crate) fn transcoder_credentials(transcoder: &TranscoderOutput) -> Credentia
 pub(crate) fn rejection(error: IngestError) -> RefusalReason {
     match error {
         IngestError::UnknownMount => RefusalReason::UnknownMount,
-        IngestError::Unauthorized => RefusalReason::Unauthorized,
+        IngestError::NoCredentials | IngestError::Unauthorized => RefusalReason::Unauthorized,
+        IngestError::OutsideSlot(slot) => RefusalReason::OutsideSlot(slot.to_string()),
         IngestError::MountInUse => RefusalReason::MountInUse,
         IngestError::PasswordChecksBusy(_)
         | IngestError::Evicted
@@ -28,6 +37,30 @@ pub(crate) fn rejection(error: IngestError) -> RefusalReason {
         | IngestError::ClusterNeedsMajority
         | IngestError::AlreadyOnAir
         | IngestError::ClaimNotRecorded(_) => RefusalReason::Busy(error.to_string()),
+    }
+}
+
+/// Counts and logs a rejected source, and shows it in `radioctl status`.
+pub(crate) fn report(ctx: &Context, mount: &MountName, from: IpAddr, error: &IngestError) {
+    report_target(ctx, mount.as_str(), from, error);
+}
+
+/// Like [`report`], for a source whose mount may be unknown. `target` is its path or its port.
+pub(crate) fn report_target(ctx: &Context, target: &str, from: IpAddr, error: &IngestError) {
+    ctx.metrics.sources_refused_total.inc();
+    ctx.ingest.report(target, from, error);
+}
+
+/// Like [`report_target`], for any reason. The reason must not contain a password.
+pub(crate) fn report_reason(ctx: &Context, target: &str, from: IpAddr, reason: &str) {
+    ctx.metrics.sources_refused_total.inc();
+    ctx.ingest.report_reason(target, from, reason);
+}
+
+/// Reports an invalid request head, if it is the head of a source.
+pub(crate) fn report_bad_head(ctx: &Context, head_bytes: &[u8], from: IpAddr, reason: &str) {
+    if let Some(path) = source_path(head_bytes) {
+        report_reason(ctx, &path, from, reason);
     }
 }
 

@@ -1,12 +1,14 @@
-//! `/admin/metadata`: Icecast's request for setting a mount's title.
+//! Title updates: Icecast's `/admin/metadata` and SHOUTcast's `/admin.cgi`.
 
 use autoradio_icy::{
+    alias,
     response_heads::{METADATA_UPDATED, RefusalReason, document, metadata},
-    xml,
+    route, shoutcast, xml,
 };
 use autoradio_machine::MountName;
 use autoradio_stream::ingest::{Credentials, IngestError, TitleOutcome};
 use autoradio_text::Title;
+use socket2::SockRef;
 
 use super::{ConnectionError, auth, date, request::Request, state::ServerState};
 use crate::{context::Context, panel::rules::ADMIN};
@@ -25,14 +27,55 @@ pub(crate) async fn serve(
 ) -> Result<(), ConnectionError> {
     let ctx = front.context();
     let credentials = credentials(ctx, &request, mount, password);
-    let response = match ctx.ingest.update_title(mount, &credentials, request.from.ip(), title).await {
+    update(ctx, request, mount, &credentials, title).await
+}
+
+/// Handles a title update of a SHOUTcast encoder, which names no mount. The port and the password select the mount.
+pub(crate) async fn serve_shoutcast(
+    front: &ServerState,
+    request: Request,
+    password: &str,
+) -> Result<(), ConnectionError> {
+    let (ctx, head) = (front.context(), &request.head);
+    let local = request.stream.socket().map(|socket| SockRef::from(&socket).local_addr()).transpose()?;
+    let port = local.and_then(|address| address.as_socket()).map_or(0, |address| address.port());
+    let catalog = ctx.raft.catalog();
+    let selection = (head.parameter("sid").and_then(|sid| sid.parse().ok()), alias::selected_mount(&catalog, head));
+    let candidates = shoutcast::title_candidates(&catalog, port, selection, password);
+    if candidates.is_empty() {
+        return request.refuse(&no_such_source()).await;
+    }
+    let (name, password) = match ctx.ingest.select_mount(&candidates, request.from.ip()).await {
+        Ok((name, password)) => (name, password.to_owned()),
+        Err(error) => return request.refuse(&auth::rejection(error)).await,
+    };
+    let Some(mount) = catalog.mounts.get(&name) else { return request.refuse(&no_such_source()).await };
+    let title = route::title(&shoutcast::with_charset(head, mount.charset.as_deref()));
+    // Name the mount's own user, so that an encoder on standby does not replace the titles of the DJ on air.
+    let credentials = match mount.shoutcast {
+        true => Credentials::User { user: mount.username.clone(), password },
+        false => Credentials::Password(password),
+    };
+    update(ctx, request, &name, &credentials, title).await
+}
+
+fn no_such_source() -> RefusalReason {
+    RefusalReason::Other(400, "Source does not exist".into())
+}
+
+async fn update(
+    ctx: &Context,
+    request: Request,
+    mount: &MountName,
+    credentials: &Credentials,
+    title: Option<Title>,
+) -> Result<(), ConnectionError> {
+    let response = match ctx.ingest.update_title(mount, credentials, request.from.ip(), title).await {
         Ok(TitleOutcome::Accepted) => metadata(METADATA_UPDATED, &date::now()),
         Ok(TitleOutcome::StatusOnly) => {
             document(&date::now(), xml::XML, &xml::response(TITLES_UNSUPPORTED, false), true)
         }
-        Err(IngestError::UnknownMount) => {
-            return request.refuse(&RefusalReason::Other(400, "Source does not exist".into())).await;
-        }
+        Err(IngestError::UnknownMount) => return request.refuse(&no_such_source()).await,
         Err(error) => return request.refuse(&auth::rejection(error)).await,
     };
     request.respond(&response).await

@@ -19,7 +19,7 @@ use tokio::{
     time::{MissedTickBehavior, interval},
 };
 
-use super::{ConnectionError, request::close_with, transport::Transport};
+use super::{ConnectionError, auth, request::close_with, transport::Transport};
 use crate::context::Context;
 
 /// The number of progress reports in two seconds. At that interval, a report includes the node list if the list has
@@ -61,7 +61,7 @@ pub(crate) async fn run(
     let refused = match &ended {
         EndReason::Finished => String::new(),
         EndReason::Unplayable(why) => {
-            ctx.metrics.sources_refused_total.inc();
+            auth::report_reason(ctx, mount.as_str(), from.ip(), &why.to_string());
             ctx.logs.shows().record_refusal(&mount, why.to_string());
             ended.to_string()
         }

@@ -1,6 +1,6 @@
 //! Icecast's source protocol (`PUT` and `SOURCE`), and the handshake of `radioctl send`.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_icy::{
     response_heads::{RefusalReason, SOURCE_CONTINUE, SOURCE_OK, refusal},
@@ -36,20 +36,21 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Serves a source until it ends.
 pub(crate) async fn serve(front: ServerState, request: Request, mount: MountName) -> Result<(), ConnectionError> {
     let ctx = front.context();
-    if let Some(socket) = request.stream.socket() {
-        SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
-        liveness::watch_source(socket)?;
-    }
-    let (publisher, _transcoder) = match publish(ctx, &request, &mount).await.map_err(auth::rejection) {
+    prepare_socket(&request.stream)?;
+    let is_sender = sender_of(&request.head).is_some();
+    let (publisher, _transcoder) = match publish(ctx, &request, &mount).await {
         Ok(accepted) => accepted,
-        Err(refuse) => {
+        Err(error) => {
             ctx.metrics.sources_refused_total.inc();
-            tracing::info!(%mount, from = %request.from, status = refuse.status(), "source refused: {}", refuse.text());
+            let refuse = match error {
+                // `radioctl send` takes any 403 to mean that the mount is in use.
+                IngestError::OutsideSlot(slot) if is_sender => RefusalReason::Other(401, slot.to_string()),
+                other => auth::rejection(other),
+            };
             return request.refuse(&refuse).await;
         }
     };
     let Request { mut stream, from, client, head, rest, mut visit, .. } = request;
-    let is_sender = sender_of(&head).is_some();
     let response = match is_sender {
         true => SWITCHING_PROTOCOLS,
         false if head.expects_continue() => SOURCE_CONTINUE,
@@ -67,6 +68,13 @@ pub(crate) async fn serve(front: ServerState, request: Request, mount: MountName
         return sender::run(ctx, (mount, client), stream, (publication, body), SenderOptions::from_head(&head)).await;
     }
     run(ctx, (mount, from), stream, (publication.with_metaint(head.metaint_bytes()), body)).await
+}
+
+/// Sets the socket options of a source's connection.
+pub(crate) fn prepare_socket(stream: &Transport) -> io::Result<()> {
+    let Some(socket) = stream.socket() else { return Ok(()) };
+    SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
+    liveness::watch_source(socket)
 }
 
 /// Passes the request to `Ingest`. For a local transcoder, also returns the guard that counts its connection.
@@ -110,7 +118,7 @@ pub(crate) async fn resume(
 }
 
 /// Plays the source until it ends or is handed over.
-async fn run(
+pub(crate) async fn run(
     ctx: &Context,
     (mount, from): (MountName, SocketAddr),
     mut stream: Transport,

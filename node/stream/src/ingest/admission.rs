@@ -37,8 +37,13 @@ impl Ingest {
     /// `permit` is the connection's permit from its limiter; authentication exempts the connection from eviction.
     ///
     /// # Errors
-    /// The reason to report to the client. Nothing needs to be released.
+    /// The reason to send to the client. It has been logged, and nothing needs to be released.
     pub async fn publish(&self, request: PublishRequest, permit: &ConnectionPermit) -> Result<Publisher, IngestError> {
+        let (mount, from) = (request.mount.clone(), request.from.ip());
+        self.admit(request, permit).await.inspect_err(|error| self.report(mount.as_str(), from, error))
+    }
+
+    async fn admit(&self, request: PublishRequest, permit: &ConnectionPermit) -> Result<Publisher, IngestError> {
         let ctx = self.context();
         let is_transcoder = request.credentials.is_transcoder();
         if !is_transcoder {
@@ -62,7 +67,33 @@ impl Ingest {
     }
 
     /// Checks in advance whether a source would be rejected. For protocols that must respond to the client before they
-    /// can call [`Ingest::publish`].
+    /// can call [`Ingest::publish`], which makes the final decision.
+    ///
+    /// # Errors
+    /// This node takes no sources now, or a working source with the same priority holds the mount.
+    pub async fn check_in_advance(
+        &self,
+        mount: &MountName,
+        identity: &Identity,
+        from: IpAddr,
+    ) -> Result<(), IngestError> {
+        let ctx = self.context();
+        self.check_majority(SenderOptions::default()).await?;
+        if self.is_drained() {
+            return Err(IngestError::Drained);
+        }
+        let is_other =
+            ctx.raft.catalog().origins.get(mount).is_some_and(|claim| claim.origin.source != from.to_string());
+        let local = ctx.logs.get(mount).and_then(|live| live.source());
+        if is_other
+            && local.is_some_and(|it| it.priority == identity.priority && it.idle < WORKING_WITHIN && !it.is_dead_air)
+        {
+            return Err(IngestError::MountInUse);
+        }
+        self.check_remote_holder(mount, identity, from).await
+    }
+
+    /// The part of [`Ingest::check_in_advance`] that concerns sources on other nodes.
     ///
     /// # Errors
     /// [`IngestError::MountInUse`] if a working source with the same priority holds the mount on another node.
@@ -117,7 +148,7 @@ impl Ingest {
         let login = if request.credentials.is_transcoder() {
             Login::internal()
         } else {
-            let dj = mount.djs.get(identity.dj.as_deref().unwrap_or_default());
+            let dj = mount.djs.get(identity.account());
             Login { revision, dj_hash: dj.map(|dj| dj.password_hash.clone()).unwrap_or_default() }
         };
         if !permit.pin() {

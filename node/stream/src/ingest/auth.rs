@@ -1,12 +1,15 @@
 //! Checks a source's credentials against the mount's password and its DJs.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, sync::Arc};
 
 use autoradio_cluster::password;
 use autoradio_machine::{Mount, MountName, TRANSCODER_PRIORITY};
-use subtle::ConstantTimeEq;
 
-use super::{Credentials, Ingest, IngestError, password_rehash::Rehash};
+use super::{
+    Credentials, Ingest, IngestError, OutsideSlot,
+    logins::{Reading, readings},
+    password_rehash::Rehash,
+};
 
 /// An authenticated source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,6 +17,14 @@ pub struct Identity {
     /// The DJ's name, or the empty string for the mount's own user. `None` if the credentials name no user.
     pub(super) dj: Option<String>,
     pub(super) priority: i32,
+}
+
+impl Identity {
+    /// The DJ's name, or the empty string for the mount's own user.
+    #[must_use]
+    pub fn account(&self) -> &str {
+        self.dj.as_deref().unwrap_or_default()
+    }
 }
 
 impl Ingest {
@@ -31,6 +42,30 @@ impl Ingest {
         self.identify(name, &mount, credentials, from).await
     }
 
+    /// Returns the first candidate whose password belongs to an account of its mount. This is for protocols that do not
+    /// name the mount. It grants nothing: the caller must still authenticate, which then needs no slow hash.
+    ///
+    /// # Errors
+    /// No password is correct, or too many password checks are queued.
+    pub async fn select_mount<'a>(
+        &self,
+        candidates: &[(MountName, &'a str)],
+        from: IpAddr,
+    ) -> Result<(MountName, &'a str), IngestError> {
+        let catalog = self.context().raft.catalog();
+        let mounts: Vec<Option<Arc<Mount>>> =
+            candidates.iter().map(|(name, _)| catalog.mounts.get(name).cloned()).collect();
+        let (mut attempts, mut owners) = (Vec::new(), Vec::new());
+        for (candidate, mount) in candidates.iter().zip(&mounts) {
+            for reading in mount.iter().flat_map(|mount| readings(mount, None, candidate.1)) {
+                attempts.push((reading.hash, reading.password));
+                owners.push(candidate);
+            }
+        }
+        let found = password::first_match(&attempts, Some(from)).await?;
+        found.and_then(|index| owners.get(index)).map(|owner| (*owner).clone()).ok_or(IngestError::Unauthorized)
+    }
+
     pub(super) async fn identify(
         &self,
         name: &MountName,
@@ -38,49 +73,45 @@ impl Ingest {
         credentials: &Credentials,
         from: IpAddr,
     ) -> Result<Identity, IngestError> {
-        let now_ms = || self.context().peers.keyring().time().now_ms();
         let (user, password) = match credentials {
-            Credentials::Missing => return Err(IngestError::Unauthorized),
+            Credentials::Missing => return Err(IngestError::NoCredentials),
+            // Icecast reports a missing login as an empty one.
+            Credentials::User { user, password } if user.is_empty() && password.is_empty() => {
+                return Err(IngestError::NoCredentials);
+            }
             Credentials::Transcoder { .. } => return Ok(Identity { dj: None, priority: TRANSCODER_PRIORITY }),
-            Credentials::User { user, password } => (Some(user), password),
+            Credentials::User { user, password } => (Some(user.as_str()), password),
             Credentials::Password(password) => (None, password),
             Credentials::GenericUser { user, password } => {
-                ((*user == mount.username || mount.djs.contains_key(user)).then_some(user), password)
+                ((*user == mount.username || mount.djs.contains_key(user)).then_some(user.as_str()), password)
             }
         };
-        let (is_valid, dj, priority) = match user.and_then(|user| Some((user, mount.djs.get(user)?))) {
-            Some((user, dj)) => {
-                let is_correct = password::check(&dj.password_hash, password, Some(from)).await?;
-                (is_correct && dj.may_send(now_ms()), user.as_str(), dj.priority)
+        self.context().metrics.rejections.record_credentials(name.as_str(), from);
+        let readings = readings(mount, user, password);
+        let attempts: Vec<_> = readings.iter().map(|reading| (reading.hash, reading.password)).collect();
+        let found = password::first_match(&attempts, Some(from)).await?.and_then(|index| readings.get(index));
+        let reading = found.filter(|reading| reading.is_user_valid).ok_or(IngestError::Unauthorized)?;
+        let (account, now_ms) = (reading.account.unwrap_or_default(), self.context().peers.keyring().time().now_ms());
+        let priority = match mount.djs.get(account) {
+            Some(dj) if dj.may_send(now_ms) => dj.priority,
+            Some(dj) => {
+                return Err(OutsideSlot { dj: account.into(), from_ms: dj.from_ms, until_ms: dj.until_ms }.into());
             }
             None => {
-                // Always check both the user name and the password, so that a wrong user name takes as long as a wrong
-                // password.
-                let is_user = user.is_none_or(|user| user.as_bytes().ct_eq(mount.username.as_bytes()).into());
-                (self.is_mount_password(name, mount, password, from).await? && is_user, "", 0)
+                self.upgrade_hash(name, reading);
+                0
             }
         };
-        if !is_valid {
-            return Err(IngestError::Unauthorized);
-        }
-        let priority = mount.takeover_priority(dj, now_ms()).unwrap_or(priority);
-        Ok(Identity { dj: user.map(|_| dj.to_owned()), priority })
+        let priority = mount.takeover_priority(account, now_ms).unwrap_or(priority);
+        Ok(Identity { dj: reading.account.map(str::to_owned), priority })
     }
 
-    /// Checks the mount's own password. If it is correct and its hash is outdated, queues an upgrade of the hash.
-    async fn is_mount_password(
-        &self,
-        name: &MountName,
-        mount: &Mount,
-        password: &str,
-        from: IpAddr,
-    ) -> Result<bool, password::Busy> {
-        let is_correct = password::check(&mount.password_hash, password, Some(from)).await?;
-        if is_correct && let Some(new_hash) = password::rehash_if_generated(&mount.password_hash, password) {
-            let rehash = Rehash { mount: name.clone(), old_hash: mount.password_hash.clone(), new_hash };
+    /// Queues an upgrade of the mount's own hash if it is outdated. The password must have been verified.
+    fn upgrade_hash(&self, name: &MountName, reading: &Reading<'_>) {
+        if let Some(new_hash) = password::rehash_if_generated(reading.hash, reading.password) {
+            let rehash = Rehash { mount: name.clone(), old_hash: reading.hash.to_owned(), new_hash };
             // If the queue is full, the next login tries again.
             let _queued = self.inner.rehashes.try_send(rehash);
         }
-        Ok(is_correct)
     }
 }

@@ -1,21 +1,31 @@
 //! The reasons for rejecting a source or a title.
 
+use std::fmt;
+
 use autoradio_cluster::password;
+use autoradio_icy::sender_messages::OUTSIDE_SLOT;
+use jiff::Timestamp;
 
 use crate::origin::{ClaimError, StoreError};
 
 /// Why a source or a title was rejected. Each protocol maps this to its own response.
 ///
-/// The first three variants are permanent failures. After any other error, the client should retry, possibly on another
+/// The first five variants are permanent failures. After any other error, the client should retry, possibly on another
 /// node.
 #[derive(Debug, thiserror::Error)]
 pub enum IngestError {
     /// The mount does not exist.
     #[error("there is no such mount")]
     UnknownMount,
-    /// The credentials are missing or wrong, or the DJ is outside their time slot.
-    #[error("wrong user name or password, or outside the DJ's time slot")]
+    /// The client sent no credentials. Many clients send them only after this error.
+    #[error("the encoder sent no user name and password")]
+    NoCredentials,
+    /// The credentials are wrong.
+    #[error("wrong user name or password")]
     Unauthorized,
+    /// A DJ's password is correct, but the DJ may not send now.
+    #[error(transparent)]
+    OutsideSlot(#[from] OutsideSlot),
     /// Another source holds the mount.
     #[error("another source is sending to the mount")]
     MountInUse,
@@ -45,11 +55,43 @@ pub enum IngestError {
     ClaimNotRecorded(StoreError),
 }
 
+/// The time slot of a DJ who has connected outside it.
+#[derive(Debug, thiserror::Error)]
+pub struct OutsideSlot {
+    pub(super) dj: String,
+    pub(super) from_ms: Option<u64>,
+    pub(super) until_ms: Option<u64>,
+}
+
+impl fmt::Display for OutsideSlot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{OUTSIDE_SLOT}: {} may send", self.dj)?;
+        for (word, ms) in [("from", self.from_ms), ("until", self.until_ms)] {
+            let Some(ms) = ms else { continue };
+            let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+            write!(f, " {word} {}", time.unwrap_or(Timestamp::MAX).strftime("%Y-%m-%d %H:%M:%S UTC"))?;
+        }
+        Ok(())
+    }
+}
+
 impl From<ClaimError> for IngestError {
     fn from(error: ClaimError) -> Self {
         match error {
             ClaimError::MountInUse => Self::MountInUse,
             ClaimError::NotRecorded(error) => Self::ClaimNotRecorded(error),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_slot_is_named_in_utc() {
+        let slot = |from_ms, until_ms| OutsideSlot { dj: "anna".into(), from_ms, until_ms }.to_string();
+        assert_eq!(slot(None, Some(60_000)), "outside the DJ's time slot: anna may send until 1970-01-01 00:01:00 UTC");
+        assert!(slot(Some(0), Some(u64::MAX)).contains("from 1970-01-01 00:00:00 UTC until 9999-"));
     }
 }

@@ -7,16 +7,17 @@
 mod admission;
 mod auth;
 mod error;
+mod logins;
 mod password_rehash;
 mod publisher;
 mod request;
 mod rules;
 mod titles;
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 pub use auth::Identity;
-pub use error::IngestError;
+pub use error::{IngestError, OutsideSlot};
 pub use publisher::{Publication, Publisher, StoppedSource};
 pub use request::{Credentials, PublishRequest};
 pub use titles::TitleOutcome;
@@ -41,6 +42,20 @@ impl Ingest {
     pub fn start(claims: Claims) -> Self {
         let rehashes = password_rehash::start(claims.context());
         Self { inner: Arc::new(Inner { claims, rehashes, pending_titles: titles::PendingTitles::default() }) }
+    }
+
+    /// Logs a rejected source and shows it in `radioctl status`. [`Ingest::publish`] does this for its own errors.
+    /// `target` is the path that the source asked for, or its port if the protocol has no path.
+    pub fn report(&self, target: &str, from: IpAddr, error: &IngestError) {
+        match error {
+            IngestError::NoCredentials => self.context().metrics.rejections.record_challenge(target, from),
+            _ => self.report_reason(target, from, &error.to_string()),
+        }
+    }
+
+    /// Like [`Ingest::report`], for a reason of the protocol's own. The reason must not contain a password.
+    pub fn report_reason(&self, target: &str, from: IpAddr, reason: &str) {
+        self.context().metrics.rejections.record(target, from, reason);
     }
 
     fn claims(&self) -> &Claims {

@@ -156,7 +156,7 @@ impl StoppedSource {
         let Self { claims, mount, from, epoch, is_on_air, reason, .. } = self;
         let (ctx, reason) = (claims.context(), reason.unwrap_or(EndReason::Stopped));
         if let EndReason::Unplayable(why) = &reason {
-            tracing::warn!(%mount, %from, "source refused: {why}");
+            ctx.metrics.rejections.record(mount.as_str(), from.ip(), &why.to_string());
             ctx.logs.shows().record_refusal(&mount, why.to_string());
         }
         if is_on_air && !matches!(reason, EndReason::Overtaken) {

@@ -10,7 +10,8 @@ use tokio_util::sync::CancellationToken;
 pub enum Credentials {
     /// The client sent no credentials.
     Missing,
-    /// The login of the mount's own user or of a DJ.
+    /// The login of the mount's own user or of a DJ. In every variant, the password may be `name:password` or
+    /// `name,password`, which overrides the user name.
     User {
         /// The mount's user name, or the name of a DJ.
         user: String,

@@ -50,8 +50,7 @@ pub(super) fn source_kind(origin: &Origin, options: SenderOptions) -> SourceKind
 }
 
 /// Builds the origin of a transcoded mount. It names the input mount as the source, and copies the station details of
-/// the input's source. The transcoder's own description (`ice-name: /live.mp3`) is not used, because it would hide the
-/// mount's settings.
+/// the input's source. The transcoder's own description (`ice-name: /live.mp3`) says nothing about the station.
 pub(super) fn transcoded(origin: Origin, input: &MountName, catalog: &Catalog) -> Origin {
     let input_info = catalog.origins.get(input).map(|claim| claim.origin.ice.clone()).unwrap_or_default();
     let ice = input_info.into_iter().filter(|(name, _)| STATION_KEYS.contains(&name.as_str())).collect();
