@@ -119,7 +119,7 @@ impl CliError {
             | Self::ConnectionLost { effect: Effect::Changes, .. } => Exit::TimedOut,
             Self::Rejected { status, .. } => Exit::from_grpc(status.code()),
             Self::Send(SendError::Usage(_)) => Exit::Usage,
-            Self::Send(SendError::Unauthorized(_)) => Exit::NotAllowed,
+            Self::Send(SendError::Unauthorized(_) | SendError::OutsideSlot(_)) => Exit::NotAllowed,
             Self::Send(SendError::NoMount(_)) => Exit::NotFound,
             Self::Send(SendError::InUse) => Exit::Conflict,
             Self::NotConfirmed(_)

@@ -50,6 +50,12 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
             sid.parse().ok().and_then(|sid| mount_with_sid(catalog, sid, false)).map(|mount| mount.to_string())
         }
         ["admin.cgi"] => {
+            if let (Some("updinfo"), None, Some(password)) =
+                (head.parameter("mode"), head.parameter("mount"), head.parameter("pass"))
+                && catalog.mounts.values().any(|mount| mount.shoutcast)
+            {
+                return Route::ShoutcastTitle(password.to_owned());
+            }
             let mount = chosen();
             head.query.extend(mount.map(|mount| ("mount".to_owned(), mount)));
             None

@@ -87,6 +87,8 @@ pub enum Route {
         /// The value of `pass=`, which SHOUTcast's `/admin.cgi` uses.
         password: Option<String>,
     },
+    /// A title update at `/admin.cgi` that names no mount. The value is that of `pass=`, which selects the mount.
+    ShoutcastTitle(String),
     /// `OPTIONS` for the server or for a path, including CORS preflight requests.
     Options,
     /// libshout's `GET /admin/!POKE`. libshout expects a 400 response, from which it identifies the server.
@@ -180,6 +182,12 @@ fn metadata(head: &RequestHead) -> Route {
     };
     let (mount, _) = strip_stream(mount);
     let Ok(mount) = mount_name(mount) else { return bad(400, "Source does not exist") };
+    Route::Metadata { mount, title: title(head), password: head.parameter("pass").map(str::to_owned) }
+}
+
+/// The title in a title update. `None` if the request has neither `song` nor `title`.
+#[must_use]
+pub fn title(head: &RequestHead) -> Option<Title> {
     let named = |name| head.parameter(name).map(str::trim).filter(|v| !v.is_empty());
     let title = match (named("song"), named("artist"), named("title")) {
         (Some(song), ..) => song.to_owned(),
@@ -187,8 +195,7 @@ fn metadata(head: &RequestHead) -> Route {
         (None, one, other) => one.or(other).unwrap_or_default().to_owned(),
     };
     let title = Title::new(&title, named("url").unwrap_or_default());
-    let title = head.parameter("song").or(head.parameter("title")).map(|_| title);
-    Route::Metadata { mount, title, password: head.parameter("pass").map(str::to_owned) }
+    head.parameter("song").or(head.parameter("title")).map(|_| title)
 }
 
 /// Strips the prefix `/_stream`, and returns whether the path had it.

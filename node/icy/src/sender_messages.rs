@@ -13,6 +13,9 @@ use crate::{
     paths::{STREAM_PREFIX, url_path},
 };
 
+/// The start of the message that rejects a DJ outside their time slot. `radioctl send` recognizes it.
+pub const OUTSIDE_SLOT: &str = "outside the DJ's time slot";
+
 /// Interval between a node's progress reports to a sender. If the node loses power, the sender notices only because the
 /// reports stop.
 pub const REPORT_INTERVAL_MS: u64 = 100;

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use autoradio_icy::sender_messages::{Address, Report, Request, SenderOptions, login_check};
+use autoradio_icy::sender_messages::{Address, OUTSIDE_SLOT, Report, Request, SenderOptions, login_check};
 use autoradio_machine::SenderTurn;
 use tokio::{
     io::AsyncReadExt,
@@ -177,6 +177,9 @@ fn refusal(host: String, is_node: bool, status: u16, reason: &str) -> DialError 
         // lost its uplink may be responding for every address.
         _ if !is_node => DialError::Unreachable(format!("{host}: not an autoradio node (HTTP status {status})")),
         200 => DialError::Fatal(SendError::TooOld(host)),
+        401 if reason.starts_with(OUTSIDE_SLOT) => {
+            DialError::Fatal(SendError::OutsideSlot(format!("{host}: {reason}")))
+        }
         401 => DialError::Fatal(SendError::Unauthorized(host)),
         403 => DialError::InUse,
         404 => DialError::Fatal(SendError::NoMount(host)),

@@ -21,6 +21,9 @@ pub enum SendError {
         "{0} rejected the user name or password; reset the password with radioctl reset-password, or name a DJ with --user"
     )]
     Unauthorized(String),
+    /// The DJ may not send now. The text is the node's message, which names the time slot.
+    #[error("{0}")]
+    OutsideSlot(String),
     /// The mount does not exist.
     #[error("{0} has no such mount; create it with radioctl create-mount")]
     NoMount(String),

@@ -49,6 +49,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         icecast_takes_sources: !ctx.config.icecast_proxy,
         counts_hls: true,
         refused: ctx.http.logs.shows().refusals(),
+        rejected_sources: metrics.stream.rejections.recent(),
         relay_failures: ctx.http.logs.shows().relay_failures(),
         starved: ctx.http.logs.isolation().reported(),
         claims_need_majority: ctx.raft.read(Machine::level) < Level::FOURTH,

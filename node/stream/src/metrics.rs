@@ -2,7 +2,7 @@
 
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 
-use crate::problems::Problems;
+use crate::{problems::Problems, rejections::Rejections};
 
 /// The Prometheus metrics of this crate.
 #[derive(Debug, Default)]
@@ -13,6 +13,8 @@ pub struct Metrics {
     pub sources_frozen_total: Counter,
     /// Current problems with mounts on this node.
     pub problems: Problems,
+    /// The sources that this node has recently rejected.
+    pub rejections: Rejections,
     /// Bytes received from sources.
     pub received_bytes_total: Counter,
     /// Times that a new epoch continued the logical stream without a second header.

@@ -37,5 +37,7 @@ fn poll(ctx: &Context, changes: &mut ChangeTracker) {
         shows.record_load(mount, peak, at_origin.map(|log| (log.epoch, &log.title)));
     }
     shows.set_change_times(changes.observe(&view, &logs, ctx.peers.keyring().time().now_ms()));
-    shows.retain(&ctx.raft.catalog());
+    let catalog = ctx.raft.catalog();
+    shows.retain(&catalog);
+    ctx.metrics.rejections.poll(&catalog);
 }

@@ -25,6 +25,8 @@ pub(super) struct PasswordCache {
     key: hmac::Key,
     passwords: BTreeMap<CacheKey, Instant>,
     networks: BTreeMap<CacheKey, Instant>,
+    /// Passwords that do not match this hash but matched another. Guesses never get here.
+    mismatches: BTreeMap<CacheKey, Instant>,
 }
 
 /// The cache keys of one login: HMACs of (hash, password) and of (hash, network).
@@ -38,7 +40,7 @@ impl PasswordCache {
     /// An empty cache that computes its HMACs with `key`.
     pub(super) fn new(key: &[u8]) -> Self {
         let key = hmac::Key::new(hmac::HMAC_SHA256, key);
-        Self { key, passwords: BTreeMap::new(), networks: BTreeMap::new() }
+        Self { key, passwords: BTreeMap::new(), networks: BTreeMap::new(), mismatches: BTreeMap::new() }
     }
 
     /// Computes the cache keys of a login. Both include the hash, so changing the password invalidates them.
@@ -67,6 +69,16 @@ impl PasswordCache {
     /// Whether a login for this hash recently succeeded from the same network.
     pub(super) fn is_known_network(&self, keys: &LoginKeys, now: Instant) -> bool {
         self.networks.get(&keys.network).is_some_and(|used| now.duration_since(*used) < NETWORK_TTL)
+    }
+
+    /// Whether the password is known not to match the hash.
+    pub(super) fn is_mismatch(&self, keys: &LoginKeys) -> bool {
+        self.mismatches.contains_key(&keys.password)
+    }
+
+    /// Records that a password, which is valid for another hash, does not match this one.
+    pub(super) fn record_mismatch(&mut self, keys: &LoginKeys, now: Instant) {
+        remember(&mut self.mismatches, keys.password, PASSWORD_TTL, now);
     }
 
     /// Records the result of a password check. After a single failure, the client's network no longer counts as known.

@@ -131,3 +131,15 @@ pub(super) async fn check(hash: &str, form: ParsedHash, password: &str, from: Op
     POOL.lock_cache().record(&keys, is_valid, Instant::now());
     Ok(is_valid)
 }
+
+/// Whether [`remember_mismatch`] was called for this hash and password.
+pub(super) fn is_known_mismatch(hash: &str, password: &str) -> bool {
+    let keys = POOL.lock_cache().keys(hash, password, None);
+    POOL.lock_cache().is_mismatch(&keys)
+}
+
+/// Caches that a password does not match a hash.
+pub(super) fn remember_mismatch(hash: &str, password: &str) {
+    let keys = POOL.lock_cache().keys(hash, password, None);
+    POOL.lock_cache().record_mismatch(&keys, Instant::now());
+}

@@ -26,6 +26,9 @@ const DISTINCT_MIN: usize = 12;
 /// The longest password that is hashed, in bytes.
 const PASSWORD_BYTES_MAX: usize = 512;
 
+/// The maximum number of slow hashes that [`first_match`] computes, because one request can cause them all.
+const SLOW_ATTEMPTS_MAX: usize = 8;
+
 fn failed(reason: impl std::fmt::Display) -> Status {
     Status::internal(format!("cannot generate or hash the password: {reason}"))
 }
@@ -68,6 +71,28 @@ pub async fn check(hash: &str, password: &str, from: Option<IpAddr>) -> Result<b
             Ok(false)
         }
     }
+}
+
+/// Returns the index of the first pair of hash and password that matches. Slow hashes after the first
+/// `SLOW_ATTEMPTS_MAX` are skipped. After a match, the mismatches before it are cached too, so that the same login needs
+/// no slow hash the next time.
+///
+/// # Errors
+/// `Busy` if too many checks are queued.
+pub async fn first_match(attempts: &[(&str, &str)], from: Option<IpAddr>) -> Result<Option<usize>, Busy> {
+    let mut mismatches = Vec::new();
+    for (index, &(hash, password)) in attempts.iter().enumerate() {
+        let is_slow = !is_quick(hash);
+        if is_slow && mismatches.len() >= SLOW_ATTEMPTS_MAX {
+            continue;
+        }
+        if !(is_slow && checks::is_known_mismatch(hash, password)) && check(hash, password, from).await? {
+            mismatches.into_iter().for_each(|(hash, password)| checks::remember_mismatch(hash, password));
+            return Ok(Some(index));
+        }
+        mismatches.extend(is_slow.then_some((hash, password)));
+    }
+    Ok(None)
 }
 
 /// Validates a hash before it is stored.

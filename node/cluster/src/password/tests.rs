@@ -70,3 +70,15 @@ fn alphabet_has_no_duplicates_or_lookalikes() {
     assert_eq!(seen.len(), ALPHABET.len());
     assert!(!b"0OolI1S5B8".iter().any(|twin| *twin != b'o' && ALPHABET.contains(twin)));
 }
+
+#[tokio::test]
+async fn first_match_caches_mismatches_only_after_a_match_and_bounds_slow_hashes() {
+    let (slow, (password, quick)) = (hash("chosen".into()).await.unwrap(), generate().unwrap());
+    assert_eq!(first_match(&[(&slow, &password)], None).await, Ok(None));
+    assert!(!checks::is_known_mismatch(&slow, &password));
+    assert_eq!(first_match(&[(&slow, &password), (&quick, &password)], None).await, Ok(Some(1)));
+    assert!(checks::is_known_mismatch(&slow, &password));
+    let mut attempts = vec![(slow.as_str(), password.as_str()); SLOW_ATTEMPTS_MAX];
+    attempts.extend([(slow.as_str(), "chosen"), (quick.as_str(), password.as_str())]);
+    assert_eq!(first_match(&attempts, None).await, Ok(Some(SLOW_ATTEMPTS_MAX + 1)));
+}

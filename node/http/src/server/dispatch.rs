@@ -13,7 +13,7 @@ use bytes::BytesMut;
 use hyper::http::request::Parts;
 
 use super::{
-    ConnectionError, icecast_login, icecast_redirect, metadata, numbered_stream, pages, plain_stream, playlist,
+    ConnectionError, auth, icecast_login, icecast_redirect, metadata, numbered_stream, pages, plain_stream, playlist,
     request::{HandlerFuture, Request},
     retired_output, source,
     state::ServerState,
@@ -86,9 +86,17 @@ pub(crate) fn start_handler(state: ServerState, request: Request, route: Route, 
         Route::Metadata { mount, title, password } => {
             Box::pin(async move { metadata::serve(&state, request, &mount, title, password.as_deref()).await })
         }
+        Route::ShoutcastTitle(password) => {
+            Box::pin(async move { metadata::serve_shoutcast(&state, request, &password).await })
+        }
         Route::Options => Box::pin(async move { request.respond(&options(&date::now())).await }),
         Route::Poke => Box::pin(async move { request.respond(&poke(&date::now())).await }),
         Route::Bad { status, reason } => {
+            if matches!(request.head.method.as_str(), "PUT" | "SOURCE") {
+                // Report a fixed reason, because the client's reason quotes the path, which may contain a password.
+                let reason = "the path cannot be the name of a mount";
+                auth::report_reason(state.context(), &request.head.path, request.from.ip(), reason);
+            }
             Box::pin(async move { request.refuse(&RefusalReason::Other(status, reason)).await })
         }
         Route::Http => start_page(state, request, raw_head),

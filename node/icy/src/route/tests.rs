@@ -26,6 +26,7 @@ fn route_of(text: &str) -> String {
         Route::Metadata { mount, title: Some(title), password } => {
             format!("title {mount} {:?} {password:?}", title.text())
         }
+        Route::ShoutcastTitle(password) => format!("shoutcast title {password}"),
         Route::Options => "options".into(),
         Route::Poke => "poke".into(),
         Route::IcecastLogin => "icecast-login".into(),
