@@ -3,7 +3,7 @@
 //! Vorbis codebooks depend on the encoder's quality setting, which no header records. So there can be several
 //! candidates. The caller tries each on a short sample until the result is compatible ([`Format::is_compatible_with`]).
 
-use crate::Format;
+use crate::{Format, Intro};
 
 /// The bit rate to encode at while the stream's own bit rate is unknown.
 const DEFAULT_KBIT_PER_S: u64 = 128;
@@ -44,6 +44,12 @@ impl Encoding {
             _ => "mp3 44100 Hz stereo",
         };
         Self::all(description, &[], DEFAULT_KBIT_PER_S).unwrap_or_default()
+    }
+
+    /// The same encoding for a file that plays as an [`Intro`]: limited in length, and faded at both ends.
+    #[must_use]
+    pub fn for_intro(&self) -> Self {
+        Self { options: self.options.replacen("-af ", &format!("-af {},", Intro::filters()), 1), ..*self }
     }
 
     fn all(description: &str, header: &[u8], kbit_per_s: u64) -> Option<Vec<Self>> {

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind, ogg::title_of, sync::channels_name};
 
-pub(crate) use frame::{CRC_8, CRC_16, subframes};
-use frame::{FrameHeader, HEADER_BYTES_MAX};
+use frame::HEADER_BYTES_MAX;
+pub(crate) use frame::{CRC_8, CRC_16, FrameHeader, subframes};
 pub(crate) use splice::FlacSplice;
 
 /// The first bytes of every FLAC stream.

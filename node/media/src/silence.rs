@@ -61,6 +61,11 @@ impl Silence {
         Some(Self { header, frames })
     }
 
+    /// A silent first page for the Ogg chain that `header` begins. `None` if its codec is not supported.
+    pub(crate) fn first_ogg_page(header: &Bytes) -> Option<Bytes> {
+        Some(OggSilence::after(header, BitRate::for_stream(0))?.next().data)
+    }
+
     /// Returns frames that play for at least `min`. The first call starts with the header.
     pub fn next(&mut self, min: Duration) -> Vec<Cut> {
         let (mut cuts, mut us) = (Vec::new(), 0);

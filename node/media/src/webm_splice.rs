@@ -93,7 +93,7 @@ fn end_of_log(log: &MountLog, chain: &Setup) -> Option<i64> {
 }
 
 /// Returns a cluster's end time: its time plus its duration, but at least one tick after its latest block.
-fn end(time: i64, data: &[u8], duration_us: u32, setup: &Setup) -> i64 {
+pub(crate) fn end(time: i64, data: &[u8], duration_us: u32, setup: &Setup) -> i64 {
     let ticks = setup.ticks(duration_us.into()).max(cluster::time_range(data).1 + 1);
     time.saturating_add(ticks)
 }

@@ -13,19 +13,19 @@ const AT_NUMBER: usize = 4;
 
 /// A parsed FLAC frame header.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct FrameHeader {
+pub(crate) struct FrameHeader {
     pub(super) samples: u32,
     /// The frame number, or the number of the first sample if the block size is variable.
-    pub(super) number: u64,
+    pub(crate) number: u64,
     counts_samples: bool,
     number_end: usize,
     /// Header size in bytes, including its checksum.
-    pub(super) len: usize,
+    pub(crate) len: usize,
 }
 
 impl FrameHeader {
     /// Parses the header at the start of `data`. Returns `None` if it is invalid or incomplete.
-    pub(super) fn parse(data: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(data: &[u8]) -> Option<Self> {
         let [0xff, sync @ (0xf8 | 0xf9), codes, _, first, ..] = *data else { return None };
         // Find the length of the frame number. As in UTF-8, the leading ones of the first byte give the length.
         let ones = Some(first.leading_ones() as usize).filter(|ones| !matches!(ones, 1 | 8))?;
@@ -56,12 +56,20 @@ impl FrameHeader {
     }
 
     /// The difference between this frame's number and the next frame's.
-    pub(super) fn step(self) -> u64 {
+    pub(crate) fn step(self) -> u64 {
         if self.counts_samples { self.samples.into() } else { 1 }
     }
 
     /// Returns a copy of the frame with a new number and updated checksums.
     pub(super) fn renumber(self, frame: &Bytes, number: u64) -> Option<Bytes> {
+        let mut out = self.with_number(frame, number)?;
+        out.extend_from_slice(&subframes(frame)?);
+        out.extend(CRC_16.checksum(&out).to_be_bytes());
+        Some(out.into())
+    }
+
+    /// Returns the frame's header with a new number and an updated checksum.
+    pub(crate) fn with_number(self, frame: &[u8], number: u64) -> Option<Vec<u8>> {
         let number = number % (1 << if self.counts_samples { 36 } else { 31 });
         let mut out = frame.get(..AT_NUMBER)?.to_vec();
         let more = if number < 0x80 { 0 } else { (number.ilog2() - 1) / 5 };
@@ -70,9 +78,7 @@ impl FrameHeader {
         out.extend((0..more).rev().map(|at| 0x80 | ((number >> (6 * at)) as u8 & 0x3f)));
         out.extend(frame.get(self.number_end..self.len - 1)?);
         out.push(CRC_8.checksum(&out));
-        out.extend_from_slice(&subframes(frame)?);
-        out.extend(CRC_16.checksum(&out).to_be_bytes());
-        Some(out.into())
+        Some(out)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The checksum of Ogg pages: polynomial `0x04c11db7`, not reflected, from 0, no final inversion (RFC 3533 §6).
 
-const POLYNOMIAL: u32 = 0x04c1_1db7;
+pub(crate) const POLYNOMIAL: u32 = 0x04c1_1db7;
 
 const TABLE: [u32; 256] = table();
 

@@ -198,6 +198,19 @@ impl Page {
         ])
     }
 
+    /// Returns the page with another granule position, serial and sequence number, as a new header and the unchanged
+    /// rest. `patch` receives the XOR of the old and the new header's checksums, and the length of the rest. It
+    /// returns the XOR of the old and the new page's checksums.
+    pub(crate) fn with_shared_body(&self, marks: PageFields, patch: impl Fn(u32, usize) -> u32) -> Option<[Bytes; 2]> {
+        let old = self.data.get(..AT_CRC)?;
+        let (granule, serial, sequence) =
+            (marks.granule.to_le_bytes(), marks.serial.to_le_bytes(), marks.sequence.to_le_bytes());
+        let mut head = [old.get(..AT_GRANULE)?, &granule, &serial, &sequence].concat();
+        let change = patch(crc::update(0, old) ^ crc::update(0, &head), self.data.len() - AT_CRC);
+        head.extend((u32::from_le_bytes(field(&self.data, AT_CRC)?) ^ change).to_le_bytes());
+        Some([head.into(), self.data.slice(AT_SEGMENTS..)])
+    }
+
     /// Returns the page's bytes with new header fields and checksum. Does not copy if the fields are unchanged.
     pub(crate) fn with(&self, marks: PageFields) -> Bytes {
         if marks == self.marks {

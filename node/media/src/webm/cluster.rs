@@ -160,6 +160,13 @@ pub(crate) fn with_time(cluster: &Bytes, time: i64) -> Bytes {
     data.into()
 }
 
+/// Returns the length of the rebuilt cluster at the start of `data`, or `None` for any other data.
+pub(crate) fn len(data: &[u8]) -> Option<usize> {
+    time(data)?;
+    let Vint::Value { value, len } = ebml::vint(data.get(4..)?) else { return None };
+    usize::try_from(value).ok()?.checked_add(4 + len).filter(|len| (CLUSTER_HEAD..=data.len()).contains(len))
+}
+
 /// Returns the times of a cluster's earliest and latest blocks, relative to its time code.
 pub(crate) fn time_range(cluster: &[u8]) -> (i64, i64) {
     let blocks = ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[]));

@@ -1,0 +1,92 @@
+//! Moves the pages of one logical Ogg stream to another serial, page sequence and time, without copying their audio.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{checksum::Polynomial, retimer::StreamEnd};
+use crate::ogg::{Codec, Page, PageFields, Stream, packet_heads, pages, streams};
+
+/// The difference between a stream's pages and the pages that one listener receives.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct OggShift {
+    serial_in: u32,
+    serial_out: u32,
+    sequence: u32,
+    granule: i64,
+}
+
+/// The only logical stream of a chain, apart from an index.
+pub(super) fn audio_stream(header: &Bytes) -> Option<Stream> {
+    let mut streams = streams(header).into_iter().filter(|stream| stream.codec != Codec::Skeleton);
+    streams.next().filter(|_| streams.next().is_none())
+}
+
+impl OggShift {
+    /// Makes the pages that follow the header `from` follow the header `to`.
+    pub(super) fn between_headers(from: &Bytes, to: &Bytes) -> Option<Self> {
+        let (from, to) = (audio_stream(from)?, audio_stream(to)?);
+        let sequence = to.sequence.wrapping_sub(from.sequence);
+        Some(Self { serial_in: from.serial, serial_out: to.serial, sequence, granule: 0 })
+    }
+
+    /// Makes `audio`, which belongs to `stream`, continue at `end`.
+    pub(super) fn continuing(stream: &Stream, end: StreamEnd, audio: &Bytes) -> Option<Self> {
+        let pages = pages(audio);
+        let own: Vec<_> = pages.iter().filter(|page| page.marks.serial == stream.serial).collect();
+        let (at, granule) = own.iter().enumerate().find_map(|(at, page)| Some((at, page.granule()?)))?;
+        let samples = stream.codec.units_of(&packet_heads(own.iter().take(at + 1).copied()), end.block);
+        Some(Self {
+            serial_in: stream.serial,
+            serial_out: stream.serial,
+            sequence: end.sequence.wrapping_add(1).wrapping_sub(own.first()?.marks.sequence),
+            granule: end.time.saturating_add(samples).saturating_sub(granule),
+        })
+    }
+
+    /// The counters of the output, for these counters of the input.
+    pub(super) fn end(self, end: StreamEnd) -> StreamEnd {
+        StreamEnd {
+            time: end.time.saturating_add(self.granule),
+            sequence: end.sequence.wrapping_add(self.sequence),
+            ..end
+        }
+    }
+
+    /// An empty page that ends the output stream after `end`.
+    pub(super) fn last_page(self, end: StreamEnd) -> Bytes {
+        let page = Page::of(end.time, self.serial_out, end.sequence.wrapping_add(1), &[]);
+        page.with(PageFields { eos: true, ..page.marks })
+    }
+
+    /// Shifts whole pages. Also returns whether a new chain begins in them. The new chain is not shifted.
+    pub(super) fn apply(self, audio: &Bytes) -> (Vec<Bytes>, bool) {
+        let (mut slices, mut done, mut has_new_chain) = (Vec::new(), 0, false);
+        for page in pages(audio) {
+            if page.marks.bos {
+                has_new_chain = true;
+                break;
+            }
+            done += page.data.len();
+            match self.page(&page) {
+                Some(shifted) => slices.extend(shifted),
+                None => slices.push(page.data),
+            }
+        }
+        slices.push(audio.slice(done..));
+        (slices, has_new_chain)
+    }
+
+    /// Returns `None` for a page of another stream.
+    fn page(self, page: &Page) -> Option<[Bytes; 2]> {
+        if page.marks.serial != self.serial_in {
+            return None;
+        }
+        let marks = PageFields {
+            granule: page.granule().map_or(page.marks.granule, |granule| granule.saturating_add(self.granule).max(0)),
+            serial: self.serial_out,
+            sequence: page.marks.sequence.wrapping_add(self.sequence),
+            ..page.marks
+        };
+        page.with_shared_body(marks, |change, bytes| Polynomial::OGG.carry(change, bytes))
+    }
+}
