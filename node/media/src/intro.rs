@@ -73,7 +73,8 @@ pub struct IntroCursor {
 }
 
 impl Intro {
-    /// The longest intro. Every node keeps every intro in memory, and listeners are waiting for the programme.
+    /// The longest intro, because every node keeps every intro in memory. A file is cut one chunk later, so that a file
+    /// of exactly this length is not reported as too long.
     pub const LENGTH_MAX: Duration = Duration::from_secs(60);
     /// The least play time of a chunk, except the last. It matches the interval at which listeners are written to.
     pub const CHUNK: Duration = Duration::from_secs(1);
@@ -82,7 +83,7 @@ impl Intro {
     /// samples, and append enough silence for the decoder's state to settle before the live audio.
     pub(crate) fn filters() -> String {
         let fade = "afade=t=in:d=0.02,areverse";
-        format!("atrim=duration={},{fade},{fade},apad=pad_dur=0.15", Self::LENGTH_MAX.as_secs())
+        format!("atrim=duration={},{fade},{fade},apad=pad_dur=0.15", (Self::LENGTH_MAX + Self::CHUNK).as_secs())
     }
 
     /// Parses a file that was encoded with [`crate::Encoding::for_intro`]. Returns `None` if it has no audio.
@@ -137,6 +138,12 @@ impl Intro {
     #[must_use]
     pub fn length(&self) -> Duration {
         self.chunks.iter().map(|chunk| chunk.duration).sum()
+    }
+
+    /// Whether the intro is so long that the end of its file may have been cut off.
+    #[must_use]
+    pub fn may_be_cut(&self) -> bool {
+        self.length() >= Self::LENGTH_MAX + Self::CHUNK
     }
 
     /// Starts the intro for a listener of a stream with this codec `header`. `audio` is recent audio of that stream.

@@ -6,6 +6,8 @@
 mod delivery;
 mod fanout;
 pub(crate) mod hold;
+mod intro;
+pub(crate) mod newcomers;
 mod progress;
 mod reconnects;
 mod rejoin;
@@ -14,18 +16,20 @@ mod table;
 pub(crate) mod task;
 mod unsent;
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::MountName;
 use autoradio_media::icy::IcyInserter;
 use autoradio_runtime::connection_limits::{ConnectionPermit, FairPermit};
-use autoradio_stream::logs::{Burst, ListenerHandle, ListenerRegistration, ListenerStart};
+use autoradio_stream::logs::{Burst, ListenerHandle, ListenerRegistration, ListenerStart, Session};
 use tokio::time::{Instant, error::Elapsed, timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::{bandwidth::Reservation, context::Context, metrics::ListenerGaugeGuard};
 pub(crate) use delivery::Delivery;
+use delivery::DepartureGuard;
 use hold::until_current;
+pub(crate) use intro::IntroPlayback;
 pub(crate) use progress::Progress;
 
 /// How long to wait for the first frame of a mount that has a source.
@@ -48,14 +52,14 @@ enum DisconnectReason {
     /// The stream's format changed. Either the content type already sent no longer applies, or the player cannot decode
     /// the new format.
     FormatChanged,
-    /// An operator disconnected the listener.
+    /// An operator or an access rule disconnected the listener.
     Killed,
 }
 
 impl DisconnectReason {
     fn log(self, ctx: &Context, mount: &MountName) {
         match self {
-            Self::Killed => tracing::info!(%mount, "listener disconnected by an operator"),
+            Self::Killed => tracing::info!(%mount, "listener disconnected by an operator or an access rule"),
             Self::Closed => tracing::debug!(%mount, "listener closed the connection"),
             Self::TooSlow(why) => {
                 ctx.metrics.slow_listeners_total.inc();
@@ -81,14 +85,16 @@ pub(crate) struct Permit {
     /// connected even if no slot is free, and then has `None`.
     pub(crate) _slot: Option<FairPermit>,
     pub(crate) bandwidth: Reservation,
+    /// The listener's admission by the mount's access rules.
+    pub(crate) pass: autoradio_access::Pass,
 }
 
 impl Permit {
     /// Creates a permit without enforcing the limits, for a listener that is already connected and so cannot be
     /// refused.
-    pub(crate) fn unchecked(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
+    pub(crate) fn unchecked(ctx: &Context, session: &Session, mount: &MountName) -> Self {
         let (bandwidth, _) = ctx.bandwidth.reserve(&ctx.logs, &ctx.view.now(), mount);
-        Self { _slot: ctx.listener_slots.acquire(ip).ok(), bandwidth }
+        Self { _slot: ctx.listener_slots.acquire(session.ip).ok(), bandwidth, pass: ctx.access.resume(session) }
     }
 }
 
@@ -108,6 +114,8 @@ pub(crate) struct Listener {
     permit: Option<Permit>,
     /// The listener's permit from the connection limiter.
     pub(crate) connection_permit: Option<Arc<ConnectionPermit>>,
+    /// Set if the mount has an intro, which a listener who reconnects does not hear again.
+    _departure: Option<Box<DepartureGuard>>,
     /// A handover waits until this token is dropped.
     _stream: TaskTrackerToken,
 }
@@ -115,14 +123,16 @@ pub(crate) struct Listener {
 impl Listener {
     /// Counts and lists the listener at once, before its first byte is sent.
     pub(crate) fn new(
-        ctx: &Context,
+        delivery: &Delivery,
         mount: MountName,
         listening: ListenerHandle,
         progress: Progress,
         permit: Option<Permit>,
     ) -> Box<Self> {
-        let is_person = !progress.player.is_probe;
+        let (ctx, is_person) = (delivery.context(), !progress.player.is_probe);
+        let has_intro = ctx.raft.with_catalog(|catalog| catalog.mounts.get(&mount).is_some_and(|it| it.intro.is_some()));
         Box::new(Self {
+            _departure: (is_person && has_intro).then(|| DepartureGuard::new(delivery, &mount, &progress.session)),
             attendance: is_person.then(|| ctx.logs.audience().register(&mount, progress.session.clone())),
             mount,
             listening,
@@ -157,4 +167,6 @@ pub(crate) struct Head {
     pub(crate) bytes: Vec<u8>,
     /// Inserts titles into the audio, if the response announced them.
     pub(crate) icy: Option<Box<IcyInserter>>,
+    /// The intro that precedes the live audio.
+    pub(crate) intro: Option<Box<IntroPlayback>>,
 }

@@ -1,6 +1,6 @@
 //! Serves `GET /PATH`: admits a listener of the plain stream, and passes it to the `listener` module for delivery.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use autoradio_icy::{
     head::RequestHead,
@@ -15,9 +15,9 @@ use tokio::time::Instant;
 use super::{
     ConnectionError,
     listener::{
-        Head, Listener, Permit, Progress,
+        Head, IntroPlayback, Listener, Permit, Progress,
         hold::{RECONNECT_GRACE, awaits_fallback, check_audio, hold_of, is_on_air},
-        join_now, task,
+        join_now, newcomers, task,
     },
     listener_admission::admit,
     liveness,
@@ -59,8 +59,8 @@ pub(crate) fn resume(
     let mut listening = if progress.player.is_probe { live.listen().as_probe() } else { live.listen() };
     listening = listening.with_one_chain(progress.player.one_chain);
     listening.set_delivery(progress.way);
-    let permit = Permit::unchecked(state.context(), progress.session.ip, live.name());
-    let mut listener = Listener::new(state.context(), live.name().clone(), listening, progress, Some(permit));
+    let permit = Permit::unchecked(state.context(), &progress.session, live.name());
+    let mut listener = Listener::new(state.delivery(), live.name().clone(), listening, progress, Some(permit));
     move |connection_permit| {
         listener.connection_permit = connection_permit.map(Arc::new);
         Box::pin(task::serve(state.delivery().clone(), stream, listener, true))
@@ -88,24 +88,18 @@ async fn open_stream(
         return Ok(None);
     }
     let is_transcoder = ctx.transcoders.is_reader(&ctx.config.http_listen, mount, &request.head, request.from.ip());
-    let passthrough = passthrough || request.client.is_proxied;
-    let permit =
-        match (!is_transcoder).then(|| admit(state, &request.client, &settings, mount, passthrough)).transpose() {
-            Ok(permit) => permit,
-            Err(rejection) => return rejection.send(request).await.map(|()| None),
-        };
+    let admitted = if is_transcoder { None } else { Some(admit(state, &request, &settings, mount, passthrough).await) };
+    let permit = match admitted.transpose() {
+        Ok(permit) => permit,
+        Err(rejection) => return rejection.send(request).await.map(|()| None),
+    };
     let hold = if is_transcoder { hold_of(ctx, mount) } else { hold_of(ctx, mount).min(RECONNECT_GRACE) };
     if !is_on_air(ctx, mount, &settings, hold).await {
         request.refuse(&RefusalReason::NoSource).await?;
         return Ok(None);
     }
     let mut player = if is_transcoder { Player::TRANSCODER } else { Player::of(&request.head, settings.chain) };
-    let wanted = settings.burst_ms.map_or(Burst::Default, |ms| Burst::Fixed(Duration::from_millis(ms.into())));
-    let burst = match &permit {
-        None => Burst::Fixed(TRANSCODER_BURST),
-        Some(permit) if head_only || permit.bandwidth.try_burst(wanted) => wanted,
-        Some(_) => Burst::Fixed(SHORT_BURST),
-    };
+    let burst = burst_for(&settings, permit.as_ref(), head_only);
     let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, burst, is_transcoder).await;
     // Refuse to send a transcoder a stream of an unknown codec. Such a stream could be a playlist, and the transcoder
     // would fetch its URLs.
@@ -123,13 +117,33 @@ async fn open_stream(
         return Ok(None);
     }
     request.stream.socket().map(liveness::allow_pauses).transpose()?;
-    let session = Session::new(request.from.ip(), request.visit.user_agent());
+    let grant = permit.as_ref().and_then(|permit| permit.pass.grant());
+    let session = Session::new(request.from.ip(), request.visit.user_agent()).with_grant(grant);
+    let gets_intro = settings.intro.is_some() && !player.is_probe && is_new(state, &request.head, mount, &session);
+    let intro = gets_intro.then(|| IntroPlayback::start(ctx, listening.live(), &joined, burst)).flatten();
     request.visit = request.visit.start_listening(mount, player.is_probe);
-    let head = Head { bytes: request.start_stream(&response)?, icy };
+    let head = Head { bytes: request.start_stream(&response)?, icy, intro };
     let progress = Progress::new(session, player, listening.delivery(), head, &joined, request.visit);
-    let mut listener = Listener::new(ctx, mount.clone(), listening, progress, permit);
+    let mut listener = Listener::new(state.delivery(), mount.clone(), listening, progress, permit);
     (listener.is_transcoder, listener.connection_permit) = (is_transcoder, Some(request.permit));
     Ok(Some((request.stream, listener)))
+}
+
+/// The burst that the mount asks for, if this node has the bandwidth. A transcoder has no `permit`.
+fn burst_for(settings: &Mount, permit: Option<&Permit>, head_only: bool) -> Burst {
+    let wanted = settings.burst_ms.map_or(Burst::Default, |ms| Burst::Fixed(Duration::from_millis(ms.into())));
+    match permit {
+        None => Burst::Fixed(TRANSCODER_BURST),
+        Some(permit) if head_only || permit.bandwidth.try_burst(wanted) => wanted,
+        Some(_) => Burst::Fixed(SHORT_BURST),
+    }
+}
+
+/// Whether a listener is new, as far as this node can tell.
+fn is_new(state: &ServerState, head: &RequestHead, mount: &MountName, session: &Session) -> bool {
+    !newcomers::asks_for_live(head)
+        && !state.delivery().departures().contains((mount, session.ip, &session.user_agent), Instant::now())
+        && !newcomers::is_failover(&state.context().view.now(), mount)
 }
 
 /// Attaches the listener to the mount. Also returns the burst, if it arrives in time.
@@ -171,8 +185,8 @@ fn response_head(
 ) -> (Response, Option<Box<IcyInserter>>) {
     let icy_metadata = Container::of_mime(content_type).supports_icy() && request.head.wants_icy_metadata();
     let catalog = ctx.raft.catalog();
-    let ice = &mut catalog.origins.get(name).map_or_else(BTreeMap::new, |claim| claim.origin.ice.clone());
-    if mount.title.is_none() && ice.get("name").is_none_or(String::is_empty) {
+    let ice = &mut autoradio_icy::stream_info::of_mount(&catalog, name);
+    if ice.get("name").is_none_or(String::is_empty) {
         // Give the stream a name, because VLC requests titles only from a named stream.
         ice.insert("name".into(), name.to_string());
     }

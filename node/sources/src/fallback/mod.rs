@@ -1,11 +1,12 @@
 //! Plays another mount, files or silence while a mount has no source.
 //!
 //! Fallback frames are written to the mount's log like a source's. Every node therefore serves the same audio, and
-//! listeners stay connected.
+//! listeners stay connected. Intros are transcoded like fallback files, so they are prepared here too.
 
 mod candidates;
 mod feed;
 mod gaps;
+mod intros;
 mod mount_reader;
 mod playback;
 mod playlist;
@@ -18,6 +19,7 @@ mod silence_check;
 mod vacancy;
 
 pub use self::gaps::FallbackFiller;
+pub use self::intros::{Intros, LoadedIntro};
 pub use self::rendition_formats::RenditionFormats;
 use autoradio_stream::origin::Claims;
 
@@ -28,7 +30,7 @@ pub(crate) fn start(ctx: &Context, claims: &Claims) {
     ctx.supervisor.supervise("fallback file transcoder", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(async {
-                tokio::join!(renditions::reconcile(ctx), renditions::sweep(ctx), silence_check::watch(ctx))
+                tokio::join!(renditions::reconcile(ctx), renditions::sweep(ctx), silence_check::watch(ctx), intros::reconcile(ctx))
             })
             .await;
         })

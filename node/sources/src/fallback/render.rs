@@ -1,4 +1,4 @@
-//! Transcodes a fallback file into a mount's format and stores the result, which is called a *rendition*.
+//! Transcodes a fallback file or an intro into a mount's format and stores the result, which is called a *rendition*.
 
 use std::{io, time::Duration};
 
@@ -21,11 +21,35 @@ const RUN_TIMEOUT: Duration = Duration::from_secs(900);
 /// `cache:` lets ffmpeg seek in its input, because an MP4 file can have its index at the end.
 const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map 0:a:0 -map_metadata -1 -map_chapters -1";
 
+/// What a mount uses a file for. Each use has its own rendition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum FileUse {
+    Fallback,
+    Intro,
+}
+
+impl FileUse {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Fallback => "fallback",
+            Self::Intro => "intro",
+        }
+    }
+
+    fn encoding(self, encoding: Encoding) -> Encoding {
+        match self {
+            Self::Fallback => encoding,
+            Self::Intro => encoding.for_intro(),
+        }
+    }
+}
+
 /// A request to transcode a file into a mount's format.
 #[derive(Clone, Debug)]
 pub(super) struct RenditionRequest {
     pub(super) mount: MountName,
     pub(super) name: FileName,
+    pub(super) used_as: FileUse,
     pub(super) file: StoredFile,
     /// The mount's format, or `None` if no source has connected yet.
     pub(super) format: Option<Format>,
@@ -52,6 +76,9 @@ impl RenditionRequest {
         let format = self.format.as_ref().map(|format| format!(" in {}", format.name())).unwrap_or_default();
         let why = match result {
             Ok(RenderOutcome::InWantedFormat) => return None,
+            Ok(RenderOutcome::InOtherFormat) if self.used_as == FileUse::Intro => {
+                "ffmpeg cannot match the source's encoding. Change the encoder's settings, or remove the intro".to_owned()
+            }
             Ok(RenderOutcome::InOtherFormat) => format!(
                 "ffmpeg cannot match the source's encoding. The file plays in another format, and players that cannot decode it are \
                  disconnected. Use a mount in the source's format as the fallback (radioctl edit-mount {} --fallback /OTHER)",
@@ -59,7 +86,7 @@ impl RenditionRequest {
             ),
             Err(why) => why,
         };
-        Some(format!("the fallback file:{} cannot play on {}{format}: {why}", self.name, self.mount))
+        Some(format!("the {} file:{} cannot play on {}{format}: {why}", self.used_as.name(), self.name, self.mount))
     }
 }
 
@@ -84,7 +111,7 @@ pub(super) async fn render(
     let (encoding, format) = choose(wanted, &original).await?;
     let is_match = is_compatible(wanted.format.as_ref(), Some(&format));
     if !is_stored(ctx, &RenditionRequest { format: Some(format), ..wanted.clone() }) {
-        encode_and_store(ctx, wanted, &original, &encoding, slots).await?;
+        encode_and_store(ctx, wanted, &original, &wanted.used_as.encoding(encoding), slots).await?;
     }
     Ok(if is_match { RenderOutcome::InWantedFormat } else { RenderOutcome::InOtherFormat })
 }
@@ -116,8 +143,12 @@ async fn encode_and_store(
     }
     let file = StoredFile { content, bytes };
     let rendition = Rendition { of: wanted.file, file, content_type: encoding.content_type.into() };
-    store(wanted.name.put_rendition(&wanted.mount, &rendition)).await?;
-    tracing::info!(mount = %wanted.mount, file = %wanted.name, bytes, encoding.options, "transcoded the fallback file");
+    let register = match wanted.used_as {
+        FileUse::Fallback => wanted.name.put_rendition(&wanted.mount, &rendition),
+        FileUse::Intro => wanted.name.put_intro_rendition(&wanted.mount, &rendition),
+    };
+    store(register).await?;
+    tracing::info!(mount = %wanted.mount, file = %wanted.name, bytes, encoding.options, "transcoded the {} file", wanted.used_as.name());
     Ok(())
 }
 

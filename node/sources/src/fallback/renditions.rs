@@ -1,5 +1,5 @@
-//! Transcodes each fallback file into its mount's format ahead of time, and deletes file content that is no longer
-//! used.
+//! Transcodes each fallback file and intro into its mount's format ahead of time, and deletes file content that is no
+//! longer used.
 //!
 //! Each file is transcoded in its own task, so that a slow or failing file does not delay other mounts.
 
@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    render::{RenderOutcome, RenditionRequest, is_compatible, render},
+    render::{FileUse, RenderOutcome, RenditionRequest, is_compatible, render},
     render_slots::RenderSlots,
 };
 use crate::Context;
@@ -45,15 +45,15 @@ struct Attempts {
     problem: Option<(String, Problem)>,
 }
 
-/// Transcodes the fallback files whose renditions are missing. Never returns.
+/// Transcodes the files whose renditions are missing. Never returns.
 pub(super) async fn reconcile(ctx: &Context) {
-    let (mut pending, slots) = (BTreeMap::<(MountName, FileName), Attempts>::new(), RenderSlots::default());
+    let (mut pending, slots) = (BTreeMap::<(MountName, FileName, FileUse), Attempts>::new(), RenderSlots::default());
     loop {
         aligned::sleep(POLL_INTERVAL).await;
         let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut pending));
-        for key in fallback_files(&catalog) {
-            let (mount, name) = &key;
-            let mut attempts = match (before.remove(&key), wanted(ctx, mount, name)) {
+        for key in used_files(&catalog) {
+            let (mount, name, used_as) = &key;
+            let mut attempts = match (before.remove(&key), wanted(ctx, mount, name, *used_as)) {
                 (_, Some(wanted)) if is_stored(ctx, &wanted) => continue,
                 (Some(attempts), Some(wanted)) if attempts.wanted.satisfies(&wanted) => attempts,
                 (_, Some(wanted)) => Attempts::new(ctx, wanted),
@@ -68,8 +68,12 @@ pub(super) async fn reconcile(ctx: &Context) {
     }
 }
 
-fn fallback_files(catalog: &Catalog) -> BTreeSet<(MountName, FileName)> {
-    let files = catalog.mounts.iter().flat_map(|(mount, it)| it.files().map(move |name| (mount.clone(), name.clone())));
+fn used_files(catalog: &Catalog) -> BTreeSet<(MountName, FileName, FileUse)> {
+    let files = catalog.mounts.iter().flat_map(|(mount, it)| {
+        let fallbacks = it.files().map(|name| (name, FileUse::Fallback));
+        let uses = fallbacks.chain(it.intro.iter().map(|name| (name, FileUse::Intro)));
+        uses.map(move |(name, used_as)| (mount.clone(), name.clone(), used_as))
+    });
     files.collect()
 }
 
@@ -105,7 +109,7 @@ impl Attempts {
 }
 
 /// This node's rank for transcoding the mount's files. The mount's origin has rank 0.
-fn turn(ctx: &Context, mount: &MountName) -> u32 {
+pub(super) fn turn(ctx: &Context, mount: &MountName) -> u32 {
     let turn = fallback::turn(&ctx.view.now(), mount).unwrap_or(TURNS_MAX).min(TURNS_MAX);
     match ctx.raft.catalog().origins.get(mount) {
         Some(claim) if claim.origin.node == ctx.raft.node_id() => 0,
@@ -115,7 +119,7 @@ fn turn(ctx: &Context, mount: &MountName) -> u32 {
 }
 
 /// The rendition that the mount needs now. `None` if this node cannot determine that.
-fn wanted(ctx: &Context, mount: &MountName, name: &FileName) -> Option<RenditionRequest> {
+fn wanted(ctx: &Context, mount: &MountName, name: &FileName, used_as: FileUse) -> Option<RenditionRequest> {
     let live = ctx.logs.get(mount);
     if ctx.raft.catalog().origins.contains_key(mount) && !live.as_ref().is_some_and(|live| live.live()) {
         // The mount is live but not replicated to this node, so only other nodes know its format.
@@ -124,23 +128,29 @@ fn wanted(ctx: &Context, mount: &MountName, name: &FileName) -> Option<Rendition
     let stream = live.map(|live| live.with_log(|log| (Format::of(log), log.bitrate_bits_per_s())));
     let (format, bitrate_bits_per_s) = stream.unwrap_or_default();
     let file = ctx.raft.read(|machine| machine.file(name))?;
-    Some(RenditionRequest { mount: mount.clone(), name: name.clone(), file, format, bitrate_bits_per_s })
+    Some(RenditionRequest { mount: mount.clone(), name: name.clone(), used_as, file, format, bitrate_bits_per_s })
 }
 
 /// Whether the store has a rendition of this version of the file, in this format.
 pub(super) fn is_stored(ctx: &Context, wanted: &RenditionRequest) -> bool {
-    ready(ctx, &wanted.mount, &wanted.name, wanted.format.as_ref())
-        .is_some_and(|(rendition, _)| rendition.of == wanted.file)
+    let rendition = ctx.raft.read(|machine| match wanted.used_as {
+        FileUse::Fallback => machine.rendition(&wanted.name, &wanted.mount),
+        FileUse::Intro => machine.intro_rendition(&wanted.name, &wanted.mount),
+    });
+    rendition.is_some_and(|it| it.of == wanted.file && with_chunks(ctx, it, wanted.format.as_ref()).is_some())
 }
 
-/// A file's rendition and its chunks, if a player that decodes `format` can play it.
+/// A fallback file's rendition and its chunks, if a player that decodes `format` can play it.
 pub(super) fn ready(
     ctx: &Context,
     mount: &MountName,
     name: &FileName,
     format: Option<&Format>,
 ) -> Option<(Rendition, Vec<Value>)> {
-    let rendition = ctx.raft.read(|machine| machine.rendition(name, mount))?;
+    with_chunks(ctx, ctx.raft.read(|machine| machine.rendition(name, mount))?, format)
+}
+
+fn with_chunks(ctx: &Context, rendition: Rendition, format: Option<&Format>) -> Option<(Rendition, Vec<Value>)> {
     let chunks = ctx.raft.read(|machine| machine.file_chunks(rendition.file))?;
     is_compatible(format, ctx.rendition_formats.of(&rendition, &chunks).as_ref()).then_some((rendition, chunks))
 }

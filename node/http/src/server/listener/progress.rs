@@ -3,13 +3,14 @@
 use std::{io::IoSlice, sync::Arc};
 
 use autoradio_events::RequestRecord;
-use autoradio_media::{Chain, Container, icy::IcyInserter};
-use autoradio_stream::logs::{Chunk, Delivery, ListenerStart, Session};
+use autoradio_media::{Chain, Container, MountLog, Retimer, icy::IcyInserter};
+use autoradio_stream::logs::{Chunk, Delivery, ListenerStart, LiveMount, Session};
+use autoradio_text::Title;
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
-use super::{Head, unsent::Unsent};
-use crate::server::player::Player;
+use super::{Head, IntroPlayback, unsent::Unsent};
+use crate::{context::Context, server::player::Player};
 
 /// The state that a listener's task, a fan-out loop or the next process needs to continue serving the listener. As a
 /// [`Buf`], it yields the bytes to write next.
@@ -26,8 +27,13 @@ pub(crate) struct Progress {
     unsent: Unsent,
     pub(crate) number: u64,
     pub(crate) chain: Chain,
-    /// The listener continues at the live position instead of the next chunk.
+    /// The listener continues at the live position instead of the next chunk, after the intro if there is one.
     pub(crate) rejoins: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) intro: Option<Box<IntroPlayback>>,
+    /// Continues the intro's timestamps in the live stream.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    retimer: Option<Box<Retimer>>,
     pub(crate) visit: RequestRecord,
 }
 
@@ -50,10 +56,19 @@ impl Progress {
             unsent: Unsent::default(),
             number: 0,
             chain: Chain::default(),
-            rejoins: false,
+            rejoins: head.intro.is_some(),
+            intro: head.intro,
+            retimer: None,
             visit,
         };
-        progress.queue(joined.number, &joined.burst);
+        if progress.intro.is_some() {
+            // Send only the burst's codec headers, which the intro's audio follows.
+            let (chain, header_bytes) = joined.start;
+            (progress.number, progress.chain) = (joined.number, chain);
+            progress.queue_slices(vec![joined.burst.bytes.slice(..header_bytes)], joined.burst.title.as_ref());
+        } else {
+            progress.queue(joined.number, &joined.burst);
+        }
         progress
     }
 
@@ -71,10 +86,44 @@ impl Progress {
 
     /// Queues `chunk` as chunk `number`. No audio is copied.
     pub(crate) fn queue(&mut self, number: u64, chunk: &Chunk) {
+        if self.retimer.is_some() {
+            return self.queue_retimed(Vec::new(), number, chunk);
+        }
         (self.number, self.chain) = (number, chunk.chain);
         self.unsent = match &mut self.icy {
             Some(icy) => icy.insert(&chunk.bytes, chunk.title.as_ref()).into(),
             None => chunk.bytes.clone().into(),
+        };
+    }
+
+    /// Ends the intro, and queues the first live audio.
+    pub(super) fn queue_joint(&mut self, intro: IntroPlayback, joined: ListenerStart) {
+        let ListenerStart { mut burst, start: (chain, header_bytes), number } = joined;
+        let header = burst.bytes.split_to(header_bytes);
+        let (first, retimer) = intro.finish(&self.content_type, header, chain != self.chain);
+        self.retimer = Some(Box::new(retimer));
+        self.queue_retimed(first, number, &burst);
+    }
+
+    /// Waits until the intro's next chunk is due, and queues it. Returns false if no intro remains. Cancel safe.
+    pub(super) async fn play_intro(&mut self, ctx: &Context, live: &LiveMount) -> bool {
+        let Some(intro) = &mut self.intro else { return false };
+        let Some(slices) = intro.next_chunk(ctx, live.name()).await else { return false };
+        self.queue_slices(slices, live.with_log(MountLog::title).as_ref());
+        true
+    }
+
+    fn queue_retimed(&mut self, mut slices: Vec<Bytes>, number: u64, chunk: &Chunk) {
+        (self.number, self.chain) = (number, chunk.chain);
+        slices.extend(self.retimer.iter_mut().flat_map(|retimer| retimer.rewrite(&chunk.bytes)));
+        self.retimer.take_if(|retimer| retimer.is_finished());
+        self.queue_slices(slices, chunk.title.as_ref());
+    }
+
+    fn queue_slices(&mut self, slices: Vec<Bytes>, title: Option<&Title>) {
+        self.unsent = match &mut self.icy {
+            Some(icy) => slices.iter().flat_map(|slice| icy.insert(slice, title)).collect::<Vec<_>>().into(),
+            None => slices.into(),
         };
     }
 }

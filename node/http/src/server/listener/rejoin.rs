@@ -1,4 +1,4 @@
-//! Moves a connected listener to the live position, after a pause or a move to another mount.
+//! Moves a connected listener to the live position, after an intro, a pause or a move to another mount.
 
 use std::time::Duration;
 
@@ -26,15 +26,17 @@ impl Listener {
 }
 
 impl Progress {
-    /// Continues at a frame boundary at the live position. There is no burst, because the player's buffer is full.
+    /// Continues at a frame boundary at the live position. The player's buffer is full, so there is no burst, except
+    /// the one that ends an intro.
     pub(super) async fn rejoin(
         &mut self,
         ctx: &Context,
         listening: &mut ListenerHandle,
     ) -> Result<(), DisconnectReason> {
         let began = Instant::now();
+        let wanted = Burst::Fixed(self.intro.as_ref().map_or(Duration::ZERO, |intro| intro.live_burst()));
         let ListenerStart { mut burst, start: (chain, header_bytes), number } = loop {
-            match join_now(ctx, listening, Burst::Fixed(Duration::ZERO)).await {
+            match join_now(ctx, listening, wanted).await {
                 Ok(joined) => break joined.ok_or(DisconnectReason::Deleted)?,
                 // Keep waiting for as long as the mount's other listeners would stay connected.
                 Err(_) if is_held(ctx, listening.live().name(), began.elapsed()) => {}
@@ -47,15 +49,22 @@ impl Progress {
         {
             return Err(DisconnectReason::FormatChanged);
         }
-        match (chain == self.chain, Container::of_mime(&self.content_type)) {
-            (true, _) | (_, Container::Flac) => burst.bytes.advance(header_bytes),
-            (_, Container::Ogg) if !self.player.one_chain => {}
+        let has_header = match (chain == self.chain, Container::of_mime(&self.content_type)) {
+            (true, _) | (_, Container::Flac) => true,
+            (_, Container::Ogg) if !self.player.one_chain => false,
             _ => return Err(DisconnectReason::FormatChanged),
-        }
+        };
         // Send an empty title if the mount has none. Otherwise the player would keep showing the previous mount's
         // title.
         burst.title.get_or_insert_default();
         (self.way, self.rejoins) = (listening.delivery(), false);
+        if let Some(intro) = self.intro.take() {
+            self.queue_joint(*intro, ListenerStart { burst, start: (chain, header_bytes), number });
+            return Ok(());
+        }
+        if has_header {
+            burst.bytes.advance(header_bytes);
+        }
         self.queue(number, &burst);
         Ok(())
     }

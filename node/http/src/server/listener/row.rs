@@ -11,7 +11,8 @@ use super::{Delivery, Listener, task};
 use crate::server::{socket::Socket, transport::Transport};
 
 /// The maximum number of IO slices per write. The largest chunk, with a title every 16,000 bytes, needs eleven slices.
-const SLICES_MAX: usize = 12;
+/// After an intro, each Ogg page, WebM cluster or FLAC frame needs two or three.
+const SLICES_MAX: usize = 48;
 
 /// A listener that a fan-out loop serves. It never has a partly written chunk.
 pub(crate) struct Row {
@@ -22,8 +23,8 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    /// Sends chunk `number` with one system call. Returns false if the listener must move to its own task, because the
-    /// socket is full or broken or the player cannot decode the chunk.
+    /// Sends chunk `number`, usually with one system call. Returns false if the listener must move to its own task,
+    /// because the socket is full or broken or the player cannot decode the chunk.
     pub(crate) fn send(&mut self, number: u64, chunk: &Chunk) -> bool {
         let progress = &mut self.listener.progress;
         if progress.number >= number {
@@ -34,16 +35,22 @@ impl Row {
             return false;
         }
         progress.queue_next(chunk);
-        let mut slices = [IoSlice::new(&[]); SLICES_MAX];
-        let count = progress.chunks_vectored(&mut slices);
-        // Ignore the error here. The listener moves to its own task, where the write fails again and the error is
-        // logged.
-        let Ok(sent) = SockRef::from(&self.socket).send_vectored_with_flags(&slices[..count], libc::MSG_NOSIGNAL)
-        else {
-            return false;
-        };
-        progress.advance(sent);
-        !progress.has_remaining()
+        while progress.has_remaining() {
+            let mut slices = [IoSlice::new(&[]); SLICES_MAX];
+            let count = progress.chunks_vectored(&mut slices);
+            let offered: usize = slices[..count].iter().map(|slice| slice.len()).sum();
+            // Ignore the error here. The listener moves to its own task, where the write fails again and the error is
+            // logged.
+            let Ok(sent) = SockRef::from(&self.socket).send_vectored_with_flags(&slices[..count], libc::MSG_NOSIGNAL)
+            else {
+                return false;
+            };
+            progress.advance(sent);
+            if sent < offered {
+                return false;
+            }
+        }
+        true
     }
 
     /// Whether an operator's command is pending for this listener.

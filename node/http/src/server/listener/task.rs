@@ -82,12 +82,15 @@ pub(crate) async fn serve(
 impl Listener {
     /// Passes the listener to the next process. If that is impossible, ends its stream cleanly at a frame boundary.
     async fn hand_over(self: Box<Self>, ctx: &Context, stream: Transport) -> Result<(), ConnectionError> {
-        let Self { mount, listening, mut progress, is_transcoder, .. } = *self;
+        let Self { mount, listening, mut progress, is_transcoder, permit, .. } = *self;
         match stream.into_plain() {
             Ok(_) if is_transcoder => Ok(()),
             Ok(socket) => {
                 carry_over::park(ctx, (Role::Listener, mount), socket, &progress, Some(listening))?;
                 progress.visit.hand_over();
+                if let Some(permit) = permit {
+                    permit.pass.hand_over();
+                }
                 Ok(())
             }
             Err(mut stream) => {
@@ -122,7 +125,9 @@ impl Listener {
                 }
             }
             if progress.rejoins {
-                Box::pin(progress.rejoin(ctx, listening)).await?;
+                if !Box::pin(progress.play_intro(ctx, listening.live())).await {
+                    Box::pin(progress.rejoin(ctx, listening)).await?;
+                }
                 continue;
             }
             if may_be_row

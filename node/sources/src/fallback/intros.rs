@@ -1,0 +1,115 @@
+//! Keeps each mount's intro in memory for the HTTP server, and reports the intros that cannot play.
+//!
+//! Every node loads every intro, so that a node's first listener of a mount does not wait for the disk. The store's
+//! file quota bounds the total size.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
+use autoradio_media::{Intro, IntroMismatch};
+use autoradio_runtime::aligned;
+use autoradio_stream::problems::Problem;
+use tokio::task::spawn_blocking;
+
+use super::renditions::turn;
+use crate::Context;
+
+/// How often to check for new renditions.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A mount's intro, in memory.
+#[derive(Clone, Debug)]
+pub struct LoadedIntro {
+    /// Identifies this version of the intro, also in the next process.
+    pub id: ContentId,
+    /// The audio, which all listeners share.
+    pub audio: Arc<Intro>,
+}
+
+/// The intros that this node has loaded. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct Intros(Arc<Mutex<BTreeMap<MountName, LoadedIntro>>>);
+
+impl Intros {
+    /// The mount's intro, if it is ready. Never waits for the disk or for ffmpeg.
+    #[must_use]
+    pub fn get(&self, mount: &MountName) -> Option<LoadedIntro> {
+        self.lock().get(mount).cloned()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<MountName, LoadedIntro>> {
+        self.0.lock().expect("the intro lock is never poisoned")
+    }
+}
+
+/// Why an intro does not play, or not in full.
+#[derive(Debug, thiserror::Error)]
+enum IntroError {
+    #[error("the file does not exist, so new listeners start live; upload it with radioctl put-file")]
+    Missing,
+    #[error("new listeners start live, because {0}")]
+    Mismatch(#[from] IntroMismatch),
+    #[error("new listeners start live, because the transcoded file cannot be read: {0}")]
+    Unreadable(#[from] io::Error),
+    #[error("new listeners start live, because the file has no audio; upload another with radioctl put-file")]
+    NoAudio,
+    #[error("the file is longer than {:?}, so its end is cut off; upload a shorter one with radioctl put-file", Intro::LENGTH_MAX)]
+    TooLong,
+}
+
+/// Loads new intros, and drops those that are no longer used. Never returns.
+pub(super) async fn reconcile(ctx: &Context) {
+    let mut problems = BTreeMap::<String, Problem>::new();
+    loop {
+        let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut problems));
+        ctx.intros.lock().retain(|mount, _| catalog.mounts.get(mount).is_some_and(|it| it.intro.is_some()));
+        for (mount, name) in catalog.mounts.iter().filter_map(|(mount, it)| Some((mount, it.intro.as_ref()?))) {
+            let loaded = load(ctx, mount, name).await;
+            match &loaded {
+                Ok(intro) => drop(ctx.intros.lock().insert(mount.clone(), intro.clone())),
+                Err(_) => drop(ctx.intros.lock().remove(mount)),
+            }
+            // One node reports for the cluster: the origin, if the mount has one.
+            if turn(ctx, mount) == 0
+                && let Err(error) = loaded.and_then(|intro| check(ctx, mount, &intro.audio))
+            {
+                let message = format!("the intro file:{name} of {mount}: {error}");
+                let problem = before.remove(&message).unwrap_or_else(|| ctx.problems.raise(&message));
+                problems.insert(message, problem);
+            }
+        }
+        drop(before);
+        aligned::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the mount's intro, from memory if its rendition is unchanged. After the file is replaced, the old rendition
+/// keeps playing until the new one is stored.
+async fn load(ctx: &Context, mount: &MountName, name: &FileName) -> Result<LoadedIntro, IntroError> {
+    ctx.raft.read(|machine| machine.file(name)).ok_or(IntroError::Missing)?;
+    let rendition = ctx.raft.read(|machine| machine.intro_rendition(name, mount)).ok_or(IntroMismatch::Format)?;
+    let id = rendition.file.content;
+    if let Some(loaded) = ctx.intros.get(mount).filter(|loaded| loaded.id == id) {
+        return Ok(loaded);
+    }
+    let chunks = ctx.raft.read(|machine| machine.file_chunks(rendition.file)).ok_or(IntroMismatch::Format)?;
+    let audio = spawn_blocking(move || parse(&rendition, &chunks)).await.map_err(io::Error::from)??;
+    Ok(LoadedIntro { id, audio: Arc::new(audio) })
+}
+
+fn parse(rendition: &Rendition, chunks: &[Value]) -> Result<Intro, IntroError> {
+    let chunks = chunks.iter().map(Value::load).collect::<io::Result<Vec<_>>>()?;
+    Intro::parse(&rendition.content_type, &chunks.concat().into()).ok_or(IntroError::NoAudio)
+}
+
+fn check(ctx: &Context, mount: &MountName, intro: &Intro) -> Result<(), IntroError> {
+    if let Some(live) = ctx.logs.get(mount) {
+        live.with_log(|log| intro.check(log))?;
+    }
+    if intro.may_be_cut() { Err(IntroError::TooLong) } else { Ok(()) }
+}
