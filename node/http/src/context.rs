@@ -7,7 +7,7 @@ use autoradio_events::Reporter;
 use autoradio_icecast::SharedState;
 use autoradio_icy::forwarded::TrustedProxy;
 use autoradio_runtime::{connection_limits::FairLimiter, open_files::ConnectionLimits, supervisor::Supervisor};
-use autoradio_sources::Transcoders;
+use autoradio_sources::{Intros, Transcoders};
 use autoradio_stream::{ingest::Ingest, logs::MountLogs, origin::Claims};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -65,6 +65,8 @@ pub struct Context {
     pub handover: Arc<Handover>,
     /// The transcoders that this node runs.
     pub transcoders: Transcoders,
+    /// The mounts' intros, in memory.
+    pub intros: Intros,
     /// The state of the local Icecast.
     pub icecast_state: SharedState,
     /// The metrics of this crate.

@@ -151,7 +151,8 @@ impl Intro {
     /// # Errors
     /// A decoder could not continue from the intro to the stream.
     pub fn start(&self, content_type: &str, header: &Bytes, audio: &[u8]) -> Result<IntroCursor, IntroMismatch> {
-        let format = |frames: &[u8]| frame_header(self.container, frames).map(|it| (it.samples, it.rate_hz, it.channels));
+        let format =
+            |frames: &[u8]| frame_header(self.container, frames).map(|it| (it.samples, it.rate_hz, it.channels));
         let is_compatible = Container::of_mime(content_type) == self.container
             && match self.container {
                 Container::Mp3 | Container::Adts => {

@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind};
 
+pub(crate) use self::crc::POLYNOMIAL;
 pub(crate) use chain::{STREAMS_MAX, Stream, streams};
 pub(crate) use codec::Codec;
 pub(crate) use comments::title_of;
-pub(crate) use self::crc::POLYNOMIAL;
 pub(crate) use page::{Page, PageFields, packet_heads, packets, pages};
 
 use page::{PageMatch, find};

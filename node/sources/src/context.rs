@@ -7,7 +7,7 @@ use autoradio_runtime::{child::ProgramMode, supervisor::Supervisor};
 use autoradio_stream::{logs::MountLogs, problems::Problems};
 use tokio_util::task::TaskTracker;
 
-use crate::{Metrics, RenditionFormats, Transcoders};
+use crate::{Intros, Metrics, RenditionFormats, Transcoders};
 
 /// The settings of relays, fallbacks and transcoders.
 #[derive(Clone, Debug)]
@@ -39,6 +39,8 @@ pub struct Context {
     pub transcoders: Transcoders,
     /// The formats of the files that fallbacks play.
     pub rendition_formats: RenditionFormats,
+    /// The mounts' intros, in memory.
+    pub intros: Intros,
     /// The problems shown in `radioctl status`.
     pub problems: Problems,
     /// The metrics of this crate.

@@ -130,7 +130,8 @@ impl Listener {
         permit: Option<Permit>,
     ) -> Box<Self> {
         let (ctx, is_person) = (delivery.context(), !progress.player.is_probe);
-        let has_intro = ctx.raft.with_catalog(|catalog| catalog.mounts.get(&mount).is_some_and(|it| it.intro.is_some()));
+        let has_intro =
+            ctx.raft.with_catalog(|catalog| catalog.mounts.get(&mount).is_some_and(|it| it.intro.is_some()));
         Box::new(Self {
             _departure: (is_person && has_intro).then(|| DepartureGuard::new(delivery, &mount, &progress.session)),
             attendance: is_person.then(|| ctx.logs.audience().register(&mount, progress.session.clone())),

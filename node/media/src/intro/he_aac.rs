@@ -41,8 +41,11 @@ fn end_element(frame: &[u8]) -> Option<usize> {
 /// parsing forwards would need most of a decoder.
 fn has_sbr_before(frame: &[u8], end: usize, elements: usize) -> bool {
     let is_match = |bytes: usize| {
-        let (head, width) =
-            if bytes < ESCAPE { (FILL << 4 | bytes, 7) } else { ((FILL << 4 | ESCAPE) << 8 | (bytes + 1 - ESCAPE), 15) };
+        let (head, width) = if bytes < ESCAPE {
+            (FILL << 4 | bytes, 7)
+        } else {
+            ((FILL << 4 | ESCAPE) << 8 | (bytes + 1 - ESCAPE), 15)
+        };
         let start = end.checked_sub(8 * bytes + width).filter(|start| bits(frame, *start, width) == Some(head))?;
         let kind = if bytes == 0 { 0 } else { bits(frame, start + width, 4)? };
         Some(SBR.contains(&kind) || (PADDING.contains(&kind) && has_sbr_before(frame, start, elements - 1)))

@@ -36,10 +36,18 @@ pub struct Retimer(State);
 #[derive(Debug, Serialize, Deserialize)]
 enum State {
     /// No live audio has been sent yet.
-    Joint { container: Container, header: Bytes, end: StreamEnd },
+    Joint {
+        container: Container,
+        header: Bytes,
+        end: StreamEnd,
+    },
     Ogg(OggShift),
-    Webm { offset_ticks: i64 },
-    Flac { next_number: u64 },
+    Webm {
+        offset_ticks: i64,
+    },
+    Flac {
+        next_number: u64,
+    },
     Finished,
 }
 
@@ -60,8 +68,8 @@ impl Retimer {
         match &mut self.0 {
             State::Joint { .. } if audio.is_empty() => Vec::new(),
             State::Joint { container, header, end } => {
-                let (state, parts) = join(*container, header, *end, audio)
-                    .unwrap_or_else(|| (State::Finished, vec![audio.clone()]));
+                let (state, parts) =
+                    join(*container, header, *end, audio).unwrap_or_else(|| (State::Finished, vec![audio.clone()]));
                 self.0 = state;
                 parts.iter().flat_map(|part| self.rewrite(part)).collect()
             }
@@ -109,7 +117,8 @@ fn shift_clusters(mut rest: Bytes, offset_ticks: i64) -> Vec<Bytes> {
     let mut slices = Vec::new();
     while let Some((len, time)) = cluster::len(&rest).zip(cluster::time(&rest)) {
         let head = rest.split_to(CLUSTER_HEAD);
-        slices.extend([cluster::with_time(&head, time.saturating_add(offset_ticks)), rest.split_to(len - CLUSTER_HEAD)]);
+        slices
+            .extend([cluster::with_time(&head, time.saturating_add(offset_ticks)), rest.split_to(len - CLUSTER_HEAD)]);
     }
     slices.push(rest);
     slices

@@ -55,7 +55,8 @@ fn ogg_counters_continue_until_the_next_chain() {
 fn title_that_changed_during_the_intro_begins_a_chain_at_time_zero() {
     let (before, live) = (parse("audio/ogg", &opus(7, "Old", 1)), parse("audio/ogg", &opus(8, "New", 40)));
     let sent = listen("audio/ogg", &opus(1, "", 2), &before[0].data, &live, 39);
-    let (old, new) = ([(7, 3, 9_600), (7, 4, 9_600)], [(8, 0, 0), (8, 1, 0), (8, 2, 9_600), (8, 3, 14_400), (8, 4, 19_200)]);
+    let (old, new) =
+        ([(7, 3, 9_600), (7, 4, 9_600)], [(8, 0, 0), (8, 1, 0), (8, 2, 9_600), (8, 3, 14_400), (8, 4, 19_200)]);
     assert_eq!(counters(sent)[3..], [&old[..], &new[..]].concat());
 }
 

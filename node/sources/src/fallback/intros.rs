@@ -58,7 +58,10 @@ enum IntroError {
     Unreadable(#[from] io::Error),
     #[error("new listeners start live, because the file has no audio; upload another with radioctl put-file")]
     NoAudio,
-    #[error("the file is longer than {:?}, so its end is cut off; upload a shorter one with radioctl put-file", Intro::LENGTH_MAX)]
+    #[error(
+        "the file is longer than {:?}, so its end is cut off; upload a shorter one with radioctl put-file",
+        Intro::LENGTH_MAX
+    )]
     TooLong,
 }
 

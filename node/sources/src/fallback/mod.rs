@@ -30,7 +30,12 @@ pub(crate) fn start(ctx: &Context, claims: &Claims) {
     ctx.supervisor.supervise("fallback file transcoder", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(async {
-                tokio::join!(renditions::reconcile(ctx), renditions::sweep(ctx), silence_check::watch(ctx), intros::reconcile(ctx))
+                tokio::join!(
+                    renditions::reconcile(ctx),
+                    renditions::sweep(ctx),
+                    silence_check::watch(ctx),
+                    intros::reconcile(ctx)
+                )
             })
             .await;
         })

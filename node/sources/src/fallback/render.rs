@@ -77,7 +77,8 @@ impl RenditionRequest {
         let why = match result {
             Ok(RenderOutcome::InWantedFormat) => return None,
             Ok(RenderOutcome::InOtherFormat) if self.used_as == FileUse::Intro => {
-                "ffmpeg cannot match the source's encoding. Change the encoder's settings, or remove the intro".to_owned()
+                "ffmpeg cannot match the source's encoding. Change the encoder's settings, or remove the intro"
+                    .to_owned()
             }
             Ok(RenderOutcome::InOtherFormat) => format!(
                 "ffmpeg cannot match the source's encoding. The file plays in another format, and players that cannot decode it are \

@@ -45,7 +45,12 @@ impl Drop for DepartureGuard {
 impl Delivery {
     /// Starts the fan-out loops. They run until the node stops.
     pub(crate) fn start(context: &Context) -> Self {
-        let inner = Inner { context: context.clone(), fanout: Fanout::default(), reconnects: Mutex::default(), departures: Mutex::default() };
+        let inner = Inner {
+            context: context.clone(),
+            fanout: Fanout::default(),
+            reconnects: Mutex::default(),
+            departures: Mutex::default(),
+        };
         let delivery = Self(Arc::new(inner));
         delivery.fanout().start(&delivery);
         delivery

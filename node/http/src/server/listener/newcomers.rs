@@ -122,7 +122,8 @@ mod tests {
     #[test]
     fn failover_lasts_for_a_while_after_a_node_with_listeners_is_lost() {
         let mount = MountName::parse("/a").unwrap();
-        for (age_ms, listeners, expected) in [(500, 9, false), (5_000, 9, true), (5_000, 0, false), (30_000, 9, false)] {
+        for (age_ms, listeners, expected) in [(500, 9, false), (5_000, 9, true), (5_000, 0, false), (30_000, 9, false)]
+        {
             let mounts = [(mount.clone(), MountLoad { listeners, ..MountLoad::default() })].into_iter().collect();
             let report = LoadReport { age_ms, load: Arc::new(Load { mounts, ..Load::default() }) };
             let view = ClusterView { me: 1, loads: [(2, report)].into(), ..ClusterView::default() };
