@@ -11,9 +11,11 @@ mod error;
 mod etcdctl_authority;
 mod fd_store;
 mod first_release;
+mod handle;
 mod health;
 mod http;
 pub(crate) mod identity;
+mod join_progress;
 mod join_request;
 mod members_and_backups;
 mod node;
@@ -31,5 +33,5 @@ mod wrong_cluster;
 
 pub use bootstrap_record::{Bootstrap, FirstMember};
 pub use error::StartError;
+pub use handle::{Daemon, SetupError};
 pub use node::{Node, Start};
-pub use setup::{Daemon, SetupError};
