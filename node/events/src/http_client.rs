@@ -211,7 +211,7 @@ pub fn require_success(response: ResponseHead) -> Result<ResponseHead, PostError
 mod tests {
     use tokio::{
         io::{AsyncReadExt, AsyncWriteExt},
-        net::TcpListener,
+        net::{TcpListener, TcpSocket, TcpStream},
     };
 
     use super::*;
@@ -256,6 +256,31 @@ mod tests {
             assert!(matches!(error, PostError::Status(status) if status == code), "{error}");
             assert_eq!(error.is_retryable(), is_retryable, "{code}");
         }
+    }
+
+    #[tokio::test]
+    async fn sloppy_headers_do_not_fail_a_successful_response() {
+        for header in ["X-Space : a", "X-Folded: a\r\n\tb", "no colon", "Bad Name: a", "X-Bare: a\nX-Next: b", ": a"] {
+            let result = exchange(&format!("HTTP/1.1 200 OK\r\n{header}\r\nServer: x")).await.1;
+            assert!(result.is_ok(), "{header:?}: {result:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn connect_times_out_before_the_request_does() {
+        // Linux drops the SYN of a new connection while the accept queue is full. A backlog of 0 holds one connection.
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let listener = socket.listen(0).unwrap();
+        let address = listener.local_addr().unwrap();
+        let _queued = TcpStream::connect(address).await.unwrap();
+        let (url, timeout) = (Url::parse(&format!("http://{address}/")).unwrap(), 20 * CONNECT_TIMEOUT);
+        let post = Post { url: &url, content_type: FORM, body: "", authorization: None, timeout };
+        let error = HttpClient::default().post(&post).await.map(drop).unwrap_err();
+        assert!(matches!(&error, PostError::Transport(cause) if cause.is_connect()), "{error}");
+        let mut causes = iter::successors(error.source(), |cause| (*cause).source());
+        let kind = causes.find_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind);
+        assert!(kind == Some(io::ErrorKind::TimedOut) && error.is_retryable(), "{error}");
     }
 
     #[tokio::test]
