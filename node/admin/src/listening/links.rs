@@ -1,0 +1,123 @@
+//! Signs links, and manages the secret with which they are signed.
+
+use std::ops::RangeInclusive;
+
+use autoradio_cluster::{caller::Requester, raft::RaftHandle};
+use autoradio_machine::{
+    Command, CompareResult, CompareTarget, LINK_KEY, Level, LinkKey, MountName, Op, PutRequest, Right, TxnRequest,
+};
+use autoradio_proto::admin::{CreateLinkReply, LinkSecretRequest};
+use tonic::Status;
+
+use super::{conflict, now_ms};
+use crate::{
+    context::Context,
+    error::{from_raft, from_refusal, no_mount},
+    mounts::{compare, current},
+    replies,
+    service::view_now,
+};
+
+/// For how long a link may be valid: one second to ten years.
+const VALID_S: RangeInclusive<u64> = 1..=3_660 * 86_400;
+/// The randomness in a generated secret: the output size of the signature's hash function.
+const SECRET_BYTES: usize = 32;
+
+pub(crate) async fn create(
+    context: &Context,
+    caller: &Requester,
+    mount: &MountName,
+    valid_s: u64,
+) -> Result<CreateLinkReply, Status> {
+    if !VALID_S.contains(&valid_s) {
+        return Err(Status::invalid_argument("a link must be valid for 1 second to 10 years"));
+    }
+    let raft = &context.raft;
+    // Signing changes nothing, so a node without a majority signs with the secret that it knows.
+    let catalog = if raft.has_majority() { current(raft).await? } else { raft.catalog() };
+    let ruling = catalog.ruling_mounts(mount);
+    if ruling.is_empty() {
+        return Err(no_mount(mount.as_str()));
+    }
+    // The link also passes the rules of the mounts from which this one is derived.
+    for (source, _) in ruling.iter().skip(1).filter(|(_, settings)| settings.has_listener_rules()) {
+        let permitted = raft.permit_right(caller, mount, &Right::UseMount(source.to_string())).await;
+        permitted.map_err(|refusal| from_refusal(&refusal))?;
+    }
+    let key = match &catalog.link_key {
+        Some(key) => key.clone(),
+        None => ensure_secret(raft).await?,
+    };
+    let expires_s = now_ms(raft).div_ceil(1_000) + valid_s;
+    let query = autoradio_access::link::LinkKey::new(key.as_str()).sign(mount.as_str(), expires_s);
+    let url = replies::urls(&view_now(context), mount).into_iter().next();
+    let url = url.ok_or_else(|| Status::unavailable("no node has opened its HTTP port yet; try again"))?;
+    let private = ruling.iter().any(|(_, settings)| settings.private);
+    Ok(CreateLinkReply { expires_ms: expires_s * 1_000, private, ..signed_urls(&url, mount, query) })
+}
+
+/// `url` is the mount's stream URL.
+fn signed_urls(url: &str, mount: &MountName, query: String) -> CreateLinkReply {
+    let server = url.strip_suffix(mount.as_str()).unwrap_or(url);
+    let parameter: String = url::form_urlencoded::byte_serialize(mount.as_str().as_bytes()).collect();
+    CreateLinkReply {
+        stream_url: format!("{url}?{query}"),
+        hls_url: format!("{url}.m3u8?{query}"),
+        playlist_url: format!("{url}.m3u?{query}"),
+        player_url: format!("{server}/player.html?mount={}&{query}", parameter.replace("%2F", "/")),
+        query,
+        ..CreateLinkReply::default()
+    }
+}
+
+/// Returns the secret, after replacing it if the request says so.
+pub(crate) async fn secret(raft: &RaftHandle, caller: &Requester, request: LinkSecretRequest) -> Result<LinkKey, Status> {
+    let key = match (request.replace, request.secret.as_str()) {
+        (false, "") => return ensure_secret(raft).await,
+        (false, _) => return Err(Status::invalid_argument("a new secret needs replace")),
+        (true, "") => generate()?,
+        (true, secret) => LinkKey::parse(secret).map_err(Status::invalid_argument)?,
+    };
+    raft.propose_as(caller, Command::Put(put(&key))).await.map_err(|error| from_raft(&error))?;
+    Ok(key)
+}
+
+/// Returns the secret, and creates it if the cluster has none.
+pub(super) async fn ensure_secret(raft: &RaftHandle) -> Result<LinkKey, Status> {
+    if let Some(key) = current(raft).await?.link_key {
+        return Ok(key);
+    }
+    raft.read(|machine| machine.require_level(Level::FIFTH)).map_err(|refusal| from_refusal(&refusal))?;
+    let txn = TxnRequest {
+        compare: vec![compare(LINK_KEY.into(), CompareResult::Equal, CompareTarget::Create(0))],
+        success: vec![Op::Put(put(&generate()?))],
+        failure: vec![],
+    };
+    raft.propose(Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
+    // Read the secret back, because another node may have created it first.
+    current(raft).await?.link_key.ok_or_else(|| conflict("link secret"))
+}
+
+fn generate() -> Result<LinkKey, Status> {
+    let mut bytes = [0; SECRET_BYTES];
+    getrandom::fill(&mut bytes).map_err(|error| Status::internal(format!("cannot generate the link secret: {error}")))?;
+    LinkKey::parse(&bytes.map(|byte| format!("{byte:02x}")).concat()).map_err(Status::internal)
+}
+
+fn put(key: &LinkKey) -> PutRequest {
+    PutRequest { key: LINK_KEY.into(), value: key.as_str().to_owned().into(), ..PutRequest::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_url_carries_the_query() {
+        let urls = signed_urls("http://radio.test:81/r&b/a.mp3", &"/r&b/a.mp3".parse().unwrap(), "q=1".into());
+        assert_eq!(urls.stream_url, "http://radio.test:81/r&b/a.mp3?q=1");
+        assert_eq!(urls.hls_url, "http://radio.test:81/r&b/a.mp3.m3u8?q=1");
+        assert_eq!(urls.playlist_url, "http://radio.test:81/r&b/a.mp3.m3u?q=1");
+        assert_eq!(urls.player_url, "http://radio.test:81/player.html?mount=/r%26b/a.mp3&q=1");
+    }
+}

@@ -1,0 +1,59 @@
+//! Runs on the leader. Creates the link secret when a mount first needs it, and removes expired bans.
+
+use std::time::Duration;
+
+use autoradio_cluster::raft::RaftHandle;
+use autoradio_machine::{Bans, Catalog, Command, ListWrite};
+use autoradio_runtime::aligned;
+use futures_util::future::BoxFuture;
+
+use super::{links, now_ms};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long an expired ban stays stored. Nodes ignore it meanwhile. The delay collects many removals into one write.
+const EXPIRED_BAN_GRACE_MS: u64 = 10_000;
+
+/// Keeps the link secret and the bans in order while this node is the leader. Never returns.
+#[must_use]
+pub fn maintain_listener_access(raft: RaftHandle) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        // The catalog is searched only after a change, because it may hold 100,000 bans.
+        let (mut seen, mut has_rules, mut first_end_ms) = (Catalog::default(), false, None);
+        loop {
+            aligned::sleep(POLL_INTERVAL).await;
+            if !raft.is_leader() {
+                continue;
+            }
+            let catalog = raft.catalog();
+            if !catalog.mounts.ptr_eq(&seen.mounts) {
+                has_rules = catalog.mounts.values().any(|mount| mount.has_listener_rules());
+            }
+            if !catalog.bans.ptr_eq(&seen.bans) {
+                first_end_ms = first_end(&catalog.bans);
+            }
+            if has_rules
+                && catalog.link_key.is_none()
+                && let Err(status) = links::ensure_secret(&raft).await
+            {
+                tracing::info!(error = status.message(), "cannot create the link secret; will retry");
+            }
+            let now_ms = now_ms(&raft);
+            if first_end_ms.is_some_and(|end_ms| end_ms.saturating_add(EXPIRED_BAN_GRACE_MS) <= now_ms)
+                && let Err(error) = raft.propose(Command::List(delete_expired(&catalog, now_ms))).await
+            {
+                tracing::info!(%error, "cannot remove the expired bans; will retry");
+            }
+            seen = catalog;
+        }
+    })
+}
+
+fn first_end(bans: &Bans) -> Option<u64> {
+    bans.values().filter_map(|ban| ban.until_ms).min()
+}
+
+/// The command fails if one of the bans was renewed meanwhile. The next pass then removes the others.
+fn delete_expired(catalog: &Catalog, now_ms: u64) -> ListWrite {
+    let expired = catalog.bans.iter().filter(|(_, ban)| !ban.is_active(now_ms));
+    ListWrite::bans(catalog.revision, expired.take(ListWrite::ENTRIES_MAX).map(|(target, _)| (target, None)))
+}
