@@ -5,9 +5,12 @@ use std::{path::PathBuf, time::Duration};
 use clap::{Parser, Subcommand, ValueEnum};
 
 use crate::{
+    bans::BanCommand,
     dj::{DjCommand, SourceCommand},
     duration, exit,
     files::FileCommand,
+    links::LinkSecretCommand,
+    listeners::ListenerCommand,
     members_and_backups::{NodeCommand, RaftCommand},
     mount_settings::{self, Settings, TranscodeArgs},
     ops::OpsCommand,
@@ -29,7 +32,10 @@ Settings:
   lb-policy         how listeners are spread over the nodes
   autopilot         whether to replace dead voters and keep the number of voters odd
   sources-need-majority
-                    whether a node without a majority rejects new sources";
+                    whether a node without a majority rejects new sources
+  extra-http-ports  further ports on which every node serves HTTP, such as 8000,8080
+  directory         URL of the YP directory that lists the --public mounts
+  country-database  path, on each node, of the mmdb file that country rules use";
 
 /// Manage an autoradio cluster through any of its nodes.
 #[derive(Debug, Parser)]
@@ -189,6 +195,29 @@ pub(crate) enum Command {
     Source {
         #[command(subcommand)]
         command: SourceCommand,
+    },
+    /// Manage the accounts with which listeners log in to a mount
+    Listener {
+        #[command(subcommand)]
+        command: ListenerCommand,
+    },
+    /// Print signed, expiring links to a private mount
+    Link {
+        /// The mount's path
+        mount: String,
+        /// How long the links are valid
+        #[arg(long, value_name = "TIME", default_value = "24h", value_parser = duration::parse_limit)]
+        expires: Duration,
+    },
+    /// Show or replace the secret that signs links
+    LinkSecret {
+        #[command(subcommand)]
+        command: LinkSecretCommand,
+    },
+    /// Ban listeners by address, network or user agent
+    Ban {
+        #[command(subcommand)]
+        command: BanCommand,
     },
     #[command(flatten)]
     File(FileCommand),

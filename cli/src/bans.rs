@@ -161,7 +161,8 @@ mod tests {
 
     #[test]
     fn file_has_addresses_networks_user_agents_and_comments() {
-        let file = b"; list\r\n203.0.113.9 # caf\xe9\r\n\r\n2001:db8::1/32 ; SBL1\r\nUser-Agent: Ripper/1.0 (a; #b)\r\n";
+        let file =
+            b"; list\r\n203.0.113.9 # caf\xe9\r\n\r\n2001:db8::1/32 ; SBL1\r\nUser-Agent: Ripper/1.0 (a; #b)\r\n";
         let targets: Vec<_> = parse_file(file).unwrap().iter().map(ToString::to_string).collect();
         assert_eq!(targets, ["203.0.113.9", "2001:db8::/32", "user agent \"ripper/1.0 (a; #b)\""]);
     }

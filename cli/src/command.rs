@@ -61,6 +61,10 @@ impl Session {
             }
             Command::Dj { command } => self.dj(command).await,
             Command::Source { command } => self.source(command).await,
+            Command::Listener { command } => self.listener(command).await,
+            Command::Link { mount, expires } => self.link(mount, *expires).await,
+            Command::LinkSecret { command } => self.link_secret(command).await,
+            Command::Ban { command } => self.ban(command).await,
             Command::File(command) => self.file(command).await,
             Command::Route { command: RouteCommand::Explain { ip, mount } } => self.explain_route(*ip, mount).await,
             Command::ListMounts => self.list().await,

@@ -17,6 +17,8 @@ use crate::{
     dj::{DjCommand, SourceCommand},
     error::CliError,
     files::FileCommand,
+    links::LinkSecretCommand,
+    listeners::ListenerCommand,
     members_and_backups::NodeCommand,
     ops::OpsCommand,
     piped_answer, sanitize,
@@ -89,6 +91,17 @@ fn question(command: &Command) -> Option<Question> {
                 yes,
             )
         }
+        Command::Listener { command: ListenerCommand::Delete { mount, name, yes } } => {
+            let (mount, name) = (sanitize::line(mount), sanitize::line(name));
+            (
+                format!("listener delete {mount} {name}"),
+                format!("Delete the listener account {name} from {mount}?"),
+                yes,
+            )
+        }
+        Command::LinkSecret { command: LinkSecretCommand::Replace { yes, .. } } => {
+            ("link-secret replace".into(), "Replace the link secret? All earlier links stop working.".into(), yes)
+        }
         Command::File(FileCommand::Delete { name, yes }) => {
             (format!("delete-file {}", sanitize::line(name)), "Delete the file on all nodes?".into(), yes)
         }
@@ -101,7 +114,7 @@ fn question(command: &Command) -> Option<Question> {
             ("cluster secure".into(), text.into(), yes)
         }
         // These commands need no prompt: `raft recover` does nothing without the cluster id, `restore` does nothing on
-        // a cluster member, and a revoked token is easy to replace.
+        // a cluster member, and a revoked token or a lifted ban is easy to replace.
         Command::Raft(_)
         | Command::Restore { .. }
         | Command::Token { .. }
@@ -115,6 +128,12 @@ fn question(command: &Command) -> Option<Question> {
         | Command::CreateMount { .. }
         | Command::CreateTranscodingMount { .. }
         | Command::Dj { .. }
+        | Command::Listener {
+            command: ListenerCommand::Add { .. } | ListenerCommand::List { .. } | ListenerCommand::Import { .. },
+        }
+        | Command::Link { .. }
+        | Command::LinkSecret { command: LinkSecretCommand::Show }
+        | Command::Ban { .. }
         | Command::Route { .. }
         | Command::Source { command: SourceCommand::Takeover { .. } }
         | Command::File(FileCommand::Put { .. } | FileCommand::List)

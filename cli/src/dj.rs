@@ -76,7 +76,7 @@ pub(crate) enum SourceCommand {
 }
 
 /// Parses a timestamp, or a duration from now, into milliseconds since the Unix epoch.
-fn parse_time(text: &str) -> Result<u64, String> {
+pub(crate) fn parse_time(text: &str) -> Result<u64, String> {
     let out_of_range = "the time is out of range: expected a time such as 2026-12-31T22:00Z".to_owned();
     if let Ok(time) = text.parse::<jiff::Timestamp>() {
         return u64::try_from(time.as_millisecond()).map_err(|_| out_of_range);

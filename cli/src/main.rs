@@ -5,6 +5,7 @@
 //! exit codes are in `error::CliError`.
 
 mod args;
+mod bans;
 mod cluster_settings;
 mod command;
 mod confirm;
@@ -19,6 +20,8 @@ mod generate;
 mod help;
 mod input;
 mod json;
+mod links;
+mod listeners;
 mod login;
 mod members_and_backups;
 mod mount_settings;

@@ -20,24 +20,27 @@ const VERBS: [&[&str]; 5] = [
 ];
 
 /// Each entry holds the synonyms, the command they stand for, and the default verb if none follows.
-const NOUNS: [(&[&str], &str, &str); 9] = [
+const NOUNS: [(&[&str], &str, &str); 11] = [
     (&["mount", "mounts", "streams", "sources", "ls"], "mount", "list"),
     (&["nodes", "member", "members", "servers", "peers", "list-nodes"], "node", "list"),
     (&["users"], "user", "list"),
     (&["tokens"], "token", "list"),
     (&["hooks", "webhook", "webhooks"], "hook", "list"),
     (&["djs"], "dj", "list"),
+    (&["listeners", "account", "accounts"], "listener", "list"),
+    (&["bans"], "ban", "list"),
     (&["settings", "config"], "cluster", "show"),
     (&["health", "stats"], "status", ""),
     (&["top", "watch"], "status", "--watch"),
 ];
 
 /// Hints for unknown commands whose job is done some other way.
-const HINTS: [(&[&str], &str); 5] = [
+const HINTS: [(&[&str], &str); 6] = [
     (&["init", "join"], "to create a cluster, run autoradio-node init; to join one, run autoradio-node join HOST"),
     (&["start", "stop", "restart"], "use systemctl to start, stop or restart autoradio-node"),
     (&["log", "logs"], "see journalctl -u autoradio-node, radioctl events, or radioctl audit"),
     (&["kick"], "see radioctl source kick"),
+    (&["unban"], "see radioctl ban delete"),
     (&["snapshot", "export"], "see radioctl backup"),
 ];
 

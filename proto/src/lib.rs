@@ -24,6 +24,9 @@ pub mod admin {
     /// Maximum size of an encoded [`ApplyMountsRequest`]. The reply holds both the old and the new values, and must fit
     /// radioctl's message limit of 64 MiB.
     pub const APPLY_BYTES_MAX: usize = 16 << 20;
+
+    /// Maximum number of chosen passwords in an [`AddListenersRequest`]. Hashing one takes tens of milliseconds.
+    pub const LISTENER_PASSWORDS_MAX: usize = 100;
 }
 
 /// Node removal, backup and recovery, for `radioctl`.

@@ -22,6 +22,7 @@ impl From<wire::StatusReply> for Status {
             can_lose: it.can_lose,
             problems: it.problems,
             without_majority: non_empty(it.without_majority),
+            rejected_sources: it.rejected_sources,
             cluster_id: it.cluster_id,
             domain: non_empty(it.domain),
             answered_by: it.answered_by,

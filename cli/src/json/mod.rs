@@ -28,6 +28,8 @@ pub(crate) struct Status {
     pub(crate) problems: Vec<String>,
     /// A sentence on what still works without a majority.
     pub(crate) without_majority: Option<String>,
+    /// One sentence for each recently rejected source, newest first.
+    pub(crate) rejected_sources: Vec<String>,
     /// The cluster's id, in hexadecimal.
     pub(crate) cluster_id: String,
     /// The cluster's domain.
@@ -176,10 +178,10 @@ pub(crate) struct OneMount {
     pub(crate) password: Option<String>,
 }
 
-/// JSON output of `delete-mount`, `dj delete` and `user delete`.
+/// JSON output of `delete-mount`, `dj delete`, `listener delete` and `user delete`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Deletion {
-    /// The mount's path, or the name of the DJ or user.
+    /// The mount's path, or the name of the DJ, listener or user.
     pub(crate) deleted: String,
 }
 

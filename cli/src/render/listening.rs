@@ -13,7 +13,8 @@ use crate::sanitize;
 
 /// Describes a new account. `generated` is its password, unless the user chose one.
 pub(crate) fn new_listener(mount: &str, name: &str, generated: Option<&str>) -> String {
-    let headline = sanitize::line(&format!("{name} can listen to {mount}, which admits only listeners with an account."));
+    let headline =
+        sanitize::line(&format!("{name} can listen to {mount}, which admits only listeners with an account."));
     let Some(password) = generated else { return headline + "\n" };
     let login = pairs(&[("user", name.to_owned()), ("password", password.to_owned())]);
     format!("{headline}\n\n{login}\nThe password is shown only once.\n")
@@ -24,14 +25,18 @@ pub(crate) fn listeners(mount: &str, reply: &ListListenersReply, style: OutputSt
     let mount = shell::quote(mount);
     if reply.listeners.is_empty() {
         let consequence = if reply.required { " but requires one, so no login works" } else { "" };
-        return format!("This mount has no listener accounts{consequence}. To add one: radioctl listener add {mount} NAME\n");
+        return format!(
+            "This mount has no listener accounts{consequence}. To add one: radioctl listener add {mount} NAME\n"
+        );
     }
     let rows = reply.listeners.iter().map(|it| vec![it.name.clone(), it.hash_scheme.clone()]).collect();
     let table = table(style, &[("LISTENER", Column::Text), ("PASSWORD HASH", Column::Text)], rows);
     if reply.required {
         return table;
     }
-    format!("{table}\nThis mount does not require an account. To require one: radioctl edit-mount {mount} --require-account\n")
+    format!(
+        "{table}\nThis mount does not require an account. To require one: radioctl edit-mount {mount} --require-account\n"
+    )
 }
 
 /// The result of `listener import`.
@@ -94,7 +99,10 @@ pub(crate) fn signed_link(mount: &str, link: &CreateLinkReply) -> String {
     if link.private {
         return text;
     }
-    format!("{text}\nThis mount is not private. To require a link: radioctl edit-mount {} --private\n", shell::quote(mount))
+    format!(
+        "{text}\nThis mount is not private. To require a link: radioctl edit-mount {} --private\n",
+        shell::quote(mount)
+    )
 }
 
 #[cfg(test)]

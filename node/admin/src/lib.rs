@@ -8,10 +8,11 @@ mod context;
 mod djs;
 mod error;
 mod files;
+mod listening;
 mod mounts;
 mod ops;
 mod panel;
-mod relay_urls;
+mod redacted_urls;
 mod replies;
 mod roles;
 mod service;
@@ -21,6 +22,7 @@ mod users;
 
 pub use context::{Context, NoNode, NodeHandle};
 pub use error::from_raft;
+pub use listening::upkeep::maintain_listener_access;
 pub use ops::authorize_apply;
 pub use panel::panels;
 
@@ -30,7 +32,7 @@ use autoradio_proto::admin::{
 
 pub use trust::trust_service;
 
-/// The Admin service: mounts, DJs, files and settings. Calls fail while the daemon has no running node.
+/// The Admin service: mounts, DJs, listener access, files and settings. Calls fail while the daemon has no running node.
 #[must_use]
 pub fn service(node: NodeHandle) -> AdminServer<service::AdminService> {
     AdminServer::new(service::AdminService::new(node))

@@ -14,6 +14,7 @@ use autoradio_placement::{
     log_holders::{LogHolders, NodeLog},
     playing::{Playing, playing},
     reach::{BlockedPort, find_blocked},
+    rejected_sources,
 };
 use autoradio_proto::admin::{self as wire, ExplainRouteReply, MountInfo, NodeInfo, RouteInfo, StatusReply};
 
@@ -39,6 +40,7 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
         revision: view.catalog.revision,
         problems: health.problems,
         without_majority: without_majority(view),
+        rejected_sources: rejected_sources::sentences(view),
     }
 }
 
@@ -175,7 +177,7 @@ fn url_at_node(name: &MountName) -> impl Fn(&Arc<Member>) -> String {
 }
 
 /// The mount's URLs: a single URL with the cluster's domain, or one URL per node if there is no domain.
-fn urls(view: &ClusterView, name: &MountName) -> Vec<String> {
+pub(super) fn urls(view: &ClusterView, name: &MountName) -> Vec<String> {
     match view.settings.domain() {
         Some(domain) => {
             // Take the port of any node, because the domain works only if all nodes use the same port.

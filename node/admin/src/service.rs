@@ -6,12 +6,15 @@ use autoradio_icy::alias;
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
 use autoradio_placement::{ClusterView, fallback, log_holders::LogHolders, transcode};
 use autoradio_proto::admin::{
-    CreateDjRequest, CreateMountReply, CreateMountRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply,
-    DeleteFileRequest, DeleteMountReply, DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply,
-    ExplainRouteRequest, GetMountRequest, KickSourceReply, KickSourceRequest, ListDjsReply, ListDjsRequest,
-    ListFilesReply, ListFilesRequest, ListMountsReply, ListMountsRequest, ListSettingsReply, ListSettingsRequest,
-    MountInfo, PutFileReply, PutFileRequest, ResetPasswordRequest, SetDrainedReply, SetDrainedRequest,
-    SetSettingRequest, SettingInfo, StatusReply, StatusRequest, TakeOverReply, TakeOverRequest, admin_server::Admin,
+    AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, CreateDjRequest, CreateLinkReply,
+    CreateLinkRequest, CreateMountReply, CreateMountRequest, DeleteBansReply, DeleteBansRequest, DeleteDjReply,
+    DeleteDjRequest, DeleteFileReply, DeleteFileRequest, DeleteListenerReply, DeleteListenerRequest, DeleteMountReply,
+    DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply, ExplainRouteRequest, GetMountRequest,
+    KickSourceReply, KickSourceRequest, LinkSecretReply, LinkSecretRequest, ListBansReply, ListBansRequest,
+    ListDjsReply, ListDjsRequest, ListFilesReply, ListFilesRequest, ListListenersReply, ListListenersRequest,
+    ListMountsReply, ListMountsRequest, ListSettingsReply, ListSettingsRequest, MountInfo, PutFileReply,
+    PutFileRequest, ResetPasswordRequest, SetDrainedReply, SetDrainedRequest, SetSettingRequest, SettingInfo,
+    StatusReply, StatusRequest, TakeOverReply, TakeOverRequest, admin_server::Admin,
 };
 use autoradio_sources::relay::rules as relay;
 use tonic::{Request, Response, Status};
@@ -21,7 +24,9 @@ use super::{
     context::NodeHandle,
     djs,
     error::{from_raft, from_refusal},
-    files, mounts, replies, roles, settings,
+    files,
+    listening::{accounts, bans, links},
+    mounts, replies, roles, settings,
 };
 use crate::context::Context;
 
@@ -282,5 +287,62 @@ impl Admin for AdminService {
         let (asker, SetSettingRequest { name, value }) = (Requester::of(&request), request.into_inner());
         let context = self.for_viewer(&asker).await?;
         Ok(Response::new(cluster_settings::set(&context.raft, &asker, &name, &value).await?))
+    }
+
+    async fn add_listeners(
+        &self,
+        request: Request<AddListenersRequest>,
+    ) -> Result<Response<AddListenersReply>, Status> {
+        let (asker, AddListenersRequest { mount, listeners, replace }) =
+            (Requester::of(&request), request.into_inner());
+        let name = parse(&mount)?;
+        let context = self.for_mount(&asker, &name).await?;
+        accounts::add(&context.raft, &asker, &name, listeners, replace).await.map(Response::new)
+    }
+
+    async fn list_listeners(
+        &self,
+        request: Request<ListListenersRequest>,
+    ) -> Result<Response<ListListenersReply>, Status> {
+        let (asker, name) = (Requester::of(&request), parse(&request.into_inner().mount)?);
+        accounts::list(&self.for_mount(&asker, &name).await?.raft, &name).await.map(Response::new)
+    }
+
+    async fn delete_listener(
+        &self,
+        request: Request<DeleteListenerRequest>,
+    ) -> Result<Response<DeleteListenerReply>, Status> {
+        let (asker, DeleteListenerRequest { mount, name: account }) = (Requester::of(&request), request.into_inner());
+        let name = parse(&mount)?;
+        accounts::delete(&self.for_mount(&asker, &name).await?.raft, &asker, &name, &account).await?;
+        Ok(Response::new(DeleteListenerReply {}))
+    }
+
+    async fn add_bans(&self, request: Request<AddBansRequest>) -> Result<Response<AddBansReply>, Status> {
+        let asker = Requester::of(&request);
+        bans::add(&self.for_owner(&asker).await?.raft, &asker, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn list_bans(&self, request: Request<ListBansRequest>) -> Result<Response<ListBansReply>, Status> {
+        let context = self.for_owner(&Requester::of(&request)).await?;
+        Ok(Response::new(ListBansReply { bans: bans::list(&context.raft).await? }))
+    }
+
+    async fn delete_bans(&self, request: Request<DeleteBansRequest>) -> Result<Response<DeleteBansReply>, Status> {
+        let (asker, request) = (Requester::of(&request), request.into_inner());
+        let deleted = bans::delete(&self.for_owner(&asker).await?.raft, &asker, &request.bans).await?;
+        Ok(Response::new(DeleteBansReply { deleted }))
+    }
+
+    async fn create_link(&self, request: Request<CreateLinkRequest>) -> Result<Response<CreateLinkReply>, Status> {
+        let (asker, CreateLinkRequest { mount, valid_s }) = (Requester::of(&request), request.into_inner());
+        let name = parse(&mount)?;
+        links::create(&self.for_mount(&asker, &name).await?, &asker, &name, valid_s).await.map(Response::new)
+    }
+
+    async fn link_secret(&self, request: Request<LinkSecretRequest>) -> Result<Response<LinkSecretReply>, Status> {
+        let asker = Requester::of(&request);
+        let key = links::secret(&self.for_owner(&asker).await?.raft, &asker, request.into_inner()).await?;
+        Ok(Response::new(LinkSecretReply { secret: key.as_str().into() }))
     }
 }

@@ -11,9 +11,9 @@ const USERNAME_MAX: usize = 64;
 /// The default username, which is also the default in most encoders.
 pub(super) const DEFAULT_USERNAME: &str = "source";
 
-/// Stores the settings that are present, after restoring redacted relay URLs and normalizing the charset name.
+/// Stores the settings that are present, after restoring redacted URLs and normalizing the charset name.
 pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<(), String> {
-    super::relay_urls::restore(mount, &mut settings)?;
+    super::redacted_urls::restore(mount, &mut settings)?;
     settings.charset = settings.charset.as_deref().map(autoradio_icy::charset::canonical).transpose()?;
     autoradio_settings::apply(mount, settings)
 }

@@ -29,10 +29,10 @@ mount_settings! {
         .default("no limit")
         .shown_when_unset("no limit"),
     public: Setting::new("public", Switch, "List the mount in the directory that the cluster setting directory names").shown_when_unset("no"),
-    title: Setting::new("title", Text("TEXT"), "Name of the stream").limits(TEXT_LIMITS),
-    description: Setting::new("description", Text("TEXT"), "Description of the stream").limits(TEXT_LIMITS),
-    genre: Setting::new("genre", Text("TEXT"), "Genre of the stream").limits(TEXT_LIMITS),
-    url: Setting::new("url", Text("URL"), "Website of the stream").limits(TEXT_LIMITS),
+    title: Setting::new("title", Text("TEXT"), "Name of the stream. Overrides the encoder's").limits(TEXT_LIMITS),
+    description: Setting::new("description", Text("TEXT"), "Description of the stream. Overrides the encoder's").limits(TEXT_LIMITS),
+    genre: Setting::new("genre", Text("TEXT"), "Genre of the stream. Overrides the encoder's").limits(TEXT_LIMITS),
+    url: Setting::new("url", Text("URL"), "Website of the stream. Overrides the encoder's").limits(TEXT_LIMITS),
     charset: Setting::new(
         "charset",
         Text("NAME"),
@@ -84,7 +84,7 @@ mount_settings! {
     ),
     hidden: Setting::new("hidden", Switch, "Keep the mount off all public pages and status documents. Its URLs still play"),
     intro: Setting::new("intro", Text("file:NAME"), "File, uploaded with put-file, that each new listener hears first"),
-    shoutcast: Setting::new("shoutcast", Switch, "Accept SHOUTcast v1 sources"),
+    shoutcast: Setting::new("shoutcast", Switch, "Accept SHOUTcast v1 sources").limits("only an owner may set it"),
     shoutcast_port: Setting::new(
         "shoutcast-port",
         Number(Mount::SHOUTCAST_PORTS),

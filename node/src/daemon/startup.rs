@@ -36,6 +36,9 @@ pub(super) async fn start(
     context.supervisor.supervise_to_completion("nightly snapshots", context.etcd.clone(), |etcd, _| {
         backup::run_nightly_backups(etcd.clone())
     });
+    context.supervisor.supervise("listener access upkeep", context.raft.clone(), |raft, _| {
+        autoradio_admin::maintain_listener_access(raft.clone())
+    });
     let icecast_context = icecast_context(context);
     let icecast = autoradio_icecast::start(&icecast_context).map_err(|error| failed("Icecast", &error))?;
     let pages = status::router(context.clone()).merge(autoradio_admin::panels(context.admin()));

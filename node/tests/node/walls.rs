@@ -97,7 +97,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 29] = [
         ],
     ),
     ("node/send", &["icy", "machine", "media", "placement", "runtime"]),
-    ("cli", &["proto", "runtime", "send", "settings", "text", "watched"]),
+    ("cli", &["machine", "proto", "runtime", "send", "settings", "text", "watched"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),
 ];

@@ -91,7 +91,8 @@ pub(crate) fn is_internal(command: &Command) -> bool {
         | Command::Trust(_)
         | Command::Auth(_)
         | Command::MemberLevel { .. }
-        | Command::Raise { .. } => true,
+        | Command::Raise { .. }
+        | Command::List(_) => true,
         Command::As(attributed) => is_internal(&attributed.command),
     }
 }

@@ -75,6 +75,8 @@ pub enum Command {
         /// The new level.
         to: Level,
     },
+    /// Write or delete listener accounts or bans.
+    List(crate::ListWrite),
 }
 
 impl Command {

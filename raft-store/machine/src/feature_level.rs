@@ -91,6 +91,7 @@ impl Command {
             | Self::Auth(_)
             | Self::MemberLevel { .. }
             | Self::Raise { .. } => Level::FIRST,
+            Self::List(_) => Level::FIFTH,
             Self::As(asked) => asked.command.level(),
         }
     }

@@ -80,7 +80,7 @@ pub use job::{
 pub use kv::{Event, EventKind, KeyValue};
 pub use lb_policy::{DEFAULT_LB_POLICY, Filter, LbPolicy, LbPolicyError, Policy};
 pub use listening::{
-    ACCOUNTS_MAX, Accounts, BANS_MAX, Ban, BanTarget, Bans, LINK_KEY, LinkKey, ListenerAccount, MD5_PREFIX,
+    ACCOUNTS_MAX, Accounts, BANS_MAX, Ban, BanTarget, Bans, LINK_KEY, LinkKey, ListWrite, ListenerAccount, MD5_PREFIX,
     USER_AGENT_BANS_MAX,
 };
 pub use machine::{LeaseInfo, Machine};

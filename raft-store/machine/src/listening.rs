@@ -5,11 +5,13 @@
 
 mod account;
 mod ban;
+mod command;
 mod link_key;
 mod rules;
 
 pub use account::{ACCOUNTS_MAX, Accounts, ListenerAccount, MD5_PREFIX};
 pub use ban::{BANS_MAX, Ban, BanTarget, Bans, USER_AGENT_BANS_MAX};
+pub use command::ListWrite;
 pub use link_key::{LINK_KEY, LinkKey};
 
 use crate::MountName;

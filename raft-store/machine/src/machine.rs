@@ -128,6 +128,7 @@ impl Machine {
             Command::Trust(command) => self.execute_trust(index, command),
             Command::MemberLevel { id, level } => self.record_level(*id, *level),
             Command::Raise { to } => self.raise(*to),
+            Command::List(write) => self.write_list(write),
             Command::Auth(change) => Ok(self.auth.change(index, change).map(|()| Response::Done)?),
             Command::As(attributed) => {
                 self.permit_command(&attributed.caller.who, &attributed.command)?;
@@ -206,8 +207,9 @@ impl Machine {
             }
             deleted_keys.push(pair.key.clone());
         }
-        // A deleted mount's claim is deleted in the same revision.
-        let dependents = schema::check_delete(&deleted_keys)?;
+        // A deleted mount's claim and listener accounts are deleted in the same revision.
+        let mut dependents = schema::check_delete(&deleted_keys)?;
+        dependents.extend(self.account_keys(&deleted_keys));
         deleted_keys.iter().chain(&dependents).for_each(|key| self.store.delete(key));
         Ok(Response::Delete { deleted: i64::try_from(deleted_keys.len()).unwrap_or(i64::MAX), prev_kvs })
     }
@@ -291,7 +293,8 @@ impl Machine {
     fn revoke(&mut self, id: LeaseId) -> Outcome {
         let lease = self.leases.remove(&id).ok_or(Refusal::LeaseNotFound)?;
         let origins = if self.rules == Rules::FirstRelease { Vec::new() } else { schema::dependent_keys(&lease.keys) };
-        lease.keys.iter().chain(&origins).for_each(|key| self.store.delete(key));
+        let accounts = self.account_keys(&lease.keys);
+        lease.keys.iter().chain(&origins).chain(&accounts).for_each(|key| self.store.delete(key));
         Ok(Response::Done)
     }
 

@@ -256,8 +256,8 @@ impl Mount {
     pub const FALLBACKS_MAX: usize = 8;
     /// The maximum length of `variants`.
     pub const VARIANTS_MAX: usize = 8;
-    /// The valid values of `shoutcast_port`.
-    pub const SHOUTCAST_PORTS: RangeInclusive<u32> = 1..=65_535;
+    /// The valid values of `shoutcast_port`. Encoders send titles to the port below it.
+    pub const SHOUTCAST_PORTS: RangeInclusive<u32> = 2..=65_535;
     /// The default of `shoutcast_port`. An encoder that is set to port 8000 sends its audio to the next port.
     pub const SHOUTCAST_PORT_DEFAULT: u16 = 8_001;
 
@@ -356,7 +356,7 @@ impl Mount {
             return Err("max_listeners must be at least 1; omit it for no limit".into());
         }
         if self.shoutcast_port.is_some_and(|port| !Self::SHOUTCAST_PORTS.contains(&port)) {
-            return Err("shoutcast_port must be 1 to 65535".into());
+            return Err("shoutcast_port must be 2 to 65535".into());
         }
         self.check_listener_rules()?;
         check_text("title", self.title.as_deref())?;

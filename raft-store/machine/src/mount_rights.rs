@@ -7,10 +7,12 @@
 //! From level 3 on, `apply` repeats the check, so that a write cannot restore a setting that an owner has just removed.
 //! The set of fields read here is therefore frozen, and adding a field needs a new feature level.
 
-use serde::Deserialize;
+mod fifth_level;
+
+use serde::{Deserialize, de::DeserializeOwned};
 
 use crate::{
-    Access, AuthRefusal, CallerIdentity, Command, MOUNTS_PREFIX, Machine, MountName, Refusal,
+    Access, AuthRefusal, CallerIdentity, Command, Level, MOUNTS_PREFIX, Machine, MountName, PutRequest, Refusal,
     schema::{self, KeyKind},
 };
 
@@ -28,6 +30,13 @@ pub enum Right {
     UseMount(String),
     /// The right to have the cluster create the named mount. Requires write access to the named mount.
     CreateMount(String),
+    /// The right to have the nodes connect to an auth URL, which may be a private address. Only owners have this right.
+    AuthUrl,
+    /// The right to open ports for SHOUTcast sources on every node. Only owners have this right.
+    SourcePort,
+    /// The right to use fallbacks that lead to more mounts than are searched for listener rules. Requires write access
+    /// to all mounts.
+    ManyFallbacks,
 }
 
 impl Right {
@@ -42,6 +51,9 @@ impl Right {
                     .to_owned()
             }
             Self::UseMount(other) => format!("using {other} requires read permission for that mount; log in as its operator or an owner"),
+            Self::AuthUrl => "only an owner may set an auth URL, because the nodes connect to it".to_owned(),
+            Self::SourcePort => "only an owner may turn on SHOUTcast sources or change their port, because every node opens that port".to_owned(),
+            Self::ManyFallbacks => "the fallbacks lead to too many other mounts; only an owner or an operator of all mounts may set them".to_owned(),
             Self::CreateMount(other) => {
                 format!("HLS in AAC creates the mount {other}, so it requires write permission for that mount")
             }
@@ -127,15 +139,25 @@ impl Machine {
             if put.ignore_value {
                 return Ok(());
             }
-            let after: GuardedSettings = serde_json::from_slice(&put.value)
-                .map_err(|error| schema::invalid(&put.key, format!("is not a mount's JSON: {error}")))?;
-            let stored = self.store.get(&put.key);
-            if stored.is_none() && is_shared_path(mount.as_str()) {
+            let (before, after) = self.before_and_after::<GuardedSettings>(put)?;
+            if self.store.get(&put.key).is_none() && is_shared_path(mount.as_str()) {
                 permit(&mount, &Right::SharedPath)?;
             }
-            let before = stored.and_then(|pair| serde_json::from_slice(pair.value).ok());
-            after.rights_added_to(&before.unwrap_or_default(), &mount).iter().try_for_each(|it| permit(&mount, it))
+            let mut rights = after.rights_added_to(&before, &mount);
+            if self.level >= Level::FIFTH {
+                let (before, after) = self.before_and_after(put)?;
+                rights.extend(self.fifth_level_rights(&mount, &before, &after));
+            }
+            rights.iter().try_for_each(|it| permit(&mount, it))
         })
+    }
+
+    /// Parses the stored mount and the one that `put` writes. A missing or unreadable stored mount has no settings.
+    fn before_and_after<T: Default + DeserializeOwned>(&self, put: &PutRequest) -> Result<(T, T), Refusal> {
+        let after = serde_json::from_slice(&put.value)
+            .map_err(|error| schema::invalid(&put.key, format!("is not a mount's JSON: {error}")))?;
+        let before = self.store.get(&put.key).and_then(|pair| serde_json::from_slice(pair.value).ok());
+        Ok((before.unwrap_or_default(), after))
     }
 
     /// Checks that `who` has the rights for all changes of mounts in a command.
@@ -156,9 +178,11 @@ impl Machine {
     pub fn permit_right(&self, who: &CallerIdentity, mount: &MountName, right: &Right) -> Result<(), Refusal> {
         let key = |path: &str| format!("{MOUNTS_PREFIX}{path}").into_bytes();
         let permitted = match right {
-            Right::PrivateAddresses => self.permit(who, Access::Root),
+            Right::PrivateAddresses | Right::AuthUrl | Right::SourcePort => self.permit(who, Access::Root),
             // `0` is the byte after `/`, so this range covers all mounts.
-            Right::StreamId | Right::SharedPath => self.permit(who, Access::Write(&key("/"), &key("0"))),
+            Right::StreamId | Right::SharedPath | Right::ManyFallbacks => {
+                self.permit(who, Access::Write(&key("/"), &key("0")))
+            }
             Right::UseMount(other) => self.permit(who, Access::Read(&key(other), b"")),
             Right::CreateMount(other) => self.permit(who, Access::Write(&key(other), b"")),
         };

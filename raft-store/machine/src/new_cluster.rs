@@ -43,7 +43,7 @@ impl Machine {
     }
 
     /// The keys that do not carry over to a new cluster: members, and leased or invalid keys below `autoradio/`.
-    /// Invalid keys can come from an import from etcd.
+    /// Invalid keys can come from an import from etcd. A mount that is dropped takes its listener accounts with it.
     fn obsolete_keys(&self, members: &[Member]) -> BTreeSet<Bytes> {
         let span = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
         let is_obsolete = |pair: &Pair<'_>| {
@@ -51,7 +51,7 @@ impl Machine {
                 || self.check_put(pair.key, pair.value, 0).is_err()
                 || values::check(pair.key, pair.value).is_err()
         };
-        let obsolete = self.store.newest(span).filter(is_obsolete).map(|pair| pair.key.clone());
-        members.iter().map(Member::key).chain(obsolete).collect()
+        let obsolete: Vec<_> = self.store.newest(span).filter(is_obsolete).map(|pair| pair.key.clone()).collect();
+        members.iter().map(Member::key).chain(self.account_keys(&obsolete)).chain(obsolete).collect()
     }
 }

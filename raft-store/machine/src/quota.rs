@@ -68,6 +68,7 @@ pub(crate) fn cost(command: &Command) -> u64 {
         Command::Put(put) => put_cost(put),
         Command::Txn(txn) => txn_cost(txn),
         Command::LeaseGrant { .. } | Command::NodeLease { .. } => LEASE_BYTES,
+        Command::List(write) => write.cost(),
         Command::As(attributed) => cost(&attributed.command),
         _ => 0,
     }

@@ -40,6 +40,9 @@ impl Machine {
     /// # Errors
     /// [`Refusal::Invalid`]; [`Refusal::LevelTooLow`] for a value that some member could not read.
     pub fn check_values(&self, command: &Command) -> Result<(), Refusal> {
+        if let Command::List(write) = command.inner() {
+            return self.check_list_write(write);
+        }
         command.each_put(&mut |put| match schema::kind(&put.key) {
             _ if put.ignore_value => Ok(()),
             Ok(KeyKind::Mount(name)) => self.check_mount(&name, &put.value),
@@ -51,7 +54,7 @@ impl Machine {
     /// Checks a put below `autoradio/cluster/`.
     fn check_setting(&self, setting: Option<Setting>, put: &PutRequest) -> Result<(), Refusal> {
         let needed = match ListeningKey::of(&put.key) {
-            // Only the commands of radioctl enforce the limits, and tie an account to its mount.
+            // Only `Command::List` enforces the limits, and ties an account to its mount.
             Some(ListeningKey::Account(..) | ListeningKey::Ban(_)) => {
                 return Err(schema::invalid(
                     &put.key,

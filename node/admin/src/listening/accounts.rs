@@ -106,7 +106,9 @@ fn imported_hash(hash: &str) -> Result<String, String> {
     let is_md5 = hash.bytes().all(|byte| byte.is_ascii_hexdigit());
     let password_hash = if is_md5 { format!("{MD5_PREFIX}{}", hash.to_ascii_lowercase()) } else { hash.to_owned() };
     let account = ListenerAccount { password_hash };
-    account.check().map_err(|reason| format!("{reason}; give the listener a new password with radioctl listener add"))?;
+    account
+        .check()
+        .map_err(|reason| format!("{reason}; give the listener a new password with radioctl listener add"))?;
     if !account.password_hash.starts_with(MD5_PREFIX) {
         password::check_hash(hash).map_err(|reason| format!("the password hash {reason}"))?;
     }
@@ -165,7 +167,8 @@ mod tests {
     #[test]
     fn unusable_hashes_are_rejected_without_being_shown() {
         let costly = BCRYPT.replace("$10$", "$31$");
-        for hash in ["5ebe2294", "hunter2", "$apr1$salt$hash", "$6$salt$hash", "{SHA}c2VjcmV0", "$2y$10$short", &costly] {
+        for hash in ["5ebe2294", "hunter2", "$apr1$salt$hash", "$6$salt$hash", "{SHA}c2VjcmV0", "$2y$10$short", &costly]
+        {
             assert!(!imported_hash(hash).expect_err(hash).contains(hash), "{hash}");
         }
     }

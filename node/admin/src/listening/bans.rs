@@ -40,7 +40,11 @@ fn is_change(stored: &Bans, target: &BanTarget, ban: &Ban, replace: bool) -> boo
     active.is_none_or(|old| replace && (old.until_ms, &old.reason) != (ban.until_ms, &ban.reason))
 }
 
-pub(crate) async fn add(raft: &RaftHandle, caller: &Requester, request: AddBansRequest) -> Result<AddBansReply, Status> {
+pub(crate) async fn add(
+    raft: &RaftHandle,
+    caller: &Requester,
+    request: AddBansRequest,
+) -> Result<AddBansReply, Status> {
     let (AddBansRequest { bans, replace }, now_ms) = (request, now_ms(raft));
     let count = bans.len();
     check_count("bans", count, ListWrite::ENTRIES_MAX)?;
@@ -48,7 +52,8 @@ pub(crate) async fn add(raft: &RaftHandle, caller: &Requester, request: AddBansR
     let wanted = wanted.map_err(Status::invalid_argument)?;
     for _ in 0..ATTEMPTS_MAX {
         let catalog = current(raft).await?;
-        let changes: Vec<_> = wanted.iter().filter(|(target, ban)| is_change(&catalog.bans, target, ban, replace)).collect();
+        let changes: Vec<_> =
+            wanted.iter().filter(|(target, ban)| is_change(&catalog.bans, target, ban, replace)).collect();
         let puts = ListWrite::bans(catalog.revision, changes.iter().map(|(target, ban)| (*target, Some(*ban))));
         if changes.is_empty() || write(raft, caller, puts).await? {
             let added = changes.iter().map(|(target, ban)| info(target, ban)).collect();

@@ -71,7 +71,11 @@ fn signed_urls(url: &str, mount: &MountName, query: String) -> CreateLinkReply {
 }
 
 /// Returns the secret, after replacing it if the request says so.
-pub(crate) async fn secret(raft: &RaftHandle, caller: &Requester, request: LinkSecretRequest) -> Result<LinkKey, Status> {
+pub(crate) async fn secret(
+    raft: &RaftHandle,
+    caller: &Requester,
+    request: LinkSecretRequest,
+) -> Result<LinkKey, Status> {
     let key = match (request.replace, request.secret.as_str()) {
         (false, "") => return ensure_secret(raft).await,
         (false, _) => return Err(Status::invalid_argument("a new secret needs replace")),
@@ -100,7 +104,8 @@ pub(super) async fn ensure_secret(raft: &RaftHandle) -> Result<LinkKey, Status> 
 
 fn generate() -> Result<LinkKey, Status> {
     let mut bytes = [0; SECRET_BYTES];
-    getrandom::fill(&mut bytes).map_err(|error| Status::internal(format!("cannot generate the link secret: {error}")))?;
+    getrandom::fill(&mut bytes)
+        .map_err(|error| Status::internal(format!("cannot generate the link secret: {error}")))?;
     LinkKey::parse(&bytes.map(|byte| format!("{byte:02x}")).concat()).map_err(Status::internal)
 }
 

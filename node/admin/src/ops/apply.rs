@@ -16,7 +16,7 @@ use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use super::difference::difference;
-use crate::{context::Context, files, mounts, relay_urls, service::parse, settings};
+use crate::{context::Context, files, mounts, redacted_urls, service::parse, settings};
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const BATCH_CHANGES_MAX: usize = 64;
@@ -49,10 +49,10 @@ pub(super) async fn run(
     let planned = spawn_blocking(move || plan(&view, &request)).await;
     let mut steps = planned.map_err(|error| Status::internal(error.to_string()))??;
     for Step { name, mount, .. } in &steps {
-        mount
-            .iter()
-            .try_for_each(|mount| files::check(&context.raft, mount))
-            .map_err(|reason| invalid_mount(name, &reason))?;
+        let Some(mount) = mount else { continue };
+        files::check(&context.raft, mount).map_err(|reason| invalid_mount(name, &reason))?;
+        let supported = context.raft.read(|machine| machine.require_level(mount.level()));
+        supported.map_err(|refusal| invalid_mount(name, &refusal.to_string()))?;
     }
     let unchanged = wanted - steps.iter().filter(|step| step.mount.is_some()).count();
     let mut reply = ApplyMountsReply { unchanged: u32::try_from(unchanged).unwrap_or(u32::MAX), ..Default::default() };
@@ -109,8 +109,12 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
             name.check_not_reserved().map_err(|reason| invalid_mount(&name, &reason))?;
         }
         let old = present.map(|mount| Mount::clone(mount)).unwrap_or_default();
-        let new = with_wanted_settings(old.clone(), wanted, &request.known_settings)
+        let mut new = with_wanted_settings(old.clone(), wanted, &request.known_settings)
             .map_err(|reason| invalid_mount(&name, &reason))?;
+        // `listener add` turns this setting on, so a file that does not mention it must not open the mount.
+        if wanted.settings.as_ref().is_none_or(|settings| settings.require_account.is_none()) {
+            new.require_account = old.require_account;
+        }
         if new != old {
             let change = change(&name, if present.is_some() { "change" } else { "create" }, difference(&old, &new));
             after.catalog.mounts.insert(name.clone(), Arc::new(new.clone()));
@@ -144,13 +148,12 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
 /// Resets the settings named in `known`, then applies the settings in `wanted`. Passwords and DJs are kept.
 fn with_wanted_settings(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result<Mount, String> {
     let mut wanted_settings = wanted.settings.clone().unwrap_or_default();
-    relay_urls::restore(&mount, &mut wanted_settings)?;
+    redacted_urls::restore(&mount, &mut wanted_settings)?;
     known.iter().try_for_each(|setting| settings::clear(&mut mount, setting))?;
     mount.transcode = None;
     mount.username = if wanted.username.is_empty() { settings::DEFAULT_USERNAME } else { &wanted.username }.into();
     settings::check_username(&mount.username)?;
     settings::apply(&mut mount, wanted_settings)?;
-    mount.check_settings()?;
     Ok(mount)
 }
 
@@ -221,6 +224,33 @@ mod tests {
     fn duplicate_stream_id_is_rejected() {
         let refused = plan(&ClusterView::default(), &request([1, 2, 1].into_iter())).err().unwrap();
         assert!(refused.message().contains("has sid 1 already"), "{refused}");
+    }
+
+    #[test]
+    fn plan_rejects_what_the_store_would_reject() {
+        let none = MountSettings::default;
+        for settings in [
+            MountSettings { sid: Some(0), ..none() },
+            MountSettings { max_listeners: Some(0), ..none() },
+            MountSettings { source_timeout_ms: Some(1), ..none() },
+        ] {
+            let mut request = request(1..=1);
+            request.mounts[0].settings = Some(settings);
+            assert!(plan(&ClusterView::default(), &request).is_err(), "{request:?}");
+        }
+    }
+
+    #[test]
+    fn only_an_explicit_false_stops_requiring_an_account() {
+        let mut view = ClusterView::default();
+        let closed = Mount { require_account: true, ..Mount::default() };
+        view.catalog.mounts.insert("/m0".parse().unwrap(), Arc::new(closed));
+        let requires_account = |require_account| {
+            let mut request = ApplyMountsRequest { known_settings: vec!["require-account".into()], ..request(1..=1) };
+            request.mounts[0].settings = Some(MountSettings { require_account, ..MountSettings::default() });
+            plan(&view, &request).unwrap()[0].mount.as_ref().unwrap().require_account
+        };
+        assert_eq!([None, Some(false)].map(requires_account), [true, false]);
     }
 
     #[test]

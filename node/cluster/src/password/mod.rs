@@ -99,7 +99,7 @@ pub async fn first_match(attempts: &[(&str, &str)], from: Option<IpAddr>) -> Res
 ///
 /// # Errors
 /// A message that explains the problem and the accepted values.
-pub(crate) fn check_hash(hash: &str) -> Result<(), String> {
+pub fn check_hash(hash: &str) -> Result<(), String> {
     ParsedHash::parse(hash).map(drop)
 }
 

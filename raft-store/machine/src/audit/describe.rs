@@ -12,6 +12,11 @@ use crate::{
     schema::{self, KeyKind},
 };
 
+/// A [`Command::List`] with more changes gets a single entry, so that an import does not evict the rest of the log.
+const LIST_CHANGES_MAX: usize = 10;
+/// How many accounts or bans such an entry names.
+const LIST_NAMES_MAX: usize = 3;
+
 /// The changes that produce no events, and so must be described before the command is applied.
 #[derive(Debug)]
 pub(crate) struct PendingAudit {
@@ -39,6 +44,9 @@ impl Machine {
 impl Audit {
     /// Records the changes of a successful command.
     pub(crate) fn record_command(&mut self, attributed: &AttributedCommand, before: PendingAudit, events: &[Event]) {
+        if matches!(attributed.command, Command::List(_)) && events.len() > LIST_CHANGES_MAX {
+            return self.record(&attributed.caller, std::iter::once(list_summary(before.level, events)), 1);
+        }
         // Describe the changes lazily, because a command may change 100,000 keys.
         let internal = events.iter().filter(|event| is_internal_key(&event.kv.key));
         let count = before.changes.len() + internal.clone().count();
@@ -48,6 +56,19 @@ impl Audit {
             count,
         );
     }
+}
+
+/// One entry for many changed accounts or bans. It names the first few.
+fn list_summary(level: Level, events: &[Event]) -> Change {
+    let changes: Vec<_> = events.iter().take(LIST_NAMES_MAX).map(|event| key_change(level, event)).collect();
+    let mut names: Vec<_> = changes.iter().map(|change| change.target.as_str()).collect();
+    names.extend((events.len() > LIST_NAMES_MAX).then_some("…"));
+    let is_ban =
+        events.first().is_some_and(|event| matches!(ListeningKey::of(&event.kv.key), Some(ListeningKey::Ban(_))));
+    let is_deletion = events.iter().all(|event| event.kind == EventKind::Delete);
+    let noun = if is_ban { "bans" } else { "listener accounts" };
+    let action = format!("{} {noun} {}", events.len(), if is_deletion { "deleted" } else { "written" });
+    Change { action, target: names.join(", "), ..Change::default() }
 }
 
 /// Describes a change of join tokens or TLS. A join is logged as the creation of a member instead.

@@ -38,7 +38,7 @@ impl ListenerAccount {
     /// The store key of the account `name` on `mount`.
     #[must_use]
     pub fn key(mount: &MountName, name: &str) -> Bytes {
-        format!("{PREFIX}{mount}{SEPARATOR}{name}").into()
+        (prefix(mount) + name).into()
     }
 
     /// Checks that a player can send this name with Basic authentication.
@@ -71,6 +71,16 @@ impl ListenerAccount {
     pub(crate) fn from_json(json: &[u8]) -> Result<Self, String> {
         serde_json::from_slice(json).map_err(|error| format!("is not a listener account's JSON: {error}"))
     }
+}
+
+/// The start of the keys of a mount's accounts.
+pub(super) fn prefix(mount: &MountName) -> String {
+    format!("{PREFIX}{mount}{SEPARATOR}")
+}
+
+/// The exclusive end of the keys of a mount's accounts. `@` is the byte after the separator.
+pub(super) fn prefix_end(mount: &MountName) -> String {
+    format!("{PREFIX}{mount}@")
 }
 
 /// Splits an account's key into the mount and the account's name.

@@ -2,14 +2,14 @@
 
 use std::{fmt, net::IpAddr, sync::Arc};
 
-use bytes::Bytes;
 use ipnet::{IpNet, Ipv4Net};
 use serde::{Deserialize, Serialize};
 
 use crate::SharedMap;
 
-const NETWORKS: &str = "autoradio/cluster/bans/network/";
-const USER_AGENTS: &str = "autoradio/cluster/bans/user-agent/";
+pub(super) const PREFIX: &str = "autoradio/cluster/bans/";
+const NETWORKS: &str = "network/";
+const USER_AGENTS: &str = "user-agent/";
 
 /// Maximum number of bans. Every node keeps them in memory, and indexes them again after each change.
 pub const BANS_MAX: usize = 100_000;
@@ -72,22 +72,22 @@ impl BanTarget {
         Ok(Self::UserAgent(text.to_ascii_lowercase().into()))
     }
 
-    /// The ban's key in the store.
-    #[must_use]
-    pub fn key(&self) -> Bytes {
+    /// The part of the ban's key after [`PREFIX`].
+    pub(super) fn entry_name(&self) -> String {
         match self {
-            Self::Network(network) => format!("{NETWORKS}{network}").into(),
-            Self::UserAgent(text) => format!("{USER_AGENTS}{text}").into(),
+            Self::Network(network) => format!("{NETWORKS}{network}"),
+            Self::UserAgent(text) => format!("{USER_AGENTS}{text}"),
         }
     }
 
-    /// The inverse of [`BanTarget::key`]. Other spellings are rejected, so that each target has exactly one key.
+    /// Parses a ban's key. Other spellings are rejected, so that each target has exactly one key.
     pub(super) fn from_key(key: &str) -> Option<Self> {
-        let target = match key.strip_prefix(NETWORKS) {
+        let name = key.strip_prefix(PREFIX)?;
+        let target = match name.strip_prefix(NETWORKS) {
             Some(network) => Self::network(network),
-            None => Self::user_agent(key.strip_prefix(USER_AGENTS)?),
+            None => Self::user_agent(name.strip_prefix(USER_AGENTS)?),
         };
-        target.ok().filter(|target| target.key() == key)
+        target.ok().filter(|target| target.entry_name() == name)
     }
 }
 

@@ -74,10 +74,13 @@ impl Machine {
         if write.entries.len() > ListWrite::ENTRIES_MAX {
             return Err(Refusal::TooManyOps);
         }
-        let is_same_mount =
-            |mount: &MountName| self.store.get(&mount.key()).is_some_and(|it| it.version.create_revision <= write.read_revision);
-        let is_unchanged = |key: &[u8]| self.store.get(key).is_none_or(|it| it.version.mod_revision <= write.read_revision);
-        let succeeded = write.mount.as_ref().is_none_or(is_same_mount) && write.writes().all(|(key, _)| is_unchanged(&key));
+        let is_same_mount = |mount: &MountName| {
+            self.store.get(&mount.key()).is_some_and(|it| it.version.create_revision <= write.read_revision)
+        };
+        let is_unchanged =
+            |key: &[u8]| self.store.get(key).is_none_or(|it| it.version.mod_revision <= write.read_revision);
+        let succeeded =
+            write.mount.as_ref().is_none_or(is_same_mount) && write.writes().all(|(key, _)| is_unchanged(&key));
         for (key, value) in write.writes().filter(|_| succeeded) {
             match value {
                 Some(value) => self.store.put(&key, value.clone(), 0),
@@ -94,7 +97,8 @@ impl Machine {
         let (mut new, mut new_user_agents) = (0, 0);
         for (key, value) in write.writes() {
             let Some(value) = value else { continue };
-            let kind = ListeningKey::of(&key).ok_or_else(|| schema::invalid(&key, "is neither an account nor a ban"))?;
+            let kind =
+                ListeningKey::of(&key).ok_or_else(|| schema::invalid(&key, "is neither an account nor a ban"))?;
             kind.check(value).map_err(|reason| schema::invalid(&key, reason))?;
             if self.store.get(&key).is_none() {
                 new += 1;
@@ -114,7 +118,7 @@ impl Machine {
     /// The keys of the accounts of each mount among `keys`. They are deleted together with their mount.
     pub(crate) fn account_keys<'a>(&self, keys: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> {
         let mut accounts = Vec::new();
-        for key in keys {
+        for key in keys.into_iter().filter(|_| self.level >= Level::FIFTH) {
             if let Ok(KeyKind::Mount(mount)) = schema::kind(key) {
                 let (start, end) = (account::prefix(&mount), account::prefix_end(&mount));
                 let span = Span { start: start.as_bytes(), end: end.as_bytes() };

@@ -34,6 +34,7 @@ fn kind(command: &Command) -> &'static str {
         Command::As(_) => "As",
         Command::MemberLevel { .. } => "MemberLevel",
         Command::Raise { .. } => "Raise",
+        Command::List(_) => "List",
     }
 }
 

@@ -1,14 +1,33 @@
-//! Keeps a relay's secrets when a client sends back the redacted URLs that it was shown.
+//! Keeps the secrets in a mount's relay and auth URLs when a client sends back the redacted URLs that it was shown.
 
 use autoradio_machine::Mount;
 use autoradio_proto::admin::MountSettings;
 use autoradio_text::redact;
 
-/// Replaces each redacted relay URL in `settings` with the URL of `stored` that it stands for.
+/// Replaces each redacted URL in `settings` with the URL of `stored` that it stands for.
 ///
 /// # Errors
 /// A redacted URL matches no stored URL, or several.
 pub(super) fn restore(stored: &Mount, settings: &mut MountSettings) -> Result<(), String> {
+    restore_auth_url(stored.auth_url.as_deref(), &mut settings.auth_url)?;
+    restore_auth_url(stored.auth_remove_url.as_deref(), &mut settings.auth_remove_url)?;
+    restore_relay_urls(stored, settings)
+}
+
+fn restore_auth_url(stored: Option<&str>, given: &mut Option<String>) -> Result<(), String> {
+    let Some(given) = given else { return Ok(()) };
+    match stored {
+        Some(stored) if *given == redact::url(stored) || given == stored => stored.clone_into(given),
+        _ if redact::is_redacted(given) => {
+            let given = redact::url(given);
+            return Err(format!("the auth URL {given} is redacted and is not this mount's URL: give the complete URL"));
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+fn restore_relay_urls(stored: &Mount, settings: &mut MountSettings) -> Result<(), String> {
     let Some(relay) = &mut settings.relay else { return Ok(()) };
     let stored = stored.relay.as_ref().map_or(&[][..], |relay| &relay.urls);
     // Match an unchanged list by position. This works even if its URLs differ only in their secrets.
@@ -51,6 +70,17 @@ mod tests {
         assert_eq!(restored(&stored, &["http://…@a.test/", "http://b.test/?…", "http://b.test/?…"]).unwrap(), stored);
         let new = "http://c.test/?t=3";
         assert_eq!(restored(&stored, &[new, "http://…@a.test/"]).unwrap(), [new, stored[0]]);
+    }
+
+    #[test]
+    fn auth_urls_are_shown_redacted_and_restored() {
+        let url = |path: &str| Some(format!("http://u:secret@a.test/{path}?key=secret"));
+        let mount = Mount { auth_url: url("add"), auth_remove_url: url("remove"), ..Mount::default() };
+        let mut shown = autoradio_settings::to_wire(&mount);
+        assert!(!format!("{shown:?}").contains("secret"), "{shown:?}");
+        assert!(restore(&Mount::default(), &mut shown.clone()).unwrap_err().contains("give the complete URL"));
+        restore(&mount, &mut shown).unwrap();
+        assert_eq!((shown.auth_url, shown.auth_remove_url), (mount.auth_url, mount.auth_remove_url));
     }
 
     #[test]
