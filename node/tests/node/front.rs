@@ -19,6 +19,7 @@ mod crowd;
 mod encoders;
 mod hls;
 mod https;
+mod icecast_encoders;
 mod lifecycle;
 mod panels;
 mod passwords;
