@@ -123,7 +123,10 @@ impl Inlet<'_> {
     async fn check(&self, head: &RequestHead, password: Option<String>) -> Result<(), RefusalReason> {
         // Do not report a missing password as a problem, because libshout always tries without a password first.
         let given = password.or_else(|| Some(head.basic_auth()?.1)).ok_or(RefusalReason::Unauthorized)?;
-        if given.as_bytes().ct_eq(self.options.password.as_bytes()).into() {
+        // As on a node, the password may be preceded by the user name and a colon or comma.
+        let bare = given.strip_prefix(self.options.user.as_str()).and_then(|rest| rest.strip_prefix([':', ',']));
+        let is_correct = |given: &str| bool::from(given.as_bytes().ct_eq(self.options.password.as_bytes()));
+        if is_correct(&given) || bare.is_some_and(is_correct) {
             return Ok(());
         }
         emit(self.events, Event::Problem("an encoder connected with a wrong password".into())).await;
