@@ -1,0 +1,243 @@
+//! Intros, checked by decoding what a listener receives with ffmpeg.
+
+use std::{os::unix::fs::PermissionsExt, process::Stdio, time::Duration};
+
+use autoradio_machine::MountName;
+use autoradio_media::{
+    Parser,
+    icy::{IcyExtractor, Part},
+};
+use autoradio_proto::admin::PutFileRequest;
+use bytes::{Bytes, BytesMut};
+use futures_util::future::join_all;
+use tokio::process::Command;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::*;
+use crate::support::free_addr;
+
+/// Two tones that start and end at full amplitude, so that any joint without a fade is a step.
+const JINGLE: &str = "aevalsrc=0.5*cos(2*PI*400*t):d=3";
+const PROGRAMME: &str = "aevalsrc=0.5*cos(2*PI*150*t):d=90:s=48000";
+const MP3: &str = "-b:a 128k -write_xing 0 -id3v2_version 0 -f mp3";
+const RATE_HZ: usize = 48_000;
+/// The jingle's own samples differ by up to 0.027.
+const STEP_MAX: f32 = 0.08;
+
+/// Runs ffmpeg, which must report nothing, and returns its output.
+async fn ffmpeg(options: &str, input: &[u8]) -> Vec<u8> {
+    let mut command = Command::new("ffmpeg");
+    command.args(format!("-v warning {options} pipe:1").split(' ')).kill_on_drop(true);
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("ffmpeg");
+    let mut stdin = child.stdin.take().expect("it is piped");
+    let (written, output) = tokio::join!(async move { stdin.write_all(input).await }, child.wait_with_output());
+    let output = output.expect("ffmpeg ends");
+    let log = String::from_utf8_lossy(&output.stderr);
+    let is_clean = log.lines().all(|line| line.contains("Guessed Channel Layout") || line.contains("Estimating duration"));
+    assert!(output.status.success() && written.is_ok() && is_clean, "ffmpeg {options}: {log}");
+    output.stdout
+}
+
+async fn encode(signal: &str, options: &str) -> Vec<u8> {
+    ffmpeg(&format!("-f lavfi -i {signal} {options}"), &[]).await
+}
+
+async fn decode(stream: &[u8], options: &str) -> Vec<f32> {
+    let bytes = ffmpeg(&format!("{options}-i pipe:0 -f f32le"), stream).await;
+    bytes.as_chunks().0.iter().map(|sample| f32::from_le_bytes(*sample)).collect()
+}
+
+/// Describes each second as `j` for the jingle or `p` for the programme, by the zero crossings in its middle.
+fn seconds(samples: &[f32]) -> String {
+    let kind = |second: &[f32]| {
+        let middle = &second[RATE_HZ / 2..RATE_HZ * 6 / 10];
+        match middle.windows(2).filter(|pair| pair[0] < 0.0 && pair[1] >= 0.0).count() {
+            39..=41 => 'j',
+            14..=16 => 'p',
+            _ => '?',
+        }
+    };
+    samples.chunks_exact(RATE_HZ).map(kind).collect()
+}
+
+async fn upload_jingle(context: &Context) {
+    let data = encode(JINGLE, "-f flac").await;
+    let total_bytes = data.len() as u64;
+    let request = PutFileRequest { name: "jingle.flac".into(), total_bytes, data: data.into(), ..Default::default() };
+    admin(context).await.put_file(request).await.expect("the file is stored");
+}
+
+/// Sends `stream` to a server in the background. The server reads it at its own pace.
+async fn play(server: SocketAddr, mount: &str, (login, mime): (&str, &str), stream: Vec<u8>) -> AbortOnDropHandle<()> {
+    let mut socket = eventually("the server listens", async || TcpStream::connect(server).await.ok()).await;
+    let request = format!("PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: {login}\r\nContent-Type: {mime}\r\n\r\n");
+    socket.write_all(request.as_bytes()).await.expect("the request is taken");
+    assert!(head_of(&mut socket).await.contains(" 200 "));
+    AbortOnDropHandle::new(tokio::spawn(async move {
+        // Icecast does not pace a source, so send at most four times as fast as real time at 128 kbit/s.
+        for part in stream.chunks(6_400) {
+            socket.write_all(part).await.expect("the source stays connected");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        std::future::pending().await
+    }))
+}
+
+/// Creates a mount with the jingle as its intro, and starts its source.
+async fn on_air(context: &Context, mount: &str, mime: &str, stream: Vec<u8>) -> AbortOnDropHandle<()> {
+    let intro = Some("file:jingle.flac".into());
+    let mounted = create(context, mount, MountSettings { intro, burst_ms: Some(3_000), ..Default::default() }).await;
+    play(http_addr(context), mount, (&mounted.login, mime), stream).await
+}
+
+async fn wait_for_intro(context: &Context, mount: &str) {
+    let mount = MountName::parse(mount).expect("the path is valid");
+    eventually(&format!("the intro of {mount} is ready"), async || {
+        let (intro, live) = (context.http.intros.get(&mount)?, context.http.logs.get(&mount)?);
+        live.with_log(|log| log.join_point(0).and(intro.audio.check(log).ok()))
+    })
+    .await;
+}
+
+/// Listens until `seconds` of audio have arrived. Returns whole frames without ICY metadata, and the connection.
+async fn listen(server: SocketAddr, target: &str, headers: &str, seconds: u32) -> (Vec<u8>, TcpStream) {
+    let mut stream = TcpStream::connect(server).await.expect("the server listens");
+    stream.write_all(format!("GET {target} HTTP/1.0\r\n{headers}\r\n").as_bytes()).await.expect("it is taken");
+    let head = head_of(&mut stream).await;
+    let mime = head.lines().find_map(|line| line.strip_prefix("Content-Type: ")).unwrap_or_else(|| panic!("{head}"));
+    let (mut parser, mut icy) = (Parser::new(mime), head.contains("icy-metaint").then(|| IcyExtractor::new(16_000)));
+    let (mut heard, mut heard_us) = (Vec::new(), 0);
+    while heard_us < seconds * 1_000_000 + 100_000 {
+        let mut read = BytesMut::with_capacity(1 << 16);
+        assert!(timeout(TIMEOUT, stream.read_buf(&mut read)).await.expect("audio arrives").expect("no reset") > 0);
+        let read: Bytes = read.freeze();
+        for part in icy.as_mut().map_or_else(|| vec![Part::Audio(read.clone())], |icy| icy.push(&read)) {
+            let Part::Audio(audio) = part else { continue };
+            for cut in parser.push(&audio) {
+                heard.extend_from_slice(&cut.data);
+                heard_us += cut.duration_us;
+            }
+        }
+    }
+    assert!(head.contains("Icecast") || parser.skipped_bytes() == 0, "{target} has bytes outside its frames");
+    (heard, stream)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn intro_joins_the_live_stream_without_a_click_in_every_format() {
+    if !autoradio_skip::require_program("ffmpeg") {
+        return;
+    }
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    upload_jingle(context).await;
+    let formats = [
+        ("/a.mp3", "audio/mpeg", MP3, "Icy-MetaData: 1\r\n"),
+        ("/a.aac", "audio/aac", "-aac_coder fast -f adts", "Icy-MetaData: 1\r\n"),
+        ("/a.ogg", "audio/ogg", "-c:a libvorbis -f ogg", ""),
+        ("/a.opus", "audio/ogg", "-c:a libopus -compression_level 0 -f ogg", "User-Agent: Mozilla/5.0\r\n"),
+        ("/a.flac", "audio/ogg", "-c:a flac -sample_fmt s16 -f ogg", ""),
+        ("/native", "audio/flac", "-sample_fmt s16 -f flac", ""),
+        ("/a.webm", "audio/webm", "-c:a libopus -compression_level 0 -f webm", ""),
+    ];
+    join_all(formats.map(async |(mount, mime, options, headers)| {
+        let _source = on_air(context, mount, mime, encode(PROGRAMME, &format!("-t 40 {options}")).await).await;
+        wait_for_intro(context, mount).await;
+        let samples = decode(&listen(http_addr(context), mount, headers, 6).await.0, "").await;
+        assert!(seconds(&samples).starts_with("jjjppp"), "{mount}: {}", seconds(&samples));
+        let step = samples.windows(2).map(|pair| (pair[1] - pair[0]).abs()).fold(0.0, f32::max);
+        assert!(step < STEP_MAX, "{mount} has a step of {step}");
+    }))
+    .await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_new_listeners_hear_the_intro() {
+    if !autoradio_skip::require_program("ffmpeg") {
+        return;
+    }
+    let cluster = Cluster::start(2).await;
+    let (origin, context) = (cluster.context(0), cluster.context(1));
+    upload_jingle(origin).await;
+    let _source = on_air(origin, "/a.mp3", "audio/mpeg", encode(PROGRAMME, MP3).await).await;
+    wait_for_intro(context, "/a.mp3").await;
+    // A stream that starts live lacks the bit reservoir of its first frames, which ffmpeg may report.
+    let first_second = async |target, headers| {
+        seconds(&decode(&listen(http_addr(context), target, headers, 1).await.0, "-v fatal ").await).remove(0)
+    };
+    let (_, regular) = listen(http_addr(context), "/a.mp3", "User-Agent: regular\r\n", 8).await;
+    drop(regular);
+    eventually("the listener has left", async || (context.http.logs.all().first()?.listeners() == 0).then_some(())).await;
+    for (target, headers, expected) in [
+        ("/a.mp3", "User-Agent: regular\r\n", 'p'),
+        ("/a.mp3", "User-Agent: another\r\n", 'j'),
+        ("/a.mp3?intro=0", "", 'p'),
+        ("/a.mp3", "Range: bytes=9000-\r\n", 'p'),
+        ("/_stream/a.mp3", "User-Agent: autoradio/0.1.0\r\n", 'p'),
+    ] {
+        assert_eq!(first_second(target, headers).await, expected, "{target} {headers}");
+    }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn intro_that_cannot_play_is_reported_and_listeners_start_live() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let data = b"RIFF, but no audio".to_vec();
+    let total_bytes = data.len() as u64;
+    let request = PutFileRequest { name: "jingle.flac".into(), total_bytes, data: data.into(), ..Default::default() };
+    admin(context).await.put_file(request).await.expect("the file is stored");
+    let _source = on_air(context, "/a.mp3", "audio/mpeg", mp3("live").repeat(2_000)).await;
+    let is_reported = async |text: &str| {
+        let has = |problem: &String| problem.contains("intro file:jingle.flac of /a.mp3") && problem.contains(text);
+        eventually(text, async || context.sources.problems.all().iter().any(has).then_some(())).await;
+        assert!(listen(http_addr(context), "/a.mp3", "", 1).await.0.starts_with(&mp3("live")));
+    };
+    is_reported("has not been transcoded").await;
+    let key = "jingle.flac".parse::<autoradio_machine::FileName>().unwrap().key();
+    let delete = autoradio_machine::DeleteRequest { key, ..Default::default() };
+    context.raft.propose(autoradio_machine::Command::Delete(delete)).await.expect("the file is deleted");
+    is_reported("does not exist").await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn listener_hears_what_icecast_plays() {
+    if !autoradio_skip::require_program("ffmpeg") || !autoradio_skip::require_program("icecast2") {
+        return;
+    }
+    let (dir, icecast) = (tempfile::tempdir().unwrap(), free_addr());
+    std::fs::set_permissions(dir.path(), PermissionsExt::from_mode(0o777)).unwrap();
+    std::fs::write(dir.path().join("jingle.mp3"), encode(JINGLE, &format!("-ar 48000 {MP3}")).await).unwrap();
+    let (root, port) = (dir.path().display(), icecast.port());
+    let config = format!(
+        "<icecast><authentication><source-password>pw</source-password></authentication>\
+         <listen-socket><port>{port}</port><bind-address>127.0.0.1</bind-address></listen-socket>\
+         <mount><mount-name>/a.mp3</mount-name><intro>/jingle.mp3</intro></mount>\
+         <paths><logdir>{root}</logdir><webroot>{root}</webroot><adminroot>{root}</adminroot></paths>\
+         <security><changeowner><user>nobody</user><group>nogroup</group></changeowner></security></icecast>"
+    );
+    let path = dir.path().join("icecast.xml");
+    std::fs::write(&path, config).unwrap();
+    let _icecast = Command::new("icecast2").arg("-c").arg(path).kill_on_drop(true).spawn().expect("icecast2");
+    let cluster = Cluster::start(1).await;
+    let (context, programme) = (cluster.context(0), encode(PROGRAMME, MP3).await);
+    upload_jingle(context).await;
+    let _ours = on_air(context, "/a.mp3", "audio/mpeg", programme.clone()).await;
+    wait_for_intro(context, "/a.mp3").await;
+    let _theirs = play(icecast, "/a.mp3", ("Basic c291cmNlOnB3", "audio/mpeg"), programme).await;
+    eventually("Icecast plays the mount", async || {
+        let mut stream = TcpStream::connect(icecast).await.ok()?;
+        stream.write_all(b"GET /a.mp3 HTTP/1.0\r\n\r\n").await.ok()?;
+        head_of(&mut stream).await.contains(" 200 ").then_some(())
+    })
+    .await;
+    for server in [icecast, http_addr(context)] {
+        let (heard, _) = listen(server, "/a.mp3", "Icy-MetaData: 1\r\n", 5).await;
+        let heard = seconds(&decode(&heard, "-v fatal ").await);
+        assert!(heard.starts_with("jjjpp"), "{server}: {heard}");
+    }
+    cluster.shutdown().await;
+}
