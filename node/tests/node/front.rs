@@ -20,6 +20,7 @@ mod encoders;
 mod hls;
 mod https;
 mod icecast_encoders;
+mod intro;
 mod lifecycle;
 mod panels;
 mod passwords;

@@ -18,6 +18,7 @@ use tokio::{
 
 use crate::support::{TIMEOUT, eventually};
 
+mod intro;
 mod service;
 use service::Service;
 

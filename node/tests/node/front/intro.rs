@@ -28,12 +28,14 @@ const STEP_MAX: f32 = 0.08;
 async fn ffmpeg(options: &str, input: &[u8]) -> Vec<u8> {
     let mut command = Command::new("ffmpeg");
     command.args(format!("-v warning {options} pipe:1").split(' ')).kill_on_drop(true);
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("ffmpeg");
+    let mut child =
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("ffmpeg");
     let mut stdin = child.stdin.take().expect("it is piped");
     let (written, output) = tokio::join!(async move { stdin.write_all(input).await }, child.wait_with_output());
     let output = output.expect("ffmpeg ends");
     let log = String::from_utf8_lossy(&output.stderr);
-    let is_clean = log.lines().all(|line| line.contains("Guessed Channel Layout") || line.contains("Estimating duration"));
+    let is_clean =
+        log.lines().all(|line| line.contains("Guessed Channel Layout") || line.contains("Estimating duration"));
     assert!(output.status.success() && written.is_ok() && is_clean, "ffmpeg {options}: {log}");
     output.stdout
 }
@@ -168,7 +170,8 @@ async fn only_new_listeners_hear_the_intro() {
     };
     let (_, regular) = listen(http_addr(context), "/a.mp3", "User-Agent: regular\r\n", 8).await;
     drop(regular);
-    eventually("the listener has left", async || (context.http.logs.all().first()?.listeners() == 0).then_some(())).await;
+    eventually("the listener has left", async || (context.http.logs.all().first()?.listeners() == 0).then_some(()))
+        .await;
     for (target, headers, expected) in [
         ("/a.mp3", "User-Agent: regular\r\n", 'p'),
         ("/a.mp3", "User-Agent: another\r\n", 'j'),

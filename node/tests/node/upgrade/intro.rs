@@ -48,13 +48,15 @@ async fn listener_keeps_the_intro_and_its_timeline_across_restarts() {
     }
     let mut services = Service::cluster(1);
     let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
-    eventually("it is ready", async || is_ok(&mut send(services[0].http, request).await.ok()?).await.then_some(())).await;
+    eventually("it is ready", async || is_ok(&mut send(services[0].http, request).await.ok()?).await.then_some(()))
+        .await;
     let Source(mut socket, rest) = Source::start(&services[0], "/a.opus", "audio/ogg", &SONG.repeat(12).into()).await;
     let sending = tokio::spawn(async move { (socket.write_all(&rest).await, socket) });
     let mut admin = AdminClient::connect(format!("http://{}", services[0].clients)).await.expect("it answers");
     let (name, total_bytes) = ("jingle.opus".into(), SONG.len() as u64);
     admin.put_file(PutFileRequest { name, total_bytes, data: SONG.into(), ..Default::default() }).await.unwrap();
-    let settings = MountSettings { intro: Some("file:jingle.opus".into()), burst_ms: Some(6_000), ..Default::default() };
+    let settings =
+        MountSettings { intro: Some("file:jingle.opus".into()), burst_ms: Some(6_000), ..Default::default() };
     let edit = EditMountRequest { name: "/a.opus".into(), settings: Some(settings), ..Default::default() };
     admin.edit_mount(edit).await.unwrap();
     let mut attempt = 0;
@@ -70,13 +72,13 @@ async fn listener_keeps_the_intro_and_its_timeline_across_restarts() {
     restart_all(&mut services, &mut []).await;
     listener.receive_until(19).await;
     let OggListener { parser, audio, .. } = listener;
-        assert_eq!(parser.skipped_bytes(), 0, "every page has a valid checksum");
-        let intro_us: u32 = audio.iter().take_while(|cut| !is_live(cut)).map(|cut| cut.duration_us).sum();
-        assert_eq!(intro_us / 1_000_000, 12, "the whole intro plays once");
-        for pair in audio.windows(2) {
-            let (before, after) = (counters(&pair[0].data), counters(&pair[1].data));
-            let is_next = after.0 == before.0 && after.1 == before.1 + 1;
-            assert!(is_next && (before.2..before.2 + 60_000).contains(&after.2), "{before:?}, then {after:?}");
-        }
+    assert_eq!(parser.skipped_bytes(), 0, "every page has a valid checksum");
+    let intro_us: u32 = audio.iter().take_while(|cut| !is_live(cut)).map(|cut| cut.duration_us).sum();
+    assert_eq!(intro_us / 1_000_000, 12, "the whole intro plays once");
+    for pair in audio.windows(2) {
+        let (before, after) = (counters(&pair[0].data), counters(&pair[1].data));
+        let is_next = after.0 == before.0 && after.1 == before.1 + 1;
+        assert!(is_next && (before.2..before.2 + 60_000).contains(&after.2), "{before:?}, then {after:?}");
+    }
     sending.abort();
 }
