@@ -60,7 +60,8 @@ pub struct HandoverState {
     /// The connections' sockets, in the same order as `connections`.
     #[serde(skip)]
     pub sockets: Vec<OwnedFd>,
-    /// The listening sockets. New clients wait in their backlog until the next process accepts them.
+    /// The listening sockets. New clients wait in their backlog until the next process accepts them. In that
+    /// process, only the sockets of extra ports remain here.
     #[serde(skip)]
     pub listening: Vec<(SocketAddr, OwnedFd)>,
 }

@@ -45,10 +45,14 @@ impl Target {
     }
 
     /// Fetches a page below `/admin/`. Returns the body whatever the status is.
-    pub(super) async fn admin(&self, page: &str, mount: Option<&str>) -> io::Result<String> {
+    pub(super) async fn admin(&self, page: &str, query: &[(&str, &str)]) -> io::Result<String> {
+        self.page(&request::admin(page, query, self.address, &self.secrets.admin)).await
+    }
+
+    /// Sends a request for a page. Returns the body whatever the status is.
+    pub(super) async fn page(&self, request: &str) -> io::Result<String> {
         let read = async {
-            let IcecastResponse { stream, head, rest } =
-                self.send(&request::admin(page, mount, self.address, &self.secrets.admin)).await?;
+            let IcecastResponse { stream, head, rest } = self.send(request).await?;
             let (mut body, length) = (Vec::new(), head.content_length().unwrap_or(u64::MAX).min(PAGE_BYTES_MAX));
             rest.chain(stream).take(length).read_to_end(&mut body).await?;
             Ok(String::from_utf8_lossy(&body).into_owned())

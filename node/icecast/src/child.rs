@@ -33,6 +33,8 @@ const BACK_OFF: (Duration, Duration) = (Duration::from_millis(2_500), Duration::
 const STABLE_AFTER: Duration = Duration::from_secs(60);
 /// How often to retry a port that another program is using.
 const PORT_RETRY: Duration = Duration::from_secs(15);
+/// How long the node's own server gets to close the port before Icecast takes it back.
+const PORT_RETURN_DELAY: Duration = Duration::from_millis(500);
 /// How long Icecast may take after its start to accept connections. The timeout allows for a heavily loaded machine.
 const READY_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often to check whether Icecast accepts connections yet.
@@ -55,6 +57,8 @@ pub(super) struct ChildSupervisor {
     pub(super) program: Program,
     /// The address that Icecast is configured to listen on.
     pub(super) listen: SocketAddr,
+    /// Whether the node's own server needs that port.
+    pub(super) is_port_released: watch::Receiver<bool>,
     /// The contents of `icecast.xml`.
     pub(super) config: watch::Receiver<String>,
     pub(super) state: SharedState,
@@ -68,6 +72,8 @@ pub(super) struct ChildSupervisor {
 enum RunOutcome {
     /// The node is stopping.
     Stopped,
+    /// The node's own server needs the port.
+    PortReleased,
     /// Icecast exited, hung or failed to start. Holds the reason.
     Exited(String),
     /// Icecast was not started because its port is in use. Holds a description of the port's owner.
@@ -78,7 +84,7 @@ impl ChildSupervisor {
     /// Runs until `stop` is cancelled.
     pub(super) async fn run(&mut self) {
         let mut wait = BACK_OFF.0;
-        loop {
+        while self.stop.clone().run_until_cancelled(self.wait_for_port()).await.is_some() {
             let began = Instant::now();
             let ended = self.run_once().await;
             if began.elapsed() >= STABLE_AFTER {
@@ -86,6 +92,7 @@ impl ChildSupervisor {
             }
             let pause = match ended {
                 RunOutcome::Stopped => break,
+                RunOutcome::PortReleased => continue,
                 RunOutcome::PortTaken(why) => {
                     self.state.set(State::PortTaken { listen: self.listen, why });
                     jittered(PORT_RETRY)
@@ -100,10 +107,21 @@ impl ChildSupervisor {
             };
             tokio::select! {
                 () = sleep(pause) => {}
+                () = until_is(&mut self.is_port_released, true) => {}
                 () = self.stop.cancelled() => break,
             }
         }
         self.state.set(State::Off);
+    }
+
+    /// Waits while the node's own server needs the port.
+    async fn wait_for_port(&mut self) {
+        if self.is_port_released.latest() {
+            tracing::info!(port = self.listen.port(), "the local Icecast is off while the node itself serves its port");
+            self.state.set(State::Off);
+            until_is(&mut self.is_port_released, false).await;
+            sleep(PORT_RETURN_DELAY).await;
+        }
     }
 
     async fn run_once(&mut self) -> RunOutcome {
@@ -173,6 +191,12 @@ impl ChildSupervisor {
                     terminate(NAME, child).await;
                     return RunOutcome::Stopped;
                 }
+                () = until_is(&mut self.is_port_released, true) => {
+                    // Report the state first, so that no client is redirected to Icecast while it exits.
+                    self.state.set(State::Off);
+                    terminate(NAME, child).await;
+                    return RunOutcome::PortReleased;
+                }
                 is_listening = &mut ready, if !is_ready => {
                     if !is_listening {
                         terminate(NAME, child).await;
@@ -201,6 +225,13 @@ impl ChildSupervisor {
             return;
         }
         signal(NAME, child, Signal::HUP);
+    }
+}
+
+/// Waits until `flag` has the `wanted` value. Never returns if the flag can no longer change to that value.
+async fn until_is(flag: &mut watch::Receiver<bool>, wanted: bool) {
+    if flag.until(move |value| *value == wanted).await.is_err() {
+        std::future::pending::<()>().await;
     }
 }
 

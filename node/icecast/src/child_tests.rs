@@ -41,6 +41,7 @@ impl Fixture {
         let mut supervisor = ChildSupervisor {
             program: Program::new(path, dir.path().join("icecast")),
             listen,
+            is_port_released: watch::channel(false).1,
             config: receiver,
             state: state.clone(),
             starts: starts.clone(),

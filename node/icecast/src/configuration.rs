@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_machine::{Mount, MountName, SharedMap};
+use autoradio_machine::{Catalog, MountName};
 use autoradio_placement::{ClusterView, fallback, settings::ClusterSettings};
 use autoradio_runtime::address::reachable;
 use autoradio_watched::WatchReceiverExt;
@@ -15,7 +15,7 @@ use tokio::{task::spawn_blocking, time::sleep};
 use super::{HOLD_MARGIN_S, SPARE_CLIENTS, feed::Target, icecast_version, reload::Reloads};
 use crate::{
     context::{Config, Context},
-    rules::{Dialect, IcecastConfig, icecast_xml, relayed, with_inlets},
+    rules::{Dialect, IcecastConfig, icecast_xml, relayed},
 };
 
 /// After generating a configuration, the task pauses for the generation time multiplied by this factor. A large
@@ -28,13 +28,12 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The parts of the cluster view that the configuration depends on. They change far less often than the view.
 #[derive(Clone, Default)]
 pub(super) struct ConfigInputs {
-    mounts: SharedMap<MountName, Arc<Mount>>,
+    /// The catalog at the last change that affects the configuration.
+    catalog: Catalog,
     settings: Arc<ClusterSettings>,
     /// The bit rates of mounts that set their own burst, to convert the burst from milliseconds to Icecast's bytes.
     bitrates_bits_per_s: BTreeMap<MountName, u64>,
     relays: BTreeSet<MountName>,
-    inlets: BTreeSet<MountName>,
-    members: usize,
     dialect: Dialect,
 }
 
@@ -42,22 +41,21 @@ impl ConfigInputs {
     /// Updates the inputs from a view. Returns whether they changed.
     pub(super) fn update(&mut self, view: &ClusterView) -> bool {
         let catalog = &view.catalog;
-        let changed = !catalog.mounts.ptr_eq(&self.mounts)
+        let changed = !catalog.mounts.ptr_eq(&self.catalog.mounts)
             || view.settings != self.settings
-            || catalog.members.len() != self.members;
+            || catalog.members.len() != self.catalog.members.len()
+            || catalog.bans.is_empty() != self.catalog.bans.is_empty();
         if changed {
-            self.inlets = with_inlets(catalog);
             self.relays = relayed(&self.relays, catalog);
-            self.bitrates_bits_per_s.retain(|name, _| catalog.mounts.get(name) == self.mounts.get(name));
-            (self.mounts, self.settings, self.members) =
-                (catalog.mounts.clone(), view.settings.clone(), catalog.members.len());
+            self.bitrates_bits_per_s.retain(|name, _| catalog.mounts.get(name) == self.catalog.mounts.get(name));
+            (self.catalog, self.settings) = (catalog.clone(), view.settings.clone());
         }
         // A mount's bit rate is sampled only once after each edit of the mount. The bit rate fluctuates, and every
         // reload risks hanging Icecast.
         let measured = self.bitrates_bits_per_s.len();
         let local_mounts = view.loads.get(&view.me).into_iter().flat_map(|report| &report.load.mounts);
         for (name, log) in local_mounts.filter(|(_, log)| log.bitrate_bits_per_s > 0) {
-            if self.mounts.get(name).is_some_and(|mount| mount.burst_ms.is_some()) {
+            if self.catalog.mounts.get(name).is_some_and(|mount| mount.burst_ms.is_some()) {
                 self.bitrates_bits_per_s.entry(name.clone()).or_insert(log.bitrate_bits_per_s);
             }
         }
@@ -67,7 +65,8 @@ impl ConfigInputs {
     /// Icecast's source timeout: the longest hold time of any mount, plus a margin. Icecast has one such timeout for
     /// all mounts, and disconnects a mount's listeners when it expires.
     fn source_timeout_s(&self) -> u32 {
-        let holds = self.mounts.values().map(|mount| fallback::hold_of(mount, &self.mounts, &self.settings));
+        let mounts = &self.catalog.mounts;
+        let holds = mounts.values().map(|mount| fallback::hold_of(mount, mounts, &self.settings));
         let longest = holds.fold(self.settings.hold, Ord::max);
         u32::try_from(longest.as_secs().saturating_add(HOLD_MARGIN_S)).unwrap_or(u32::MAX)
     }
@@ -112,8 +111,7 @@ pub(super) fn configuration(config: &Config, share: &str, target: &Target, input
         hostname: host.to_owned(),
         admin: format!("hostmaster@{host}"),
         dialect: inputs.dialect,
-        inlets: inputs.inlets.clone(),
-        layout: target.layout,
+        has_directory: !inputs.settings.directory.is_empty(),
         login_password: secrets.login.reveal().to_owned(),
         bind: (!listen.ip().is_unspecified()).then(|| listen.ip()),
         port: listen.port(),
@@ -129,12 +127,12 @@ pub(super) fn configuration(config: &Config, share: &str, target: &Target, input
         web_root: format!("{share}/web"),
         admin_root: format!("{share}/admin"),
     };
-    icecast_xml(&settings, &inputs.mounts, &inputs.bitrates_bits_per_s, &inputs.relays)
+    icecast_xml(&settings, &inputs.catalog, &inputs.bitrates_bits_per_s, &inputs.relays)
 }
 
 #[cfg(test)]
 mod tests {
-    use autoradio_machine::Fallback;
+    use autoradio_machine::{Fallback, Mount};
 
     use super::*;
 
@@ -142,7 +140,7 @@ mod tests {
     fn source_timeout_covers_the_longest_hold() {
         let timeout_s = |mount: Mount| {
             let mut inputs = ConfigInputs::default();
-            inputs.mounts.insert(MountName::parse("/a").unwrap(), Arc::new(mount));
+            inputs.catalog.mounts.insert(MountName::parse("/a").unwrap(), Arc::new(mount));
             inputs.source_timeout_s()
         };
         let late = Mount { fallback_after_ms: Some(60_000), ..Mount::default() };

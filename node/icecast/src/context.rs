@@ -18,8 +18,6 @@ pub struct Config {
     pub icecast: ProgramMode,
     /// The local Icecast's address.
     pub icecast_listen: SocketAddr,
-    /// Whether the node serves `/PATH` itself. Otherwise it redirects to an Icecast, which also accepts sources.
-    pub icecast_proxy: bool,
     /// The maximum number of listeners.
     pub max_clients: u32,
     /// The addresses of the HTTP server.

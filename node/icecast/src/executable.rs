@@ -10,6 +10,8 @@ use std::{
 use autoradio_runtime::child::{User, command, create_private_dir, user};
 use tokio::process::Command;
 
+use crate::rules::status_page;
+
 /// The executable's name on Debian, and its name on other systems. On Debian, `icecast2` is also the name of Icecast's
 /// user.
 pub(super) const PROGRAMS: [&str; 2] = ["icecast2", "icecast"];
@@ -38,10 +40,16 @@ impl Program {
         Self { path, dir, user: user(&[PROGRAMS[0]]) }
     }
 
-    /// Writes the configuration atomically. Only the child's user can read it.
+    /// Writes the configuration, and the stylesheet that it refers to.
     pub(super) fn write_config(&self, text: &str) -> io::Result<()> {
+        self.write_file(status_page::STYLESHEET_FILE, status_page::STYLESHEET)?;
+        self.write_file(CONFIG_FILE, text)
+    }
+
+    /// Replaces a file in the child's directory atomically. Only the child's user can read the file.
+    pub(super) fn write_file(&self, name: &str, text: &str) -> io::Result<()> {
         create_private_dir(&self.dir, self.user.as_ref())?;
-        let temporary = self.dir.join("icecast.xml.new");
+        let temporary = self.dir.join(format!("{name}.new"));
         match fs::remove_file(&temporary) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             other => other?,
@@ -51,7 +59,7 @@ impl Program {
         if let Some(user) = &self.user {
             chown(&temporary, Some(user.uid), Some(user.gid))?;
         }
-        fs::rename(&temporary, self.dir.join(CONFIG_FILE))
+        fs::rename(&temporary, self.dir.join(name))
     }
 
     /// The last line of the error log, where Icecast records why it exited.

@@ -19,7 +19,6 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{request, secrets::Secrets};
-use crate::rules::Layout;
 
 /// The timeout for connecting, for one write and for one response.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
@@ -68,15 +67,14 @@ pub(crate) trait Tap: Send {
 pub(super) struct Target {
     pub(super) address: SocketAddr,
     pub(super) secrets: Secrets,
-    pub(super) layout: Layout,
     connections: Counter,
     titles: Arc<Semaphore>,
 }
 
 impl Target {
     /// `connections` counts the source connections that Icecast accepts.
-    pub(super) fn new(address: SocketAddr, secrets: Secrets, layout: Layout, connections: Counter) -> Self {
-        Self { address, secrets, layout, connections, titles: Arc::new(Semaphore::new(TITLES_MAX)) }
+    pub(super) fn new(address: SocketAddr, secrets: Secrets, connections: Counter) -> Self {
+        Self { address, secrets, connections, titles: Arc::new(Semaphore::new(TITLES_MAX)) }
     }
 }
 

@@ -92,7 +92,7 @@ async fn feed_reconnects_after_a_disconnect_or_a_new_type() {
     let (log, next) = mpsc::channel(16);
     let tap = TestTap { content_types: vec!["audio/mpeg", "application/ogg"], next };
     let connections = Counter::default();
-    let target = Target::new(address, Secrets::random().unwrap(), Layout::ListenersOnly, connections.clone());
+    let target = Target::new(address, Secrets::random().unwrap(), connections.clone());
     let stop = CancellationToken::new();
     let task = tokio::spawn(feed("/live".into(), tap, target, stop.clone()));
 
@@ -133,7 +133,7 @@ async fn feed_stops_while_icecast_is_down() {
     let (_log, next) = mpsc::channel(1);
     let tap = TestTap { content_types: vec!["audio/mpeg"], next };
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let target = Target::new(closed, Secrets::random().unwrap(), Layout::ListenersOnly, Counter::default());
+    let target = Target::new(closed, Secrets::random().unwrap(), Counter::default());
     let stop = CancellationToken::new();
     let task = tokio::spawn(feed("/live".into(), tap, target, stop.clone()));
     sleep(Duration::from_millis(50)).await;

@@ -11,6 +11,7 @@ use tokio::{sync::watch, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::feed::{Tap, Target, feed};
+use crate::rules::layout::feed_path;
 
 /// How often to check for a feed that has ended although its mount is live again.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -52,7 +53,7 @@ pub(super) async fn run<T: Tap + 'static>(
             }
             let Some(tap) = tap(&name) else { continue };
             let stop = all.child_token();
-            let task = tokio::spawn(feed(target.layout.feed_path(&name), tap, target.clone(), stop.clone()));
+            let task = tokio::spawn(feed(feed_path(&name), tap, target.clone(), stop.clone()));
             feeds.insert(name, (stop, task));
         }
         tokio::select! {

@@ -10,29 +10,22 @@ use std::{
 
 use autoradio_machine::MountName;
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::{WatchExt, WatchReceiverExt};
 use socket2::{SockRef, Socket};
-use tokio::{
-    sync::watch,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
-use super::{admin::IcecastResponse, feed::Target, request};
-use crate::rules::{LOGIN_USER, Layout};
+use super::{Icecast, admin::IcecastResponse, request};
+use crate::rules::{LOGIN_USER, layout::secret_path};
 
 /// How long to wait for an accepted encoder's first audio, or for a kicked encoder to disconnect.
 const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The first and the longest delay between polls of Icecast.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
-/// How long a redirect to a new mount waits for Icecast to reload.
-const RELOAD_TIMEOUT: Duration = Duration::from_secs(4);
 const UNPOISONED: &str = "the inlet lock is never poisoned";
 
-/// The inlets of an Icecast that accepts sources. Cheap to clone.
+/// The inlets of the local Icecast. Cheap to clone.
 #[derive(Clone)]
 pub struct Inlets {
-    target: Target,
-    configured: watch::Receiver<u64>,
+    icecast: Icecast,
     /// The encoder that holds each mount's inlet.
     holders: Arc<Mutex<BTreeMap<MountName, Holder>>>,
 }
@@ -40,8 +33,8 @@ pub struct Inlets {
 /// The encoder that holds an inlet.
 #[derive(Clone)]
 pub struct Holder {
-    /// The user name that the encoder logged in with.
-    pub user: String,
+    /// The account that the encoder logged in with.
+    pub account: String,
     /// The socket on which the daemon reads the encoder's audio, once connected. Its TCP state shows when the encoder
     /// last sent data, even while the encoder is not on air.
     pub socket: Option<Arc<Socket>>,
@@ -55,31 +48,38 @@ pub struct Inlet {
 }
 
 impl Inlets {
-    pub(super) fn new(target: Target, configured: watch::Receiver<u64>) -> Self {
-        Self { target, configured, holders: Arc::default() }
+    /// Creates the inlets. A node must create them only once, because they track who holds each inlet.
+    #[must_use]
+    pub fn new(icecast: Icecast) -> Self {
+        Self { icecast, holders: Arc::default() }
+    }
+
+    /// The Icecast that the inlets belong to.
+    #[must_use]
+    pub fn icecast(&self) -> &Icecast {
+        &self.icecast
     }
 
     /// Waits briefly until Icecast has loaded the mount that was created at revision `created`. Returns whether it has.
     pub async fn knows_mount(&self, created: u64) -> bool {
-        let knows = |revision: &u64| *revision >= created;
-        self.configured.with_value(knows) || timeout(RELOAD_TIMEOUT, self.configured.clone().until(knows)).await.is_ok()
+        self.icecast.has_loaded(created).await
     }
 
     /// Whether these are the credentials that Icecast uses for its authentication requests.
     pub fn is_icecast(&self, user: &str, password: &str) -> bool {
-        self.target.secrets.login.matches(password) && user == LOGIN_USER
+        self.icecast.target.secrets.login.matches(password) && user == LOGIN_USER
     }
 
     /// Whether this is the password of the daemon's own feeds.
     pub fn is_feed(&self, password: &str) -> bool {
-        self.target.secrets.source.matches(password)
+        self.icecast.target.secrets.source.matches(password)
     }
 
     /// Reserves a mount's inlet. Returns `None` while another encoder holds it.
-    pub fn take(&self, mount: &MountName, user: &str) -> Option<Inlet> {
+    pub fn take(&self, mount: &MountName, account: &str) -> Option<Inlet> {
         match self.holders.lock().expect(UNPOISONED).entry(mount.clone()) {
             Entry::Occupied(_) => return None,
-            Entry::Vacant(free) => free.insert(Holder { user: user.to_owned(), socket: None }),
+            Entry::Vacant(free) => free.insert(Holder { account: account.to_owned(), socket: None }),
         };
         Some(Inlet { all: self.clone(), mount: mount.clone() })
     }
@@ -93,8 +93,8 @@ impl Inlets {
 impl Inlet {
     /// Connects to the inlet as a listener. Icecast's burst supplies the encoder's audio from its start.
     pub async fn listen(&self) -> io::Result<IcecastResponse> {
-        let target = &self.all.target;
-        let request = request::listen(&Layout::inlet_path(&self.mount, target.secrets.login.reveal()), target.address);
+        let target = &self.all.icecast.target;
+        let request = request::listen(&secret_path(self.mount.as_str(), target.secrets.login.reveal()), target.address);
         let response = poll_until(|| async {
             Ok(Some(target.send(&request).await?).filter(|response| response.head.status == 200))
         })
@@ -111,7 +111,8 @@ impl Inlet {
 
     /// Kicks the inlet's encoder, and waits until the path is free.
     pub async fn clear(&self) -> io::Result<()> {
-        let kill = || self.all.target.admin("killsource", Some(self.mount.as_str()));
+        let query = [("mount", self.mount.as_str())];
+        let kill = || self.all.icecast.target.admin("killsource", &query);
         // Repeat until Icecast reports that the source does not exist. A source that is "not available" still occupies
         // the path.
         poll_until(|| async { Ok(kill().await?.contains("Source does not exist").then_some(())) }).await

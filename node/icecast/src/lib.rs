@@ -1,7 +1,8 @@
 //! Runs a local Icecast, so that `http://node:8000/PATH` plays on every node.
 //!
 //! If `icecast2` is installed, the node runs it as a child process with a generated configuration. The node feeds it
-//! every mount for which it has a log. Icecast relays other mounts on demand from the node's HTTP server.
+//! every mount for which it has a log. Icecast relays other mounts on demand from the node's HTTP server. Icecast also
+//! accepts encoders, and passes their audio to the node.
 //!
 //! Start with [`start`] and [`Icecast`]. The [`rules`] module generates the configuration.
 
@@ -12,6 +13,7 @@ mod context;
 mod executable;
 mod feed;
 mod feeds;
+mod handle;
 mod inlet;
 mod listener_counts;
 mod metrics;
@@ -19,6 +21,7 @@ mod reload;
 mod request;
 pub mod rules;
 mod secrets;
+mod selection;
 mod state;
 mod tap;
 mod version;
@@ -33,6 +36,7 @@ mod live_tests;
 
 pub use admin::IcecastResponse;
 pub(crate) use feed::{FeedItem, StreamStart, Tap};
+pub use handle::Icecast;
 pub use inlet::{Inlet, Inlets};
 
 use std::path::Path;
@@ -40,7 +44,6 @@ use std::path::Path;
 use autoradio_machine::MountName;
 use autoradio_runtime::{address::reachable, child::find};
 use autoradio_watched::WatchReceiverExt;
-use tokio::sync::watch;
 
 use self::{
     child::ChildSupervisor,
@@ -49,8 +52,8 @@ use self::{
     feed::Target,
     reload::Reloads,
     secrets::Secrets,
+    selection::Selection,
 };
-use crate::rules::Layout;
 
 /// The directories that may hold Icecast's web and admin pages, Debian's first.
 const SHARE_DIRS: [&str; 3] = ["/usr/share/icecast2", "/usr/share/icecast", "/usr/local/share/icecast"];
@@ -70,14 +73,6 @@ pub enum IcecastError {
     Random(#[from] getrandom::Error),
 }
 
-/// Handle to the supervised local Icecast.
-#[derive(Clone, Debug)]
-pub struct Icecast {
-    target: Target,
-    /// The store revision of the configuration that Icecast has loaded.
-    loaded_revision: watch::Receiver<u64>,
-}
-
 /// Runs the local Icecast until the node stops, and publishes its state in `ctx.metrics.icecast`. Returns `None` if
 /// Icecast is disabled or not installed.
 ///
@@ -92,8 +87,11 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
     let share = SHARE_DIRS.into_iter().find(|share| Path::new(share).is_dir()).unwrap_or(SHARE_DIRS[0]);
     let reloads = Reloads::default();
     let (config, loaded_revision) = (reloads.text.subscribe(), reloads.loaded.subscribe());
+    let (program, mut selection) = (Program::new(path, ctx.config.data_dir.join("icecast")), Selection::default());
+    selection.update_port(ctx);
     let supervisor = ChildSupervisor {
-        program: Program::new(path, ctx.config.data_dir.join("icecast")),
+        program: program.clone(),
+        is_port_released: selection.is_port_released.subscribe(),
         listen: ctx.config.icecast_listen,
         config,
         state: ctx.metrics.icecast.clone(),
@@ -108,9 +106,7 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
             }
         })
     });
-    let layout = if ctx.config.icecast_proxy { Layout::ListenersOnly } else { Layout::WithSources };
-    let target =
-        Target::new(reachable(ctx.config.icecast_listen), secrets, layout, ctx.metrics.icecast_feeds_total.clone());
+    let target = Target::new(reachable(ctx.config.icecast_listen), secrets, ctx.metrics.icecast_feeds_total.clone());
     let own = (ctx.clone(), target.clone(), ConfigInputs::default(), reloads);
     ctx.supervisor.supervise("Icecast configuration", own, move |(ctx, target, wanted, reloads), stop| {
         Box::pin(async move {
@@ -119,30 +115,22 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
             stop.run_until_cancelled(both).await;
         })
     });
-    Ok(Some(Icecast { target, loaded_revision }))
+    start_feeds(ctx, &target, selection);
+    Ok(Some(Icecast { target, program, loaded_revision }))
 }
 
-impl Icecast {
-    /// The inlets for encoders, or `None` if this Icecast does not accept sources.
-    pub fn inlets(&self) -> Option<Inlets> {
-        (self.target.layout == Layout::WithSources)
-            .then(|| Inlets::new(self.target.clone(), self.loaded_revision.clone()))
-    }
-
-    /// Feeds Icecast every mount whose log this node keeps up to date. Runs until the node stops.
-    pub fn feed(&self, ctx: &Context) {
-        let (live, own) = (ctx.logs.watch_maintained(), ctx.clone());
-        let tap =
-            move |name: &MountName| Some(tap::LogTap::new(&own.logs.get(name)?, own.view.clone(), own.logs.clone()));
-        let own = (ctx.clone(), self.target.clone());
-        ctx.supervisor.supervise("Icecast listener counter", own, |(ctx, target), stop| {
-            Box::pin(listener_counts::watch(ctx, target, stop))
-        });
-        let feeds_max = ctx.config.places.feeds;
-        ctx.supervisor.supervise(
-            "Icecast feeds",
-            (self.target.clone(), live, tap),
-            move |(target, live, tap), stop| Box::pin(feeds::run(target, feeds_max, live, &*tap, stop)),
-        );
-    }
+/// Feeds Icecast the selected mounts, and counts their listeners. Runs until the node stops.
+fn start_feeds(ctx: &Context, target: &Target, selection: Selection) {
+    let (fed, own) = (selection.fed.subscribe(), ctx.clone());
+    let tap = move |name: &MountName| Some(tap::LogTap::new(&own.logs.get(name)?, own.view.clone(), own.logs.clone()));
+    ctx.supervisor.supervise("Icecast selection", (ctx.clone(), selection), |(ctx, selection), stop| {
+        Box::pin(selection.run(ctx, stop))
+    });
+    ctx.supervisor.supervise("Icecast listener counter", (ctx.clone(), target.clone()), |(ctx, target), stop| {
+        Box::pin(listener_counts::watch(ctx, target, stop))
+    });
+    let feeds_max = ctx.config.places.feeds;
+    ctx.supervisor.supervise("Icecast feeds", (target.clone(), fed, tap), move |(target, fed, tap), stop| {
+        Box::pin(feeds::run(target, feeds_max, fed, &*tap, stop))
+    });
 }

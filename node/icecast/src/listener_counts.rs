@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::feed::Target;
-use crate::{context::Context, rules::listeners, state::State};
+use crate::{context::Context, rules::listing::listener_counts, state::State};
 
 /// How often the listener counts are read. It equals the interval of load reports, which decide where listeners are
 /// redirected.
@@ -31,10 +31,5 @@ pub(super) async fn watch(ctx: &Context, target: &Target, stop: CancellationToke
 }
 
 async fn fetch_counts(target: &Target) -> Result<BTreeMap<MountName, u32>, String> {
-    let listing = target.admin("listmounts", None).await.map_err(|error| error.to_string())?;
-    if listing.contains("<icestats") {
-        listeners(&listing, target.layout)
-    } else {
-        Err("Icecast rejected the request".into())
-    }
+    listener_counts(&target.admin("listmounts", &[]).await.map_err(|error| error.to_string())?)
 }

@@ -4,6 +4,7 @@ use std::{
     collections::BTreeSet,
     net::{SocketAddr, TcpListener as StdListener},
     process::Command,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -15,6 +16,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
+    sync::watch,
     time::{sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
@@ -99,7 +101,6 @@ fn node_config(dir: &Path, icecast_listen: SocketAddr) -> Config {
         http_listen: Vec::new(),
         icecast: ProgramMode::Auto,
         icecast_listen,
-        icecast_proxy: true,
         max_clients: 1_000,
         places: Default::default(),
     }
@@ -118,15 +119,17 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
     let render = |view: &ClusterView| {
         let mut wanted = ConfigInputs::default();
         wanted.update(view);
-        let target = Target::new(address, secrets.clone(), Layout::ListenersOnly, Counter::default());
+        let target = Target::new(address, secrets.clone(), Counter::default());
         configuration(&settings, SHARE_DIRS[0], &target, &wanted)
     };
-    let mut view = fixture::view();
+    let (mut view, name) = (fixture::view(), MountName::parse("/loop.mp3").unwrap());
+    view.catalog.mounts.insert(name.clone(), Arc::default());
     let (config, receiver) = watch::channel(render(&view));
     let (state, stop, connections) = (SharedState::default(), CancellationToken::new(), Counter::default());
     let mut supervisor = ChildSupervisor {
         program: Program::new(find(&ProgramMode::Auto, &PROGRAMS).expect("icecast2"), dir.path().join("icecast")),
         listen: address,
+        is_port_released: watch::channel(false).1,
         config: receiver,
         state: state.clone(),
         starts: Counter::default(),
@@ -134,8 +137,7 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
         health_check_interval: child::HEALTH_CHECK_INTERVAL,
     };
     let supervising = tokio::spawn(async move { supervisor.run().await });
-    let target = Target::new(address, secrets.clone(), Layout::ListenersOnly, connections.clone());
-    let name = MountName::parse("/loop.mp3").unwrap();
+    let target = Target::new(address, secrets.clone(), connections.clone());
     let (_live, receiver) = watch::channel(BTreeSet::from([name]));
     let (tap, end) = (|_: &MountName| Some(LoopTap { at: 0 }), stop.clone());
     let mut receiver = receiver;
@@ -156,7 +158,7 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
     // A reload disconnects no listener.
     let mut listener = TcpStream::connect(address).await.unwrap();
     listener.write_all(b"GET /loop.mp3 HTTP/1.0\r\n\r\n").await.unwrap();
-    view.catalog.mounts.clear();
+    view.catalog.mounts.insert(MountName::parse("/new.mp3").unwrap(), Arc::default());
     config.send_replace(render(&view));
     let (mut bytes, began) = (0, Instant::now());
     while began.elapsed() < Duration::from_secs(4) {

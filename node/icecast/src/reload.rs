@@ -67,7 +67,7 @@ impl Reloads {
     /// reports that problem separately.
     async fn is_loaded(&self, ctx: &Context, target: &Target) -> Option<bool> {
         (ctx.metrics.icecast.get() == State::Running).then_some(())?;
-        let stats = target.admin("stats", None).await.ok()?;
+        let stats = target.admin("stats", &[]).await.ok()?;
         Some(self.text.with_value(|text| config_marker(text) == config_marker(&stats)))
     }
 }

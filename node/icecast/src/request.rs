@@ -42,10 +42,16 @@ pub(super) fn metadata(mount: &str, address: SocketAddr, password: &Password, ti
     )
 }
 
-/// The head of a request for a page below `/admin/`, optionally for one mount.
-pub(super) fn admin(page: &str, mount: Option<&str>, address: SocketAddr, password: &Password) -> String {
-    let (admin, query) =
-        (basic("admin", password), mount.map_or_else(String::new, |mount| format!("?mount={}", encode(mount))));
+/// The head of a request for a public page. `target` must be percent-encoded.
+pub(super) fn page(target: &str, address: SocketAddr) -> String {
+    format!("GET {target} HTTP/1.0\r\nHost: {address}\r\nConnection: close\r\n\r\n")
+}
+
+/// The head of a request for a page below `/admin/`.
+pub(super) fn admin(page: &str, query: &[(&str, &str)], address: SocketAddr, password: &Password) -> String {
+    let pairs: Vec<_> = query.iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
+    let query = if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) };
+    let admin = basic("admin", password);
     format!(
         "GET /admin/{page}{query} HTTP/1.0\r\nHost: {address}\r\nAuthorization: {admin}\r\nConnection: close\r\n\r\n"
     )

@@ -7,29 +7,35 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, SocketAddr},
-    sync::Arc,
 };
 
 use autoradio_icy::{
     head::bounded_text,
     media_type::ICECAST_SANDBOX_HEADERS,
     paths::{STREAM_PREFIX, url_path},
+    stream_info, visibility,
 };
-use autoradio_machine::{Mount, MountName, SharedMap};
+use autoradio_machine::{Catalog, Mount, MountName};
 use autoradio_placement::seeded_hash::hash;
 use quick_xml::{
     Writer,
     events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event},
 };
 
-mod layout;
-mod listing;
+mod authentication;
+pub(crate) mod layout;
+pub(crate) mod listing;
 mod logins;
+mod offer;
 mod relays;
+pub(crate) mod status_page;
 
-pub use layout::Layout;
-pub use listing::listeners;
-pub use logins::{LOGIN_USER, Login, Verdict, with_inlets};
+use authentication::Authentication;
+pub use authentication::with_inlets;
+use layout::{feed_path, relay_path, secret_path};
+pub use logins::{AuthRequest, LOGIN_USER, Login, Verdict};
+pub use offer::is_offered;
+pub(crate) use offer::offered;
 pub use relays::relayed;
 
 /// Icecast's own default burst, in bytes.
@@ -86,10 +92,9 @@ pub struct IcecastConfig {
     pub admin: String,
     /// The configuration syntax to write.
     pub dialect: Dialect,
-    /// How mounts map to Icecast paths.
-    pub layout: Layout,
-    /// The mounts that accept encoders, if the layout is [`Layout::WithSources`].
-    pub inlets: BTreeSet<MountName>,
+    /// Whether the cluster announces public mounts to a directory. Icecast only reports this to listeners, in `icy-pub`.
+    /// Its configuration names no directory, so it announces nothing itself.
+    pub has_directory: bool,
     /// The password of Icecast's authentication requests to the daemon. It is also the secret in inlet paths.
     pub login_password: String,
     /// The address to listen on; `None` for all.
@@ -123,7 +128,7 @@ pub struct IcecastConfig {
 #[must_use]
 pub fn icecast_xml(
     config: &IcecastConfig,
-    mounts: &SharedMap<MountName, Arc<Mount>>,
+    catalog: &Catalog,
     bitrates_bits_per_s: &BTreeMap<MountName, u64>,
     relays: &BTreeSet<MountName>,
 ) -> String {
@@ -133,7 +138,7 @@ pub fn icecast_xml(
     doc.element("icecast", &[], |doc| {
         doc.leaf("location", LOCATION);
         doc.leaf("admin", &config.admin);
-        limits(doc, config, 2 * mounts.len() + relays.len());
+        limits(doc, config, 2 * catalog.mounts.len() + relays.len());
         doc.element("authentication", &[], |doc| {
             doc.leaf("source-password", &config.source_password);
             doc.leaf("relay-password", &config.relay_password);
@@ -154,17 +159,10 @@ pub fn icecast_xml(
             }
         });
         doc.leaf("master-update-interval", &config.dialect.pick(RELAY_RETRY_S).to_string());
-        for (name, settings) in mounts {
-            let relay = config.http_address.filter(|_| relays.contains(name));
-            mount(doc, config, (name, settings), bitrates_bits_per_s.get(name).copied(), relay.is_some());
-            if let Some(http_address) = relay {
-                self::relay(doc, config, http_address, name, settings);
-            }
-            logins::inlet(doc, config, name);
-        }
+        mounts(doc, config, catalog, bitrates_bits_per_s, relays);
         // Serve static files, because Icecast's status pages need their style sheets.
         doc.leaf("fileserve", "1");
-        paths(doc, config, mounts.keys());
+        paths(doc, config, catalog, relays);
         doc.element("logging", &[], |doc| {
             doc.leaf("accesslog", "access.log");
             doc.leaf("errorlog", "error.log");
@@ -203,7 +201,7 @@ fn limits(doc: &mut Doc, config: &IcecastConfig, sources: usize) {
     });
 }
 
-fn paths<'a>(doc: &mut Doc, config: &IcecastConfig, mounts: impl Iterator<Item = &'a MountName>) {
+fn paths(doc: &mut Doc, config: &IcecastConfig, catalog: &Catalog, relays: &BTreeSet<MountName>) {
     doc.element("paths", &[], |doc| {
         doc.leaf("basedir", &config.base_dir);
         doc.leaf("logdir", &config.log_dir);
@@ -211,50 +209,86 @@ fn paths<'a>(doc: &mut Doc, config: &IcecastConfig, mounts: impl Iterator<Item =
         doc.leaf("adminroot", &config.admin_root);
         let mut alias = |from: &str, to: &str| doc.empty("alias", &[("source", from), ("destination", to)]);
         alias("/", "/status.xsl");
-        for name in mounts.filter(|_| config.layout == Layout::WithSources) {
-            alias(name.as_str(), &config.layout.feed_path(name));
-            alias(&Layout::inlet_path(name, &config.login_password), name.as_str());
+        for name in catalog.mounts.keys() {
+            // A mount that is not offered needs this alias too, or listeners would reach its inlet.
+            let feed = feed_path(name);
+            alias(name.as_str(), &feed);
+            alias(&format!("{name}.xspf"), &format!("{feed}.xspf"));
+            alias(&secret_path(name.as_str(), &config.login_password), name.as_str());
+            if relays.contains(name) {
+                // Listeners reach a relay only as the feed's fallback, after the check for bans.
+                alias(&relay_path(name), &feed);
+            }
+        }
+        if config.dialect == Dialect::V24 && config.http_address.is_some() {
+            alias(status_page::PATH, status_page::STYLESHEET_PATH);
+            alias(&secret_path(status_page::PATH, &config.login_password), status_page::PATH);
         }
     });
 }
 
-/// Writes one mount with every value explicit. For a running source, Icecast 2.4 keeps the old value of anything that a
-/// reload omits.
-fn mount(
+/// Writes the feed and the relay of each mount, and then the inlets.
+fn mounts(
     doc: &mut Doc,
     config: &IcecastConfig,
-    (name, mount): (&MountName, &Mount),
-    bitrate_bits_per_s: Option<u64>,
-    has_relay: bool,
+    catalog: &Catalog,
+    bitrates_bits_per_s: &BTreeMap<MountName, u64>,
+    relays: &BTreeSet<MountName>,
 ) {
-    let burst = burst_bytes(mount.burst_ms, bitrate_bits_per_s);
-    doc.element("mount", &[("type", "normal")], |doc| {
-        doc.leaf("mount-name", &config.layout.feed_path(name));
-        // Set the charset. By default Icecast sends titles in Latin-1, with entities such as `&#8211;` for other
-        // characters.
-        doc.leaf("charset", "UTF-8");
-        logins::feed_authentication(doc, config, name);
-        doc.leaf("max-listeners", &max_listeners(config, mount));
-        doc.leaf("burst-size", &burst.to_string());
-        doc.leaf("queue-size", &QUEUE_BYTES.max(burst.saturating_mul(2)).to_string());
-        if has_relay {
-            doc.leaf("fallback-mount", &config.layout.relay_path(name));
-            // Listeners stay on the relay when the feed starts, because moving them would be audible.
-            doc.leaf("fallback-override", config.dialect.pick(("0", "none")));
-        }
-        doc.leaf("public", if mount.public { "1" } else { "0" });
-        let texts = [
-            ("stream-name", &mount.title),
-            ("stream-description", &mount.description),
-            ("genre", &mount.genre),
-            ("stream-url", &mount.url),
-        ];
-        for (element, text) in texts {
-            if let Some(text) = text.as_ref().filter(|t| !t.is_empty()) {
-                doc.leaf(element, text);
+    let (offered, authentication) = (offered(catalog), Authentication::new(config, catalog));
+    for (name, mount) in &catalog.mounts {
+        let is_offered = offered.contains(name);
+        let upstream = config.http_address.filter(|_| is_offered && relays.contains(name));
+        doc.element("mount", &[("type", "normal")], |doc| {
+            doc.leaf("mount-name", &mount_name(config, &feed_path(name)));
+            if let Some(authentication) = &authentication {
+                authentication.feed(doc, name, is_offered && !catalog.bans.is_empty());
             }
+            feed_settings(doc, config, mount, bitrates_bits_per_s.get(name).copied());
+            if upstream.is_some() {
+                doc.leaf("fallback-mount", &relay_path(name));
+                // Listeners stay on the relay when the feed starts, because moving them would be audible.
+                doc.leaf("fallback-override", config.dialect.pick(("0", "none")));
+            }
+            let is_hidden = !is_offered || visibility::is_hidden(catalog, name);
+            doc.leaf("hidden", if is_hidden { "1" } else { "0" });
+            let is_public = config.has_directory && visibility::is_public(catalog, name);
+            doc.leaf("public", if is_public { "1" } else { "0" });
+            stream_details(doc, catalog, name);
+        });
+        if let Some(http_address) = upstream {
+            relay(doc, config, http_address, name, mount);
         }
-    });
+    }
+    if let Some(authentication) = &authentication {
+        authentication.inlets(doc, catalog);
+    }
+}
+
+/// The `<mount-name>` that matches only `path`. Icecast 2.4 reads the name as a shell pattern.
+fn mount_name(config: &IcecastConfig, path: &str) -> String {
+    config.dialect.pick((path.replace('*', "\\*").replace('[', "\\["), path.to_owned()))
+}
+
+/// Writes every value explicitly. For a running source, Icecast 2.4 keeps the old value of anything that a reload omits.
+fn feed_settings(doc: &mut Doc, config: &IcecastConfig, mount: &Mount, bitrate_bits_per_s: Option<u64>) {
+    let burst = burst_bytes(mount.burst_ms, bitrate_bits_per_s);
+    // Set the charset. By default Icecast sends titles in Latin-1, with entities such as `&#8211;` for other characters.
+    doc.leaf("charset", "UTF-8");
+    doc.leaf("max-listeners", &max_listeners(config, mount));
+    doc.leaf("burst-size", &burst.to_string());
+    doc.leaf("queue-size", &QUEUE_BYTES.max(burst.saturating_mul(2)).to_string());
+}
+
+/// Writes the details that override the source's. The feed sends them too, but only when it connects.
+fn stream_details(doc: &mut Doc, catalog: &Catalog, name: &MountName) {
+    let elements =
+        [("stream-name", "name"), ("stream-description", "description"), ("genre", "genre"), ("stream-url", "url")];
+    for (element, key) in elements {
+        if let Some(text) = stream_info::configured(catalog, name, key) {
+            doc.leaf(element, text);
+        }
+    }
 }
 
 /// A mount's listener limit. It is never -1 ("unlimited" in Icecast 2.4), because Icecast 2.5 logs that value as an
@@ -265,9 +299,9 @@ fn max_listeners(config: &IcecastConfig, mount: &Mount) -> String {
 
 /// Writes the on-demand relay that a mount falls back to. Its path cannot collide with a mount's.
 fn relay(doc: &mut Doc, config: &IcecastConfig, http_address: SocketAddr, name: &MountName, mount: &Mount) {
-    let at = &config.layout.relay_path(name);
+    let at = &relay_path(name);
     doc.element("mount", &[("type", "normal")], |doc| {
-        doc.leaf("mount-name", at);
+        doc.leaf("mount-name", &mount_name(config, at));
         doc.leaf("max-listeners", &max_listeners(config, mount));
         doc.leaf("hidden", "1");
         doc.leaf("public", "0");

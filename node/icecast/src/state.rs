@@ -10,7 +10,7 @@ use std::{
 /// The state of the local Icecast.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum State {
-    /// Disabled or not installed.
+    /// Disabled, not installed, or stopped because the node's own server has its port.
     #[default]
     Off,
     /// Started, but not accepting connections yet.

@@ -6,6 +6,7 @@ use std::{
 };
 
 use autoradio_cluster::view::ViewHandle;
+use autoradio_icy::stream_info;
 use autoradio_machine::MountName;
 use autoradio_media::{Change, Container, FrameKind, Position};
 use autoradio_placement::fallback;
@@ -98,13 +99,8 @@ impl LogTap {
         });
         self.pending_header = point.header.map(|header| header.data);
         self.content_type.clone_from(&content_type);
-        let view = self.view.now();
-        let ice = view.catalog.origins.get(&self.name).map(|claim| claim.origin.ice.clone());
-        Some(StreamStart {
-            content_type,
-            ice: ice.unwrap_or_default().into_iter().collect(),
-            title: title.unwrap_or_default(),
-        })
+        let ice = stream_info::of_mount(&self.view.now().catalog, &self.name);
+        Some(StreamStart { content_type, ice: ice.into_iter().collect(), title: title.unwrap_or_default() })
     }
 
     /// Reads the next item from the log, or `None` if there is nothing new.

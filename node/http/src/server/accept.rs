@@ -19,11 +19,25 @@ use rustls::ServerConfig;
 use super::{
     connection::{self, ConnectionOutcome, OpenFuture},
     port::Port,
+    shoutcast_source,
     socket::Socket,
     state::ServerState,
-    tls,
+    tls, tls_detection,
     transport::Transport,
 };
+
+/// What a listening socket serves.
+pub(crate) enum Service {
+    Http,
+    Https(Arc<ServerConfig>),
+    /// An extra port, on which the client's first byte selects the protocol.
+    HttpOrHttps {
+        port: u16,
+        tls: Arc<ServerConfig>,
+    },
+    /// SHOUTcast sources on this port.
+    Shoutcast(u16),
+}
 
 /// Creates the connection limiter that all of the node's listen addresses share. At the limit, it evicts a client that
 /// has sent no request or does not read its response. It never evicts listeners or sources.
@@ -32,12 +46,7 @@ pub(crate) fn connection_limiter(limits: &ConnectionLimits) -> ConnectionLimiter
 }
 
 /// Accepts connections until the node stops.
-pub(crate) async fn accept(
-    state: ServerState,
-    limiter: ConnectionLimiter,
-    listener: &TcpListener,
-    tls: Option<Arc<ServerConfig>>,
-) {
+pub(crate) async fn accept(state: ServerState, limiter: ConnectionLimiter, listener: &TcpListener, service: Service) {
     let (stop, handover) = (&state.context().stop, &state.context().handover);
     let (mut port, mut accepting) = (Port::new(listener), AcceptErrorHandler::new("sources and listeners"));
     // HTTP/2 streams use no file descriptors, so they get a separate limiter. With a shared limiter, each HTTP/2
@@ -59,14 +68,33 @@ pub(crate) async fn accept(
             }
         };
         let Some(permit) = acquire_permit(&state, &limiter, from).await else { continue };
-        if let Some(config) = tls.clone() {
-            let own = (state.clone(), streams.clone(), config);
-            let served = tls::serve(own, (stream, from), (permit.clone(), handover.request()));
-            spawn(&state, from, permit, Box::pin(served));
-            continue;
+        let mut client = Client::at(from);
+        match &service {
+            Service::Http => {}
+            Service::Https(config) => {
+                let own = (state.clone(), streams.clone(), config.clone());
+                let served = tls::serve(own, (stream, client), (permit.clone(), handover.request()));
+                spawn(&state, from, permit, Box::pin(served));
+                continue;
+            }
+            Service::HttpOrHttps { port, tls } => {
+                client.extra_port = Some(*port);
+                if !tls_detection::is_plain(state.context(), &stream, &client) {
+                    let own = (state.clone(), streams.clone(), tls.clone());
+                    let served = tls_detection::serve(own, (stream, client), (permit.clone(), handover.request()));
+                    spawn(&state, from, permit, Box::pin(served));
+                    continue;
+                }
+            }
+            Service::Shoutcast(port) => {
+                let stream = Transport::Plain(Socket::new(stream));
+                let served = Box::pin(shoutcast_source::serve(state.clone(), stream, from, *port, permit.clone()));
+                continue_in_task(&state, from, permit, Box::pin(ready(Ok(ConnectionOutcome::TakenOver(served)))));
+                continue;
+            }
         }
         let stream = Transport::Plain(Socket::new(stream));
-        let mut opening = connection::open(state.clone(), stream, Client::at(from), permit.clone());
+        let mut opening = connection::open(state.clone(), stream, client, permit.clone());
         // Catch panics, so that a panic ends only this connection and not the accept loop.
         match catch_unwind(AssertUnwindSafe(|| opening.as_mut().poll(&mut Context::from_waker(Waker::noop())))) {
             Ok(Poll::Ready(Ok(ConnectionOutcome::Closed))) | Err(_) => {}

@@ -15,7 +15,7 @@ use hyper::http::request::Parts;
 use tokio::io::AsyncReadExt;
 
 use super::{
-    ConnectionError,
+    ConnectionError, auth,
     dispatch::{self, RawHead},
     hls,
     request::{HandlerFuture, Request, close_with},
@@ -130,7 +130,10 @@ async fn read_requests(
         }
         // Accept a PROXY header only on a plain connection from a trusted proxy. Inside TLS, the bytes come from the
         // client.
-        let is_proxy = number == 1 && !peer.is_secure && is_trusted(&ctx.config.trusted_proxies, peer.address.ip());
+        let is_proxy = number == 1
+            && !peer.is_secure
+            && !peer.is_proxied
+            && is_trusted(&ctx.config.trusted_proxies, peer.address.ip());
         let head = read_head(&mut stream, &mut read, is_proxy.then_some(&mut peer));
         let head = short_responses::with_timeout(HEAD_TIMEOUT, "receiving the request headers", head).await??;
         // Idle connections and port scanners end here without a response.
@@ -138,6 +141,7 @@ async fn read_requests(
             Head::Complete { head, body_offset } => (head, body_offset),
             Head::Closed => break,
             Head::Bad { status, reason } => {
+                auth::report_bad_head(ctx, &read, peer.address.ip(), reason);
                 reject_head(&mut stream, status, reason).await?;
                 break;
             }

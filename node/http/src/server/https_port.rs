@@ -6,7 +6,10 @@ use autoradio_cluster::server;
 use autoradio_runtime::{backoff::Backoff, connection_limits::ConnectionLimiter, inherited, port_owner};
 use tokio::{net::TcpListener, time::sleep};
 
-use super::{accept::accept, state::ServerState};
+use super::{
+    accept::{Service, accept},
+    state::ServerState,
+};
 use crate::context::Context;
 
 /// The first and the longest delay before retrying a port that is in use.
@@ -30,7 +33,7 @@ pub(crate) fn start(state: &ServerState, limiter: &ConnectionLimiter) {
                 let Some(listener) = listener else { return };
                 let port = listener.local_addr().unwrap_or(*address).port();
                 state.context().https_ports.set(*address, Ok(port));
-                accept(state.clone(), limiter.clone(), listener, Some(config.clone())).await;
+                accept(state.clone(), limiter.clone(), listener, Service::Https(config.clone())).await;
             })
         });
     }

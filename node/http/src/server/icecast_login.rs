@@ -1,6 +1,6 @@
-//! Sources that connect to the local Icecast.
+//! Decides about the clients of the local Icecast, and serves the sources among them.
 //!
-//! Icecast sends each login here (its URL authentication). If the login is valid, the node reads the stream from
+//! Icecast sends each encoder's login here (its URL authentication). If the login is valid, the node reads the stream from
 //! Icecast as a listener and treats it like a direct source. When that source ends for any reason, the node makes
 //! Icecast disconnect the encoder.
 
@@ -12,7 +12,7 @@ use std::{
 
 use autoradio_icecast::{
     IcecastResponse, Inlet, Inlets,
-    rules::{Login, Verdict},
+    rules::{AuthRequest, Login, Verdict},
 };
 use autoradio_icy::{
     head::{RequestHead, basic_authorization},
@@ -20,6 +20,7 @@ use autoradio_icy::{
 };
 use autoradio_machine::MountName;
 use autoradio_placement::takeover::SOURCE_STALLED_MS;
+use autoradio_stream::ingest::IngestError;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::{Instant, sleep, timeout},
@@ -40,9 +41,18 @@ const INLET_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Icecast forwards an encoder's last bytes with at most this delay.
 const FORWARDING_DELAY: Duration = Duration::from_millis(500);
 /// Icecast's placeholders for stream details that the encoder did not send.
-const PLACEHOLDERS: [&str; 4] = ["no name", "Unspecified name", "Unspecified description", "various"];
+const PLACEHOLDERS: [&str; 3] = ["Unspecified name", "Unspecified description", "various"];
 
-/// Responds to Icecast's authentication request, then serves the source that logged in.
+/// Why an encoder's login is rejected.
+#[derive(Debug, thiserror::Error)]
+enum LoginError {
+    #[error(transparent)]
+    Ingest(#[from] IngestError),
+    #[error("the local Icecast does not respond: {0}")]
+    Icecast(#[from] io::Error),
+}
+
+/// Responds to Icecast's authentication request. If a source logged in, then serves that source.
 pub(crate) async fn serve(front: ServerState, mut request: Request) -> Result<(), ConnectionError> {
     let (user, password) = request.head.basic_auth().unwrap_or_default();
     let Some(inlets) = front.redirects().inlets.clone().filter(|inlets| inlets.is_icecast(&user, &password)) else {
@@ -51,33 +61,72 @@ pub(crate) async fn serve(front: ServerState, mut request: Request) -> Result<()
     let (mut form, length) = (Vec::new(), request.head.content_length().unwrap_or(0).min(FORM_BYTES_MAX));
     let mut body = request.rest.chain(&mut request.stream).take(length);
     timeout(IO_TIMEOUT, body.read_to_end(&mut form)).await.map_err(io::Error::from)??;
-    let Some(login) = Login::parse(&request.head, &form) else {
-        return request.refuse(&RefusalReason::Other(400, "not an Icecast source authentication request".into())).await;
+    let is_granted = match AuthRequest::parse(&request.head, &form) {
+        None => {
+            return request.refuse(&RefusalReason::Other(400, "not an Icecast authentication request".into())).await;
+        }
+        Some(AuthRequest::Encoder(login)) if inlets.is_feed(&login.password) => true,
+        Some(AuthRequest::Encoder(login)) => return encoder(&front, &inlets, request, &login).await,
+        Some(AuthRequest::Listener { from, agent }) => !front.context().access.is_banned(from, &agent),
+        // Only the daemon may read an inlet, and it uses a secret path.
+        Some(AuthRequest::Path(mount)) => mount.is_none_or(|mount| inlets.holder(&mount).is_none()),
+        Some(AuthRequest::Status(mount)) => {
+            let prepared = inlets.icecast().prepare_status(mount.as_deref()).await;
+            if let Err(error) = &prepared
+                && front.limit_warning().is_due()
+            {
+                tracing::warn!(%error, "cannot prepare /status-json.xsl for the local Icecast");
+            }
+            prepared.is_ok()
+        }
     };
-    if inlets.is_feed(&login.password) {
-        return request.respond_http1(Verdict::Granted.response().as_bytes()).await;
-    }
-    (request.head.headers, request.from) = (headers(&login), SocketAddr::new(login.from, 0));
-    let (mount, _in_flight) = (&login.mount, request.permit.begin_request());
-    let inlet = match admit(&front, &inlets, &request, &login).await {
-        Ok(Some(inlet)) => inlet,
+    let verdict = if is_granted { Verdict::Granted } else { Verdict::Refused };
+    request.respond_http1(verdict.response().as_bytes()).await
+}
+
+/// Responds to an encoder's login. If the encoder is a source, serves it until it ends.
+async fn encoder(
+    front: &ServerState,
+    inlets: &Inlets,
+    mut request: Request,
+    login: &Login,
+) -> Result<(), ConnectionError> {
+    let ctx = front.context();
+    (request.head.headers, request.from) = (headers(login), SocketAddr::new(login.from, 0));
+    let _in_flight = request.permit.begin_request();
+    let (mount, inlet) = match admit(front, inlets, &request, login).await {
+        Ok(Some(source)) => source,
         Ok(None) => return request.respond_http1(Verdict::Granted.response().as_bytes()).await,
-        Err(refuse) => {
-            front.context().metrics.sources_refused_total.inc();
-            tracing::info!(%mount, from = %login.from, "source refused at Icecast: {}", refuse.text());
+        Err(error) => {
+            match error {
+                _ if login.is_title == Some(true) => {
+                    tracing::debug!(from = %login.from, %error, "title update rejected at the local Icecast");
+                }
+                LoginError::Ingest(error) => auth::report_target(ctx, &login.path, login.from, &error),
+                LoginError::Icecast(_) => auth::report_reason(ctx, &login.path, login.from, &error.to_string()),
+            }
             return request.respond_http1(Verdict::Refused.response().as_bytes()).await;
         }
     };
     let served = async {
-        let answer = Verdict::Source(mount).response();
+        let answer = Verdict::Source(&mount).response();
         timeout(IO_TIMEOUT, request.stream.write_all(answer.as_bytes())).await.map_err(io::Error::from)??;
-        let answered = inlet.listen().await?;
+        let answered = inlet.listen().await.inspect_err(|error| {
+            let reason = format!(
+                "the local Icecast passed on no audio after the login ({error}); check that the encoder sends a \
+                 Content-Type, or use the node's HTTP port"
+            );
+            auth::report_reason(ctx, &login.path, login.from, &reason);
+        })?;
         describe(&mut request.head, &answered);
         (request.stream, request.rest) = (Transport::Plain(Socket::Registered(answered.stream)), answered.rest);
         source::serve(front.clone(), request, mount.clone()).await
     };
     let served = served.await;
-    if let Some(Err(error)) = front.context().stop.run_until_cancelled(inlet.clear()).await {
+    if let Some(Err(error)) = ctx.stop.run_until_cancelled(inlet.clear()).await
+        // An Icecast that has exited has no encoders left.
+        && error.kind() != io::ErrorKind::ConnectionRefused
+    {
         tracing::warn!(%mount, %error, "cannot make the local Icecast disconnect a source; the source is off the air");
     }
     served
@@ -98,7 +147,7 @@ fn describe(head: &mut RequestHead, answered: &IcecastResponse) {
     head.headers.extend(answered.head.metaint_bytes().map(|bytes| ("icy-metaint".into(), bytes.to_string())));
 }
 
-/// Checks a login. Returns the inlet for a source, or `None` for a permitted title update. `Ingest::publish` makes the
+/// Checks a login. Returns the mount and its inlet for a source, or `None` for a permitted title update. `Ingest::publish` makes the
 /// final decision later. These early checks let Icecast reject an encoder at login, instead of accepting it and then
 /// disconnecting it.
 async fn admit(
@@ -106,36 +155,30 @@ async fn admit(
     inlets: &Inlets,
     request: &Request,
     login: &Login,
-) -> Result<Option<Inlet>, RefusalReason> {
-    let (ingest, mount, from) = (&front.context().ingest, &login.mount, login.from);
-    let credentials = auth::basic_credentials(&request.head);
-    let identity = ingest.authenticate(mount, &credentials, from).await.map_err(auth::rejection)?;
-    let present = inlets.holder(mount);
+) -> Result<Option<(MountName, Inlet)>, LoginError> {
+    let (ingest, from) = (&front.context().ingest, login.from);
+    let mount = MountName::parse(&login.path).map_err(|_| IngestError::UnknownMount)?;
+    let identity = ingest.authenticate(&mount, &auth::basic_credentials(&request.head), from).await?;
+    let present = inlets.holder(&mount);
     if login.is_title.unwrap_or(present.is_some()) {
-        return if present.is_some_and(|holder| holder.user != login.user) {
-            Err(RefusalReason::MountInUse)
-        } else {
-            Ok(None)
-        };
+        let is_another = present.is_some_and(|holder| holder.account != identity.account());
+        return if is_another { Err(IngestError::MountInUse.into()) } else { Ok(None) };
     }
-    ingest.check_remote_holder(mount, &identity, from).await.map_err(auth::rejection)?;
-    let inlet = timeout(INLET_TIMEOUT, free_inlet(inlets, mount, &login.user))
-        .await
-        .ok()
-        .flatten()
-        .ok_or(RefusalReason::MountInUse)?;
+    ingest.check_remote_holder(&mount, &identity, from).await?;
+    let inlet = timeout(INLET_TIMEOUT, free_inlet(inlets, &mount, identity.account())).await;
+    let inlet = inlet.ok().flatten().ok_or(IngestError::MountInUse)?;
     // Disconnect any encoder that is still on the inlet, so that it does not go on air under this login.
-    inlet.clear().await.map_err(|error| RefusalReason::Busy(format!("the local Icecast does not respond: {error}")))?;
-    Ok(Some(inlet))
+    inlet.clear().await?;
+    Ok(Some((mount, inlet)))
 }
 
 /// Waits for the previous encoder to leave the inlet, and disconnects that encoder if it has stalled. Returns `None` as
 /// soon as the encoder is seen sending. Waiting longer would block the node's own listener request, because Icecast 2.4
 /// handles one authentication request at a time.
-async fn free_inlet(inlets: &Inlets, mount: &MountName, user: &str) -> Option<Inlet> {
+async fn free_inlet(inlets: &Inlets, mount: &MountName, account: &str) -> Option<Inlet> {
     let started = Instant::now();
     loop {
-        if let Some(inlet) = inlets.take(mount, user) {
+        if let Some(inlet) = inlets.take(mount, account) {
             return Some(inlet);
         }
         if let Some(holder) = inlets.holder(mount) {

@@ -5,7 +5,7 @@
 //!
 //! The modules form layers, from the top:
 //!
-//! 1. `accept`, `tls`, `http2` and `connection` read requests, and `dispatch` calls their handlers.
+//! 1. `accept`, `tls_detection`, `tls`, `http2` and `connection` read requests, and `dispatch` calls their handlers.
 //! 2. The handlers: `source`, `metadata`, `plain_stream`, `numbered_stream`, `hls`, `playlist` and others.
 //! 3. `state` and `request`, the two arguments of a handler.
 //! 4. `listener`, `pages` and `transport`, which write responses and do not depend on any handler.
@@ -17,9 +17,11 @@ mod carry_over;
 mod connection;
 mod dispatch;
 mod error;
+mod extra_ports;
 mod hls;
 mod http2;
 mod https_port;
+mod icecast_bans;
 mod icecast_login;
 mod icecast_redirect;
 mod listener;
@@ -37,10 +39,12 @@ mod resume;
 mod retired_output;
 mod sender;
 mod short_responses;
+mod shoutcast_source;
 mod socket;
 mod source;
 mod state;
 mod tls;
+mod tls_detection;
 mod transport;
 
 use std::net::SocketAddr;
@@ -58,27 +62,35 @@ pub fn start(
     context: &Context,
     listeners: Vec<TcpListener>,
     pages: axum::Router,
-    saved: HandoverState,
+    mut saved: HandoverState,
     inlets: Option<Inlets>,
 ) -> Vec<SocketAddr> {
     let addresses = listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
+    if let Some(inlets) = &inlets {
+        icecast_bans::start(context, inlets.icecast().clone());
+    }
     let front = state::ServerState::new(context, pages, redirect::Redirects::new(inlets));
     let limiter = accept::connection_limiter(&context.config.connection_limits);
+    let sockets = extra_ports::SavedSockets { sockets: saved.listening.drain(..).collect(), revision: saved.revision };
     resume::resume(&front, &limiter, saved);
     https_port::start(&front, &limiter);
+    let mut interfaces = Vec::new();
     for listener in listeners {
-        let listener = match listener.into_std() {
-            Ok(listener) => listener,
-            Err(error) => {
-                tracing::error!(%error, "cannot use a listening socket of the HTTP server; restart the node");
-                continue;
-            }
-        };
+        let (interface, listener) =
+            match extra_ports::Interface::of(&listener).and_then(|it| Ok((it, listener.into_std()?))) {
+                Ok(both) => both,
+                Err(error) => {
+                    tracing::error!(%error, "cannot use a listening socket of the HTTP server; restart the node");
+                    continue;
+                }
+            };
+        interfaces.push(interface);
         let own = (front.clone(), limiter.clone(), listener);
         context.supervisor.supervise("HTTP server", own, |(front, limiter, listener), _| {
-            Box::pin(accept::accept(front.clone(), limiter.clone(), listener, None))
+            Box::pin(accept::accept(front.clone(), limiter.clone(), listener, accept::Service::Http))
         });
     }
+    extra_ports::start(&front, &limiter, interfaces, sockets);
     crate::hls::start(context);
     addresses
 }

@@ -1,40 +1,85 @@
-//! Parses Icecast's mount list (`/admin/listmounts`).
+//! Parses Icecast's lists of mounts (`/admin/listmounts`) and of listeners (`/admin/listclients`).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
-use autoradio_icy::paths::STREAM_PREFIX;
 use autoradio_machine::MountName;
-use quick_xml::{Reader, events::Event};
+use quick_xml::{Reader, escape::unescape, events::Event};
 
-use super::Layout;
+use super::layout::mount_at;
 
-/// Counts each mount's listeners on Icecast. The daemon's own connections are excluded. One listener per relay is
-/// subtracted, because the HTTP server already counts the relay as a listener.
-///
-/// # Errors
-/// The list is malformed.
-pub fn listeners(listing: &str, layout: Layout) -> Result<BTreeMap<MountName, u32>, String> {
-    let (mut reader, mut counts) = (Reader::from_str(listing), BTreeMap::<_, u32>::new());
-    let (mut mount, mut in_listeners) = (None, false);
+/// What Icecast lists for a listener that sent no user agent.
+const NO_USER_AGENT: &str = "Unknown";
+
+/// A listener of Icecast.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Listener {
+    pub(crate) id: String,
+    pub(crate) from: IpAddr,
+    pub(crate) agent: String,
+}
+
+/// Counts each mount's listeners on Icecast. One listener per relay is subtracted, because the HTTP server already
+/// counts the relay as a listener.
+pub(crate) fn listener_counts(listing: &str) -> Result<BTreeMap<MountName, u32>, String> {
+    let mut counts = BTreeMap::<_, u32>::new();
+    for (path, listeners) in paths_with_listeners(listing)? {
+        if let Some((name, is_relay)) = mount_at(&path).filter(|(_, is_relay)| listeners > u32::from(*is_relay)) {
+            let sum = counts.entry(name).or_default();
+            *sum = sum.saturating_add(listeners - u32::from(is_relay));
+        }
+    }
+    Ok(counts)
+}
+
+/// The feeds and relays that have listeners, and how many. Inlets are left out, because only the daemon reads them.
+pub(crate) fn paths_with_listeners(listing: &str) -> Result<Vec<(String, u32)>, String> {
+    let mut paths = Vec::new();
+    for mut source in records(listing, "source")? {
+        let (Some(path), Some(count)) = (source.remove("mount"), source.get("listeners")) else { continue };
+        let count = count.trim().parse().map_err(|_| "a listener count is not a number")?;
+        if count > 0 && mount_at(&path).is_some() {
+            paths.push((path, count));
+        }
+    }
+    Ok(paths)
+}
+
+/// The listeners of one path.
+pub(crate) fn listeners(listing: &str) -> Result<Vec<Listener>, String> {
+    let listener = |mut fields: BTreeMap<String, String>| {
+        Some(Listener {
+            id: fields.remove("id")?,
+            from: fields.get("ip")?.parse::<IpAddr>().ok()?.to_canonical(),
+            agent: fields.remove("useragent").filter(|agent| agent != NO_USER_AGENT).unwrap_or_default(),
+        })
+    };
+    Ok(records(listing, "listener")?.into_iter().filter_map(listener).collect())
+}
+
+/// For each element with this name, the texts of its children and its attribute `mount`. The keys are in lower case,
+/// because the case differs between versions of Icecast.
+fn records(xml: &str, element: &str) -> Result<Vec<BTreeMap<String, String>>, String> {
+    if !xml.contains("<icestats") {
+        return Err("Icecast rejected the request".into());
+    }
+    let (mut reader, mut records) = (Reader::from_str(xml), Vec::<BTreeMap<String, String>>::new());
+    let (mut child, mut text) = (None, String::new());
     loop {
         match reader.read_event().map_err(|error| error.to_string())? {
-            Event::Start(start) if start.name().as_ref() == "source" => {
-                let name = start.try_get_attribute("mount").map_err(|error| error.to_string())?;
-                let name = name.and_then(|name| quick_xml::escape::unescape(&name.value).ok().map(String::from));
-                let relayed = |path: &str| Some((layout.mount_of_feed(path.strip_prefix(STREAM_PREFIX)?)?, 1));
-                mount =
-                    name.and_then(|path| layout.mount_of_feed(&path).map(|name| (name, 0)).or_else(|| relayed(&path)));
+            Event::Start(start) if start.name().as_ref() == element => {
+                let mount = start.try_get_attribute("mount").map_err(|error| error.to_string())?;
+                let mount = mount.and_then(|mount| unescape(&mount.value).ok().map(String::from));
+                records.push(mount.map(|mount| ("mount".to_owned(), mount)).into_iter().collect());
             }
-            Event::Start(start) => in_listeners = start.name().as_ref() == "listeners",
-            Event::Text(text) if in_listeners => {
-                let count: u32 = text.trim().parse().map_err(|_| "a listener count is not a number")?;
-                if let Some((name, counted)) = mount.take().filter(|(_, counted)| count > *counted) {
-                    let sum = counts.entry(name).or_default();
-                    *sum = sum.saturating_add(count - counted);
+            Event::Start(start) => (child, text) = (Some(start.name().as_ref().to_ascii_lowercase()), String::new()),
+            Event::Text(part) => text.push_str(&part),
+            Event::GeneralRef(entity) => text.push_str(&unescape(&format!("&{};", &*entity)).unwrap_or_default()),
+            Event::End(_) => {
+                if let Some((child, record)) = child.take().zip(records.last_mut()) {
+                    record.insert(child, std::mem::take(&mut text));
                 }
             }
-            Event::End(_) => in_listeners = false,
-            Event::Eof => return Ok(counts),
+            Event::Eof => return Ok(records),
             _ => {}
         }
     }
@@ -52,18 +97,28 @@ mod tests {
                 r#"<source mount="{mount}"><fallback>/_stream{mount}</fallback><listeners>{listeners}</listeners><Connected>5</Connected></source>"#
             )
         };
-        let sources = [source("/_stream/a.mp3", 3), source("/a.mp3", 0), source("/é&amp;b.ogg", 12), source("/c", 1)];
+        let sources = [
+            source("/_stream/_stream/a.mp3", 3),
+            source("/_stream/a.mp3", 4),
+            source("/_stream/é&amp;b.ogg", 12),
+            source("/_stream/idle", 0),
+            source("/inlet", 1),
+        ];
         let listing = format!("<?xml version=\"1.0\"?>\n<icestats>{}</icestats>\n", sources.concat());
-        let counts = |layout| {
-            listeners(&listing, layout).unwrap().iter().map(|(name, n)| format!("{name} {n}")).collect::<Vec<_>>()
-        };
-        assert_eq!(counts(Layout::ListenersOnly), ["/a.mp3 2", "/c 1", "/é&b.ogg 12"]);
-        assert_eq!(
-            counts(Layout::WithSources),
-            ["/a.mp3 3"],
-            "the other paths are inlets, which only the daemon reads"
-        );
-        assert!(listeners("<icestats/>", Layout::ListenersOnly).unwrap().is_empty());
-        assert!(listeners("<icestats><source mount=\"/a\"></icestats>", Layout::ListenersOnly).is_err());
+        let counts: Vec<_> = listener_counts(&listing).unwrap().iter().map(|(name, n)| format!("{name} {n}")).collect();
+        assert_eq!(counts, ["/a.mp3 6", "/é&b.ogg 12"]);
+        assert!(listener_counts("<icestats/>").unwrap().is_empty());
+        assert!(listener_counts("<icestats><source mount=\"/a\"></icestats>").is_err());
+        assert!(listener_counts("You need to authenticate").is_err());
+    }
+
+    #[test]
+    fn listeners_are_read_in_both_dialects() {
+        let listing = "<icestats><source mount=\"/a\"><Listeners>2</Listeners>\
+            <listener><IP>::ffff:192.0.2.1</IP><UserAgent>a &amp; &#xE9;</UserAgent><ID>7</ID></listener>\
+            <listener id=\"8\"><id>8</id><ip>192.0.2.1</ip><useragent>Unknown</useragent></listener></source></icestats>";
+        let listener =
+            |id: &str, agent: &str| Listener { id: id.into(), from: [192, 0, 2, 1].into(), agent: agent.into() };
+        assert_eq!(listeners(listing).unwrap(), [listener("7", "a & é"), listener("8", "")]);
     }
 }

@@ -1,40 +1,49 @@
-//! Icecast's URL authentication, in which Icecast sends the daemon a request to decide whether a source is accepted.
-//! This module writes the configuration, parses the request and builds the response.
-//!
-//! Icecast 2.4 applies aliases only to listeners. Icecast 2.5 also applies them to sources, which would send an encoder
-//! to the feed's path. The response therefore rewrites the path back to the mount's own.
+//! Parses the requests of Icecast's URL authentication, and builds the responses. `authentication` writes the
+//! configuration that causes these requests.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::net::IpAddr;
 
-use autoradio_icy::paths::LOGIN_PATH;
-use autoradio_icy::{head::RequestHead, target::percent_encode};
-use autoradio_machine::{Catalog, MountName};
-
-use super::{Dialect, Doc, IcecastConfig, Layout};
+use autoradio_icy::{
+    head::RequestHead,
+    target::{percent_decode, percent_encode},
+};
+use autoradio_machine::MountName;
 
 /// The user name in Icecast's authentication requests.
 pub const LOGIN_USER: &str = "icecast";
 /// The response header that carries the result for 2.5. Icecast 2.4 has a default header.
-const RESULT_HEADER: &str = "x-icecast-auth-result";
-
-/// The maximum number of mounts that accept encoders through Icecast. Icecast runs a thread for each mount with URL
-/// authentication, and during a reload new listeners wait 85 ms per such mount (measured with 2.4.4).
-const INLETS_MAX: usize = 50;
-
-/// The mounts whose encoders may connect to Icecast: the oldest `INLETS_MAX` mounts. Encoders of all other mounts
-/// connect to the node's HTTP server.
-#[must_use]
-pub fn with_inlets(catalog: &Catalog) -> BTreeSet<MountName> {
-    let mut mounts: Vec<_> = catalog.mounts.keys().collect();
-    mounts.sort_by_cached_key(|name| catalog.created(name));
-    mounts.into_iter().take(INLETS_MAX).cloned().collect()
-}
+pub(super) const RESULT_HEADER: &str = "x-icecast-auth-result";
+/// The form's `action` for every client other than an encoder.
+pub(super) const LISTENER_ACTION: &str = "listener_add";
+/// The values of the query parameter `check`, which selects the kind of [`AuthRequest`] for such a client.
+pub(super) const CHECK_BANS: &str = "bans";
+pub(super) const CHECK_PATH: &str = "path";
+pub(super) const CHECK_STATUS: &str = "status";
 
 /// An authentication request from Icecast.
 #[derive(Clone, PartialEq, Eq)]
+pub enum AuthRequest {
+    /// An encoder connects or sends a title.
+    Encoder(Login),
+    /// A listener connects while there are bans.
+    Listener {
+        /// The listener's address.
+        from: IpAddr,
+        /// The listener's user agent; empty if it sent none.
+        agent: String,
+    },
+    /// A client requests a path that has no alias, such as a file or the inlet of a mount that was just created. Holds
+    /// the path if it is a valid mount name.
+    Path(Option<MountName>),
+    /// A client requests `/status-json.xsl`. Holds the value of `?mount=`.
+    Status(Option<String>),
+}
+
+/// An encoder's login.
+#[derive(Clone, PartialEq, Eq)]
 pub struct Login {
-    /// The mount that the encoder wants to use.
-    pub mount: MountName,
+    /// The path that the encoder wants to use. It may not be a mount.
+    pub path: String,
     /// Whether this is a title update rather than a source connection. `None` if unknown: 2.4 marks every source with a
     /// percent-encoded path as a title update.
     pub is_title: Option<bool>,
@@ -48,34 +57,50 @@ pub struct Login {
     pub agent: Option<String>,
 }
 
-impl Login {
+impl AuthRequest {
     /// Parses a request's head and form-encoded body.
     #[must_use]
     pub fn parse(head: &RequestHead, form: &[u8]) -> Option<Self> {
-        let field = |name: &str| {
-            url::form_urlencoded::parse(form).find(|(key, _)| key == name).map(|(_, text)| text.into_owned())
-        };
-        let mount = MountName::parse(head.parameter("mount")?).ok()?;
-        let is_plain = percent_encode(mount.as_str(), b"/-._") == mount.as_str();
-        Some(Self {
-            mount,
-            is_title: if field("admin").is_some() {
-                is_plain.then_some(true)
-            } else {
-                Some(field("action")? == "title")
-            },
-            from: field("ip")?.parse::<IpAddr>().ok()?.to_canonical(),
+        let field = |name| form_field(form, name);
+        let (action, from) = (field("action")?, field("ip")?.parse::<IpAddr>().ok()?.to_canonical());
+        if action == LISTENER_ACTION {
+            let target = field("mount")?;
+            let (path, query) = target.split_once('?').unwrap_or((target.as_str(), ""));
+            return match head.parameter("check")? {
+                CHECK_BANS => {
+                    Some(Self::Listener { from, agent: field("agent").filter(|it| it != "-").unwrap_or_default() })
+                }
+                CHECK_PATH => {
+                    let path = percent_decode(path.as_bytes())?;
+                    Some(Self::Path(MountName::parse(&String::from_utf8_lossy(&path)).ok()))
+                }
+                CHECK_STATUS => Some(Self::Status(form_field(query.as_bytes(), "mount"))),
+                _ => None,
+            };
+        }
+        // The URL names the mount for Icecast 2.5, whose form holds the request's target instead.
+        let path = head.parameter("mount").map(str::to_owned).or_else(|| field("mount"))?;
+        let is_plain = percent_encode(&path, b"/-._") == path;
+        Some(Self::Encoder(Login {
+            path,
+            is_title: if field("admin").is_some() { is_plain.then_some(true) } else { Some(action == "title") },
+            from,
             user: field("user").unwrap_or_default(),
             password: field("pass").unwrap_or_default(),
             agent: field("agent"),
-        })
+        }))
     }
+}
+
+fn form_field(form: &[u8], name: &str) -> Option<String> {
+    url::form_urlencoded::parse(form).find(|(key, _)| key == name).map(|(_, text)| text.into_owned())
 }
 
 /// The result of an authentication request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict<'a> {
-    /// The encoder is accepted, and sends to the mount's own path.
+    /// The encoder is accepted, and sends to the mount's own path. Icecast 2.5 applies aliases to sources too, so the
+    /// response rewrites the path back.
     Source(&'a MountName),
     /// The request is allowed at its current path.
     Granted,
@@ -99,64 +124,34 @@ impl Verdict<'_> {
     }
 }
 
-/// The authentication URL of a mount, or `None` if Icecast does not accept sources for it.
-fn url(config: &IcecastConfig, name: &MountName) -> Option<String> {
-    let http_address =
-        config.http_address.filter(|_| config.layout == Layout::WithSources && config.inlets.contains(name))?;
-    Some(format!("http://{http_address}{LOGIN_PATH}?mount={}", percent_encode(name.as_str(), b"/.")))
-}
+#[cfg(test)]
+mod tests {
+    use autoradio_icy::head::{HeadResult, parse_head};
+    use autoradio_placement::example::name;
 
-/// Writes the hidden mount that encoders send to.
-pub(super) fn inlet(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
-    let Some(url) = url(config, name) else { return };
-    doc.element("mount", &[("type", "normal")], |doc| {
-        doc.leaf("mount-name", name.as_str());
-        doc.leaf("hidden", "1");
-        doc.leaf("public", "0");
-        doc.leaf("charset", "UTF-8");
-        match config.dialect {
-            Dialect::V24 => {
-                doc.element("authentication", &[("type", "url")], |doc| options(doc, config, &[("stream_auth", &url)]))
-            }
-            Dialect::V25 => {
-                let rules = [
-                    ("match-admin", "metadata"),
-                    ("nomatch-admin", "*"),
-                    ("nomatch-web", "*"),
-                    ("allow-admin", "metadata"),
-                ];
-                role(doc, config, &url, "title", &rules);
-            }
-        }
-    });
-}
+    use super::*;
 
-/// Writes the authentication settings of the feed's mount. Icecast 2.5 needs them, because its alias also sends
-/// encoders to that mount.
-pub(super) fn feed_authentication(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
-    if let Some(url) = url(config, name).filter(|_| config.dialect == Dialect::V25) {
-        let rules = [
-            ("match-method", "source,put"),
-            ("nomatch-admin", "*"),
-            ("allow-method", "source,put"),
-            ("allow-web", "*"),
-            ("deny-admin", "*"),
-            ("may-alter", "rewrite"),
-        ];
-        role(doc, config, &url, "source", &rules);
+    fn parse(query: &str, form: &str) -> AuthRequest {
+        let text = format!("POST /admin/icecast-login{query} HTTP/1.1\r\n\r\n");
+        let HeadResult::Head { head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
+        AuthRequest::parse(&head, format!("ip=::ffff:192.0.2.1&{form}").as_bytes()).unwrap()
     }
-}
 
-fn role(doc: &mut Doc, config: &IcecastConfig, url: &str, action: &str, rules: &[(&str, &str)]) {
-    doc.element("authentication", &[], |doc| {
-        doc.element("role", &[&[("type", "url"), ("name", action)], rules].concat(), |doc| {
-            options(doc, config, &[("client_add", url), ("action_add", action), ("header_auth", RESULT_HEADER)]);
-        });
-    });
-}
-
-fn options(doc: &mut Doc, config: &IcecastConfig, own: &[(&str, &str)]) {
-    for (name, value) in own.iter().chain(&[("username", LOGIN_USER), ("password", &config.login_password)]) {
-        doc.empty("option", &[("name", name), ("value", value)]);
+    #[test]
+    fn each_kind_of_request_is_recognized() {
+        let client =
+            |check: &str, form: &str| parse(&format!("?check={check}"), &format!("action=listener_add&{form}"));
+        let from = IpAddr::from([192, 0, 2, 1]);
+        assert!(client("bans", "mount=%2fa&agent=-") == AuthRequest::Listener { from, agent: String::new() });
+        assert!(client("path", "mount=%2f%2561%3fx") == AuthRequest::Path(Some(name("/a"))));
+        assert!(client("status", "mount=%2fs%3fmount%3d%252Fa") == AuthRequest::Status(Some("/a".into())));
+        for (query, form, is_title) in [
+            ("", "action=stream_auth&mount=%2fa", false),
+            ("", "action=stream_auth&mount=%2fa&admin=1", true),
+            ("?mount=/a", "action=title&mount=%2fadmin%2fmetadata", true),
+        ] {
+            let AuthRequest::Encoder(login) = parse(query, form) else { panic!("{form}") };
+            assert_eq!((login.path.as_str(), login.is_title), ("/a", Some(is_title)));
+        }
     }
 }

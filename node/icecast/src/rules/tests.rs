@@ -1,3 +1,6 @@
+use std::sync::Arc;
+
+use autoradio_machine::BanTarget;
 use autoradio_placement::example::{self, name};
 
 use super::*;
@@ -7,8 +10,7 @@ fn config() -> IcecastConfig {
         hostname: "host1.radio.test".into(),
         admin: "admin@radio.test".into(),
         dialect: Dialect::V24,
-        layout: Layout::ListenersOnly,
-        inlets: [name("/a&b.mp3")].into(),
+        has_directory: true,
         login_password: "l0gin".into(),
         bind: Some(IpAddr::from([192, 0, 2, 1])),
         port: 8000,
@@ -25,6 +27,12 @@ fn config() -> IcecastConfig {
     }
 }
 
+fn catalog(mounts: impl IntoIterator<Item = (MountName, Arc<Mount>)>) -> Catalog {
+    let mut catalog = Catalog::default();
+    catalog.mounts.extend(mounts);
+    catalog
+}
+
 #[test]
 fn the_whole_file() {
     let mut live = example::mount();
@@ -35,7 +43,7 @@ fn the_whole_file() {
     live.public = true;
     live.max_listeners = Some(20);
     let mounts = [(name("/z'é.ogg"), Arc::new(example::mount())), (name("/a&b.mp3"), Arc::new(live))];
-    let mounts = SharedMap::from_iter(mounts);
+    let mounts = catalog(mounts);
     let rates = [(name("/a&b.mp3"), 128_000)].into();
     let relays = [name("/z'é.ogg")].into();
     let text = icecast_xml(&config(), &mounts, &rates, &relays);
@@ -47,9 +55,10 @@ fn the_whole_file() {
 
 #[test]
 fn with_sources_in_both_dialects() {
-    let mounts = SharedMap::unit(name("/a&b.mp3"), Arc::new(example::mount()));
+    let mut mounts = catalog([(name("/a&b.mp3"), Arc::new(example::mount()))]);
+    mounts.bans.insert(BanTarget::user_agent("ripper").unwrap(), Arc::default());
     let [old, new] = ["Icecast 2.4.4", "Icecast 2.5.0"].map(|version| {
-        let config = IcecastConfig { dialect: Dialect::of(version), layout: Layout::WithSources, ..config() };
+        let config = IcecastConfig { dialect: Dialect::of(version), ..config() };
         icecast_xml(&config, &mounts, &BTreeMap::new(), &[name("/a&b.mp3")].into())
     });
     assert_ne!(config_marker(&old), config_marker(&new));
@@ -58,6 +67,26 @@ fn with_sources_in_both_dialects() {
         ["Icecast 2.4.0-kh22", "", "Icecast 2.4.99.3"].map(Dialect::of),
         [Dialect::V24, Dialect::V24, Dialect::V25]
     );
+}
+
+#[test]
+fn protected_mount_has_no_relay_and_its_inlet_stays_behind_the_alias() {
+    let mounts = catalog([(name("/a"), Arc::new(Mount { private: true, public: true, ..example::mount() }))]);
+    let text = icecast_xml(&config(), &mounts, &BTreeMap::new(), &[name("/a")].into());
+    for absent in ["<relay>", "fallback", "<hidden>0", "<public>1", "directory"] {
+        assert!(!text.contains(absent), "{absent} in {text}");
+    }
+    assert!(text.contains(r#"<alias source="/a" destination="/_stream/a"/>"#), "{text}");
+}
+
+#[test]
+fn further_inlets_share_a_pattern_and_no_mount_name_is_one() {
+    let paths = (0..20).map(|number| format!("/{number}")).chain(["/*[".into(), "/x/y/z".into()]);
+    let mounts = catalog(paths.map(|path| (name(&path), Arc::new(example::mount()))));
+    let text = icecast_xml(&config(), &mounts, &BTreeMap::new(), &BTreeSet::new());
+    let names = text.split("<mount-name>").skip(1).filter_map(|rest| rest.split('<').next());
+    let with_star: Vec<_> = names.filter(|name| name.contains('*')).collect();
+    assert_eq!(with_star, [r"/_stream/\*\[", r"/\*\[", "/*", "/*/*/*"]);
 }
 
 #[test]
@@ -79,7 +108,7 @@ proptest::proptest! {
         let mut settings = example::mount();
         settings.title = Some(title.clone());
         settings.description = Some(description.clone());
-        let text = icecast_xml(&config(), &SharedMap::unit(name("/a"), Arc::new(settings)), &BTreeMap::new(), &BTreeSet::new());
+        let text = icecast_xml(&config(), &catalog([(name("/a"), Arc::new(settings))]), &BTreeMap::new(), &BTreeSet::new());
         let mut reader = quick_xml::Reader::from_str(&text);
         let (mut inside, mut found) = (String::new(), BTreeMap::<String, String>::new());
         loop {

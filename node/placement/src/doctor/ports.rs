@@ -25,7 +25,7 @@ const NEIGHBOURS: usize = 4;
 /// The service behind a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Service {
-    /// HTTP or HTTPS, for sources and listeners.
+    /// HTTP, HTTPS or an extra port, for sources and listeners.
     Front,
     /// The local Icecast.
     Icecast,
@@ -58,6 +58,7 @@ pub fn probes(view: &ClusterView) -> Vec<Probe> {
         let mut ports = vec![(Service::Front, member.public.http_port)];
         let https = Url::parse(&report.load.https.url).ok().and_then(|url| url.port_or_known_default());
         ports.extend(https.map(|port| (Service::Front, port)));
+        ports.extend(report.load.extra_ports.iter().map(|port| (Service::Front, *port)));
         if report.load.icecast == "running" {
             ports.push((Service::Icecast, member.public.icecast_port));
         }

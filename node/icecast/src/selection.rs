@@ -1,0 +1,66 @@
+//! Decides whether the local Icecast may use its port, and which mounts it is fed.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use autoradio_machine::{Mount, MountName, SharedMap};
+use autoradio_placement::extra_ports::WantedPorts;
+use autoradio_watched::{WatchExt, WatchReceiverExt};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::{context::Context, rules::offered, state::State};
+
+/// The current decisions, and the task that updates them.
+#[derive(Default)]
+pub(super) struct Selection {
+    /// Whether the node's own server needs Icecast's port. Icecast has no other port, so it does not run meanwhile.
+    pub(super) is_port_released: watch::Sender<bool>,
+    /// The mounts to feed. Ending a feed disconnects its listeners, so a new listener rule needs no reload.
+    pub(super) fed: watch::Sender<BTreeSet<MountName>>,
+    ports: WantedPorts,
+}
+
+/// Everything that the fed mounts depend on, apart from the node's logs.
+#[derive(Default)]
+struct FeedInputs {
+    mounts: SharedMap<MountName, Arc<Mount>>,
+    has_bans: bool,
+    has_port: bool,
+}
+
+impl Selection {
+    /// Decides who gets the port.
+    pub(super) fn update_port(&mut self, ctx: &Context) {
+        let is_released = self.ports.of(&ctx.view.now()).contains_key(&ctx.config.icecast_listen.port());
+        self.is_port_released.send_if_modified(|old| std::mem::replace(old, is_released) != is_released);
+    }
+
+    /// Updates the decisions until the node stops.
+    pub(super) async fn run(&mut self, ctx: &Context, stop: CancellationToken) {
+        let (mut views, mut maintained) = (ctx.view.watch(), ctx.logs.watch_maintained());
+        let (mut inputs, mut offer) = (FeedInputs::default(), BTreeSet::new());
+        loop {
+            let mut has_changed = tokio::select! {
+                Ok(()) = views.changed() => false,
+                Ok(()) = maintained.changed() => true,
+                () = stop.cancelled() => return,
+            };
+            self.update_port(ctx);
+            let view = views.latest();
+            // Never send a feed to another program that has the port.
+            let has_port = !self.is_port_released.value()
+                && !matches!(ctx.metrics.icecast.get(), State::Off | State::PortTaken { .. });
+            let has_bans = !view.catalog.bans.is_empty();
+            if !view.catalog.mounts.ptr_eq(&inputs.mounts) || (has_bans, has_port) != (inputs.has_bans, inputs.has_port)
+            {
+                inputs = FeedInputs { mounts: view.catalog.mounts.clone(), has_bans, has_port };
+                offer = if has_port { offered(&view.catalog) } else { BTreeSet::new() };
+                has_changed = true;
+            }
+            if has_changed {
+                let fed = &maintained.latest() & &offer;
+                self.fed.send_if_modified(|old| std::mem::replace(old, fed) != *old);
+            }
+        }
+    }
+}

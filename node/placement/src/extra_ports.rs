@@ -1,0 +1,149 @@
+//! The ports that nodes open while the configuration asks for them: the setting `extra-http-ports`, and the ports of
+//! SHOUTcast sources.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use autoradio_icy::shoutcast::{source_ports, title_ports};
+use autoradio_machine::{Member, Mount, MountName, SharedMap};
+use url::Url;
+
+use crate::{ClusterView, balance::base_url, settings::ClusterSettings};
+
+const DNS_PORT: u16 = 53;
+/// A node opens its HTTPS port only once it has a certificate, so the default port is reserved even while it is closed.
+const HTTPS_PORT: u16 = 443;
+
+/// What a node serves on an extra port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Protocol {
+    /// Everything that the HTTP port serves, with or without TLS.
+    Http,
+    /// SHOUTcast v1 sources.
+    Shoutcast,
+}
+
+/// The extra ports that the configuration asks for. Views change several times a second, so the ports are cached.
+#[derive(Clone, Debug, Default)]
+pub struct WantedPorts {
+    mounts: SharedMap<MountName, Arc<Mount>>,
+    settings: Arc<ClusterSettings>,
+    ports: BTreeMap<u16, Protocol>,
+}
+
+impl WantedPorts {
+    /// The ports that `view` asks for.
+    pub fn of(&mut self, view: &ClusterView) -> &BTreeMap<u16, Protocol> {
+        if !self.mounts.ptr_eq(&view.catalog.mounts) || self.settings != view.settings {
+            *self = Self { mounts: view.catalog.mounts.clone(), settings: view.settings.clone(), ports: wanted(view) };
+        }
+        &self.ports
+    }
+}
+
+/// A SHOUTcast encoder sends its titles by HTTP to the port below its source port, so that port is opened too.
+fn wanted(view: &ClusterView) -> BTreeMap<u16, Protocol> {
+    let http = view.settings.extra_http_ports.iter().copied().chain(title_ports(&view.catalog));
+    // The source ports come last and win, because their handler also passes HTTP requests on.
+    let sources = source_ports(&view.catalog).into_iter().map(|port| (port, Protocol::Shoutcast));
+    http.map(|port| (port, Protocol::Http)).chain(sources).collect()
+}
+
+/// Checks that no node needs `port` for another service. The local Icecast's port is free, because Icecast gives it up.
+///
+/// # Errors
+/// A message that names the node and the service.
+pub fn check_free(view: &ClusterView, port: u16) -> Result<(), String> {
+    let has_port = |url: &String| Url::parse(url).is_ok_and(|url| url.port_or_known_default() == Some(port));
+    let conflict = |member: &Arc<Member>| {
+        let https_url = view.loads.get(&member.id).map(|report| &report.load.https.url);
+        let services = [
+            (member.public.http_port == port, "HTTP"),
+            (port == HTTPS_PORT || https_url.is_some_and(has_port), "HTTPS"),
+            (port == DNS_PORT, "DNS"),
+            (member.peer_urls.iter().any(has_port), "traffic between nodes"),
+            (member.client_urls.iter().any(has_port), "radioctl and the etcd API"),
+        ];
+        let (_, service) = services.into_iter().find(|(is_used, _)| *is_used)?;
+        Some(format!("{} already uses port {port} for {service}; choose another port", member.name))
+    };
+    view.catalog.members.values().find_map(conflict).map_or(Ok(()), Err)
+}
+
+/// Checks a port for the setting `extra-http-ports`.
+///
+/// # Errors
+/// A node or a mount needs the port for something else.
+pub fn check_http_port(view: &ClusterView, port: u16) -> Result<(), String> {
+    match view.catalog.mounts.iter().find(|(_, mount)| mount.shoutcast_source_port() == Some(port)) {
+        Some((name, _)) => Err(format!("{name} accepts SHOUTcast sources on port {port}; choose another port")),
+        None => check_free(view, port),
+    }
+}
+
+/// A node's base URL for a client. An HTTPS client is never sent to HTTP, which browsers would block. A client that
+/// connected to `extra_port` stays on that port if the node has it open, because a firewall may block the other ports.
+#[must_use]
+pub fn base_url_for(view: &ClusterView, member: &Member, is_secure: bool, extra_port: Option<u16>) -> Option<String> {
+    let load = view.loads.get(&member.id).map(|report| &report.load);
+    let base = if is_secure {
+        Some(load?.https.url.clone()).filter(|base| !base.is_empty())?
+    } else {
+        base_url(member, &view.settings.domain)?
+    };
+    let Some(port) = extra_port.filter(|port| load.is_some_and(|load| load.extra_ports.contains(port))) else {
+        return Some(base);
+    };
+    let url = Url::parse(&base).ok()?;
+    Some(format!("{}://{}:{port}", url.scheme(), url.host_str()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::example::Example;
+
+    #[test]
+    fn shoutcast_mount_opens_its_port_and_the_port_below() {
+        let (mut it, mut wanted) = (Example::nodes(1), WantedPorts::default());
+        it.mount("/off").shoutcast_port = Some(7_001);
+        assert!(wanted.of(&it.view).is_empty());
+        Arc::make_mut(&mut it.view.settings).extra_http_ports = vec![8_001, 8_080];
+        assert_eq!(wanted.of(&it.view).len(), 2);
+        it.mount("/a").shoutcast = true;
+        let expected = [(8_000, Protocol::Http), (8_001, Protocol::Shoutcast), (8_080, Protocol::Http)];
+        assert_eq!(*wanted.of(&it.view), expected.into());
+    }
+
+    #[test]
+    fn ports_of_other_services_are_rejected() {
+        let mut it = Example::nodes(2);
+        it.load(2).https.url = "https://host2.radio.test:8443".into();
+        it.mount("/a").shoutcast = true;
+        for (port, reason) in [
+            (80, "host1 already uses port 80 for HTTP;"),
+            (443, "for HTTPS"),
+            (8_443, "host2 already uses port 8443 for HTTPS"),
+            (53, "for DNS"),
+            (2_379, "the etcd API"),
+            (2_380, "between nodes"),
+            (8_001, "/a accepts SHOUTcast sources"),
+        ] {
+            let error = check_http_port(&it.view, port).unwrap_err();
+            assert!(error.contains(reason), "{error}");
+        }
+        assert_eq!(check_http_port(&it.view, 8_000), Ok(()));
+    }
+
+    #[test]
+    fn client_keeps_its_port_where_that_port_is_open() {
+        let mut it = Example::nodes(2);
+        it.load(1).extra_ports = vec![8_000];
+        it.load(1).https.url = "https://host1.radio.test:8443".into();
+        let url = |id: u64, is_secure, port| base_url_for(&it.view, &it.view.catalog.members[&id], is_secure, port);
+        assert_eq!(url(1, false, Some(8_000)).unwrap(), "http://192.0.2.1:8000");
+        assert_eq!(url(1, true, Some(8_000)).unwrap(), "https://host1.radio.test:8000");
+        assert_eq!(url(1, false, None).unwrap(), "http://192.0.2.1");
+        assert_eq!(url(2, false, Some(8_000)).unwrap(), "http://192.0.2.2");
+        assert_eq!(url(2, true, Some(8_000)), None);
+    }
+}
