@@ -149,6 +149,7 @@ fn http_context(
         claims,
         certificate: https.certificate.clone(),
         https_ports: autoradio_http::HttpsPorts::default(),
+        extra_ports: autoradio_http::OpenPorts::default(),
         handover: Arc::default(),
         listener_slots: FairLimiter::new(usize::try_from(config.max_clients).unwrap_or(usize::MAX)),
         bandwidth: autoradio_http::Bandwidth::new(Limit {

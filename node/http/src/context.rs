@@ -11,7 +11,7 @@ use autoradio_sources::{Intros, Transcoders};
 use autoradio_stream::{ingest::Ingest, logs::MountLogs, origin::Claims};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{Bandwidth, HlsListeners, HttpsPorts, Metrics, handover::Handover};
+use crate::{Bandwidth, HlsListeners, HttpsPorts, Metrics, OpenPorts, handover::Handover};
 
 /// The settings of the HTTP server's handlers.
 #[derive(Clone, Debug)]
@@ -24,7 +24,7 @@ pub struct Config {
     pub https_listen: Vec<SocketAddr>,
     /// The local Icecast's address.
     pub icecast_listen: SocketAddr,
-    /// Whether the node serves `/PATH` itself. Otherwise it redirects to an Icecast, which also accepts sources.
+    /// Whether the node serves `/PATH` itself. Otherwise it redirects to an Icecast.
     pub icecast_proxy: bool,
     /// The maximum number of listeners.
     pub max_clients: u32,
@@ -55,6 +55,8 @@ pub struct Context {
     pub certificate: PublicCertificate,
     /// Whether the HTTPS ports are open.
     pub https_ports: HttpsPorts,
+    /// The extra ports that are open.
+    pub extra_ports: OpenPorts,
     /// Limits the number of listeners, of every kind.
     pub listener_slots: FairLimiter,
     /// The bandwidth reserved for listeners.

@@ -39,13 +39,15 @@ pub struct Client {
     pub is_proxied: bool,
     /// The host that the client requested, with the port if given. Validated, so it is safe to write into any page.
     pub host: Option<String>,
+    /// The extra port to which the client connected, if it did not use the HTTP or HTTPS port.
+    pub extra_port: Option<u16>,
 }
 
 impl Client {
     /// A client that connected directly from `address`, without TLS.
     #[must_use]
     pub fn at(address: SocketAddr) -> Self {
-        Self { address, is_secure: false, is_proxied: false, host: None }
+        Self { address, is_secure: false, is_proxied: false, host: None, extra_port: None }
     }
 
     /// Applies the request's `Host` header and, if the peer is a trusted proxy, its forwarding headers.

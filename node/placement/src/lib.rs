@@ -14,6 +14,7 @@ pub mod eligibility;
 pub mod epoch;
 #[cfg(any(test, feature = "sample"))]
 pub mod example;
+pub mod extra_ports;
 pub mod fallback;
 #[cfg(feature = "sample")]
 pub mod fixture;

@@ -138,8 +138,11 @@ pub struct Load {
     /// Problems of mounts on the node, one sentence each, such as dead air or a fallback file that cannot be prepared.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mount_problems: Vec<String>,
-    /// Whether the node's Icecast accepts sources directly, because proxying is off.
+    /// Whether the node's Icecast accepts sources. Earlier releases do so only with proxying off.
     pub icecast_takes_sources: bool,
+    /// The [extra ports](crate::extra_ports) that the node has open.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub extra_ports: Vec<u16>,
     /// Whether the node counts HLS listeners. Earlier releases do not.
     pub counts_hls: bool,
     /// Why the node recently refused the data from these mounts' sources.

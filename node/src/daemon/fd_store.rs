@@ -58,7 +58,7 @@ pub(super) async fn save(context: &Context) -> io::Result<()> {
 }
 
 /// Loads the previous process's state, if any. Listening sockets whose address is in `wanted` are added to the
-/// [`inherited`] sockets.
+/// [`inherited`] sockets. The others may belong to extra ports, and stay in the returned state.
 pub(super) async fn receive(wanted: Vec<SocketAddr>) -> HandoverState {
     let Some(parcel) = inherited::take(BUNDLE_NAME).pop() else { return HandoverState::default() };
     let opened = spawn_blocking(move || open(&parcel, &wanted)).await;
@@ -75,6 +75,8 @@ fn open(parcel: &OwnedFd, wanted: &[SocketAddr]) -> io::Result<HandoverState> {
     for (address, socket) in manifest.listening.iter().zip(&mut descriptors) {
         if wanted.contains(address) {
             inherited::add(LISTENING, socket);
+        } else {
+            manifest.air.listening.push((*address, socket));
         }
     }
     let age_s = since_boot_s().saturating_sub(manifest.since_boot_s);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use autoradio_cluster::server::ReplicationService;
 use autoradio_etcd::backup;
 use autoradio_http::handover::HandoverState;
-use autoradio_icecast::Icecast;
+use autoradio_icecast::Inlets;
 use autoradio_placement::Load;
 use tokio::net::TcpListener;
 
@@ -39,10 +39,9 @@ pub(super) async fn start(
     context.supervisor.supervise("listener access upkeep", context.raft.clone(), |raft, _| {
         autoradio_admin::maintain_listener_access(raft.clone())
     });
-    let icecast_context = icecast_context(context);
-    let icecast = autoradio_icecast::start(&icecast_context).map_err(|error| failed("Icecast", &error))?;
+    let icecast = autoradio_icecast::start(&icecast_context(context)).map_err(|error| failed("Icecast", &error))?;
     let pages = status::router(context.clone()).merge(autoradio_admin::panels(context.admin()));
-    let addresses = autoradio_http::start(http, listeners, pages, saved, icecast.as_ref().and_then(Icecast::inlets));
+    let addresses = autoradio_http::start(http, listeners, pages, saved, icecast.map(Inlets::new));
     tracing::info!(?addresses, "accepting sources and listeners");
     autoradio_events::start(&autoradio_events::Context {
         raft: context.raft.clone(),
@@ -54,9 +53,6 @@ pub(super) async fn start(
     });
     autoradio_stream::start(http.claims.context());
     autoradio_sources::start(&context.sources, &http.claims);
-    if let Some(icecast) = icecast {
-        icecast.feed(&icecast_context);
-    }
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! Performs the TLS handshake. The connection is then served like any other.
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use autoradio_cluster::tls;
 use autoradio_icy::{
@@ -27,11 +27,12 @@ const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Serves a connection until it ends.
 pub(crate) async fn serve(
     (state, limiter, config): (ServerState, ConnectionLimiter, Arc<ServerConfig>),
-    (stream, from): (std::net::TcpStream, SocketAddr),
+    (stream, client): (std::net::TcpStream, Client),
     (permit, request): (Arc<ConnectionPermit>, TaskTrackerToken),
 ) {
+    let from = client.address;
     // Boxed, so that the handshake's memory is freed while a listener stays connected.
-    let opened = Box::pin(timeout(HANDSHAKE_TIMEOUT, handshake(state.context(), config, stream, from))).await;
+    let opened = Box::pin(timeout(HANDSHAKE_TIMEOUT, handshake(state.context(), config, stream, client))).await;
     let served = match opened {
         Ok(Ok((stream, client))) if stream.is_http2() => {
             // Release the connection's handover token, because each HTTP/2 stream takes its own.
@@ -51,23 +52,21 @@ async fn handshake(
     ctx: &Context,
     config: Arc<ServerConfig>,
     stream: std::net::TcpStream,
-    from: SocketAddr,
+    client: Client,
 ) -> io::Result<(Box<TlsConnection>, Box<Client>)> {
     timeout(CERTIFICATE_TIMEOUT, ctx.certificate.wait_until_set())
         .await
         .map_err(|_| io::Error::other("this node has no HTTPS certificate"))?;
     let mut stream = TcpStream::from_std(stream)?;
-    let named =
-        if is_trusted(&ctx.config.trusted_proxies, from.ip()) { read_proxy_header(&mut stream).await? } else { None };
+    // If the client is already known to be proxied, its PROXY header has been read.
+    let is_proxy = !client.is_proxied && is_trusted(&ctx.config.trusted_proxies, client.address.ip());
+    let named = if is_proxy { read_proxy_header(&mut stream).await? } else { None };
     let (stream, _) = tls::accept(stream, config).await.map_err(io::Error::other)?;
-    Ok((
-        Box::new(TlsConnection(stream)),
-        Box::new(Client { is_secure: true, ..named.unwrap_or_else(|| Client::at(from)) }),
-    ))
+    Ok((Box::new(TlsConnection(stream)), Box::new(Client { is_secure: true, ..named.unwrap_or(client) })))
 }
 
 /// Reads the PROXY header, if there is one, and returns the client that it names. Consumes no bytes after the header.
-async fn read_proxy_header(stream: &mut TcpStream) -> io::Result<Option<Client>> {
+pub(crate) async fn read_proxy_header(stream: &mut TcpStream) -> io::Result<Option<Client>> {
     let (mut seen, mut buffer) = (Vec::new(), [0; 256]);
     loop {
         let (taken, more) = (seen.len(), stream.peek(&mut buffer).await?);

@@ -176,7 +176,7 @@ pub const ROUTES: &[RouteEntry] = {
             path: Exact(LOGIN_PATH),
             handler: Handler::IcecastLogin,
             access: Access::LocalIcecast,
-            summary: "Authenticates a source that has connected to the node's Icecast.",
+            summary: "Decides about a source or listener that has connected to the node's Icecast.",
         },
         public(Mount(".m3u"), Playlist(PlaylistKind::M3u), "An M3U playlist of the best nodes for the mount."),
         public(Mount(".pls"), Playlist(PlaylistKind::Pls), "A PLS playlist of the best nodes for the mount."),
