@@ -3,6 +3,8 @@
 //! The encoder connects to the source port and sends a password on one line. The server responds with [`ACCEPTED`]. The
 //! encoder then sends `icy-*` headers, an empty line and the audio. It sends titles to `/admin.cgi` on the port below.
 
+use std::collections::BTreeSet;
+
 use autoradio_machine::{Catalog, MountName};
 
 use crate::{
@@ -24,6 +26,19 @@ pub const PROBE_PASSWORD: &str = "!POKE";
 
 /// A mount and the password to check against it.
 pub type Candidate<'a> = (MountName, &'a str);
+
+/// The ports on which mounts accept SHOUTcast sources.
+#[must_use]
+pub fn source_ports(catalog: &Catalog) -> BTreeSet<u16> {
+    catalog.mounts.values().filter_map(|mount| mount.shoutcast_source_port()).collect()
+}
+
+/// The HTTP ports to which SHOUTcast encoders send titles. Source ports are left out, because they serve HTTP too.
+#[must_use]
+pub fn title_ports(catalog: &Catalog) -> BTreeSet<u16> {
+    let sources = source_ports(catalog);
+    sources.iter().map(|port| port.saturating_sub(1)).filter(|port| *port > 0 && !sources.contains(port)).collect()
+}
 
 /// The mounts that a source on `port` may mean, in the order in which to check them. A password that ends in `:#SID`
 /// selects the mount with that stream id. It is then also tried unchanged, because a real password may end that way.
@@ -164,6 +179,12 @@ mod tests {
 
     fn listed(candidates: &[Candidate<'_>]) -> String {
         candidates.iter().map(|(name, password)| format!("{name}={password}")).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn only_shoutcast_mounts_open_ports() {
+        assert_eq!(source_ports(&catalog()), BTreeSet::from([8001, 8002]));
+        assert_eq!(title_ports(&catalog()), BTreeSet::from([8000]));
     }
 
     #[test]

@@ -7,7 +7,6 @@ use autoradio_icy::{
     head::{RequestHead, source_path},
     response_heads::RefusalReason,
 };
-use autoradio_machine::MountName;
 use autoradio_sources::TranscoderOutput;
 use autoradio_stream::ingest::{Credentials, IngestError};
 
@@ -40,12 +39,7 @@ pub(crate) fn rejection(error: IngestError) -> RefusalReason {
     }
 }
 
-/// Counts and logs a rejected source, and shows it in `radioctl status`.
-pub(crate) fn report(ctx: &Context, mount: &MountName, from: IpAddr, error: &IngestError) {
-    report_target(ctx, mount.as_str(), from, error);
-}
-
-/// Like [`report`], for a source whose mount may be unknown. `target` is its path or its port.
+/// Counts and logs a rejected source, and shows it in `radioctl status`. `target` is its path or its port.
 pub(crate) fn report_target(ctx: &Context, target: &str, from: IpAddr, error: &IngestError) {
     ctx.metrics.sources_refused_total.inc();
     ctx.ingest.report(target, from, error);

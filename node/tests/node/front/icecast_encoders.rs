@@ -9,7 +9,7 @@ use autoradio_proto::admin::{CreateDjRequest, DjInfo, EditMountRequest, StatusRe
 use tokio::process::{Child, Command};
 
 use super::*;
-use crate::support::free_addr;
+use crate::support::free_port_pair;
 
 const ACCEPTED: &str = "OK2\r\nicy-caps:11\r\n\r\n";
 const LOOP_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/demo/src/assets/loop.mp3");
@@ -23,7 +23,7 @@ struct Icecast {
 
 impl Icecast {
     async fn start(password: &str, mounts: &str) -> Self {
-        let (address, dir) = (port_pair(), tempfile::tempdir().expect("a temporary folder can be made"));
+        let (address, dir) = (free_port_pair(), tempfile::tempdir().expect("a temporary folder can be made"));
         let owner = match rustix::process::geteuid().is_root() {
             true => "<changeowner><user>nobody</user><group>nogroup</group></changeowner>",
             false => "",
@@ -47,18 +47,6 @@ impl Icecast {
 
 fn spawn(command: &mut Command) -> Child {
     command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn().expect("the program starts")
-}
-
-/// A free address whose next port is free too.
-fn port_pair() -> SocketAddr {
-    let mut first = free_addr();
-    loop {
-        let second = free_addr();
-        if second == source_addr(first) {
-            return first;
-        }
-        first = second;
-    }
 }
 
 fn source_addr(titles: SocketAddr) -> SocketAddr {
@@ -138,7 +126,7 @@ async fn shoutcast_source_and_its_titles_work_as_in_icecast() {
     if !autoradio_skip::require_program("icecast2") {
         return;
     }
-    let (cluster, titles) = (Cluster::start(1).await, port_pair());
+    let (cluster, titles) = (Cluster::start(1).await, free_port_pair());
     let password = create_mount(cluster.context(0), "/live", shoutcast(titles)).await;
     let icecast = Icecast::start(&password, "").await;
     for address in [icecast.address, titles] {
@@ -165,7 +153,7 @@ async fn libshout_sends_by_shoutcast_and_its_placeholder_yields_to_the_mounts_na
     if !autoradio_skip::require_program("icecast2") || !autoradio_skip::require_program("gst-launch-1.0") {
         return;
     }
-    let (cluster, titles) = (Cluster::start(1).await, port_pair());
+    let (cluster, titles) = (Cluster::start(1).await, free_port_pair());
     let settings = MountSettings { title: Some("Station".into()), ..shoutcast(titles) };
     let password = create_mount(cluster.context(0), "/live", settings).await;
     let mount = "<mount><mount-name>/live</mount-name><stream-name>Station</stream-name></mount>";
@@ -187,7 +175,7 @@ async fn libshout_sends_by_shoutcast_and_its_placeholder_yields_to_the_mounts_na
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mounts_share_a_shoutcast_port_that_opens_when_it_is_free_and_closes_when_unused() {
-    let (cluster, titles) = (Cluster::start(1).await, port_pair());
+    let (cluster, titles) = (Cluster::start(1).await, free_port_pair());
     let (context, busy) = (cluster.context(0), TcpListener::bind(source_addr(titles)).unwrap());
     let own = create_mount(context, "/live", shoutcast(titles)).await;
     let second = create_mount(context, "/second", MountSettings { sid: Some(2), ..shoutcast(titles) }).await;
@@ -311,7 +299,7 @@ async fn rejected_sources_are_in_another_nodes_status_and_on_no_public_page() {
         config.http_listen[0].set_ip([127, 0, 0, if index == 0 { 1 } else { 2 }].into());
         config.icecast_listen.set_ip(config.http_listen[0].ip());
     };
-    let (cluster, titles) = (Cluster::start_with(2, own_ip).await, port_pair());
+    let (cluster, titles) = (Cluster::start_with(2, own_ip).await, free_port_pair());
     let (context, other) = (cluster.context(0), cluster.context(1));
     create_mount(context, "/live", shoutcast(titles)).await;
     let early = DjInfo { name: "OKAN".into(), from_ms: Some(4_102_444_800_000), ..DjInfo::default() };
