@@ -32,6 +32,18 @@ pub(crate) fn free_addr() -> SocketAddr {
     (20_000..32_000).skip(std::process::id() as usize * 37 % 10_000).find_map(reserve).expect("loopback has free ports")
 }
 
+/// Like [`free_addr`], but also reserves the next port.
+pub(crate) fn free_port_pair() -> SocketAddr {
+    let mut first = free_addr();
+    loop {
+        let second = free_addr();
+        if second.port() == first.port() + 1 {
+            return first;
+        }
+        first = second;
+    }
+}
+
 /// A node's configuration with its data below `dir`.
 pub(crate) fn config(dir: &Path, name: &str) -> Config {
     let (peer, client) = (free_addr(), free_addr());

@@ -20,6 +20,7 @@ use crate::support::{TIMEOUT, eventually};
 
 mod intro;
 mod service;
+mod shoutcast;
 use service::Service;
 
 const SONG: &[u8] = include_bytes!("../../demo/src/assets/loop.opus");

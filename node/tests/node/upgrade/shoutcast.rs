@@ -7,10 +7,12 @@ use crate::support::free_port_pair;
 async fn shoutcast_source_stays_connected_and_its_port_stays_open() {
     let mut services = Service::cluster(1);
     let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
-    eventually("it is ready", async || is_ok(&mut send(services[0].http, request).await.ok()?).await.then_some(())).await;
+    eventually("it is ready", async || is_ok(&mut send(services[0].http, request).await.ok()?).await.then_some(()))
+        .await;
     let mut port = free_port_pair();
     port.set_port(port.port() + 1);
-    let settings = MountSettings { shoutcast: Some(true), shoutcast_port: Some(port.port().into()), ..Default::default() };
+    let settings =
+        MountSettings { shoutcast: Some(true), shoutcast_port: Some(port.port().into()), ..Default::default() };
     let request = CreateMountRequest { name: "/a.mp3".into(), settings: Some(settings), ..Default::default() };
     let mut admin = AdminClient::connect(format!("http://{}", services[0].clients)).await.unwrap();
     let password = admin.create_mount(request).await.unwrap().into_inner().password;
