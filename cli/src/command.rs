@@ -17,7 +17,7 @@ use crate::{
     exit::Exit,
     json,
     login::{Bearer, Login},
-    mount_settings::Settings,
+    mount_settings::{self, Settings},
     render::{self, OutputStyle},
     sanitize, screen,
 };
@@ -127,10 +127,12 @@ impl Session {
     }
 
     async fn create(&self, name: &str, username: &str, settings: MountSettings) -> Result<Outcome, CliError> {
-        let request = CreateMountRequest { name: name.into(), username: username.into(), settings: Some(settings) };
+        let request =
+            CreateMountRequest { name: name.into(), username: username.into(), settings: Some(settings.clone()) };
         let what = format!("create-mount {name}");
         let call = async |mut admin: Admin| admin.create_mount(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
+        reply.mount.iter().try_for_each(|mount| check_stored(&what, &settings, mount))?;
         self.with_password(&what, reply, render::created)
     }
 
@@ -148,9 +150,10 @@ impl Session {
     }
 
     async fn send_edit(&self, request: EditMountRequest) -> Result<Outcome, CliError> {
-        let what = format!("edit-mount {}", request.name);
+        let (what, settings) = (format!("edit-mount {}", request.name), request.settings.clone().unwrap_or_default());
         let call = async |mut admin: Admin| admin.edit_mount(request).await;
         let mount = self.call(&what, Effect::Changes, call).await?;
+        check_stored(&what, &settings, &mount)?;
         Ok(self.one_mount(&mount))
     }
 
@@ -284,6 +287,16 @@ pub(crate) fn rpc_error(what: String, effect: Effect, status: Status) -> CliErro
         }
         None => CliError::Rejected { what, status },
     }
+}
+
+/// Fails if the node dropped a setting. A node of an earlier release does not see the settings that it does not know,
+/// and would otherwise report success for a mount that is still open to everybody.
+fn check_stored(what: &str, sent: &MountSettings, mount: &MountInfo) -> Result<(), CliError> {
+    let Some(name) = mount.settings.as_ref().and_then(|stored| mount_settings::first_missing(sent, stored)) else {
+        return Ok(());
+    };
+    let reason = format!("the mount was saved without --{name}, which this node does not support; upgrade all nodes");
+    Err(CliError::Rejected { what: what.into(), status: Status::failed_precondition(reason) })
 }
 
 /// An edit request for the mount with no changes filled in.

@@ -121,6 +121,13 @@ pub(crate) fn clearable() -> PossibleValuesParser {
     PossibleValuesParser::new(autoradio_settings::clearable())
 }
 
+/// The name of a setting that is turned on or has a value in `sent`, and is absent from `stored`.
+pub(crate) fn first_missing(sent: &MountSettings, stored: &MountSettings) -> Option<&'static str> {
+    let (sent, stored) = (Json::from(sent), Json::from(stored));
+    let is_sent = |setting: &&Setting| setting.value_in(sent.object()).is_some_and(|value| *value != false);
+    ALL.iter().filter(is_sent).find(|setting| setting.value_in(stored.object()).is_none()).map(|setting| setting.name)
+}
+
 impl Settings {
     /// Checks that an edit changes something, and does not both set and clear a setting.
     pub(crate) fn check_edit(&self, username: Option<&str>, clear: &[String]) -> Result<(), String> {
@@ -158,6 +165,12 @@ mod tests {
         assert!(Settings::default().check_edit(Some("anna"), &[]).is_ok());
         let silent: Settings = Options(parse("--fallback silence").unwrap());
         assert!(silent.check_edit(None, &[]).is_ok() && silent.check_edit(None, &clear("fallback")).is_err());
+    }
+
+    #[test]
+    fn setting_that_a_node_dropped_is_noticed() {
+        let (sent, stored) = (parse("--title T --hidden=false --private").unwrap(), parse("--title T").unwrap());
+        assert_eq!((first_missing(&sent, &stored), first_missing(&stored, &sent)), (Some("private"), None));
     }
 
     #[test]

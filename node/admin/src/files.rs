@@ -81,7 +81,7 @@ pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
     let users = machine.users_by_file();
     let info = |(name, file): (FileName, StoredFile)| {
         let users = users.get(&name).map_or(&[][..], Vec::as_slice);
-        let is_ready = |mount: &&&MountName| machine.rendition(&name, mount).is_some_and(|made| made.of == file);
+        let is_ready = |mount: &&&MountName| machine.is_transcoded(&name, mount);
         FileInfo {
             name: name.to_string(),
             bytes: file.bytes as u64,

@@ -83,7 +83,7 @@ mount_settings! {
         "Mounts that carry the same audio at other bit rates, listed in PATH.hls/variants.m3u8",
     ),
     hidden: Setting::new("hidden", Switch, "Keep the mount off all public pages and status documents. Its URLs still play"),
-    intro: Setting::new("intro", Text("file:NAME"), "File, uploaded with put-file, that each new listener hears first"),
+    intro: Setting::new("intro", Text("file:NAME"), "File, uploaded with put-file, that each new listener hears first. At most 60 s of it plays"),
     shoutcast: Setting::new("shoutcast", Switch, "Accept SHOUTcast v1 sources").limits("only an owner may set it"),
     shoutcast_port: Setting::new(
         "shoutcast-port",

@@ -109,7 +109,10 @@ async fn operators_manage_only_their_own_listeners_and_never_see_the_secret() {
         [(&dj, "/dj/own", Code::Ok), (&dj, "/live", Code::PermissionDenied), (&vera, "/dj/own", Code::PermissionDenied)]
     {
         assert_eq!(code(admin.add_listeners(with(token, add(mount, &[("anna", "", "")]))).await), expected);
-        assert_eq!(code(admin.list_listeners(with(token, ListListenersRequest { mount: mount.into() })).await), expected);
+        assert_eq!(
+            code(admin.list_listeners(with(token, ListListenersRequest { mount: mount.into() })).await),
+            expected
+        );
         assert_eq!(code(admin.create_link(with(token, link(mount))).await), expected);
         assert_eq!(code(admin.link_secret(with(token, LinkSecretRequest::default())).await), Code::PermissionDenied);
         assert_eq!(code(admin.add_bans(with(token, AddBansRequest::default())).await), Code::PermissionDenied);

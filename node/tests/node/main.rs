@@ -9,6 +9,7 @@ mod etcd;
 mod front;
 mod intruders;
 mod levels;
+mod listener_accounts;
 mod members_and_backups;
 mod people;
 mod process;

@@ -27,14 +27,14 @@ use tonic::{
 use crate::support::config;
 
 /// A single node whose admin socket is in a world-readable folder.
-struct Station {
+pub(crate) struct Station {
     daemon: Daemon,
     config: Config,
     dir: tempfile::TempDir,
 }
 
 impl Station {
-    async fn start() -> Self {
+    pub(crate) async fn start() -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder can be made");
         // Open the folder, so that only the socket's own permissions restrict access.
         let open = std::fs::Permissions::from_mode(0o755);
@@ -46,7 +46,7 @@ impl Station {
         Self { daemon, config, dir }
     }
 
-    fn by_socket(&self) -> Channel {
+    pub(crate) fn by_socket(&self) -> Channel {
         let path = self.config.admin_socket.clone().expect("there is a socket");
         let connector = tower::service_fn(move |_: tonic::transport::Uri| {
             let path = path.clone();
@@ -55,16 +55,16 @@ impl Station {
         Endpoint::from_static("http://socket").connect_with_connector_lazy(connector)
     }
 
-    fn by_port(&self) -> Channel {
+    pub(crate) fn by_port(&self) -> Channel {
         endpoint(&self.config.client_urls[0]).expect("it is a URL").connect_lazy()
     }
 
-    fn people(&self) -> PeopleClient<Channel> {
+    pub(crate) fn people(&self) -> PeopleClient<Channel> {
         PeopleClient::new(self.by_socket())
     }
 
     /// Adds a user through the admin socket, logs in through the client port, and returns the token.
-    async fn person(&self, name: &str, role: &str, prefix: &str) -> String {
+    pub(crate) async fn person(&self, name: &str, role: &str, prefix: &str) -> String {
         let request = AddUserRequest { name: name.into(), role: role.into(), prefix: prefix.into() };
         let password = self.people().add_user(request).await.expect("the user is added").into_inner().password;
         self.log_in(name, password).await
@@ -76,28 +76,28 @@ impl Station {
         reply.expect("the password is right").into_inner().token
     }
 
-    async fn audit(&self, limit: u32) -> Vec<AuditEntry> {
+    pub(crate) async fn audit(&self, limit: u32) -> Vec<AuditEntry> {
         let reply = self.people().audit(AuditRequest { limit }).await;
         reply.expect("owners may read it").into_inner().entries
     }
 
-    async fn stop(self) {
+    pub(crate) async fn stop(self) {
         self.daemon.stop().await;
         drop(self.dir);
     }
 }
 
-fn with<T>(token: &str, message: T) -> Request<T> {
+pub(crate) fn with<T>(token: &str, message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.metadata_mut().insert("token", token.parse().expect("tokens are plain"));
     request
 }
 
-fn code<T: std::fmt::Debug>(result: Result<T, tonic::Status>) -> Code {
+pub(crate) fn code<T: std::fmt::Debug>(result: Result<T, tonic::Status>) -> Code {
     result.map_or_else(|status| status.code(), |_| Code::Ok)
 }
 
-fn create(name: &str) -> CreateMountRequest {
+pub(crate) fn create(name: &str) -> CreateMountRequest {
     CreateMountRequest { name: name.into(), ..CreateMountRequest::default() }
 }
 

@@ -97,6 +97,17 @@ impl FileName {
         format!("{RENDITIONS}{self}{mount}").into()
     }
 
+    /// A mount's path never starts with two slashes, so this key differs from every [`Self::rendition_key`].
+    fn intro_rendition_key(&self, mount: &MountName) -> Bytes {
+        format!("{RENDITIONS}{self}/{mount}").into()
+    }
+
+    /// The command that registers uploaded chunks as this file's rendition for a mount's intro.
+    #[must_use]
+    pub fn put_intro_rendition(&self, mount: &MountName, rendition: &Rendition) -> Command {
+        put(self.intro_rendition_key(mount), values::json(rendition))
+    }
+
     /// Returns the command that registers uploaded chunks as a file with this name.
     #[must_use]
     pub fn put(&self, file: StoredFile) -> Command {
@@ -212,6 +223,28 @@ impl Machine {
         self.json_at(&name.rendition_key(mount))
     }
 
+    /// Like [`Self::rendition`], for the file as the mount's intro. That rendition is limited in length, and fades out.
+    #[must_use]
+    pub fn intro_rendition(&self, name: &FileName, mount: &MountName) -> Option<Rendition> {
+        self.json_at(&name.intro_rendition_key(mount))
+    }
+
+    /// Whether the current content of a file has been transcoded for each use that a mount makes of it.
+    #[must_use]
+    pub fn is_transcoded(&self, name: &FileName, mount: &MountName) -> bool {
+        let file = self.file(name);
+        self.rendition_keys(name, mount)
+            .all(|key| self.json_at::<Rendition>(&key).is_some_and(|it| Some(it.of) == file))
+    }
+
+    /// The keys of the renditions that a mount needs of a file: as a fallback, as its intro, or both.
+    fn rendition_keys(&self, name: &FileName, mount: &MountName) -> impl Iterator<Item = Bytes> + use<> {
+        let settings = self.catalog.mounts.get(mount);
+        let fallback = settings.filter(|it| it.files().any(|file| file == name)).map(|_| name.rendition_key(mount));
+        let intro = settings.filter(|it| it.intro.as_ref() == Some(name)).map(|_| name.intro_rendition_key(mount));
+        fallback.into_iter().chain(intro)
+    }
+
     /// A file's chunks, not loaded yet; `None` if any are missing.
     #[must_use]
     pub fn file_chunks(&self, file: StoredFile) -> Option<Vec<Value>> {
@@ -289,9 +322,9 @@ impl Machine {
         let (users, mut renditions, mut contents) = (self.users_by_file(), BTreeSet::new(), BTreeSet::new());
         for (name, file) in self.files() {
             contents.insert(chunk_prefix(file.content));
-            for mount in users.get(&name).into_iter().flatten() {
-                renditions.insert(name.rendition_key(mount));
-                contents.extend(self.rendition(&name, mount).map(|made| chunk_prefix(made.file.content)));
+            for key in users.get(&name).into_iter().flatten().flat_map(|mount| self.rendition_keys(&name, mount)) {
+                contents.extend(self.json_at::<Rendition>(&key).map(|made| chunk_prefix(made.file.content)));
+                renditions.insert(key);
             }
         }
         (renditions, contents)
@@ -336,6 +369,14 @@ mod tests {
         assert_eq!([file, made, interrupted].map(|file| machine.file_chunks(file).is_some()), [true, true, false]);
         assert_eq!(machine.rendition(&name, &live), Some(rendition));
         assert!(machine.check_room_for_files(FILES_BYTES_MAX - 7).is_err());
+
+        apply(&mut machine, put(live.key(), Mount { intro: Some(name.clone()), ..Mount::default() }.to_json()));
+        assert!(!machine.is_transcoded(&name, &live));
+        let intro = machine.rendition(&name, &live).unwrap();
+        apply(&mut machine, name.put_intro_rendition(&live, &intro));
+        sweep(&mut machine);
+        assert!(machine.is_transcoded(&name, &live) && machine.file_chunks(made).is_some());
+        assert_eq!((machine.rendition(&name, &live), machine.file_users(&name)), (None, vec![live.clone()]));
 
         apply(&mut machine, put(live.key(), Mount::default().to_json()));
         sweep(&mut machine);

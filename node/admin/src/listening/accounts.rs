@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
-use autoradio_http::hls::rules as hls;
 use autoradio_machine::{Catalog, Command, ListWrite, ListenerAccount, MD5_PREFIX, MountName};
 use autoradio_proto::admin::{
     AddListenersReply, AddedListener, LISTENER_PASSWORDS_MAX, ListListenersReply, ListenerInfo, NewListener,
@@ -81,7 +80,7 @@ async fn store(
         checked.map_err(|refusal| from_refusal(&refusal))?;
         let closed = mounts::change(raft, caller, mount, |settings| {
             settings.require_account = true;
-            hls::check(catalog, mount, settings)
+            Ok(())
         });
         closed.await?;
     }

@@ -11,7 +11,7 @@ use super::{links, now_ms};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long an expired ban stays stored. Nodes ignore it meanwhile. The delay collects many removals into one write.
-const EXPIRED_BAN_GRACE_MS: u64 = 10_000;
+const EXPIRED_BAN_GRACE_MS: u64 = 5_000;
 
 /// Keeps the link secret and the bans in order while this node is the leader. Never returns.
 #[must_use]

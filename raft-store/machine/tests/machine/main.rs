@@ -10,6 +10,7 @@ mod costs;
 mod faults;
 mod files;
 mod first_release;
+mod listening;
 mod model;
 mod mount_changes;
 mod own_keys;

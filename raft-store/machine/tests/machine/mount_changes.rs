@@ -11,14 +11,14 @@ use crate::{
 
 const OWN: &str = "autoradio/mounts/dj/a";
 
-fn mount(mut settings: Value) -> String {
+pub(crate) fn mount(mut settings: Value) -> String {
     settings["username"] = "source".into();
     settings["password_hash"] = "$argon2id$x".into();
     settings.to_string()
 }
 
 /// `dj` operates the mounts below `/dj/`, and `all` operates every mount.
-fn station() -> Run {
+pub(crate) fn station() -> Run {
     let mut run = cluster();
     let mut commands = vec![add_user("root"), grant_role("root", "root")];
     for (name, key, end) in
@@ -84,6 +84,46 @@ fn an_operator_keeps_what_an_owner_set_but_cannot_extend_or_restore_it() {
     assert!(!may_write(&run, "dj", &with("/relay/urls/0", json!("http://10.0.0.2/"))));
     run.ok(by(&run, "root", Command::Put(put(OWN, &mount(json!({}))))));
     assert!(!may_write(&run, "dj", &granted));
+}
+
+#[test]
+fn auth_urls_and_source_ports_need_an_owner_from_the_fifth_level() {
+    let mut run = station();
+    let url = "http://10.0.0.1/";
+    let guarded = [json!({"auth_url": url}), json!({"auth_remove_url": url}), json!({"shoutcast": true})];
+    assert!(guarded.iter().all(|it| may_write(&run, "dj", it)), "earlier versions apply these entries");
+    run.raise(Level::FIFTH);
+    assert!(guarded.iter().all(|it| may_write(&run, "root", it) && !may_write(&run, "all", it)));
+    run.ok(by(&run, "root", Command::Put(put(OWN, &mount(json!({"auth_url": url, "shoutcast": true}))))));
+    assert!(may_write(&run, "dj", &json!({"auth_url": url, "shoutcast": true, "private": true})));
+    assert!(!may_write(&run, "dj", &json!({"auth_url": "http://10.0.0.2/"})));
+    assert!(!may_write(&run, "dj", &json!({"shoutcast": true, "shoutcast_port": 9001})));
+}
+
+#[test]
+fn an_operator_cannot_reach_a_protected_mount_through_fallbacks() {
+    let mut run = station();
+    run.raise(Level::FIFTH);
+    let granted = json!({"fallback": ["/members"], "private": true});
+    for (path, settings) in [
+        ("/members", json!({"require_account": true})),
+        ("/open", json!({})),
+        ("/dj/low", json!({"transcode": {"source": "/members", "codec": "mp3"}})),
+        ("/dj/free", json!({"transcode": {"source": "/open", "codec": "mp3"}})),
+        ("/dj/closed", granted.clone()),
+    ] {
+        run.ok(by(&run, "root", Command::Put(put(&format!("{MOUNTS_PREFIX}{path}"), &mount(settings)))));
+    }
+    for fallback in ["/members", "/dj/low", "/dj/closed"] {
+        let settings = json!({"fallback": [fallback]});
+        assert!(!may_write(&run, "dj", &settings) && may_write(&run, "all", &settings), "{fallback}");
+    }
+    assert!(may_write(&run, "dj", &json!({"fallback": ["/dj/free"]})));
+
+    run.ok(by(&run, "root", Command::Put(put(OWN, &mount(granted)))));
+    assert!(may_write(&run, "dj", &json!({"fallback": ["/members", "silence"], "private": true, "title": "T"})));
+    assert!(!may_write(&run, "dj", &json!({"fallback": ["/members"]})), "this would open the fallback");
+    assert!(may_write(&run, "dj", &json!({})));
 }
 
 #[test]

@@ -137,3 +137,28 @@ fn every_version_encodes_and_applies_the_same() {
     lines.push(format!("snapshot {}", hex(&run.machine.to_snapshot())));
     insta::assert_snapshot!(lines.join("\n"));
 }
+
+#[test]
+fn every_version_writes_accounts_and_bans_the_same() {
+    let (mut run, mut lines) = (crate::cluster(), Vec::new());
+    run.raise(Level::FIFTH);
+    let (live, account) = ("/live.ogg".parse().unwrap(), ListenerAccount { password_hash: "$argon2id$x".into() });
+    let ban = Ban { added_ms: 1_000, until_ms: Some(9_000), reason: "flooding".into() };
+    let targets = [BanTarget::network("203.0.113.9").unwrap(), BanTarget::user_agent("Ripper").unwrap()];
+    let many: Vec<_> = (0..11).map(|n| BanTarget::network(&format!("10.{n}.0.0/16")).unwrap()).collect();
+    for command in [
+        Command::Put(put("autoradio/mounts/live.ogg", MOUNT)),
+        Command::List(ListWrite::accounts(&live, 9, [("anna", Some(&account))])),
+        Command::List(ListWrite::bans(9, targets.iter().chain(&many).map(|target| (target, Some(&ban))))),
+        Command::List(ListWrite::bans(9, targets.iter().map(|target| (target, None)))),
+        Command::Put(put(LINK_KEY, "0123456789abcdef0123456789abcdef")),
+        Command::Delete(delete("autoradio/mounts/live.ogg", "")),
+    ] {
+        lines.push(format!("{} {}", kind(&command), hex(&command.encode())));
+        let applied = run.apply(user(command, 1_000));
+        lines.extend(applied.events.iter().map(|event| format!("  {:?} {}", event.kind, event.kv.key.escape_ascii())));
+    }
+    lines.extend(run.machine.audit().map(|it| format!("{} | {} | {} | {}", it.action, it.target, it.old, it.new)));
+    lines.push(format!("hash {:08x}", run.machine.hash(0).unwrap()));
+    insta::assert_snapshot!(lines.join("\n"));
+}
