@@ -7,6 +7,7 @@ use std::{
 
 use autoradio_proto::etcd::etcdserverpb::{AuthenticateRequest, auth_client::AuthClient};
 use autoradio_runtime::input;
+use autoradio_text::file::password::Password;
 use tonic::{
     Code, Request, Response, Status,
     metadata::{Ascii, MetadataValue},
@@ -26,7 +27,7 @@ const FILE_BYTES_MAX: u64 = 64 << 10;
 #[derive(Clone)]
 pub(crate) struct Login {
     user: String,
-    password: String,
+    password: Password,
 }
 
 impl std::fmt::Debug for Login {
@@ -53,46 +54,59 @@ impl Login {
     pub(crate) fn choose(args: LoginArgs, env: impl Fn(&str) -> Option<String>) -> Result<Option<Self>, CliError> {
         let env = |name| env(name).filter(|value| !value.is_empty());
         let Some(user) = args.user.or_else(|| env("AUTORADIO_USER")) else { return Ok(None) };
-        let password = match (args.password_file, env("AUTORADIO_PASSWORD")) {
-            (Some(path), _) => from_file(&path)?,
+        let given = env("AUTORADIO_PASSWORD").and_then(|text| Password::from_text(&text));
+        Self::of_user(user, args.password_file.as_deref(), given).map(Some)
+    }
+
+    /// Takes the password from `file`, else from `given`, else from a prompt.
+    pub(crate) fn of_user(user: String, file: Option<&Path>, given: Option<Password>) -> Result<Self, CliError> {
+        let password = match (file, given) {
+            (Some(path), _) => from_file(path)?,
             (None, Some(password)) => password,
-            (None, None) => prompt_password(&user)?,
+            (None, None) => Password::from_text(&prompt_password(&user)?)
+                .ok_or_else(|| CliError::NoPassword("nothing was entered".into()))?,
         };
-        Ok(Some(Self { user, password }))
+        Ok(Self { user, password })
     }
 
     /// Returns `(user, password)`.
-    pub(crate) fn into_parts(self) -> (String, String) {
+    pub(crate) fn into_parts(self) -> (String, Password) {
         (self.user, self.password)
     }
 
     /// Requests an auth token. The `Bearer` is empty if the cluster has authentication disabled.
     pub(crate) async fn log_in(&self, channel: Channel) -> Result<Response<Bearer>, Status> {
-        let request = AuthenticateRequest { name: self.user.clone(), password: self.password.clone() };
-        match AuthClient::new(channel).authenticate(request).await {
-            Ok(reply) => {
-                let token = reply.into_inner().token.parse();
-                let token = token.map_err(|_| Status::internal("the server returned a malformed auth token"))?;
-                Ok(Response::new(Bearer(Some(token))))
+        for password in self.password.readings() {
+            let request = AuthenticateRequest { name: self.user.clone(), password: password.to_owned() };
+            match AuthClient::new(channel.clone()).authenticate(request).await {
+                Ok(reply) => {
+                    let token = reply.into_inner().token.parse();
+                    let token = token.map_err(|_| Status::internal("the server returned a malformed auth token"))?;
+                    return Ok(Response::new(Bearer(Some(token))));
+                }
+                Err(status) if status.code() == Code::FailedPrecondition => return Ok(Response::new(Bearer::default())),
+                Err(status) if status.code() == Code::InvalidArgument => {}
+                Err(status) => return Err(status),
             }
-            Err(status) if status.code() == Code::FailedPrecondition => Ok(Response::new(Bearer::default())),
-            Err(status) if status.code() == Code::InvalidArgument => {
-                Err(Status::unauthenticated(format!("wrong user name or password for {}", self.user)))
-            }
-            Err(status) => Err(status),
         }
+        Err(Status::unauthenticated(format!("wrong user name or password for {}", self.user)))
     }
 }
 
-fn from_file(path: &Path) -> Result<String, CliError> {
+/// Reads a password file. The path `-` means standard input.
+fn from_file(path: &Path) -> Result<Password, CliError> {
     let wrong = |reason: String| CliError::NoPassword(format!("{}: {reason}", path.display()));
-    let text = input::read_text(path, FILE_BYTES_MAX).map_err(|error| wrong(error.to_string()))?;
-    let line = text.lines().next().unwrap_or_default();
-    if line.is_empty() {
-        Err(wrong("the first line is empty, but it must contain the password".into()))
+    let bytes = if path == Path::new("-") {
+        input::read(io::stdin(), FILE_BYTES_MAX)
     } else {
-        Ok(line.to_owned())
-    }
+        input::read_file(path, FILE_BYTES_MAX)
+    };
+    Password::from_file(&bytes.map_err(|error| wrong(error.to_string()))?).map_err(|error| wrong(error.to_string()))
+}
+
+/// Reads a new password from a file or, for `-`, from standard input. Spaces around it are removed.
+pub(crate) fn password_from_file(path: &Path) -> Result<String, CliError> {
+    Ok(from_file(path)?.likely().to_owned())
 }
 
 /// Prompts for the password on the terminal, without echo.
@@ -115,11 +129,7 @@ fn prompt_password(user: &str) -> Result<String, CliError> {
         let _ = crossterm::terminal::disable_raw_mode();
         let _ = writeln!(stderr);
     }
-    match read {
-        Ok(password) if !password.is_empty() => Ok(password),
-        Ok(_) => Err(CliError::NoPassword("nothing was entered".into())),
-        Err(error) => Err(CliError::NoPassword(error.to_string())),
-    }
+    read.map_err(|error| CliError::NoPassword(error.to_string()))
 }
 
 /// Reads a line from a terminal in raw mode, handling backspace itself.
@@ -148,14 +158,14 @@ mod tests {
         std::fs::write(&path, "pass word\nmore\n").unwrap();
         let args = LoginArgs { user: Some("anna".into()), password_file: Some(path.clone()) };
         let login = Login::choose(args.clone(), |_| Some("other".into())).unwrap().unwrap();
-        assert_eq!((login.user.as_str(), login.password.as_str()), ("anna", "pass word"));
+        assert_eq!((login.user.as_str(), login.password.likely()), ("anna", "pass word"));
         assert!(!format!("{login:?}").contains("pass"));
         std::fs::write(&path, "\n").unwrap();
         assert!(Login::choose(args, |_| None).is_err());
         std::fs::remove_file(path).unwrap();
         let env = |name: &str| Some(if name == "AUTORADIO_USER" { "bert" } else { "secret" }.to_owned());
         let login = Login::choose(LoginArgs::default(), env).unwrap().unwrap();
-        assert_eq!((login.user.as_str(), login.password.as_str()), ("bert", "secret"));
+        assert_eq!((login.user.as_str(), login.password.likely()), ("bert", "secret"));
         assert!(Login::choose(LoginArgs::default(), |_| None).unwrap().is_none());
     }
 }

@@ -1,5 +1,7 @@
 //! `radioctl send`: a source client that loses no audio when its node fails.
 
+mod settings;
+
 use std::{
     fs::File,
     io::{self, IsTerminal, Write},
@@ -19,6 +21,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
+use self::settings::Settings;
 use crate::{
     args::{LoginArgs, Output},
     error::CliError,
@@ -44,26 +47,35 @@ const PROBLEM_LOG_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct SendArgs {
     /// The mount's path
-    mount: String,
+    #[arg(required_unless_present = "env_file")]
+    mount: Option<String>,
     /// MP3, AAC, Ogg, FLAC or WebM file to send in real time; omit it or use - for standard input
     file: Option<PathBuf>,
-    /// The cluster's domain, or a comma-separated list of nodes. The remaining nodes are discovered automatically
-    #[arg(long, env = "AUTORADIO_TO", value_name = "[https://]HOST[:PORT]", default_value = "localhost")]
-    to: String,
+    /// The cluster's domain, or a comma-separated list of nodes. The remaining nodes are discovered automatically [env:
+    /// AUTORADIO_TO] [default: localhost]
+    #[arg(long, value_name = "[https://]HOST[:PORT]")]
+    to: Option<String>,
     /// Accept Icecast encoders on this address, such as 127.0.0.1:8000; encoders log in with the mount's password
     #[arg(long, value_name = "IP:PORT", conflicts_with = "file")]
     listen: Option<SocketAddr>,
+    /// Read MOUNT, LISTEN and the AUTORADIO_* variables from this file of NAME=value lines
+    #[arg(long, value_name = "FILE")]
+    env_file: Option<PathBuf>,
 }
 
 /// Sends until the input ends or SIGINT or SIGTERM arrives.
 pub(crate) fn run(args: &SendArgs, login: LoginArgs, ca: Option<PathBuf>, output: Output) -> Result<Exit, CliError> {
-    let env = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let user = login.user.or_else(|| env("AUTORADIO_USER")).or_else(|| Some("source".into()));
-    let login = Login::choose(LoginArgs { user, ..login }, env)?.map(Login::into_parts).unwrap_or_default();
-    let ca = ca.or_else(|| env("AUTORADIO_CACERT").map(PathBuf::from)).map(|path| tls::certificates_in(&path));
-    let options = Options::new(&args.mount, &args.to, login, ca.transpose()?.unwrap_or_default())?;
+    let settings = Settings::read(args, |name| std::env::var(name).ok(), |warning| {
+        // Ignore write errors, so that a closed standard error does not stop the stream.
+        let _unread = writeln!(io::stderr(), "radioctl: warning: {}", sanitize::line(&warning));
+    })?;
+    let user = login.user.unwrap_or(settings.user);
+    let (user, password) = Login::of_user(user, login.password_file.as_deref(), settings.password)?.into_parts();
+    let ca = ca.or(settings.ca).map(|path| tls::certificates_in(&path)).transpose()?.unwrap_or_default();
+    let options = Options::new(&settings.mount, &settings.to, (user, password.likely().to_owned()), ca)?
+        .with_other_passwords(password.others());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Output)?;
-    let (input, status) = (runtime.block_on(input(args))?, watch::Sender::default());
+    let (input, status) = (runtime.block_on(input(args, settings.listen))?, watch::Sender::default());
     let sent = std::thread::scope(|scope| {
         let ((_sends, ended), status) = (mpsc::channel::<()>(), &status);
         // Print on a separate thread, so that a blocked terminal cannot stall the audio.
@@ -81,8 +93,8 @@ pub(crate) fn run(args: &SendArgs, login: LoginArgs, ca: Option<PathBuf>, output
     sent.map(|()| Exit::Ok)
 }
 
-async fn input(args: &SendArgs) -> Result<Input, CliError> {
-    if let Some(at) = args.listen {
+async fn input(args: &SendArgs, listen: Option<SocketAddr>) -> Result<Input, CliError> {
+    if let Some(at) = listen {
         let taken = |error| CliError::Listen { at, error };
         return TcpListener::bind(at).await.map(Input::Listen).map_err(taken);
     }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use autoradio_runtime::input;
+use autoradio_text::file::pem;
 use rustls::{
     ClientConfig, RootCertStore,
     crypto::ring,
@@ -135,18 +136,23 @@ pub(crate) fn certificates_in(path: &Path) -> Result<Vec<CertificateDer<'static>
     certificates(&read(path)?, path)
 }
 
-fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>, CliError> {
-    let wrong = |reason: String| CliError::TlsFile { path: path.into(), reason };
-    let all = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-    let all = all.map_err(|error| wrong(format!("cannot parse the certificates: {error}")))?;
-    if all.is_empty() { Err(wrong("no certificate in PEM format found".into())) } else { Ok(all) }
+fn certificates(bytes: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>, CliError> {
+    let all = CertificateDer::pem_slice_iter(&pem::normalize(bytes)).collect::<Result<Vec<_>, _>>();
+    let all = all.map_err(|error| invalid_pem(bytes, path, format!("cannot parse the certificates: {error}")))?;
+    if all.is_empty() { Err(invalid_pem(bytes, path, "no certificate in PEM format found".into())) } else { Ok(all) }
 }
 
-fn private_key(pem: &[u8], path: &Path) -> Result<PrivateKeyDer<'static>, CliError> {
-    PrivateKeyDer::from_pem_slice(pem).map_err(|error| CliError::TlsFile {
-        path: path.into(),
-        reason: format!("no unencrypted private key in PEM format found: {error}"),
+fn private_key(bytes: &[u8], path: &Path) -> Result<PrivateKeyDer<'static>, CliError> {
+    PrivateKeyDer::from_pem_slice(&pem::normalize(bytes)).map_err(|error| {
+        let cause = pem::mistake(bytes).map_or_else(|| error.to_string(), |mistake| mistake.to_string());
+        let reason = format!("no unencrypted private key in PEM format found: {cause}");
+        CliError::TlsFile { path: path.into(), reason }
     })
+}
+
+/// Names the line that has a mistake. `otherwise` is the reason if no line has one.
+fn invalid_pem(bytes: &[u8], path: &Path, otherwise: String) -> CliError {
+    CliError::TlsFile { path: path.into(), reason: pem::mistake(bytes).map_or(otherwise, |it| it.to_string()) }
 }
 
 #[cfg(test)]

@@ -2,9 +2,9 @@
 //! same name. No IO.
 
 use autoradio_proto::admin::{APPLY_MOUNTS_MAX, MountSettings, WantedMount};
-use autoradio_runtime::input;
-use clap::{Args, Command};
-use toml::{Table, Value};
+use autoradio_text::file::{self, spelling};
+use clap::{Args, Command, error::ContextKind};
+use toml::{Table, Value, de::DeTable};
 use toml_parser::{Source, lexer::TokenKind};
 
 use crate::mount_settings::{Settings, TranscodeArgs};
@@ -30,40 +30,53 @@ const TABLES_MAX: usize = 200_000;
 /// Maximum number of values in a list. No setting takes more than eight.
 const VALUES_MAX: usize = 1_000;
 
+/// A mistake in the table of a mount.
+struct Mistake {
+    /// The key that has the mistake, with dashes. Empty if the mistake is not in one key.
+    key: String,
+    reason: String,
+}
+
+impl Mistake {
+    fn new(key: &str, reason: impl Into<String>) -> Self {
+        Self { key: key.into(), reason: reason.into() }
+    }
+}
+
 /// Parses the mounts in a file.
 pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
-    let text = input::decode(bytes).map_err(|error| error.to_string())?;
+    let text = file::toml::decode(bytes).map_err(|error| error.to_string())?;
     check_complexity(&text)?;
-    let all: Table = toml::from_str(&text).map_err(|error| {
-        let before = text.as_bytes().iter().take(error.span().map_or(0, |span| span.start));
-        let line = before.filter(|byte| **byte == b'\n').count();
-        format!("line {}: {}{}", line + 1, error.message(), paste_hint(text.lines().nth(line).unwrap_or_default()))
-    })?;
+    let all: Table = toml::from_str(&text)
+        .map_err(|error| file::toml::syntax_error(&text, error.span(), error.message()).to_string())?;
     // Reject a file without mounts. A program that fails to write the file often leaves it empty, and --prune would
     // then delete every mount.
     if all.is_empty() {
         return Err("the file defines no mounts; for the file format, see radioctl apply --help".into());
     }
     check_count(all.len())?;
-    let parse_entry = |(name, value): (String, Value)| match value {
-        Value::Table(table) if name.starts_with('/') => mount(&name, table),
-        _ => Err(format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]")),
+    let parse_entry = |(name, value): (String, Value)| {
+        let (key, reason) = match value {
+            Value::Table(table) if name.starts_with('/') => match parse_mount(&name, table) {
+                Ok(mount) => return Ok(mount),
+                Err(Mistake { key, reason }) => (key, format!("{name}: {reason}")),
+            },
+            _ => (String::new(), format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]")),
+        };
+        Err(format!("line {}: {reason}", file::line_at(&text, position(&text, &name, &key).unwrap_or(0))))
     };
     all.into_iter().map(parse_entry).collect()
 }
 
-/// Returns a hint if the line has characters that are common in text pasted from a web page or chat. The parser's error
-/// does not point these characters out.
-fn paste_hint(line: &str) -> &'static str {
-    if line.contains('\u{a0}') {
-        "; the line has a no-break space: replace it with a plain space"
-    } else if line.contains(['“', '”', '„', '‘', '’']) {
-        "; the line has typographic quotes: put values in \" or '"
-    } else if line.starts_with("```") {
-        "; remove the Markdown code fence"
-    } else {
-        ""
-    }
+/// The byte offset of a mount's key, or of the mount itself if it has no such key. This parses the file again, because
+/// only an error needs positions.
+fn position(text: &str, mount: &str, key: &str) -> Option<usize> {
+    let all = DeTable::parse(text).ok()?;
+    let (header, settings) = all.get_ref().iter().find(|(name, _)| name.get_ref().as_ref() == mount)?;
+    let own = settings.get_ref().as_table();
+    let transcode = settings.get_ref().get("transcode").and_then(|table| table.get_ref().as_table());
+    let mut keys = own.into_iter().chain(transcode).flat_map(|table| table.keys());
+    Some(keys.find(|name| name.get_ref().replace('_', "-") == key).unwrap_or(header).span().start)
 }
 
 /// Refuses a file that would take the parser too much memory.
@@ -91,19 +104,22 @@ pub(super) fn check_count(mounts: usize) -> Result<(), String> {
 }
 
 /// Parses one mount from its table.
-pub(super) fn mount(name: &str, mut table: Table) -> Result<WantedMount, String> {
-    let with_name = |reason| format!("{name}: {reason}");
-    let username = table.remove("username").map(|value| text("username", &value)).transpose().map_err(with_name)?;
+pub(super) fn mount(name: &str, table: Table) -> Result<WantedMount, String> {
+    parse_mount(name, table).map_err(|mistake| format!("{name}: {}", mistake.reason))
+}
+
+fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
+    let username = table.remove("username").map(|value| text("username", &value)).transpose()?;
     let transcode = match table.remove("transcode") {
-        Some(Value::Table(table)) => Some(options::<TranscodeArgs>(&table).map_err(with_name)?.to_wire()),
-        Some(_) => return Err(with_name("transcode must be a table with the keys source and codec".into())),
+        Some(Value::Table(table)) => Some(options::<TranscodeArgs>(&table)?.to_wire()),
+        Some(_) => return Err(Mistake::new("transcode", "transcode must be a table with the keys source and codec")),
         None => None,
     };
-    let settings = Some(MountSettings { transcode, ..options::<Settings>(&table).map_err(with_name)?.to_wire() });
+    let settings = Some(MountSettings { transcode, ..options::<Settings>(&table)?.to_wire() });
     Ok(WantedMount { name: name.into(), username: username.unwrap_or_default(), settings, password: String::new() })
 }
 
-fn options<T: Args>(table: &Table) -> Result<T, String> {
+fn options<T: Args>(table: &Table) -> Result<T, Mistake> {
     let command = T::augment_args(Command::new("mount").no_binary_name(true).disable_help_flag(true));
     // A file uses TOML arrays for lists, so a comma in a URL must not split it.
     let command = command.mut_args(|option| option.value_delimiter(None));
@@ -112,11 +128,12 @@ fn options<T: Args>(table: &Table) -> Result<T, String> {
         let key = key.replace('_', "-");
         let Some(option) = command.get_arguments().find(|option| option.get_long() == Some(&key)) else {
             let known: Vec<_> = command.get_arguments().filter_map(clap::Arg::get_long).collect();
-            return Err(format!("unknown setting {key}; valid settings are {}", known.join(", ")));
+            let (list, suggestion) = (known.join(", "), spelling::suggestion(&key, known));
+            return Err(Mistake::new(&key, format!("unknown setting {key}; valid settings are {list}{suggestion}")));
         };
         let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
         if values.len() > VALUES_MAX {
-            return Err(format!("{key} has more than {VALUES_MAX} values"));
+            return Err(Mistake::new(&key, format!("{key} has more than {VALUES_MAX} values")));
         }
         for value in values {
             match value {
@@ -128,19 +145,21 @@ fn options<T: Args>(table: &Table) -> Result<T, String> {
         }
     }
     command.try_get_matches_from(words).and_then(|matches| T::from_arg_matches(&matches)).map_err(|error| {
+        let option = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
+        let key = option.trim_start_matches('-').split([' ', '=', '[']).next().unwrap_or_default();
         // Keep only the first paragraph of clap's error. The rest is advice about command lines.
         let error = error.to_string();
         let reason = error.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
-        reason.split_whitespace().collect::<Vec<_>>().join(" ")
+        Mistake::new(key, reason.split_whitespace().collect::<Vec<_>>().join(" "))
     })
 }
 
-fn text(key: &str, value: &Value) -> Result<String, String> {
+fn text(key: &str, value: &Value) -> Result<String, Mistake> {
     match value {
         Value::String(text) => Ok(text.clone()),
         Value::Integer(number) => Ok(number.to_string()),
         Value::Boolean(flag) => Ok(flag.to_string()),
-        other => Err(format!("{key} does not accept a value of the TOML type {}", other.type_str())),
+        other => Err(Mistake::new(key, format!("{key} does not accept a value of the TOML type {}", other.type_str()))),
     }
 }
 
@@ -166,7 +185,9 @@ mod tests {
         for bytes in [file.as_bytes().to_vec(), file.encode_utf16().flat_map(u16::to_le_bytes).collect()] {
             assert_eq!(read(&bytes).unwrap()[0].settings.clone().unwrap().title.unwrap(), "Größe");
         }
-        assert!(read(b"['/a']\ntitle = 'Gr\xf6\xdfe'").unwrap_err().contains("line 2 is not UTF-8"));
+        assert!(read(b"['/a']\ntitle = 'Gr\xf6\xdfe'").unwrap_err().starts_with("line 2: the text is not valid UTF-8"));
+        let pasted = read(b"# gepr\xfcft\r['/a']\r\xc2\xa0title\xc2\xa0= 'x' # gepr\xfcft").unwrap();
+        assert_eq!(pasted, read(b"['/a']\ntitle = 'x'").unwrap());
     }
 
     #[test]
@@ -188,7 +209,10 @@ mod tests {
         for (file, expected) in [
             ("", "defines no mounts"),
             ("['/a']\ntitle = ", "line 2"),
-            ("['/a']\ntitle\u{a0}= 'x'", "no-break space"),
+            ("['/a']\ntitle = 'x'\ntitle = 'y'", "line 3: duplicate key"),
+            ("['/b']\n['/a']\n\nmax_listeners = 'x'", "line 4: /a: invalid value"),
+            ("['/a']\n['/a'.transcode]\nsource = '/b'\ncodek = 'mp3'", "line 4: /a: unknown setting codek"),
+            ("['/a']\ntitel = 'x'", "did you mean title?"),
             ("['/a']\ntitle = “x”", "typographic quotes"),
             ("```toml\n['/a']\n```", "code fence"),
             ("[live]", "live is not a mount"),

@@ -1,4 +1,4 @@
-//! Reads files and pipes up to a limit, and decodes text as editors save it.
+//! Reads files and pipes up to a limit.
 
 use std::{
     fs::File,
@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use encoding_rs::{Encoding, UTF_8};
+use autoradio_text::file::TextFile;
 
 /// Maximum size of a certificate or key file. A bundle of all public CAs is about 200 KiB.
 pub const PEM_BYTES_MAX: u64 = 1 << 20;
@@ -38,32 +38,12 @@ pub fn read_file(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<Vec<u8>> 
     read(File::open(path)?, bytes_max)
 }
 
-/// Reads a file with [`read_file`] and converts it to text with [`decode`].
+/// Reads a file with [`read_file`] and decodes it with [`TextFile`]. Invalid bytes become U+FFFD.
 ///
 /// # Errors
-/// The file cannot be read, exceeds `bytes_max`, or is not valid text.
+/// The file cannot be read, or it exceeds `bytes_max`.
 pub fn read_text(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<String> {
-    decode(&read_file(path, bytes_max)?)
-}
-
-/// Decodes UTF-8, or UTF-16 that starts with a byte order mark, as Windows PowerShell writes it. The mark is removed.
-///
-/// # Errors
-/// [`ErrorKind::InvalidData`], naming the first line that is not valid.
-pub fn decode(bytes: &[u8]) -> io::Result<String> {
-    let (encoding, mark_bytes) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
-    let (text, is_damaged) = encoding.decode_without_bom_handling(&bytes[mark_bytes..]);
-    // Reject NUL characters too. They reveal UTF-16 without a byte order mark, which often passes as valid UTF-8 with a
-    // zero in every second byte.
-    let invalid = text.find(|c: char| c == '\0' || (is_damaged && c == char::REPLACEMENT_CHARACTER));
-    match invalid {
-        None => Ok(text.into_owned()),
-        Some(at) => {
-            let line = text[..at].matches('\n').count() + 1;
-            let reason = format!("line {line} is not {} text; save the file as UTF-8", encoding.name());
-            Err(io::Error::new(ErrorKind::InvalidData, reason))
-        }
-    }
+    Ok(TextFile::decode(&read_file(path, bytes_max)?).text().to_owned())
 }
 
 /// Formats a byte count for messages, such as `16 MiB`.
@@ -85,15 +65,5 @@ mod tests {
         assert_eq!(read(&b"abcd"[..], 3).unwrap_err().to_string(), "it is larger than the limit of 3 bytes");
         let endless = read_file("/dev/zero", 64 << 10).unwrap_err();
         assert!(endless.kind() == ErrorKind::FileTooLarge && endless.to_string().ends_with("64 KiB"), "{endless}");
-    }
-
-    #[test]
-    fn byte_order_marks_select_the_encoding_and_other_encodings_are_refused() {
-        for bytes in [&b"a\xc3\xa4"[..], b"\xef\xbb\xbfa\xc3\xa4", b"\xff\xfea\0\xe4\0", b"\xfe\xff\0a\0\xe4"] {
-            assert_eq!(decode(bytes).unwrap(), "aä");
-        }
-        for bytes in [&b"a\n\xe4"[..], b"a\nb\0"] {
-            assert_eq!(decode(bytes).unwrap_err().to_string(), "line 2 is not UTF-8 text; save the file as UTF-8");
-        }
     }
 }

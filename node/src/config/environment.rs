@@ -46,7 +46,6 @@ pub fn with_environment(arguments: Vec<String>, variable: impl Fn(&str) -> Optio
     let Some(command) = arguments.get(1).filter(|_| takes_options(&arguments)) else {
         return arguments;
     };
-    let variable = |name: String| variable(&name).filter(|value| !value.trim().is_empty());
     let cli = Cli::command();
     let options = cli.find_subcommand(command).into_iter().flat_map(clap::Command::get_arguments);
     let mut all = arguments.clone();
@@ -58,15 +57,23 @@ pub fn with_environment(arguments: Vec<String>, variable: impl Fn(&str) -> Optio
         {
             continue;
         }
-        let name = long.replace('-', "_").to_uppercase();
-        let etcd = || if ETCD.contains(&long) { variable(format!("ETCD_{name}")) } else { None };
-        let domain =
-            || if long == "domain" { variable("DOMAIN".into()).map(|value| bare_domain(&value)) } else { None };
-        if let Some(value) = variable(format!("AUTORADIO_{name}")).or_else(etcd).or_else(domain) {
+        let value_of = |name: String| {
+            let value = variable(&name).filter(|value| !value.trim().is_empty())?;
+            Some(if name == "DOMAIN" { bare_domain(&value) } else { value })
+        };
+        if let Some(value) = variables_of(long).into_iter().find_map(value_of) {
             all.push(format!("{flag}={}", value.trim()));
         }
     }
     all
+}
+
+/// The variables that set an option, in order of precedence.
+pub(super) fn variables_of(option: &str) -> Vec<String> {
+    let name = option.replace('-', "_").to_uppercase();
+    let etcd = ETCD.contains(&option).then(|| format!("ETCD_{name}"));
+    let bare = (option == "domain").then(|| name.clone());
+    std::iter::once(format!("AUTORADIO_{name}")).chain(etcd).chain(bare).collect()
 }
 
 /// The original autoradio writes `DOMAIN="--domain=example.com"` in `/etc/default/autoradio`.

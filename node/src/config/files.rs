@@ -1,9 +1,15 @@
-//! Parses `/etc/default/autoradio` and `/etc/default/etcd`. The daemon reads these files itself, not through systemd,
-//! so that it can reload them. The format is that of systemd.exec(5): `KEY=value` lines, no shell.
+//! Reads `/etc/default/autoradio` and `/etc/default/etcd`. The daemon reads these files itself, not through systemd, so
+//! that it can reload them and name the line of a mistake.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{io::ErrorKind, path::Path};
 
 use autoradio_runtime::input;
+use autoradio_text::file::{
+    TextFile,
+    environment::{self, Assignment, Quotes},
+};
+
+use super::variable_names::{self, Warning};
 
 /// Environment variable that replaces the default files with a colon-separated list of paths, or with `none`.
 const OVERRIDE: &str = "AUTORADIO_ENVIRONMENT_FILES";
@@ -14,12 +20,25 @@ const FILES: &str = "/etc/default/autoradio:/etc/default/etcd";
 /// Maximum size of a configuration file. A file with a few dozen options is far smaller.
 pub(super) const FILE_BYTES_MAX: u64 = 64 << 10;
 
+/// A line of a configuration file that sets an option.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Entry {
+    /// The file and the line, as messages show them.
+    pub(super) location: String,
+    /// The variable or key, as the file spells it.
+    pub(super) name: String,
+    pub(super) value: String,
+    /// Whether releases `ff069e2` and `5b3473c` ignored this line because they could not read it.
+    pub(super) was_unreadable: bool,
+}
+
 /// The variables set in the environment files.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EnvironmentFiles {
-    values: BTreeMap<String, String>,
-    /// Warnings about unreadable files and invalid lines.
-    pub warnings: Vec<String>,
+    /// In order of precedence.
+    pub(super) entries: Vec<Entry>,
+    /// Warnings about unreadable files and ignored lines.
+    pub(super) warnings: Vec<Warning>,
 }
 
 impl EnvironmentFiles {
@@ -29,7 +48,11 @@ impl EnvironmentFiles {
         let list = variable(OVERRIDE).unwrap_or_else(|| FILES.to_owned());
         let mut all = Self::default();
         for path in list.split(':').filter(|path| !path.is_empty() && *path != "none") {
-            all.add(&PathBuf::from(path));
+            match input::read_file(path, FILE_BYTES_MAX) {
+                Ok(bytes) => all.add(path, &bytes),
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => all.warnings.push(Warning::mistake(format!("cannot read {path}: {error}"))),
+            }
         }
         all
     }
@@ -37,152 +60,111 @@ impl EnvironmentFiles {
     /// Returns a variable's value, if a file sets it.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<String> {
-        self.values.get(name).cloned()
+        self.entry(name).map(|entry| entry.value.clone())
     }
 
-    fn add(&mut self, path: &std::path::Path) {
-        let text = match input::read_text(path, FILE_BYTES_MAX) {
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return,
-            Err(error) => return self.warnings.push(format!("cannot read {}: {error}", path.display())),
-            Ok(text) => text,
-        };
-        let mut own = BTreeMap::new();
-        for (number, line) in lines(&text) {
-            match assignment(&line) {
-                // Within a file the last assignment wins, as in systemd.
-                Ok(Some((name, value))) => drop(own.insert(name, value)),
-                Ok(None) => {}
-                Err(reason) => self.warnings.push(format!("{}:{number}: {reason}", path.display())),
+    pub(super) fn entry(&self, name: &str) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.name == name)
+    }
+
+    fn add(&mut self, path: &str, bytes: &[u8]) {
+        let mut own: Vec<Entry> = Vec::new();
+        for parsed in environment::parse(&TextFile::decode(bytes), Quotes::Anywhere) {
+            let entry = parsed
+                .map_err(|error| Warning::mistake(format!("{path}:{}: {}", error.line, error.reason)))
+                .and_then(|assignment| self.entry_of(path, bytes, assignment));
+            match entry {
+                Ok(entry) => {
+                    let earlier = own.iter().rfind(|earlier| earlier.name == entry.name);
+                    if let Some(Entry { location, name, .. }) = earlier.filter(|it| it.value != entry.value) {
+                        let text = format!("{}: {name} replaces the value at {location}", entry.location);
+                        self.warnings.push(Warning::note(text));
+                    }
+                    own.push(entry);
+                }
+                Err(warning) => self.warnings.push(warning),
             }
         }
-        for (name, value) in own {
-            self.values.entry(name).or_insert(value);
-        }
+        // Within a file the last assignment wins, as in systemd.
+        self.entries.extend(own.into_iter().rev());
     }
-}
 
-/// Splits text into lines numbered from 1. A trailing backslash continues a line.
-fn lines(text: &str) -> Vec<(usize, String)> {
-    let mut whole: Vec<(usize, String)> = Vec::new();
-    let mut open = false;
-    for (index, line) in text.lines().enumerate() {
-        let is_comment = !open && line.trim_start().starts_with(['#', ';']);
-        let (line, continues) = match line.strip_suffix('\\') {
-            Some(rest) if !is_comment && !rest.ends_with('\\') => (rest, true),
-            _ => (line, false),
+    fn entry_of(&mut self, path: &str, bytes: &[u8], assignment: Assignment) -> Result<Entry, Warning> {
+        let Assignment { line, name, value, verbatim } = assignment;
+        let location = format!("{path}:{line}");
+        if !variable_names::is_known(&name) {
+            return Err(variable_names::in_file(&location, &name));
+        }
+        let verbatim = verbatim.filter(|_| was_readable(bytes, &name));
+        let was_unreadable = verbatim.is_none();
+        // Earlier releases took a comment for part of the value. A node may keep its data in a folder of that name.
+        let existing = verbatim.map(|text| text.trim().to_owned());
+        let value = match existing.filter(|text| value.as_ref() != Ok(text) && Path::new(text).exists()) {
+            Some(existing) => {
+                let text = format!("{location}: {name} is read as {existing:?}, because that path exists; put it in quotes");
+                self.warnings.push(Warning::note(text));
+                existing
+            }
+            None => value.map_err(|reason| Warning::mistake(format!("{location}: {name} is ignored: {reason}")))?,
         };
-        match whole.last_mut().filter(|_| open) {
-            Some((_, last)) => last.push_str(line),
-            None => whole.push((index + 1, line.to_owned())),
-        }
-        open = continues;
+        Ok(Entry { location, name, value, was_unreadable })
     }
-    whole
 }
 
-/// Parses a line into name and value. Returns `None` for a blank line or a comment.
-fn assignment(line: &str) -> Result<Option<(String, String)>, String> {
-    let line = line.trim();
-    if line.is_empty() || line.starts_with(['#', ';']) {
-        return Ok(None);
-    }
-    let Some((name, value)) = line.split_once('=') else { return Err("expected NAME=value".into()) };
-    // Accept an `export` prefix, because people copy these lines from shells and from etcdctl's output.
-    let name = name.trim_end().strip_prefix("export ").unwrap_or(name).trim();
-    let is_name_char = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) || !name.chars().all(is_name_char) {
-        return Err(format!("{name:?} is not a valid variable name"));
-    }
-    Ok(Some((name.to_owned(), unquoted(value.trim())?)))
-}
-
-/// The value without its quotes; nothing is expanded.
-fn unquoted(value: &str) -> Result<String, String> {
-    let mut out = String::with_capacity(value.len());
-    let mut quote = None;
-    let mut chars = value.chars();
-    while let Some(c) = chars.next() {
-        match (quote, c) {
-            (None, '"' | '\'') => quote = Some(c),
-            (Some(open), _) if c == open => quote = None,
-            (Some('\''), _) => out.push(c),
-            // Within double quotes, a backslash escapes only special characters, as in a shell.
-            (Some(_), '\\') => match chars.next() {
-                Some(escaped @ ('"' | '\\' | '$' | '`')) => out.push(escaped),
-                Some(other) => out.extend(['\\', other]),
-                None => out.push('\\'),
-            },
-            (None, '\\') => out.extend(chars.next()),
-            _ => out.push(c),
-        }
-    }
-    if quote.is_some() { Err("a quote is not closed".into()) } else { Ok(out) }
+/// Whether earlier releases found the variable. They needed plain UTF-8, LF or CRLF, and no byte order mark before it.
+fn was_readable(bytes: &[u8], name: &str) -> bool {
+    let sets_it = |line: &str| {
+        let found = line.split_once('=').map_or("", |(found, _)| found.trim());
+        found.strip_prefix("export ").unwrap_or(found).trim() == name
+    };
+    std::str::from_utf8(bytes).is_ok_and(|text| text.lines().any(sets_it))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn value(line: &str) -> String {
-        assignment(line).unwrap().unwrap().1
-    }
-
-    #[test]
-    fn values_are_taken_with_and_without_quotes() {
-        assert_eq!(value(r#"A="--domain=radio.example""#), "--domain=radio.example");
-        assert_eq!(value("A='b c'"), "b c");
-        assert_eq!(value("  A = b  "), "b");
-        assert_eq!(value("export A=b"), "b");
-        assert_eq!(value("A="), "");
-        assert_eq!(
-            value("A=node1=http://host1:2380,node2=http://host2:2380"),
-            "node1=http://host1:2380,node2=http://host2:2380"
-        );
-        assert_eq!(value(r#"A="a \"b\" \\ \x $HOME""#), r#"a "b" \ \x $HOME"#);
-        assert_eq!(value(r"A=a\ b"), "a b");
-        assert_eq!(value("A=a#b"), "a#b", "a hash inside a value does not start a comment");
-    }
-
-    #[test]
-    fn comments_are_skipped_and_invalid_lines_rejected() {
-        assert_eq!((assignment(""), assignment("# A=b"), assignment("; A=b")), (Ok(None), Ok(None), Ok(None)));
-        assert!(assignment("A").is_err());
-        assert!(assignment("1A=b").is_err());
-        assert!(assignment("A B=c").is_err());
-        assert!(assignment("A=\"b").unwrap_err().contains("not closed"));
-        assert!(assignment("$(reboot)=b").is_err());
-    }
-
-    #[test]
-    fn a_line_goes_on_after_a_backslash() {
-        assert_eq!(lines("A=b,\\\nc\nD=e\\"), [(1, "A=b,c".into()), (3, "D=e".into())]);
-        assert_eq!(lines("# x\\\nA=b"), [(1, "# x\\".into()), (2, "A=b".into())]);
+    fn files(contents: &[&[u8]]) -> EnvironmentFiles {
+        let mut all = EnvironmentFiles::default();
+        ["a", "b"].into_iter().zip(contents).for_each(|(path, bytes)| all.add(path, bytes));
+        all
     }
 
     #[test]
     fn first_file_and_last_assignment_win() {
-        let dir = tempfile::tempdir().unwrap();
-        let (first, second) = (dir.path().join("autoradio"), dir.path().join("etcd"));
-        std::fs::write(&first, "A=1\nA=2\nnonsense\n").unwrap();
-        std::fs::write(&second, "A=3\nB=\"4\"\n").unwrap();
-        let list = format!("{}:{}:{}/absent", first.display(), second.display(), dir.path().display());
-        let files = EnvironmentFiles::read(|name| (name == OVERRIDE).then(|| list.clone()));
-        assert_eq!(
-            (files.get("A").as_deref(), files.get("B").as_deref(), files.get("C")),
-            (Some("2"), Some("4"), None)
-        );
-        assert_eq!(files.warnings, [format!("{}:3: expected NAME=value", first.display())]);
-        let none = EnvironmentFiles::read(|_| Some("none".into()));
-        assert_eq!(none, EnvironmentFiles::default());
+        let files = files(&[b"DOMAIN=1\nDOMAIN=2\nnonsense\n", b"DOMAIN=3\nETCD_NAME=\"4\"\n"]);
+        let values = ["DOMAIN", "ETCD_NAME", "ETCD_DATA_DIR"].map(|name| files.get(name));
+        assert_eq!(values, [Some("2".into()), Some("4".into()), None]);
+        let replaced = Warning::note("a:2: DOMAIN replaces the value at a:1".into());
+        assert_eq!(files.warnings, [replaced, Warning::mistake("a:3: expected NAME=value".into())]);
     }
 
     #[test]
-    fn oversized_file_or_directory_causes_a_warning() {
+    fn invalid_byte_affects_only_the_value_that_contains_it() {
+        let files = files(&[b"# gepr\xfcft\nDOMAIN=radio.test\nETCD_NAME=n\xf6de\n"]);
+        assert_eq!((files.get("DOMAIN").as_deref(), files.get("ETCD_NAME")), (Some("radio.test"), None));
+        let text = "a:3: ETCD_NAME is ignored: the text is not valid UTF-8; save the file as UTF-8";
+        assert_eq!(files.warnings, [Warning::mistake(text.into())]);
+    }
+
+    #[test]
+    fn comment_stays_part_of_a_path_that_exists() {
+        let dir = tempfile::tempdir().unwrap();
+        let (plain, whole) = (format!("{}/data", dir.path().display()), format!("{}/data  # big", dir.path().display()));
+        let data_dir = || files(&[format!("ETCD_DATA_DIR={whole}\n").as_bytes()]).get("ETCD_DATA_DIR").unwrap();
+        assert_eq!(data_dir(), plain);
+        std::fs::create_dir(&whole).unwrap();
+        assert_eq!(data_dir(), whole);
+    }
+
+    #[test]
+    fn oversized_file_or_directory_causes_a_warning_and_a_missing_file_does_not() {
         let dir = tempfile::tempdir().unwrap();
         let large = dir.path().join("large");
         std::fs::write(&large, "#".repeat(usize::try_from(FILE_BYTES_MAX).unwrap() + 1)).unwrap();
-        let list = format!("{}:{}", large.display(), dir.path().display());
+        let list = format!("{}:{1}:{1}/absent", large.display(), dir.path().display());
         let files = EnvironmentFiles::read(|_| Some(list.clone()));
         assert_eq!(files.warnings.len(), 2, "{:?}", files.warnings);
+        assert_eq!(EnvironmentFiles::read(|_| Some("none".into())), EnvironmentFiles::default());
     }
 }

@@ -1,14 +1,18 @@
 //! Merges the sources of options. In order of precedence: flags, the environment, `/etc/default`, `autoradio.toml`.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
-use clap::Parser;
+use clap::{Parser, error::ContextKind};
 
 use super::{
-    Config, EnvironmentFiles, HostFacts,
+    Config, ConfigError, EnvironmentFiles, HostFacts,
     args::{Cli, CliCommand},
-    environment::takes_options,
-    raft_timing, resolve, toml_file, with_environment,
+    environment::{takes_options, variables_of},
+    files::Entry,
+    raft_timing, resolve,
+    toml_file::{self, TomlFile},
+    variable_names::{self, Warning},
+    with_environment,
 };
 
 /// Variable that names a file to read instead of [`FILE`].
@@ -20,10 +24,29 @@ const FILE: &str = "/etc/autoradio/autoradio.toml";
 pub struct Layers {
     /// All options as command-line arguments.
     pub words: Vec<String>,
-    /// How many of `words` came from the real command line.
-    typed: usize,
-    /// Warnings about ignored lines in the files.
-    pub warnings: Vec<String>,
+    /// Warnings about ignored variables and lines.
+    pub warnings: Vec<Warning>,
+    /// The line that set each option, for the options that came from a file.
+    origins: BTreeMap<String, Entry>,
+    sources: Sources,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Sources {
+    typed: Vec<String>,
+    environment: Environment,
+    files: EnvironmentFiles,
+    toml: TomlFile,
+}
+
+/// The process's environment. The `Debug` output omits it, because it may hold the secrets of other programs.
+#[derive(Clone, Default, PartialEq, Eq)]
+struct Environment(BTreeMap<String, String>);
+
+impl std::fmt::Debug for Environment {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Environment").finish_non_exhaustive()
+    }
 }
 
 impl Layers {
@@ -33,36 +56,131 @@ impl Layers {
     /// `autoradio.toml` is unreadable or invalid.
     pub fn read() -> Result<Self, String> {
         let typed = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
-        Self::of(typed, |name| std::env::var(name).ok())
+        let variables = std::env::vars_os();
+        let variables = variables.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        Self::of(typed, variables.collect())
     }
 
-    fn of(typed: Vec<String>, variable: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
-        let count = typed.len();
+    fn of(typed: Vec<String>, environment: BTreeMap<String, String>) -> Result<Self, String> {
         if !takes_options(&typed) {
-            return Ok(Self { words: typed, typed: count, warnings: Vec::new() });
+            return Ok(Sources { typed, ..Sources::default() }.merge());
         }
-        let files = EnvironmentFiles::read(&variable);
-        // Under a service with its own state directory, ignore `ETCD_DATA_DIR` from the files. That directory belongs
-        // to etcd, and the service cannot access it.
-        let is_foreign = |name: &str| name == "ETCD_DATA_DIR" && variable("STATE_DIRECTORY").is_some();
-        // An environment variable overrides the `/etc/default` files even if its value is empty.
-        let lookup = |name: &str| variable(name).or(files.get(name).filter(|_| !is_foreign(name)));
-        let timing_complaint = raft_timing::etcd_complaint(lookup);
-        let is_ignored = |name: &str| timing_complaint.is_some() && raft_timing::ETCD_VARIABLES.contains(&name);
-        let words = with_environment(typed, |name| lookup(name).filter(|_| !is_ignored(name)));
-        let file = toml_file::read(Path::new(variable(OVERRIDE).as_deref().unwrap_or(FILE)))?;
-        Ok(Self {
-            words: with_environment(words, |name| file.get(name).cloned()),
-            typed: count,
-            warnings: files.warnings.into_iter().chain(timing_complaint).collect(),
-        })
+        let files = EnvironmentFiles::read(|name| environment.get(name).cloned());
+        let toml = toml_file::read(Path::new(environment.get(OVERRIDE).map_or(FILE, String::as_str)))?;
+        Ok(Sources { typed, environment: Environment(environment), files, toml }.merge())
     }
 
     /// The value of an option that came from the environment or a file.
     #[must_use]
     pub fn added(&self, option: &str) -> Option<&str> {
         let flag = format!("--{option}=");
-        self.words.iter().skip(self.typed).find_map(|word| word.strip_prefix(&flag))
+        self.words.iter().skip(self.sources.typed.len()).find_map(|word| word.strip_prefix(&flag))
+    }
+
+    /// Ignores, with a warning, the lines that earlier releases could not read and that would stop the node now. A node
+    /// that started before an upgrade must start after it. May block on the resolver if there are such lines.
+    #[must_use]
+    pub fn without_new_errors(self) -> Self {
+        let mut current = self.clone();
+        while current.origins.values().any(|entry| entry.was_unreadable) {
+            let Some((option, message)) = current.first_error() else { return current };
+            // If another option has the error, it conflicts with one of these lines.
+            let blamed = current.origins.get(&option).filter(|entry| entry.was_unreadable).cloned();
+            let Some(entry) = blamed.or_else(|| current.origins.values().find(|it| it.was_unreadable).cloned()) else {
+                break;
+            };
+            let mut sources = current.sources;
+            sources.files.entries.retain(|other| *other != entry);
+            let Entry { location, name, .. } = entry;
+            let reason = message.lines().next().unwrap_or_default().trim_start_matches("error: ");
+            let reason = reason.strip_prefix(&format!("{location}: ")).unwrap_or(reason);
+            sources.files.warnings.push(Warning::mistake(format!("{location}: {name} is ignored: {reason}")));
+            current = sources.merge();
+        }
+        if current == self || current.first_error().is_some() { self } else { current }
+    }
+
+    /// The first invalid option, and the message about it.
+    fn first_error(&self) -> Option<(String, String)> {
+        match Cli::try_parse_from(&self.words).map(|cli| cli.command) {
+            Err(error) => Some((invalid_argument(&error).1, self.explain_usage(&error))),
+            Ok(CliCommand::Run(options) | CliCommand::Init(options) | CliCommand::Join { options, .. }) => {
+                let error = resolve(&options, &HostFacts::gather(&options)).err()?;
+                Some((error.option.to_owned(), self.explain(&error)))
+            }
+            Ok(_) => None,
+        }
+    }
+
+    /// Formats an invalid option. If a file set the option, the message names the file, the line and the variable.
+    #[must_use]
+    pub fn explain(&self, error: &ConfigError) -> String {
+        self.locate(error.option, &format!("--{}", error.option), &error.to_string())
+    }
+
+    /// Like [`Self::explain`], for an error from parsing [`Self::words`].
+    #[must_use]
+    pub fn explain_usage(&self, error: &clap::Error) -> String {
+        let ((shown, option), message) = (invalid_argument(error), error.to_string());
+        match message.strip_prefix("error: ") {
+            Some(reason) => format!("error: {}", self.locate(&option, &shown, reason)),
+            None => message,
+        }
+    }
+
+    fn locate(&self, option: &str, shown: &str, message: &str) -> String {
+        match self.origins.get(option) {
+            Some(Entry { location, name, .. }) => format!("{location}: {}", message.replacen(shown, name, 1)),
+            None => message.to_owned(),
+        }
+    }
+}
+
+/// The argument that an error is about: as clap shows it, such as `--hold <HOLD>`, and as a bare name.
+fn invalid_argument(error: &clap::Error) -> (String, String) {
+    let shown = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
+    let option = shown.trim_start_matches('-').split([' ', '=', '[']).next().unwrap_or_default().to_owned();
+    (shown, option)
+}
+
+impl Sources {
+    /// A variable's value, and its line if it came from a file. An environment variable overrides the `/etc/default`
+    /// files even if its value is empty.
+    fn variable(&self, name: &str) -> Option<(&String, Option<&Entry>)> {
+        // Under a service with its own state directory, ignore `ETCD_DATA_DIR` from the files. That directory belongs
+        // to etcd, and the service cannot access it.
+        let is_foreign = name == "ETCD_DATA_DIR" && self.environment.0.contains_key("STATE_DIRECTORY");
+        let in_file = || self.files.entry(name).filter(|_| !is_foreign).map(|entry| (&entry.value, Some(entry)));
+        self.environment.0.get(name).map(|value| (value, None)).or_else(in_file)
+    }
+
+    fn timing_warning(&self) -> Option<Warning> {
+        let complaint = raft_timing::etcd_complaint(|name| Some(self.variable(name)?.0.clone()))?;
+        let entry = raft_timing::ETCD_VARIABLES.into_iter().find_map(|name| self.variable(name)?.1);
+        Some(Warning::note(entry.map_or_else(String::new, |entry| format!("{}: ", entry.location)) + &complaint))
+    }
+
+    fn merge(self) -> Layers {
+        let timing_warning = self.timing_warning();
+        let is_ignored = |name: &str| timing_warning.is_some() && raft_timing::ETCD_VARIABLES.contains(&name);
+        let variable =
+            |name: &str| self.variable(name).filter(|(value, _)| !is_ignored(name) && !value.trim().is_empty());
+        let words = with_environment(self.typed.clone(), |name| Some(variable(name)?.0.clone()));
+        let words = with_environment(words, |name| self.toml.get(name));
+        let origin = |word: &String| {
+            let option = word.strip_prefix("--")?.split_once('=')?.0;
+            let names = variables_of(option);
+            let entry = match names.iter().find_map(|name| variable(name)) {
+                Some((_, entry)) => entry,
+                None => names.iter().find_map(|name| self.toml.entries.get(name)),
+            };
+            Some((option.to_owned(), entry?.clone()))
+        };
+        let origins = words.iter().skip(self.typed.len()).filter_map(origin).collect();
+        let misspelt = self.environment.0.keys().filter_map(|name| variable_names::in_environment(name));
+        let in_files = self.files.warnings.iter().chain(&self.toml.warnings).cloned();
+        let warnings = misspelt.chain(in_files).chain(timing_warning).collect();
+        Layers { words, warnings, origins, sources: self }
     }
 }
 
@@ -71,9 +189,12 @@ impl Layers {
 /// # Errors
 /// The configuration is invalid.
 pub fn reload() -> Result<Config, String> {
-    let cli = Cli::try_parse_from(Layers::read()?.words);
-    match cli.map_err(|error| error.to_string().lines().next().unwrap_or_default().to_owned())?.command {
-        CliCommand::Run(options) => resolve(&options, &HostFacts::gather(&options)).map_err(|error| error.to_string()),
+    let layers = Layers::read()?.without_new_errors();
+    let cli = Cli::try_parse_from(&layers.words);
+    match cli.map_err(|error| layers.explain_usage(&error).lines().next().unwrap_or_default().to_owned())?.command {
+        CliCommand::Run(options) => {
+            resolve(&options, &HostFacts::gather(&options)).map_err(|error| layers.explain(&error))
+        }
         _ => Err("only autoradio-node run can reload its configuration".into()),
     }
 }
@@ -82,17 +203,27 @@ pub fn reload() -> Result<Config, String> {
 mod tests {
     use super::*;
 
+    /// Merges a command line with an environment file, a TOML file and variables. Messages keep the files' paths.
+    fn layers(line: &str, defaults: &[u8], toml: &str, variables: &[(&str, &str)]) -> Result<Layers, String> {
+        let dir = tempfile::tempdir().unwrap();
+        let mut environment: BTreeMap<_, _> = variables.iter().map(|it| (it.0.to_owned(), it.1.to_owned())).collect();
+        for (variable, name, bytes) in
+            [("AUTORADIO_ENVIRONMENT_FILES", "default", defaults), (OVERRIDE, "toml", toml.as_bytes())]
+        {
+            std::fs::write(dir.path().join(name), bytes).unwrap();
+            environment.insert(variable.to_owned(), dir.path().join(name).display().to_string());
+        }
+        Layers::of(line.split(' ').map(String::from).collect(), environment)
+    }
+
+    /// A public address spares the lookup of the host name.
+    const RUN: &str = "x run --public-ip=127.0.0.1";
+
     #[test]
     fn etcds_timing_variables_apply_and_invalid_ones_only_warn() {
-        let dir = tempfile::tempdir().unwrap();
-        let layers = |heartbeat: &str, election: &str| {
-            let variable = |name: &str| match name {
-                OVERRIDE | "AUTORADIO_ENVIRONMENT_FILES" => Some(dir.path().join("none").display().to_string()),
-                "ETCD_HEARTBEAT_INTERVAL" => Some(heartbeat.to_owned()),
-                "ETCD_ELECTION_TIMEOUT" => Some(election.to_owned()),
-                _ => None,
-            };
-            Layers::of(vec!["x".into(), "run".into()], variable).unwrap()
+        let layers = |heartbeat, election| {
+            layers("x run", b"", "", &[("ETCD_HEARTBEAT_INTERVAL", heartbeat), ("ETCD_ELECTION_TIMEOUT", election)])
+                .unwrap()
         };
         assert_eq!(layers("250", "2500").words[2..], ["--heartbeat-interval=250", "--election-timeout=2500"]);
         for invalid in [layers("250", "1000"), layers("100", "1s"), layers("0", "")] {
@@ -102,21 +233,40 @@ mod tests {
 
     #[test]
     fn flags_override_environment_which_overrides_the_file() {
-        let dir = tempfile::tempdir().unwrap();
-        let (defaults, toml) = (dir.path().join("default"), dir.path().join("toml"));
-        std::fs::write(&toml, "icecast-port = 1\nname = 'n1'\nmax-clients = 1\nbwlimit = 1").unwrap();
-        std::fs::write(&defaults, "ETCD_NAME=n2\nAUTORADIO_MAX_CLIENTS=2\nETCD_DATA_DIR=/var/lib/etcd").unwrap();
-        let variable = |name: &str| match name {
-            OVERRIDE => Some(toml.display().to_string()),
-            "AUTORADIO_ENVIRONMENT_FILES" => Some(defaults.display().to_string()),
-            "AUTORADIO_MAX_CLIENTS" | "AUTORADIO_BWLIMIT" => Some("3".into()),
-            "STATE_DIRECTORY" => Some("/var/lib/autoradio".into()),
-            _ => None,
-        };
-        let words = |line: &str| Layers::of(line.split(' ').map(String::from).collect(), variable).map(|all| all.words);
-        let all = words("x run --bwlimit=4").unwrap();
+        let toml = "icecast-port = 1\nname = 'n1'\nmax-clients = 1\nbwlimit = 1";
+        let defaults = b"ETCD_NAME=n2\nAUTORADIO_MAX_CLIENTS=2\nETCD_DATA_DIR=/var/lib/etcd";
+        let variables =
+            [("AUTORADIO_MAX_CLIENTS", "3"), ("AUTORADIO_BWLIMIT", "3"), ("STATE_DIRECTORY", "/var/lib/autoradio")];
+        let all = layers("x run --bwlimit=4", defaults, toml, &variables).unwrap().words;
         assert_eq!(all[2..], ["--bwlimit=4", "--name=n2", "--max-clients=3", "--icecast-port=1"]);
-        std::fs::write(&toml, "nonsense").unwrap();
-        assert!(words("x run").is_err() && words("x run --help").is_ok() && words("x version").is_ok());
+        let starts = |line| layers(line, b"", "nonsense", &[]).is_ok();
+        assert!(!starts("x run") && starts("x run --help") && starts("x version"));
+    }
+
+    #[test]
+    fn errors_name_the_file_the_line_and_the_variable() {
+        for (defaults, toml, expected) in [
+            ("\nETCD_NAME=node 1", "", "/default:2: ETCD_NAME \"node 1\": use 1 to 63 letters"),
+            ("AUTORADIO_BWLIMIT=fast", "", "/default:1: invalid value 'fast' for 'AUTORADIO_BWLIMIT'"),
+            ("", "\n\nhttp_listen = '80'", "/toml: line 3: http_listen \"80\": give ADDR:PORT"),
+        ] {
+            let layers = layers(RUN, defaults.as_bytes(), toml, &[]).unwrap().without_new_errors();
+            let message = layers.first_error().unwrap().1;
+            assert!(message.contains(expected), "{message}");
+        }
+    }
+
+    #[test]
+    fn invalid_line_that_earlier_releases_could_not_read_does_not_stop_the_node() {
+        for defaults in [
+            &b"AUTORADIO_BWLIMIT=fast\nETCD_NAME=n1 # gepr\xfcft"[..],
+            b"\xef\xbb\xbfAUTORADIO_BWLIMIT=fast\nETCD_NAME=n1",
+            b"AUTORADIO_BWLIMIT=fast # it's fine\nETCD_NAME=n1",
+        ] {
+            let layers = layers(RUN, defaults, "bwlimit = 7", &[]).unwrap().without_new_errors();
+            assert_eq!(layers.words[3..], ["--name=n1", "--bwlimit=7"]);
+            let [Warning { text, is_mistake: true }] = &layers.warnings[..] else { panic!("{layers:?}") };
+            assert!(text.contains("/default:1: AUTORADIO_BWLIMIT is ignored: invalid value 'fast'"), "{text}");
+        }
     }
 }

@@ -20,6 +20,7 @@ mod resolve;
 mod retention;
 pub mod toml_file;
 mod urls;
+mod variable_names;
 
 pub use autoradio_runtime::child::ProgramMode;
 pub use client_tls::ClientTls;
@@ -31,6 +32,7 @@ pub use layers::{Layers, reload};
 pub use reporting::{Addresses, Reporting, Statsd};
 pub use resolve::{ConfigError, resolve};
 pub use retention::StorageConfig;
+pub use variable_names::Warning;
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -166,7 +168,6 @@ impl Config {
             data_dir: self.data_dir.clone(),
             icecast: self.icecast.clone(),
             icecast_listen: self.icecast_listen,
-            icecast_proxy: self.icecast_proxy,
             max_clients: self.max_clients,
             http_listen: self.http_listen.clone(),
             name: self.name.clone(),

@@ -4,11 +4,18 @@ use std::{collections::BTreeMap, path::Path};
 
 use autoradio_machine::Setting;
 use autoradio_runtime::input;
-use autoradio_text::shell;
+use autoradio_text::{
+    file::{self, spelling},
+    shell,
+};
 use clap::{Arg, Args, Command, error::ErrorKind};
-use toml::{Table, Value};
+use toml::{Spanned, Value};
 
-use super::{args::Options, files::FILE_BYTES_MAX};
+use super::{
+    args::Options,
+    files::{Entry, FILE_BYTES_MAX},
+    variable_names::Warning,
+};
 
 const PREFACE: &str = "\
 # Settings of this machine. Each is an option of autoradio-node run, shown with its default; an empty value means
@@ -17,31 +24,53 @@ const PREFACE: &str = "\
 # Cluster-wide settings, such as the domain, are not in this file: radioctl cluster show
 ";
 
-/// The file's values, keyed by the equivalent environment variable.
-pub(super) type Variables = BTreeMap<String, String>;
+/// The file's settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct TomlFile {
+    /// Keyed by the equivalent environment variable.
+    pub(super) entries: BTreeMap<String, Entry>,
+    pub(super) warnings: Vec<Warning>,
+}
+
+impl TomlFile {
+    pub(super) fn get(&self, variable: &str) -> Option<String> {
+        self.entries.get(variable).map(|entry| entry.value.clone())
+    }
+}
 
 /// Reads the file. A missing file sets nothing.
-pub(super) fn read(path: &Path) -> Result<Variables, String> {
-    let read = match input::read_text(path, FILE_BYTES_MAX) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Variables::new()),
-        Err(error) => Err(error.to_string()),
-        Ok(text) => parse(&text),
-    };
-    read.map_err(|reason| format!("{}: {reason}", path.display()))
+pub(super) fn read(path: &Path) -> Result<TomlFile, String> {
+    match input::read_file(path, FILE_BYTES_MAX) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(TomlFile::default()),
+        Err(error) => Err(format!("{}: {error}", path.display())),
+        Ok(bytes) => parse(&path.display().to_string(), &bytes),
+    }
 }
 
 fn options() -> Command {
     Options::augment_args(Command::new("run")).no_binary_name(true)
 }
 
-fn parse(text: &str) -> Result<Variables, String> {
-    let table: Table = text.parse().map_err(|error: toml::de::Error| error.to_string())?;
-    let variable = |(key, value): (&String, &Value)| {
-        let name = key.replace('_', "-");
-        let word = word(value).and_then(|word| check(&name, word)).map_err(|reason| format!("{key}: {reason}"))?;
-        Ok((format!("AUTORADIO_{}", name.replace('-', "_").to_uppercase()), word))
-    };
-    table.iter().map(variable).collect()
+fn parse(path: &str, bytes: &[u8]) -> Result<TomlFile, String> {
+    let text = file::toml::decode(bytes).map_err(|error| format!("{path}: {error}"))?;
+    let table: BTreeMap<Spanned<String>, Value> = toml::from_str(&text)
+        .map_err(|error| format!("{path}: {}", file::toml::syntax_error(&text, error.span(), error.message())))?;
+    let mut parsed = TomlFile::default();
+    for (key, value) in table {
+        let location = format!("{path}: line {}", file::line_at(&text, key.span().start));
+        let name = key.into_inner();
+        let option = name.replace('_', "-");
+        let value = word(&value).and_then(|word| check(&option, word));
+        let value = value.map_err(|reason| format!("{location}: {name}: {reason}"))?;
+        let variable = format!("AUTORADIO_{}", option.replace('-', "_").to_uppercase());
+        let entry = Entry { location, name, value, was_unreadable: false };
+        // TOML itself rejects a repeated key, but not the same key with dashes and with underscores.
+        if let Some(Entry { location, name, .. }) = parsed.entries.insert(variable, entry.clone()) {
+            let text = format!("{location}: {name} is ignored, because {} is set too; remove one of the two", entry.name);
+            parsed.warnings.push(Warning::mistake(text));
+        }
+    }
+    Ok(parsed)
 }
 
 /// Formats a value as a command-line argument.
@@ -64,7 +93,8 @@ fn check(name: &str, word: String) -> Result<String, String> {
         ));
     }
     if !options().get_arguments().any(|option| option.get_long() == Some(name)) {
-        return Err("there is no such setting; autoradio-node run --help lists them".into());
+        let suggestion = spelling::suggestion(name, options().get_arguments().filter_map(Arg::get_long));
+        return Err(format!("there is no such setting; autoradio-node run --help lists them{suggestion}"));
     }
     match options().try_get_matches_from([format!("--{name}={word}")]) {
         Err(error) if !word.is_empty() && error.kind() != ErrorKind::MissingRequiredArgument => {
@@ -96,9 +126,28 @@ mod tests {
     use super::*;
     use crate::config::{args::Cli, with_environment};
 
+    fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
+        let entries = super::parse("f", text.as_bytes())?.entries;
+        Ok(entries.into_iter().map(|(variable, entry)| (variable, entry.value)).collect())
+    }
+
+    #[test]
+    fn file_saved_by_another_editor_gives_the_same_settings() {
+        let clean = super::parse("f", b"\nname = 'a'\nbwlimit = 4\n");
+        assert_eq!(super::parse("f", b"# gepr\xfcft\rname\xc2\xa0= 'a' \rbwlimit = 4 # \xe4"), clean);
+        assert_eq!(clean.unwrap().get("AUTORADIO_BWLIMIT").unwrap(), "4");
+    }
+
+    #[test]
+    fn both_spellings_of_one_key_cause_a_warning() {
+        let parsed = super::parse("f", b"max_clients = 1\nmax-clients = 2").unwrap();
+        assert_eq!(parsed.get("AUTORADIO_MAX_CLIENTS").unwrap(), "1");
+        assert!(parsed.warnings[0].text.starts_with("f: line 2: max-clients is ignored"), "{parsed:?}");
+    }
+
     #[test]
     fn the_template_without_its_comment_signs_changes_nothing() {
-        assert_eq!(parse(&template()), Ok(Variables::new()));
+        assert_eq!(parse(&template()), Ok(BTreeMap::new()));
         let parsed_file = parse(&template().replace("\n# ", "\n## ").replace("\n#", "\n")).unwrap();
         assert!(
             parsed_file.contains_key("AUTORADIO_BWLIMIT") && !parsed_file.contains_key("AUTORADIO_DOMAIN"),
@@ -120,6 +169,10 @@ mod tests {
     fn errors_name_the_problem() {
         for (text, reason) in [
             ("max-client = 5", "max-client: there is no such setting"),
+            ("\nbwlimt = 5", "f: line 2: bwlimt: there is no such setting"),
+            ("bwlimt = 5", "did you mean bwlimit?"),
+            ("name = “a”", "typographic quotes"),
+            ("name = 'a'\nname = 'b'", "line 2: duplicate key"),
             ("max-clients = 'many'", "max-clients: invalid value 'many'"),
             ("domain = 'a.test'", "radioctl cluster set domain a.test"),
             ("[node]\nname = 'a'", "no sections"),

@@ -1,5 +1,5 @@
 //! Applies configuration written after installation, without a restart. `/etc/default/etcd` starts the cluster and
-//! `DOMAIN=` sets its first domain, in either order.
+//! `DOMAIN=` sets its first domain, in either order. Also reports the mistakes in the files.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use autoradio_watched::WatchExt;
 use bytes::Bytes;
 use tokio::{task::spawn_blocking, time::Instant};
 
-use super::status::waiting;
+use super::{mistakes::Mistakes, status::waiting};
 use crate::{
-    config::Layers,
+    config::{Layers, Warning},
     context::Context,
     daemon::{Daemon, SetupError, Start, StartError},
 };
@@ -23,18 +23,29 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum delay between retries.
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
-/// Applies the files now and after every change.
-pub(super) async fn follow(daemon: &Daemon) {
-    let (mut seen, mut due) = (None, None);
+/// What [`follow`] does with the files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// Reports their mistakes.
+    Report,
+    /// Also starts the cluster and sets its first domain.
+    Apply,
+}
+
+/// Processes the files now and after every change.
+pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
+    let (mut seen, mut due, mut mistakes) = (None, None, Mistakes::default());
     let mut backoff = Backoff::new(POLL_INTERVAL, RETRY_MAX);
     loop {
         let now = spawn_blocking(Layers::read).await.unwrap_or_else(|error| Err(error.to_string()));
         if seen.as_ref() != Some(&now) {
+            let warnings = warnings(now.clone()).await;
             if seen.is_some() {
                 tracing::info!("the configuration has changed; a cluster member applies it at its next start");
-                now.iter().flat_map(|layers| &layers.warnings).for_each(|complaint| tracing::warn!("{complaint}"));
+                warnings.iter().for_each(|warning| tracing::warn!("{}", warning.text));
             }
-            (seen, due) = (Some(now), Some(Instant::now()));
+            mistakes.set(warnings.into_iter().filter(|it| it.is_mistake).map(|it| it.text).collect());
+            (seen, due) = (Some(now), (mode == Mode::Apply).then(Instant::now));
             backoff.reset();
         } else if due.is_some_and(|at| at <= Instant::now()) {
             due = act(daemon, now).await.err().map(|reason| {
@@ -45,7 +56,18 @@ pub(super) async fn follow(daemon: &Daemon) {
                 Instant::now() + backoff.next_delay()
             });
         }
+        let problems = daemon.watch_context().value().ok().map(|context| context.metrics.stream.problems.clone());
+        mistakes.show(problems.as_ref());
         tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// The warnings that the next start would log. An `autoradio.toml` that would prevent that start counts as one.
+async fn warnings(layers: Result<Layers, String>) -> Vec<Warning> {
+    let checked = spawn_blocking(|| layers.map(Layers::without_new_errors)).await;
+    match checked.unwrap_or_else(|error| Err(error.to_string())) {
+        Ok(layers) => layers.warnings,
+        Err(reason) => vec![Warning { text: format!("the node will not start again: {reason}"), is_mistake: true }],
     }
 }
 

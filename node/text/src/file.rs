@@ -3,6 +3,12 @@
 //! Decoding never fails, because an invalid byte in a comment must not make a file unusable. A parser calls
 //! [`Line::check`] or [`TextFile::check`] on the parts that it uses, and gets a [`LineError`] for an invalid byte there.
 
+pub mod environment;
+pub mod password;
+pub mod pem;
+pub mod spelling;
+pub mod toml;
+
 use std::{fmt, ops::Range};
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
@@ -50,6 +56,13 @@ impl TextFile {
     /// Decodes UTF-8 or UTF-16, with or without a byte order mark.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Self {
+        // Reading a pipe up to its first LF byte leaves out the second byte of a line ending in UTF-16LE.
+        if bytes.len() % 2 == 1 && bytes.ends_with(b"\0\n") {
+            let completed = [bytes, b"\0"].concat();
+            if unicode_encoding(&completed) == Some(UTF_16LE) {
+                return Self::decode_as(&completed, UTF_16LE);
+            }
+        }
         Self::decode_as(bytes, unicode_encoding(bytes).unwrap_or(UTF_8))
     }
 
@@ -178,7 +191,7 @@ fn unicode_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
     let units = || bytes[..bytes.len().min(SAMPLE_BYTES)].chunks_exact(2);
     let ascii = |zero_at: usize| units().filter(|unit| unit[zero_at] == 0 && unit[1 - zero_at] != 0).count();
     let (encoding, count) = if ascii(1) >= ascii(0) { (UTF_16LE, ascii(1)) } else { (UTF_16BE, ascii(0)) };
-    (count > 0 && count * 4 >= units().count() && bytes.len() % 2 == 0).then_some(encoding)
+    (count > 1 && count * 4 >= units().count() && bytes.len() % 2 == 0).then_some(encoding)
 }
 
 /// Unifies line endings. Removes byte order marks from the start of every line, because `cat` leaves them there.
@@ -218,12 +231,18 @@ mod tests {
     }
 
     #[test]
+    fn first_line_of_a_pipe_in_utf_16_is_decoded() {
+        assert_eq!(text(b"\xff\xfen\0o\0\r\0\n").unwrap(), "no\n");
+        assert_eq!(text(b"y\0\n").unwrap(), "y\n");
+    }
+
+    #[test]
     fn errors_name_the_line_of_the_first_invalid_byte() {
         let expected = "line 2: the text is not valid UTF-8; save the file as UTF-8";
         for bytes in [&b"a\n\xe4\n\xe4"[..], b"a\r\xe4", b"\xef\xbb\xbfa\r\n\xe4"] {
             assert_eq!(text(bytes).unwrap_err(), expected);
         }
-        assert!(text(b"name=a long first line\nb\0").unwrap_err().starts_with("line 2: the line has a NUL byte"));
+        assert!(text(b"a\nb\0").unwrap_err().starts_with("line 2: the line has a NUL byte"));
     }
 
     #[test]

@@ -1,0 +1,48 @@
+//! Shows mistakes in the configuration files in `radioctl status`, until they are corrected.
+
+use autoradio_stream::problems::{Problem, Problems};
+
+/// Maximum number of mistakes shown, so that they leave room in the load report for problems with mounts.
+const SHOWN_MAX: usize = 5;
+
+/// The current mistakes, and the guards of those that are shown.
+#[derive(Debug, Default)]
+pub(super) struct Mistakes {
+    texts: Vec<String>,
+    shown: Vec<Problem>,
+}
+
+impl Mistakes {
+    /// Replaces the mistakes. They appear at the next call of [`Self::show`].
+    pub(super) fn set(&mut self, texts: Vec<String>) {
+        *self = Self { texts, shown: Vec::new() };
+    }
+
+    /// Raises the mistakes that are not shown yet. `problems` is `None` while the daemon has no running node.
+    pub(super) fn show(&mut self, problems: Option<&Problems>) {
+        let Some(problems) = problems else { return self.shown.clear() };
+        if !self.shown.is_empty() {
+            return;
+        }
+        let more = self.texts.len().saturating_sub(SHOWN_MAX);
+        let summary = (more > 0).then(|| format!("the log lists {more} more mistakes in the configuration"));
+        let texts = self.texts.iter().take(SHOWN_MAX).chain(&summary);
+        self.shown = texts.map(|text| problems.raise(text.trim_end_matches('.'))).collect();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn first_mistakes_are_shown_once_until_they_are_corrected() {
+        let (problems, mut mistakes) = (Problems::default(), Mistakes::default());
+        mistakes.set((1..=7).map(|line| line.to_string()).collect());
+        mistakes.show(Some(&problems));
+        mistakes.show(Some(&problems));
+        assert_eq!(problems.all(), ["1", "2", "3", "4", "5", "the log lists 2 more mistakes in the configuration"]);
+        mistakes.set(Vec::new());
+        assert!(problems.all().is_empty());
+    }
+}
