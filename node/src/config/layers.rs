@@ -115,24 +115,18 @@ impl Layers {
     /// Formats an invalid option. If a file set the option, the message names the file, the line and the variable.
     #[must_use]
     pub fn explain(&self, error: &ConfigError) -> String {
-        self.locate(error.option, &format!("--{}", error.option), &error.to_string())
+        match self.origins.get(error.option) {
+            Some(Entry { location, name, .. }) => format!("{location}: {name} sets {error}"),
+            None => error.to_string(),
+        }
     }
 
     /// Like [`Self::explain`], for an error from parsing [`Self::words`].
     #[must_use]
     pub fn explain_usage(&self, error: &clap::Error) -> String {
         let ((shown, option), message) = (invalid_argument(error), error.to_string());
-        match message.strip_prefix("error: ") {
-            Some(reason) => format!("error: {}", self.locate(&option, &shown, reason)),
-            None => message,
-        }
-    }
-
-    fn locate(&self, option: &str, shown: &str, message: &str) -> String {
-        match self.origins.get(option) {
-            Some(Entry { location, name, .. }) => format!("{location}: {}", message.replacen(shown, name, 1)),
-            None => message.to_owned(),
-        }
+        let Some(Entry { location, name, .. }) = self.origins.get(&option) else { return message };
+        format!("error: {location}: {}", message.trim_start_matches("error: ").replacen(&shown, name, 1))
     }
 }
 
@@ -246,9 +240,9 @@ mod tests {
     #[test]
     fn errors_name_the_file_the_line_and_the_variable() {
         for (defaults, toml, expected) in [
-            ("\nETCD_NAME=node 1", "", "/default:2: ETCD_NAME \"node 1\": use 1 to 63 letters"),
+            ("\nETCD_NAME=node 1", "", "/default:2: ETCD_NAME sets --name \"node 1\": use 1 to 63 letters"),
             ("AUTORADIO_BWLIMIT=fast", "", "/default:1: invalid value 'fast' for 'AUTORADIO_BWLIMIT'"),
-            ("", "\n\nhttp_listen = '80'", "/toml: line 3: http_listen \"80\": give ADDR:PORT"),
+            ("", "\n\nhttp_listen = '80'", "/toml: line 3: http_listen sets --http-listen \"80\": give ADDR:PORT"),
         ] {
             let layers = layers(RUN, defaults.as_bytes(), toml, &[]).unwrap().without_new_errors();
             let message = layers.first_error().unwrap().1;
