@@ -191,7 +191,7 @@ fn unicode_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
     let units = || bytes[..bytes.len().min(SAMPLE_BYTES)].chunks_exact(2);
     let ascii = |zero_at: usize| units().filter(|unit| unit[zero_at] == 0 && unit[1 - zero_at] != 0).count();
     let (encoding, count) = if ascii(1) >= ascii(0) { (UTF_16LE, ascii(1)) } else { (UTF_16BE, ascii(0)) };
-    (count > 1 && count * 4 >= units().count() && bytes.len() % 2 == 0).then_some(encoding)
+    (count > 1 && count * 4 >= units().count() && bytes.len().is_multiple_of(2)).then_some(encoding)
 }
 
 /// Unifies line endings. Removes byte order marks from the start of every line, because `cat` leaves them there.
