@@ -12,6 +12,8 @@ use std::{
     time::Duration,
 };
 
+use autoradio_text::file::TextFile;
+
 use crate::{
     args::{ClusterCommand, Command, UserCommand},
     dj::{DjCommand, SourceCommand},
@@ -218,10 +220,10 @@ fn prompt(question: &str, timeout: Duration) -> Result<Option<String>, CliError>
     let (sender, receiver) = mpsc::channel();
     // A read from standard input cannot time out, so a separate thread reads. That thread ends with the process.
     thread::spawn(move || {
-        let mut line = String::new();
-        let read = io::stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut line);
+        let mut line = Vec::new();
+        let read = io::stdin().lock().take(ANSWER_BYTES_MAX).read_until(b'\n', &mut line);
         // Ignore a failed send: after a timeout, the receiver has been dropped.
-        let _ = sender.send(read.is_ok().then_some(line));
+        let _ = sender.send(read.is_ok().then(|| TextFile::decode(&line).text().to_owned()));
     });
     let answer = receiver.recv_timeout(timeout).ok().flatten();
     if !answer.as_ref().is_some_and(|line| line.ends_with('\n') && io::stdin().is_terminal()) {

@@ -84,7 +84,9 @@ impl Login {
                     let token = token.map_err(|_| Status::internal("the server returned a malformed auth token"))?;
                     return Ok(Response::new(Bearer(Some(token))));
                 }
-                Err(status) if status.code() == Code::FailedPrecondition => return Ok(Response::new(Bearer::default())),
+                Err(status) if status.code() == Code::FailedPrecondition => {
+                    return Ok(Response::new(Bearer::default()));
+                }
                 Err(status) if status.code() == Code::InvalidArgument => {}
                 Err(status) => return Err(status),
             }

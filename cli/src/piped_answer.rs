@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use autoradio_text::file::TextFile;
 use nix::{
     fcntl::{SpliceFFlags, tee},
     poll::{PollFd, PollFlags, PollTimeout, poll},
@@ -29,7 +30,7 @@ pub(crate) fn take(input: BorrowedFd<'_>, timeout: Duration) -> io::Result<Optio
     let mut buffer = [0; PEEK_BYTES];
     let peeked = peek(&mut input, &mut buffer, timeout)?;
     let line = buffer[..peeked].split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
-    let (answer, length) = (parse(&String::from_utf8_lossy(line)), line.len());
+    let (answer, length) = (parse(TextFile::decode(line).text()), line.len());
     if answer.is_some() {
         input.read_exact(&mut buffer[..length])?;
     }

@@ -65,10 +65,14 @@ pub(crate) struct SendArgs {
 
 /// Sends until the input ends or SIGINT or SIGTERM arrives.
 pub(crate) fn run(args: &SendArgs, login: LoginArgs, ca: Option<PathBuf>, output: Output) -> Result<Exit, CliError> {
-    let settings = Settings::read(args, |name| std::env::var(name).ok(), |warning| {
-        // Ignore write errors, so that a closed standard error does not stop the stream.
-        let _unread = writeln!(io::stderr(), "radioctl: warning: {}", sanitize::line(&warning));
-    })?;
+    let settings = Settings::read(
+        args,
+        |name| std::env::var(name).ok(),
+        |warning| {
+            // Ignore write errors, so that a closed standard error does not stop the stream.
+            let _unread = writeln!(io::stderr(), "radioctl: warning: {}", sanitize::line(&warning));
+        },
+    )?;
     let user = login.user.unwrap_or(settings.user);
     let (user, password) = Login::of_user(user, login.password_file.as_deref(), settings.password)?.into_parts();
     let ca = ca.or(settings.ca).map(|path| tls::certificates_in(&path)).transpose()?.unwrap_or_default();

@@ -8,7 +8,7 @@ use clap::Parser;
 
 use crate::{
     config::{
-        Layers,
+        ConfigError, Layers,
         args::{Cli, CliCommand},
     },
     log, priority, process,
@@ -31,7 +31,7 @@ pub fn main() -> ExitCode {
     }
     autoradio_cluster::tls::install_provider();
     let layers = match Layers::read() {
-        Ok(layers) => layers,
+        Ok(layers) => layers.without_new_errors(),
         Err(reason) => {
             log::print_error(reason);
             return ExitCode::FAILURE;
@@ -41,7 +41,7 @@ pub fn main() -> ExitCode {
         Ok(cli) => cli,
         // Print the error here, because clap would echo the invalid argument unescaped and with its secrets.
         Err(error) if error.use_stderr() => {
-            eprint!("{}", sanitize::lines(&redact::urls_in(&error.to_string())));
+            eprint!("{}", sanitize::lines(&redact::urls_in(&layers.explain_usage(&error))));
             return ExitCode::from(USAGE_ERROR);
         }
         Err(help) => help.exit(),
@@ -53,15 +53,15 @@ pub fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
         for warning in &layers.warnings {
-            tracing::warn!("{warning}");
+            tracing::warn!("{}", warning.text);
         }
     }
-    let code = run(cli.command);
+    let code = run(cli.command, &layers);
     log::finish();
     code
 }
 
-fn run(command: CliCommand) -> ExitCode {
+fn run(command: CliCommand, layers: &Layers) -> ExitCode {
     let (runtime, ending) = match watchdog::runtime(Timeouts::DEFAULT) {
         Ok(watched) => watched,
         Err(error) => {
@@ -73,7 +73,8 @@ fn run(command: CliCommand) -> ExitCode {
     // Shut down with a timeout: dropping the runtime would wait forever for a hung disk or name server.
     runtime.shutdown_timeout(EXIT_TIMEOUT);
     ended.unwrap_or_else(|error| {
-        log::print_error(process::explain(&error));
+        let invalid = error.downcast_ref::<ConfigError>();
+        log::print_error(invalid.map_or_else(|| process::explain(&error), |invalid| layers.explain(invalid)));
         process::exit_code(&error)
     })
 }

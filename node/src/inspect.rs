@@ -99,7 +99,7 @@ async fn certificates(context: &Context) -> Vec<Certificate> {
 async fn file_valid_s(path: &Path) -> Option<(i64, i64)> {
     let path = path.to_owned();
     let pem = spawn_blocking(|| input::read_file(path, input::PEM_BYTES_MAX)).await.ok()?.ok()?;
-    valid_s(&CertificateDer::from_pem_slice(&pem).ok()?)
+    valid_s(&CertificateDer::from_pem_slice(&autoradio_text::file::pem::normalize(&pem)).ok()?)
 }
 
 fn valid_s(certificate: &CertificateDer<'_>) -> Option<(i64, i64)> {

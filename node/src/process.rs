@@ -137,6 +137,7 @@ pub async fn run(command: CliCommand, shutdown: &Shutdown) -> anyhow::Result<Exi
             return Err(error.into());
         }
     }
+    service::report_mistakes(&daemon);
     run_until_stopped(daemon, signals, shutdown).await
 }
 

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use autoradio_proto::admin::{DeleteHookRequest, HookInfo, ListHooksRequest};
+use autoradio_text::file::{LineError, TextFile};
 use clap::Subcommand;
 use serde_json::{Value, json};
 
@@ -41,9 +42,8 @@ impl Session {
         let (hook, done) = match command {
             HookCommand::Add { event, url } => {
                 let url = match url.as_str() {
-                    "-" => {
-                        String::from_utf8_lossy(&input::read(Path::new("-"), URL_INPUT_BYTES_MAX)?).trim().to_owned()
-                    }
+                    "-" => url_in(&input::read(Path::new("-"), URL_INPUT_BYTES_MAX)?)
+                        .map_err(|error| CliError::Usage(format!("standard input: {error}")))?,
                     url => url.to_owned(),
                 };
                 let call = async |mut ops: Ops| ops.add_hook(HookInfo { id: 0, event: event.clone(), url }).await;
@@ -63,6 +63,14 @@ impl Session {
         let to_text = || sanitize::line(&format!("Hook {} {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
         Ok(self.format_outcome(to_text, || json!({"hook": hook_json(&hook)})))
     }
+}
+
+/// The only line that is not blank or a comment.
+fn url_in(bytes: &[u8]) -> Result<String, LineError> {
+    let file = TextFile::decode(bytes);
+    let mut lines = file.entries();
+    let url = lines.next().map_or(Ok(""), |line| line.check(line.text))?;
+    lines.next().map_or_else(|| Ok(url.to_owned()), |extra| Err(extra.error("give only one URL, on one line")))
 }
 
 fn hook_json(hook: &HookInfo) -> Value {

@@ -61,7 +61,9 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
                 Ok(mount) => return Ok(mount),
                 Err(Mistake { key, reason }) => (key, format!("{name}: {reason}")),
             },
-            _ => (String::new(), format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]")),
+            _ => {
+                (String::new(), format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]"))
+            }
         };
         Err(format!("line {}: {reason}", file::line_at(&text, position(&text, &name, &key).unwrap_or(0))))
     };

@@ -161,7 +161,8 @@ mod tests {
     fn mistakes_name_their_line() {
         let (settings, warnings) = read(b"MOUNT=/a\nAUTORADIO_PASWORD=secret\nMOUNT=/b");
         assert_eq!(settings.unwrap().mount, "/b");
-        let unknown = "FILE:2: AUTORADIO_PASWORD is unknown and is ignored; the nearest known name is AUTORADIO_PASSWORD";
+        let unknown =
+            "FILE:2: AUTORADIO_PASWORD is unknown and is ignored; the nearest known name is AUTORADIO_PASSWORD";
         assert_eq!(warnings, [unknown, "FILE:3: MOUNT replaces the value on line 1"]);
         for (bytes, start) in [
             (&b"MOUNT=/a\nLISTEN=8000"[..], "FILE:2: LISTEN: give IP:PORT"),

@@ -8,8 +8,12 @@ use std::{
     },
 };
 
-use autoradio_icy::sender_messages::{Address, OUTSIDE_SLOT, Report, Request, SenderOptions, login_check};
+use autoradio_icy::{
+    response::ResponseHead,
+    sender_messages::{Address, OUTSIDE_SLOT, Report, Request, SenderOptions, login_check},
+};
 use autoradio_machine::SenderTurn;
+use bytes::BytesMut;
 use tokio::{
     io::AsyncReadExt,
     time::{sleep, timeout},
@@ -18,7 +22,7 @@ use tokio::{
 use crate::{
     Options, SendError,
     http::{connect, is_node, request},
-    link::Link,
+    link::{Connection, Link},
     paced_input::StreamInfo,
     probe::{ProbeResult, Probes},
     timeouts::RoundTrip,
@@ -124,10 +128,10 @@ impl Dialer {
     /// Checks the mount and the credentials without claiming the mount, by sending a metadata update with no song.
     /// Succeeds unless a node rejects it.
     pub(crate) async fn check_login(&self, nodes: Vec<Address>) -> Result<(), SendError> {
-        let Options { mount, user, password, .. } = &*self.options;
+        let Options { mount, user, .. } = &*self.options;
         for node in nodes {
-            let head = login_check(mount, &node.authority(), (user, password));
-            let exchange = async { request(&mut connect(&self.options, &node).await?.0, &head).await };
+            let head = |password: &str| login_check(mount, &node.authority(), (user, password));
+            let exchange = async { self.log_in(&mut connect(&self.options, &node).await?.0, &node, head).await };
             match timeout(self.round_trip.admission_timeout(), exchange).await {
                 Ok(Ok((response, ..))) if is_node(&response) => {
                     return match response.status {
@@ -142,24 +146,41 @@ impl Dialer {
         Ok(())
     }
 
+    /// Sends the request that `head` builds. After a 401, it reconnects and tries the next reading of the password.
+    async fn log_in(
+        &self,
+        connection: &mut Box<dyn Connection>,
+        node: &Address,
+        head: impl Fn(&str) -> String,
+    ) -> io::Result<(ResponseHead, BytesMut)> {
+        let mut rejection = None;
+        for (index, password) in self.options.passwords() {
+            if rejection.is_some() {
+                *connection = connect(&self.options, node).await?.0;
+            }
+            let (response, rest) = request(connection, &head(password)).await?;
+            if response.status != 401 || rest.starts_with(OUTSIDE_SLOT.as_bytes()) {
+                self.options.set_accepted(index);
+                return Ok((response, rest));
+            }
+            rejection = Some((response, rest));
+        }
+        rejection.ok_or_else(|| io::Error::other("there is no password to send"))
+    }
+
     async fn request_stream(
         &self,
         node: Address,
         ProbeResult { mut connection, is_node, round_trip }: ProbeResult,
         StreamInfo { content_type, ice }: &StreamInfo,
     ) -> io::Result<Result<(Link, Report), DialError>> {
-        let Options { mount, user, password, .. } = &*self.options;
-        let sender = SenderTurn { id: self.id, turn: self.turn.fetch_add(1, Ordering::Relaxed) };
-        let source_request = Request {
-            mount,
-            host: &node.authority(),
-            login: (user, password),
-            sender,
-            options: self.sender_options,
-            content_type,
-            ice,
+        let Options { mount, user, .. } = &*self.options;
+        let head = |password: &str| {
+            let sender = SenderTurn { id: self.id, turn: self.turn.fetch_add(1, Ordering::Relaxed) };
+            let (host, login) = (&node.authority(), (user.as_str(), password));
+            Request { mount, host, login, sender, options: self.sender_options, content_type, ice }.head()
         };
-        let (response, rest) = request(&mut connection, &source_request.head()).await?;
+        let (response, rest) = self.log_in(&mut connection, &node, head).await?;
         if response.status == 101 {
             let mut link = Link::new(node, connection, round_trip, rest);
             return link.report().await.map(|first| Ok((link, first)));

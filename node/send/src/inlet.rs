@@ -125,7 +125,9 @@ impl Inlet<'_> {
         let given = password.or_else(|| Some(head.basic_auth()?.1)).ok_or(RefusalReason::Unauthorized)?;
         // As on a node, the password may be preceded by the user name and a colon or comma.
         let bare = given.strip_prefix(self.options.user.as_str()).and_then(|rest| rest.strip_prefix([':', ',']));
-        let is_correct = |given: &str| bool::from(given.as_bytes().ct_eq(self.options.password.as_bytes()));
+        let is_correct = |given: &str| {
+            self.options.passwords().iter().any(|(_, known)| given.as_bytes().ct_eq(known.as_bytes()).into())
+        };
         if is_correct(&given) || bare.is_some_and(is_correct) {
             return Ok(());
         }

@@ -1,6 +1,9 @@
 //! The sender's options.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
 
 use autoradio_machine::MountName;
 use rustls::{ClientConfig, RootCertStore, crypto::ring, pki_types::CertificateDer};
@@ -16,7 +19,10 @@ pub struct Options {
     pub(crate) servers: Vec<(String, u16)>,
     pub(crate) tls: Option<TlsConnector>,
     pub(crate) user: String,
-    pub(crate) password: String,
+    /// The password, and other readings of it. Never empty.
+    passwords: Vec<String>,
+    /// The index of the password that a node accepted last.
+    accepted: AtomicUsize,
 }
 
 impl Options {
@@ -32,20 +38,66 @@ impl Options {
         ca: Vec<CertificateDer<'static>>,
     ) -> Result<Self, SendError> {
         let mount = MountName::parse(mount).map_err(SendError::Usage)?;
-        let urls = servers.split(',').map(|server| url(server.trim())).collect::<Result<Vec<_>, _>>()?;
-        let secure = urls.iter().filter(|url| url.scheme() == "https").count();
-        if secure > 0 && secure < urls.len() {
-            return Err(SendError::Usage(
-                "use https:// for all nodes or for none, because the same password is sent to every node".into(),
-            ));
-        }
+        let urls = urls(servers)?;
         let server = |url: &Url| {
             let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
             (host.to_owned(), url.port_or_known_default().unwrap_or_default())
         };
-        let tls = (secure > 0).then(|| connector(ca)).transpose()?;
-        Ok(Self { mount, servers: urls.iter().map(server).collect(), tls, user, password })
+        let tls = urls.iter().any(|url| url.scheme() == "https").then(|| connector(ca)).transpose()?;
+        Ok(Self {
+            mount,
+            servers: urls.iter().map(server).collect(),
+            tls,
+            user,
+            passwords: vec![password],
+            accepted: AtomicUsize::new(0),
+        })
     }
+
+    /// Adds passwords to try when a node rejects the first, because a password in a file can have several readings.
+    #[must_use]
+    pub fn with_other_passwords(mut self, others: &[String]) -> Self {
+        self.passwords.extend_from_slice(others);
+        self
+    }
+
+    /// Checks the `mount` argument of [`Self::new`].
+    ///
+    /// # Errors
+    /// The mount's path is invalid.
+    pub fn check_mount(mount: &str) -> Result<(), SendError> {
+        MountName::parse(mount).map(drop).map_err(SendError::Usage)
+    }
+
+    /// Checks the `servers` argument of [`Self::new`].
+    ///
+    /// # Errors
+    /// A server is invalid.
+    pub fn check_servers(servers: &str) -> Result<(), SendError> {
+        urls(servers).map(drop)
+    }
+
+    /// Every password with its index, starting with the one that a node accepted last.
+    pub(crate) fn passwords(&self) -> Vec<(usize, &str)> {
+        let mut all: Vec<_> = self.passwords.iter().map(String::as_str).enumerate().collect();
+        all.rotate_left(self.accepted.load(Ordering::Relaxed));
+        all
+    }
+
+    pub(crate) fn set_accepted(&self, index: usize) {
+        self.accepted.store(index, Ordering::Relaxed);
+    }
+}
+
+fn urls(servers: &str) -> Result<Vec<Url>, SendError> {
+    let urls = servers.split(',').map(|server| url(server.trim())).collect::<Result<Vec<_>, _>>()?;
+    let secure = urls.iter().filter(|url| url.scheme() == "https").count();
+    if secure > 0 && secure < urls.len() {
+        return Err(SendError::Usage(
+            "use https:// for all nodes or for none, because the same password is sent to every node".into(),
+        ));
+    }
+    Ok(urls)
 }
 
 fn url(server: &str) -> Result<Url, SendError> {

@@ -101,7 +101,8 @@ impl EnvironmentFiles {
         let existing = verbatim.map(|text| text.trim().to_owned());
         let value = match existing.filter(|text| value.as_ref() != Ok(text) && Path::new(text).exists()) {
             Some(existing) => {
-                let text = format!("{location}: {name} is read as {existing:?}, because that path exists; put it in quotes");
+                let text =
+                    format!("{location}: {name} is read as {existing:?}, because that path exists; put it in quotes");
                 self.warnings.push(Warning::note(text));
                 existing
             }
@@ -150,7 +151,8 @@ mod tests {
     #[test]
     fn comment_stays_part_of_a_path_that_exists() {
         let dir = tempfile::tempdir().unwrap();
-        let (plain, whole) = (format!("{}/data", dir.path().display()), format!("{}/data  # big", dir.path().display()));
+        let (plain, whole) =
+            (format!("{}/data", dir.path().display()), format!("{}/data  # big", dir.path().display()));
         let data_dir = || files(&[format!("ETCD_DATA_DIR={whole}\n").as_bytes()]).get("ETCD_DATA_DIR").unwrap();
         assert_eq!(data_dir(), plain);
         std::fs::create_dir(&whole).unwrap();

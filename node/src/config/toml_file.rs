@@ -66,7 +66,8 @@ fn parse(path: &str, bytes: &[u8]) -> Result<TomlFile, String> {
         let entry = Entry { location, name, value, was_unreadable: false };
         // TOML itself rejects a repeated key, but not the same key with dashes and with underscores.
         if let Some(Entry { location, name, .. }) = parsed.entries.insert(variable, entry.clone()) {
-            let text = format!("{location}: {name} is ignored, because {} is set too; remove one of the two", entry.name);
+            let text =
+                format!("{location}: {name} is ignored, because {} is set too; remove one of the two", entry.name);
             parsed.warnings.push(Warning::mistake(text));
         }
     }

@@ -138,7 +138,10 @@ mod tests {
         ] {
             let warning = in_file("f:2", name);
             assert!(!is_known(name) && warning.is_mistake, "{name}");
-            assert!(warning.text.starts_with(&format!("f:2: {name} ")) && warning.text.ends_with(nearest), "{warning:?}");
+            assert!(
+                warning.text.starts_with(&format!("f:2: {name} ")) && warning.text.ends_with(nearest),
+                "{warning:?}"
+            );
         }
     }
 
@@ -152,7 +155,8 @@ mod tests {
     #[test]
     fn only_close_misspellings_in_the_environment_are_reported() {
         assert!(in_environment("AUTORADIO_BWLIMT").unwrap().text.ends_with("AUTORADIO_BWLIMIT"));
-        for name in ["AUTORADIO_BWLIMIT", "AUTORADIO_SERVICE_HOST", "AUTORADIO_CONFIG_FILE", "AUTORADIO_TO", "DOMAINS"] {
+        for name in ["AUTORADIO_BWLIMIT", "AUTORADIO_SERVICE_HOST", "AUTORADIO_CONFIG_FILE", "AUTORADIO_TO", "DOMAINS"]
+        {
             assert_eq!(in_environment(name), None, "{name}");
         }
     }

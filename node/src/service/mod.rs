@@ -2,6 +2,7 @@
 
 mod files;
 mod idle_ports;
+mod mistakes;
 mod status;
 
 use std::{os::unix::fs::MetadataExt, path::Path};
@@ -17,8 +18,23 @@ const DATA_DIR: &str = "/var/lib/autoradio";
 pub(crate) fn start(daemon: &Daemon) {
     daemon.supervisor().supervise("service tasks", daemon.clone(), |daemon, stop| {
         Box::pin(async move {
-            let all = async { tokio::join!(files::follow(daemon), status::show(daemon), idle_ports::refuse(daemon)) };
+            let all = async {
+                tokio::join!(
+                    files::follow(daemon, files::Mode::Apply),
+                    status::show(daemon),
+                    idle_ports::refuse(daemon)
+                )
+            };
             stop.run_until_cancelled(all).await;
+        })
+    });
+}
+
+/// Starts only the task that reports mistakes in the files, for a daemon that `init` or `join` started.
+pub(crate) fn report_mistakes(daemon: &Daemon) {
+    daemon.supervisor().supervise("configuration check", daemon.clone(), |daemon, stop| {
+        Box::pin(async move {
+            stop.run_until_cancelled(files::follow(daemon, files::Mode::Report)).await;
         })
     });
 }

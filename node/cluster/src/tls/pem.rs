@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use autoradio_text::file::pem::{mistake, normalize};
 use rustls::pki_types::{
     CertificateDer, PrivateKeyDer,
     pem::{Error, PemObject},
@@ -11,21 +12,26 @@ use super::TlsError;
 
 /// Parses all certificates in a file. Fails if there are none.
 pub(super) fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let unusable = |reason: String| TlsError::InvalidContent { path: path.into(), wanted: "certificate", reason };
-    let all = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
+    let unusable = |otherwise: String| {
+        let reason = mistake(pem).map_or(otherwise, |mistake| mistake.to_string());
+        TlsError::InvalidContent { path: path.into(), wanted: "certificate", reason }
+    };
+    let all = CertificateDer::pem_slice_iter(&normalize(pem)).collect::<Result<Vec<_>, _>>();
     let all = all.map_err(|error| unusable(error.to_string()))?;
     if all.is_empty() { Err(unusable("expected PEM with a line -----BEGIN CERTIFICATE-----".into())) } else { Ok(all) }
 }
 
 /// Parses the first private key in a file.
 pub(super) fn key(pem: &[u8], path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
-    PrivateKeyDer::from_pem_slice(pem).map_err(|error| {
-        let reason = match error {
-            _ if is_encrypted(pem) => {
+    let normal = normalize(pem);
+    PrivateKeyDer::from_pem_slice(&normal).map_err(|error| {
+        let reason = match (mistake(pem), error) {
+            _ if is_encrypted(&normal) => {
                 "the key is encrypted; store it without a passphrase, readable only by the daemon".into()
             }
-            Error::NoItemsFound => "expected PEM with a line -----BEGIN PRIVATE KEY-----".into(),
-            other => other.to_string(),
+            (Some(mistake), _) => mistake.to_string(),
+            (None, Error::NoItemsFound) => "expected PEM with a line -----BEGIN PRIVATE KEY-----".into(),
+            (None, other) => other.to_string(),
         };
         TlsError::InvalidContent { path: path.into(), wanted: "private key", reason }
     })
@@ -53,10 +59,16 @@ mod tests {
     }
 
     #[test]
+    fn chain_joined_from_files_with_byte_order_marks_is_complete() {
+        let one = "\u{feff}-----BEGIN CERTIFICATE-----\r\nAAAA\r\n-----END CERTIFICATE-----";
+        assert_eq!(certificates(one.repeat(2).as_bytes(), Path::new("/c")).unwrap().len(), 2);
+    }
+
+    #[test]
     fn a_file_without_a_certificate_is_named() {
         let none = certificates(b"hello", Path::new("/c")).unwrap_err().to_string();
         assert!(none.starts_with("/c has no certificate: expected PEM"), "{none}");
         let cut = certificates(b"-----BEGIN CERTIFICATE-----\n!!\n", Path::new("/c")).unwrap_err().to_string();
-        assert!(cut.starts_with("/c has no certificate"), "{cut}");
+        assert!(cut.starts_with("/c has no certificate: line 2: "), "{cut}");
     }
 }

@@ -12,9 +12,10 @@ use std::{
 };
 
 use autoradio_runtime::input;
+use autoradio_text::file::TextFile;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
-use super::{JoinToken, TokenError};
+use super::{JoinToken, TokenError, token::PREFIX};
 
 /// The credential's name in systemd's `LoadCredential=`; see systemd.exec(5).
 const CREDENTIAL: &str = "join-token";
@@ -37,8 +38,15 @@ pub enum SecretError {
         source: io::Error,
     },
     /// The input is not a valid token.
-    #[error(transparent)]
-    Token(#[from] TokenError),
+    #[error("{from}: line {line}: {source}")]
+    Token {
+        /// The name of the input.
+        from: String,
+        /// The line that should hold the token.
+        line: usize,
+        /// What is wrong with the token.
+        source: TokenError,
+    },
     /// No token was given, and there is no terminal to prompt on.
     #[error(
         "a join token is needed, and there is no terminal to ask for it: pass --token-file FILE, --token-file - \
@@ -54,39 +62,54 @@ pub enum SecretError {
 /// [`SecretError`].
 pub fn read_token(file: Option<&Path>, credentials: Option<PathBuf>) -> Result<JoinToken, SecretError> {
     let credential = credentials.map(|folder| folder.join(CREDENTIAL)).filter(|path| path.exists());
-    let text = match (file, credential) {
-        (Some(path), _) if path == Path::new("-") => read_bounded(io::stdin().lock(), "standard input")?,
-        (Some(path), _) => read_file(path)?,
-        (None, Some(path)) => read_file(&path)?,
-        (None, None) if io::stdin().is_terminal() => prompt()?,
-        (None, None) => read_pipe().filter(|line| !line.trim().is_empty()).ok_or(SecretError::Missing)?,
-    };
-    Ok(text.parse()?)
+    match (file, credential) {
+        (Some(path), _) if path == Path::new("-") => read_bounded(io::stdin().lock(), "standard input"),
+        (Some(path), _) => read_file(path),
+        (None, Some(path)) => read_file(&path),
+        (None, None) if io::stdin().is_terminal() => find_token(prompt()?.as_bytes(), "the terminal"),
+        (None, None) => find_token(&read_pipe().ok_or(SecretError::Missing)?, "standard input"),
+    }
 }
 
-fn read_file(path: &Path) -> Result<String, SecretError> {
+fn read_file(path: &Path) -> Result<JoinToken, SecretError> {
     let from = path.display().to_string();
     let file = File::open(path).map_err(|source| SecretError::Read { from: from.clone(), source })?;
     read_bounded(file, &from)
 }
 
-fn read_bounded(from: impl Read, name: &str) -> Result<String, SecretError> {
-    let text = input::read(from, TOKEN_BYTES_MAX).and_then(|bytes| input::decode(&bytes));
-    text.map_err(|source| SecretError::Read { from: name.into(), source })
+fn read_bounded(from: impl Read, name: &str) -> Result<JoinToken, SecretError> {
+    let bytes = input::read(from, TOKEN_BYTES_MAX).map_err(|source| SecretError::Read { from: name.into(), source })?;
+    find_token(&bytes, name)
 }
 
-/// Reads a line from a piped standard input. `None` after a timeout, so that an idle open pipe cannot block startup.
-fn read_pipe() -> Option<String> {
+/// Parses the first word that starts like a token. Quotes, comments and other text around it are ignored.
+fn find_token(bytes: &[u8], from: &str) -> Result<JoinToken, SecretError> {
+    let file = TextFile::decode(bytes);
+    let found = file.entries().find_map(|line| {
+        let mut words = line.text.split(|c: char| !c.is_ascii_alphanumeric());
+        Some((line.number, words.find(|word| word.to_ascii_lowercase().starts_with(PREFIX))?))
+    });
+    let (line, word) = found.unwrap_or_else(|| (file.entries().next().map_or(1, |line| line.number), ""));
+    word.parse().map_err(|source| SecretError::Token { from: from.into(), line, source })
+}
+
+/// Reads a piped standard input up to the first line that is not blank or a comment. `None` if there is no such line
+/// in time, so that an idle open pipe cannot block startup.
+fn read_pipe() -> Option<Vec<u8>> {
     let (sender, receiver) = mpsc::channel();
     // Read on a separate thread, so that the wait can time out. If no input arrives, the thread lives until the process
     // exits.
     thread::spawn(move || {
-        let mut line = String::new();
-        let read = io::stdin().lock().take(TOKEN_BYTES_MAX).read_line(&mut line);
-        // Ignore a failed send, because the receiver is dropped after the timeout.
-        let _late = sender.send(read.is_ok().then_some(line));
+        let (mut pipe, mut bytes) = (io::stdin().lock().take(TOKEN_BYTES_MAX), Vec::new());
+        while pipe.read_until(b'\n', &mut bytes).is_ok_and(|length| length > 0) {
+            if TextFile::decode(&bytes).entries().next().is_some() {
+                // Ignore a failed send, because the receiver is dropped after the timeout.
+                let _late = sender.send(bytes);
+                return;
+            }
+        }
     });
-    receiver.recv_timeout(PIPE_TIMEOUT).ok().flatten()
+    receiver.recv_timeout(PIPE_TIMEOUT).ok()
 }
 
 /// Prompts for the token without echoing it.
@@ -126,6 +149,21 @@ impl Drop for EchoGuard {
 mod tests {
     use super::*;
     use crate::trust::Authority;
+
+    #[test]
+    fn token_is_found_among_marks_quotes_and_comments() {
+        let token = JoinToken::create(Authority::create(1).unwrap().certificate()).unwrap();
+        let word = token.reveal();
+        for bytes in [
+            format!("\u{feff}{word} \r\n").into_bytes(),
+            format!("\u{feff}“{word}”\u{a0}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            [b"# arj1old, gepr\xfcft\r\rTOKEN=", word.as_bytes(), b" # host2"].concat(),
+        ] {
+            assert_eq!(find_token(&bytes, "f").unwrap(), token);
+        }
+        let error = find_token(b"# host2\nhello", "f").unwrap_err().to_string();
+        assert!(error.starts_with("f: line 2: this is not a join token"), "{error}");
+    }
 
     #[test]
     fn a_file_beats_the_credential_and_errors_do_not_show_what_was_read() {

@@ -12,7 +12,7 @@ use super::{
 };
 
 /// Identifies a join token and its format version.
-const PREFIX: &str = "arj1";
+pub(super) const PREFIX: &str = "arj1";
 
 /// Length of the truncated CA hash. Finding another CA that matches these 128 bits is as hard as guessing the secret.
 pub(super) const CA_HASH_BYTES: usize = 16;

@@ -141,3 +141,21 @@ async fn permanent_error_ends_the_sender_before_an_encoder_connects() {
     assert!(matches!(ended().await, Err(SendError::Unauthorized(_))));
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sender_tries_the_other_readings_of_its_password() {
+    let cluster = Cluster::start(1).await;
+    let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
+    let login = base64::engine::general_purpose::STANDARD.decode(&mounted.login["Basic ".len()..]).unwrap();
+    let right = String::from_utf8(login).unwrap().split_once(':').unwrap().1.to_owned();
+    let to = http_addr(cluster.context(0)).to_string();
+    for (other, is_accepted) in [(right, true), ("wrong too".to_owned(), false)] {
+        let options = Options::new("/live", &to, ("source".into(), "wrong".into()), Vec::new()).unwrap();
+        let audio = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&audio, frames(0..10)).unwrap();
+        let (status, stop) = (watch::Sender::default(), CancellationToken::new());
+        let sent =
+            send(options.with_other_passwords(&[other]), Input::File(audio.reopen().unwrap()), &status, &stop).await;
+        assert!(if is_accepted { sent.is_ok() } else { matches!(sent, Err(SendError::Unauthorized(_))) }, "{sent:?}");
+    }
+}
