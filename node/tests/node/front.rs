@@ -25,6 +25,7 @@ mod lifecycle;
 mod panels;
 mod passwords;
 mod players;
+mod ports;
 mod relay;
 mod reporting;
 mod sender;

@@ -145,12 +145,25 @@ async fn restart_all(services: &mut [Service], sources: &mut [Source]) {
     }
 }
 
-async fn assert_seamless_restart(nodes: usize) {
+/// Makes the test's clients use an extra port instead of the HTTP port.
+async fn move_to_extra_port(service: &mut Service) {
+    service.http = crate::support::free_addr();
+    let (name, value) = ("extra-http-ports".into(), service.http.port().to_string());
+    let request = autoradio_proto::admin::SetSettingRequest { name, value };
+    let mut admin = AdminClient::connect(format!("http://{}", service.clients)).await.expect("it answers");
+    eventually("the cluster accepts the setting", async || admin.set_setting(request.clone()).await.ok()).await;
+    eventually("the port is open", async || TcpStream::connect(service.http).await.ok()).await;
+}
+
+async fn assert_seamless_restart(nodes: usize, uses_extra_port: bool) {
     let mut services = Service::cluster(nodes);
     for service in &services {
         let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
         eventually("it is ready", async || is_ok(&mut send(service.http, request).await.ok()?).await.then_some(()))
             .await;
+    }
+    if uses_extra_port {
+        move_to_extra_port(&mut services[0]).await;
     }
     let (mp3, ogg) = (numbered_frames(), Bytes::from(SONG.repeat(2)));
     let [chained, one_chain] = undisturbed(&ogg);
@@ -191,10 +204,15 @@ async fn assert_seamless_restart(nodes: usize) {
 
 #[tokio::test]
 async fn a_single_node_restarts_and_no_byte_is_lost_or_doubled() {
-    assert_seamless_restart(1).await;
+    assert_seamless_restart(1, false).await;
+}
+
+#[tokio::test]
+async fn extra_port_and_its_connections_survive_a_restart() {
+    assert_seamless_restart(1, true).await;
 }
 
 #[tokio::test]
 async fn three_nodes_signalled_at_once_restart_in_turn_and_no_byte_is_lost_or_doubled() {
-    assert_seamless_restart(3).await;
+    assert_seamless_restart(3, false).await;
 }

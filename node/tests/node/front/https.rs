@@ -118,6 +118,24 @@ async fn certificate_reload_keeps_listeners_and_bad_files_are_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn extra_port_serves_both_http_and_https() {
+    let (station, extra) = (Station::start().await, free_addr());
+    create(station.context(), "/live", MountSettings::default()).await;
+    super::ports::set_extra_ports(station.context(), &extra.port().to_string()).await.unwrap();
+    let (request, url) = (b"GET /live.m3u HTTP/1.0\r\n\r\n", format!("://n0.radio.test:{}/live", extra.port()));
+    eventually("the playlist keeps the scheme and the port", async || {
+        let mut stream = station.connect_to(extra, "http/1.1").await;
+        stream.write_all(request).await.unwrap();
+        rest(stream).await.contains(&format!("https{url}")).then_some(())
+    })
+    .await;
+    let mut plain = TcpStream::connect(extra).await.unwrap();
+    plain.write_all(request).await.unwrap();
+    assert!(super::read_to(&mut plain, &url).await.ends_with(&format!("http{url}")));
+    station.cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn https_urls_and_hsts_are_only_sent_over_https() {
     let station = Station::start().await;
     let context = station.context();

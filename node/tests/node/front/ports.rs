@@ -99,7 +99,8 @@ async fn busy_extra_port_is_reported_then_opened_and_closed() {
     start_encoder(&mut encoders, extra, "/live", &login).await;
     let (mut listener, _) = until_status(200, extra, "GET /live", "Icy-MetaData: 1\r\n").await;
     let url = format!("http://{extra}/live");
-    eventually("the playlist keeps the port", async || page(extra, "/live.m3u").await.contains(&url).then_some(())).await;
+    eventually("the playlist keeps the port", async || page(extra, "/live.m3u").await.contains(&url).then_some(()))
+        .await;
     assert!(!page(http_addr(context), "/live.m3u").await.contains(&url));
 
     set_extra_ports(context, "").await.unwrap();
@@ -133,7 +134,9 @@ async fn icecast_accepts_sources_until_it_gives_up_its_port() {
     assert_eq!(source["title"], "A&B", "{status}");
 
     let wrong = "Basic c291cmNlOndyb25n";
-    for (path, login, reason) in [("/0", wrong, "password"), ("/live", &login.login, "source"), ("/a/b", wrong, "mount")] {
+    for (path, login, reason) in
+        [("/0", wrong, "password"), ("/live", &login.login, "source"), ("/a/b", wrong, "mount")]
+    {
         until_status(401, icecast, &format!("SOURCE {path}"), &source_headers(login)).await;
         let is_it = |sentence: &String| sentence.contains(path) && sentence.contains(reason);
         let is_shown = async || rejected_sources::sentences(&context.view.now()).iter().any(is_it).then_some(());
