@@ -8,11 +8,12 @@ use autoradio_placement::fallback;
 use autoradio_proto::peer::listeners_request::Action;
 use tonic::{Code, Status};
 
-use super::{Page, PanelRequest, listeners, login::login, no_source};
+use super::{Page, PanelRequest, accounts, listeners, login::login, missing, no_source};
 use crate::{djs, error::from_refusal, mounts};
 
-const READ_COMMANDS: [&str; 7] =
-    ["stats", "listmounts", "listclients", "streamlist", "streamlist.txt", "updatemetadata", "buildm3u"];
+/// The commands that change nothing by default.
+const READ_COMMANDS: [&str; 8] =
+    ["stats", "listmounts", "listclients", "streamlist", "streamlist.txt", "updatemetadata", "buildm3u", "manageauth"];
 const WRITE_COMMANDS: [&str; 4] = ["killsource", "killclient", "moveclients", "fallbacks"];
 
 pub(super) async fn serve(call: &PanelRequest, command: &str) -> Page {
@@ -20,8 +21,6 @@ pub(super) async fn serve(call: &PanelRequest, command: &str) -> Page {
     let lists_destinations = command == "moveclients" && call.head.parameter("destination").is_none();
     if WRITE_COMMANDS.contains(&command) && !lists_destinations {
         call.may_change()?;
-    } else if command == "manageauth" {
-        return Err(Status::invalid_argument("manageauth is not supported; manage accounts with radioctl listener"));
     } else if !READ_COMMANDS.contains(&command) && !lists_destinations {
         let known = [&READ_COMMANDS[..], &WRITE_COMMANDS].concat().join(", ");
         return Err(Status::invalid_argument(format!("Unrecognised command; supported commands: metadata, {known}")));
@@ -38,6 +37,7 @@ pub(super) async fn serve(call: &PanelRequest, command: &str) -> Page {
         }
         ("updatemetadata", Some(mount)) => icecast::title_form(format, &call.station(mount)?),
         ("buildm3u", Some(mount)) => return playlist_with_login(call, mount),
+        ("manageauth", Some(mount)) => accounts::manage(call, &login.asker, mount).await?,
         ("killsource", Some(mount)) => kill_source(call, &login.asker, mount).await?,
         ("killclient", Some(mount)) => kill_client(call, mount, "id").await?,
         ("moveclients", Some(mount)) if lists_destinations => destinations(call, mount).await?,
@@ -45,10 +45,6 @@ pub(super) async fn serve(call: &PanelRequest, command: &str) -> Page {
         (_, Some(mount)) => set_fallback(call, &login.asker, mount).await?,
     };
     Ok((format.mime(), body))
-}
-
-fn missing(parameter: &str) -> Status {
-    Status::invalid_argument(format!("Missing parameter: {parameter}="))
 }
 
 /// Leaves out hidden mounts, because the Icecast that relays them would list them.

@@ -1,6 +1,7 @@
 //! Icecast's and SHOUTcast's admin pages, used by station control panels. Any node responds for the whole cluster on
 //! its HTTP port.
 
+mod accounts;
 mod icecast;
 mod listeners;
 mod login;
@@ -87,6 +88,10 @@ impl PanelRequest {
 /// The error for an unknown mount, in Icecast's wording.
 fn no_source() -> Status {
     Status::invalid_argument("Source does not exist")
+}
+
+fn missing(parameter: &str) -> Status {
+    Status::invalid_argument(format!("Missing parameter: {parameter}="))
 }
 
 /// Routes for the admin pages.

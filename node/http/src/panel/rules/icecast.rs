@@ -103,6 +103,24 @@ pub fn clients(format: Format, station: &Station<'_>, listeners: &[Listener]) ->
     })
 }
 
+/// Renders `/admin/manageauth`: the names of a mount's listener accounts, and the result of a change.
+#[must_use]
+pub fn accounts<'a>(
+    format: Format,
+    mount: &MountName,
+    names: impl Iterator<Item = &'a str>,
+    message: Option<&str>,
+) -> String {
+    format.document("icestats", |xml| {
+        xml.element("source", Some(("mount", mount.as_str())), |xml| {
+            names.for_each(|name| xml.element("User", None, |xml| xml.text("username", name)));
+        });
+        if let Some(message) = message {
+            xml.element("iceresponse", None, |xml| xml.text("message", message));
+        }
+    })
+}
+
 /// Renders `/admin/updatemetadata`. Its HTML is a form that sets the title.
 #[must_use]
 pub fn title_form(format: Format, station: &Station<'_>) -> String {

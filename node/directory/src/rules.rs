@@ -1,0 +1,116 @@
+//! Decides what the directory is told about each mount, without IO.
+
+pub(crate) mod protocol;
+pub(crate) mod schedule;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use autoradio_icy::{
+    audio_info::{sample_rate_and_channels, subtype},
+    paths::url_path,
+    response_heads::bitrate_kbit_per_s,
+    stream_info::{self, or_placeholder},
+    visibility::is_public,
+};
+use autoradio_machine::MountName;
+use autoradio_placement::{ClusterView, log_holders::LogHolders};
+use serde::{Deserialize, Serialize};
+
+/// The stored sessions, by mount.
+pub(crate) type Sessions = BTreeMap<MountName, Session>;
+
+/// An entry that the directory has accepted. Nodes of different releases read it, so fields must not be renamed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Session {
+    /// The directory's URL, which the entry's removal needs after the setting has changed.
+    pub(crate) directory: String,
+    /// The directory's `SID`. It authorizes changes to the entry, so it is never logged.
+    pub(crate) id: String,
+    /// The directory's `TouchFreq` at the time of the addition.
+    pub(crate) touch_interval_ms: Option<u64>,
+    pub(crate) listing: Listing,
+    /// The mod revision of the session's key.
+    #[serde(skip)]
+    pub(crate) revision: i64,
+}
+
+/// The details that only an addition can set. When one changes, the entry is removed and added again.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Listing {
+    name: String,
+    genre: String,
+    description: String,
+    url: String,
+    listen_url: String,
+    content_type: String,
+    subtype: String,
+}
+
+/// A public mount that is on air.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Broadcast {
+    pub(crate) listing: Listing,
+    kbit_per_s: Option<u64>,
+    sample_rate_and_channels: Option<(u32, u32)>,
+    title: String,
+    listeners: u64,
+    max_listeners: u64,
+}
+
+/// The public mounts that are on air. Empty unless the cluster has a directory and a domain.
+fn broadcasts(view: &ClusterView, sessions: &Sessions) -> BTreeMap<MountName, Broadcast> {
+    let Some(base_url) = base_url(view).filter(|_| !view.settings.directory.is_empty()) else { return BTreeMap::new() };
+    let names: Vec<_> = view.catalog.origins.keys().filter(|name| is_public(&view.catalog, name)).cloned().collect();
+    let logs = LogHolders::of_mounts(view, &names);
+    let on_air = |name: &MountName| Some((name.clone(), broadcast(view, &logs, &base_url, name, sessions.get(name))?));
+    names.iter().filter_map(on_air).collect()
+}
+
+/// The cluster's URL. The port is the first member's, so that it does not depend on which node announces.
+fn base_url(view: &ClusterView) -> Option<String> {
+    let domain = view.settings.domain()?;
+    Some(match view.catalog.members.values().map(|member| member.public.http_port).find(|port| *port != 0) {
+        None | Some(80) => format!("http://{domain}"),
+        Some(port) => format!("http://{domain}:{port}"),
+    })
+}
+
+/// Returns `None` if the mount's origin is unreachable, or has received no audio from its source yet.
+fn broadcast(
+    view: &ClusterView,
+    logs: &LogHolders<'_>,
+    base_url: &str,
+    name: &MountName,
+    session: Option<&Session>,
+) -> Option<Broadcast> {
+    let (catalog, claim) = (&view.catalog, view.catalog.origins.get(name)?);
+    let log = logs.on(name, claim.origin.node).filter(|log| log.epoch == claim.epoch)?;
+    let info = stream_info::of_mount(catalog, name);
+    // A fallback sends no details, so it keeps those of the source that it replaces.
+    let kept = session.filter(|_| claim.origin.is_fallback()).map(|session| &session.listing);
+    let detail = |key: &str, kept: Option<&String>| {
+        let value = info.get(key).filter(|value| !value.is_empty()).or(kept);
+        or_placeholder(key, value.map_or("", String::as_str)).to_owned()
+    };
+    let total_slots = || catalog.members.values().map(|member| u64::from(member.public.max_clients)).sum();
+    Some(Broadcast {
+        listing: Listing {
+            name: detail("name", kept.map(|kept| &kept.name)),
+            genre: detail("genre", kept.map(|kept| &kept.genre)),
+            description: detail("description", kept.map(|kept| &kept.description)),
+            url: detail("url", kept.map(|kept| &kept.url)),
+            listen_url: format!("{base_url}{}", url_path(name)),
+            content_type: logs.content_type(name, claim).to_owned(),
+            subtype: subtype(&log.codec),
+        },
+        kbit_per_s: bitrate_kbit_per_s(&info, log.bitrate_bits_per_s),
+        sample_rate_and_channels: sample_rate_and_channels(&log.codec),
+        title: log.title.text().to_owned(),
+        listeners: logs.listeners(name),
+        max_listeners: catalog.mounts.get(name)?.max_listeners.map_or_else(total_slots, u64::from),
+    })
+}
