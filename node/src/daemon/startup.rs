@@ -51,6 +51,8 @@ pub(super) async fn start(
         tasks: context.tasks.clone(),
         supervisor: context.supervisor.clone(),
     });
+    let (raft, view, problems) = (context.raft.clone(), context.view.clone(), context.metrics.stream.problems.clone());
+    autoradio_directory::start(autoradio_directory::Context { raft, view, problems }, &context.supervisor);
     autoradio_stream::start(http.claims.context());
     autoradio_sources::start(&context.sources, &http.claims);
     Ok(())

@@ -16,6 +16,7 @@ use crate::support::{Cluster, TIMEOUT, eventually};
 mod cache;
 mod capacity;
 mod crowd;
+mod directory;
 mod encoders;
 mod hls;
 mod https;
@@ -32,6 +33,7 @@ mod sender;
 mod short;
 mod status;
 mod untrusted;
+mod widgets;
 
 /// The `Authorization` header value for a mount's source.
 struct MountLogin {

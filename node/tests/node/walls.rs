@@ -7,7 +7,7 @@ use std::{
 };
 
 /// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 29] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 30] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("node/text", &[]),
@@ -22,6 +22,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 29] = [
     ("node/watchdog", &["runtime", "text"]),
     ("node/demo", &["runtime"]),
     ("node/cluster", &["machine", "placement", "proto", "runtime", "store", "text", "watched"]),
+    ("node/directory", &["cluster", "events", "icy", "machine", "placement", "runtime", "stream", "text"]),
     ("node/dns", &["machine", "placement", "runtime", "watched"]),
     ("node/etcd", &["bolt", "cluster", "machine", "placement", "proto", "runtime", "store", "watched"]),
     ("node/https", &["cluster", "machine", "placement", "runtime", "watched"]),
@@ -76,6 +77,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 29] = [
             "access",
             "admin",
             "demo",
+            "directory",
             "watchdog",
             "cluster",
             "dns",

@@ -168,7 +168,7 @@ pub const ROUTES: &[RouteEntry] = {
             Template("/admin/{command}"),
             IcecastAdmin,
             Access::Panel,
-            "Icecast's commands `stats`, `listmounts`, `listclients`, `killsource`, `killclient`, `moveclients`, `fallbacks`, `streamlist`, `streamlist.txt`, `updatemetadata` and `buildm3u`. With the suffix `.xsl`, the response is HTML.",
+            "Icecast's commands `stats`, `listmounts`, `listclients`, `killsource`, `killclient`, `moveclients`, `fallbacks`, `streamlist`, `streamlist.txt`, `updatemetadata`, `manageauth` and `buildm3u`. With the suffix `.xsl`, the response is HTML.",
         ),
         public(Exact("/admin/!POKE"), Poke, "Always 400. libshout uses this probe to identify the server."),
         RouteEntry {
