@@ -1,22 +1,23 @@
-//! `apply` and `import`: read the wanted mounts from a file and send them. The node computes the changes.
+//! `apply`: reads the wanted mounts from a file and sends them. The node computes the changes.
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
-use autoradio_proto::admin::{APPLY_BYTES_MAX, ApplyMountsRequest, MountChange, SettingChange};
+use autoradio_proto::admin::{APPLY_BYTES_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, SettingChange};
 use autoradio_runtime::input::size;
 use prost::Message;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
-use super::{Ops, import, mounts_file};
+use super::{Ops, mounts_file};
 use crate::{
-    command::{Outcome, Session},
+    command::{Outcome, RESPONSE_BYTES_MAX, Session},
     error::{CliError, Effect},
     exit::Exit,
     input, render,
 };
 
 /// Maximum size of a mounts file or an `icecast.xml`. It allows for 10,000 mounts of 1,600 bytes each.
-const FILE_BYTES_MAX: u64 = 16 << 20;
+pub(super) const FILE_BYTES_MAX: u64 = 16 << 20;
 /// Added to the request timeout for each mount. A slow disk takes a third of a second to commit a transaction of 64
 /// mounts.
 const TIME_PER_MOUNT: Duration = Duration::from_millis(5);
@@ -27,40 +28,38 @@ impl Session {
     pub(super) async fn apply(&self, file: &Path, prune: bool, dry_run: bool) -> Result<Outcome, CliError> {
         let mounts = mounts_file::read(&input::read(file, FILE_BYTES_MAX)?).map_err(invalid_file(file))?;
         let known_settings = autoradio_settings::clearable().map(String::from).collect();
-        self.send("apply", ApplyMountsRequest { mounts, known_settings, prune, dry_run, only_new: false }, &[]).await
-    }
-
-    pub(super) async fn import(
-        &self,
-        file: &Path,
-        extra_mounts: &[String],
-        except: &[String],
-        dry_run: bool,
-    ) -> Result<Outcome, CliError> {
-        let import::Import { mounts, notes } =
-            import::read(&input::read(file, FILE_BYTES_MAX)?, extra_mounts, except).map_err(invalid_file(file))?;
-        self.send("import", ApplyMountsRequest { mounts, dry_run, only_new: true, ..Default::default() }, &notes).await
-    }
-
-    async fn send(&self, command: &str, request: ApplyMountsRequest, notes: &[String]) -> Result<Outcome, CliError> {
-        if request.encoded_len() > APPLY_BYTES_MAX {
-            let limit = size(APPLY_BYTES_MAX as u64);
-            return Err(CliError::Usage(format!(
-                "{command}: the mounts' settings exceed the limit of {limit}; split the file"
-            )));
-        }
-        let dry_run = request.dry_run;
-        let effect = if dry_run { Effect::Reads } else { Effect::Changes };
-        let session = Self { timeout: self.timeout + extra_time(&request), ..self.clone() };
-        let reply = session.call_ops(command, effect, async |mut ops: Ops| ops.apply_mounts(request).await).await?;
-        let to_json = || {
-            let (changes, failure) =
-                (reply.changes.iter().map(change_to_json).collect::<Vec<_>>(), non_empty(&reply.failure));
-            json!({"dry_run": dry_run, "changes": changes, "unchanged": reply.unchanged, "notes": notes, "failure": failure})
-        };
+        let request = ApplyMountsRequest { mounts, known_settings, prune, dry_run, only_new: false };
+        check_size("apply", &request)?;
+        let ops = Ops::new(self.connect(Instant::now() + self.timeout).await?);
+        let reply = self.apply_mounts("apply", ops, request).await?;
         let exit = if reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
-        Ok(Outcome { exit, ..self.format_outcome(|| render::applied(&reply, notes, dry_run, self.style), to_json) })
+        let (to_text, to_json) =
+            (|| render::applied(&reply, dry_run, self.style), || reply_to_json(&reply, &[], dry_run));
+        Ok(Outcome { exit, ..self.format_outcome(to_text, to_json) })
     }
+
+    /// Sends the request, with a timeout that allows for its size.
+    pub(super) async fn apply_mounts(
+        &self,
+        command: &str,
+        ops: Ops,
+        request: ApplyMountsRequest,
+    ) -> Result<ApplyMountsReply, CliError> {
+        let effect = if request.dry_run { Effect::Reads } else { Effect::Changes };
+        let session = Self { timeout: self.timeout + extra_time(&request), ..self.clone() };
+        let mut ops = ops.max_decoding_message_size(RESPONSE_BYTES_MAX);
+        session.await_response(command, effect, Instant::now() + session.timeout, ops.apply_mounts(request)).await
+    }
+}
+
+pub(super) fn check_size(command: &str, request: &ApplyMountsRequest) -> Result<(), CliError> {
+    if request.encoded_len() > APPLY_BYTES_MAX {
+        let limit = size(APPLY_BYTES_MAX as u64);
+        return Err(CliError::Usage(format!(
+            "{command}: the mounts' settings exceed the limit of {limit}; split the file"
+        )));
+    }
+    Ok(())
 }
 
 fn extra_time(request: &ApplyMountsRequest) -> Duration {
@@ -69,13 +68,21 @@ fn extra_time(request: &ApplyMountsRequest) -> Duration {
     TIME_PER_MOUNT * times(request.mounts.len()) + TIME_PER_PASSWORD * times(given.collect::<BTreeSet<_>>().len())
 }
 
-fn invalid_file(file: &Path) -> impl Fn(String) -> CliError {
+pub(super) fn invalid_file(file: &Path) -> impl Fn(String) -> CliError {
     move |reason| CliError::Usage(format!("{}: {reason}", file.display()))
 }
 
+pub(super) fn reply_to_json(reply: &ApplyMountsReply, notes: &[String], dry_run: bool) -> Value {
+    let (changes, failure) = (reply.changes.iter().map(change_to_json).collect::<Vec<_>>(), non_empty(&reply.failure));
+    json!({"dry_run": dry_run, "changes": changes, "unchanged": reply.unchanged, "notes": notes, "failure": failure})
+}
+
+pub(super) fn setting_to_json(setting: &SettingChange) -> Value {
+    json!({"name": setting.name, "old": non_empty(&setting.old), "new": non_empty(&setting.new)})
+}
+
 fn change_to_json(change: &MountChange) -> Value {
-    let setting = |it: &SettingChange| json!({"name": it.name, "old": non_empty(&it.old), "new": non_empty(&it.new)});
-    let settings: Vec<_> = change.settings.iter().map(setting).collect();
+    let settings: Vec<_> = change.settings.iter().map(setting_to_json).collect();
     json!({"mount": change.name, "action": change.action, "settings": settings, "password": non_empty(&change.password)})
 }
 

@@ -5,7 +5,7 @@ use autoradio_text::shell;
 
 use super::{
     OutputStyle,
-    mount::encoder,
+    mount::{encoder, shoutcast},
     table::{Column, table},
     users::time,
 };
@@ -20,7 +20,9 @@ pub(crate) fn new_dj(mount: &MountInfo, dj: &DjInfo, password: &str) -> String {
         shell::quote(&mount.name),
         shell::quote(&dj.name)
     );
-    format!("{name} can stream to {path}{}.\n{}", times(dj), encoder(&own, password, &reset_hint))
+    // SHOUTcast has no username, so the DJ's name goes into the password.
+    let encoders = encoder(&own, password, &reset_hint) + &shoutcast(mount, &format!("{}:{password}", dj.name));
+    format!("{name} can stream to {path}{}.\n{encoders}", times(dj))
 }
 
 /// The table of a mount's DJs.

@@ -88,6 +88,7 @@ pub(crate) fn healthy() -> StatusReply {
         answered_by: "host1".into(),
         revision: 412,
         problems: Vec::new(),
+        rejected_sources: Vec::new(),
         without_majority: "Streams, sources and fallbacks go on; configuration changes need a majority.".into(),
     }
 }

@@ -3,7 +3,10 @@
 mod cluster_settings;
 mod dj;
 mod files;
+mod format;
+mod import;
 mod links;
+mod listener_urls;
 mod listening;
 mod members_and_backups;
 mod mount;
@@ -23,6 +26,7 @@ pub(crate) mod example;
 pub(crate) use cluster_settings::{setting, settings};
 pub(crate) use dj::{djs, new_dj};
 pub(crate) use files::files;
+pub(crate) use import::{ImportReport, imported};
 pub(crate) use listening::{added_bans, bans, deleted_bans, imported_listeners, listeners, new_listener, signed_link};
 pub(crate) use members_and_backups::{left, nodes, recovery, removed, restored};
 pub(crate) use mount::{created, list, reset, show};

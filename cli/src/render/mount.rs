@@ -1,16 +1,22 @@
 //! Text output for mounts: the list, one mount's details, and encoder instructions with a new password.
 
+use autoradio_machine::Mount;
 use autoradio_proto::admin::MountInfo;
 use autoradio_text::shell;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
-    OutputStyle, mount_settings,
+    OutputStyle, format,
+    listener_urls::listeners,
+    mount_settings,
     playing::{self, playing_sentence},
     table::{Column, pairs, table},
     units::{count, kbit},
 };
-use crate::{json::playlist_urls, on_air::playing_of, sanitize};
+use crate::{on_air::playing_of, sanitize};
+
+/// Stands for the password in `show-mount`, because only its hash is stored.
+const PASSWORD_PLACEHOLDER: &str = "PASSWORD";
 
 /// The table of all mounts, followed by a sentence for each mount that is impaired or has a waiting source.
 pub(crate) fn list(mounts: &[MountInfo], look: OutputStyle) -> String {
@@ -70,10 +76,11 @@ pub(crate) fn show(mount: &MountInfo) -> String {
 pub(crate) fn created(mount: &MountInfo, password: &str) -> String {
     let headline =
         format!("{} is ready. Encoders and listeners can connect to any node.\n", sanitize::line(&mount.name));
-    if mount.settings.as_ref().is_some_and(|settings| settings.relay.is_some() || settings.transcode.is_some()) {
+    if !needs_encoder(mount) {
         return headline + &listeners(mount) + &delegation_hint(mount);
     }
-    headline + &encoder(mount, password, &reset_command(mount)) + &listeners(mount) + &delegation_hint(mount)
+    let encoders = encoder(mount, password, &reset_command(mount)) + &shoutcast(mount, password);
+    headline + &encoders + &listeners(mount) + &delegation_hint(mount)
 }
 
 /// A hint to use a node's address instead of the domain. Most people create their first mount before they delegate the
@@ -95,6 +102,7 @@ pub(crate) fn reset(mount: &MountInfo, password: &str) -> String {
     let name = sanitize::line(&mount.name);
     format!("{name} has a new password; the old one no longer works.\n")
         + &encoder(mount, password, &reset_command(mount))
+        + &shoutcast(mount, password)
 }
 
 fn reset_command(mount: &MountInfo) -> String {
@@ -124,7 +132,7 @@ fn ffmpeg(mount: &MountInfo, password: &str) -> String {
     let urls = mount.listen_urls.iter().filter_map(|url| icecast_url(mount, url, password));
     let urls: Vec<_> = urls.map(shell::quote).collect();
     // Without `-rw_timeout`, ffmpeg takes minutes to notice that a machine has lost power.
-    let send = format!("ffmpeg -re -i show.flac {} -rw_timeout 4000000", output_options(&mount.name));
+    let send = format!("ffmpeg -re -i show.flac {} -rw_timeout 4000000", format::ffmpeg_options(mount));
     let loop_body = match urls.as_slice() {
         [] => return String::new(),
         [url] => format!("{send} {url}"),
@@ -136,30 +144,29 @@ fn ffmpeg(mount: &MountInfo, password: &str) -> String {
     )
 }
 
-/// ffmpeg's output options for the format that the mount's extension implies.
-fn output_options(name: &str) -> &'static str {
-    match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
-        "ogg" | "oga" => "-c:a libvorbis -b:a 128k -content_type application/ogg -f ogg",
-        "opus" => "-c:a libopus -b:a 96k -content_type application/ogg -f ogg",
-        "flac" => "-c:a flac -content_type application/ogg -f ogg",
-        "aac" => "-c:a aac -b:a 128k -content_type audio/aac -f adts",
-        _ => "-c:a libmp3lame -b:a 128k -content_type audio/mpeg -f mp3",
-    }
+/// The settings for a SHOUTcast v1 encoder, if the mount accepts one.
+pub(super) fn shoutcast(mount: &MountInfo, password: &str) -> String {
+    let settings = mount.settings.as_ref().filter(|settings| settings.shoutcast());
+    let Some((settings, (server, _))) = settings.zip(host_and_port(&mount.source_url)) else { return String::new() };
+    let audio_port = settings.shoutcast_port.unwrap_or(Mount::SHOUTCAST_PORT_DEFAULT.into());
+    let rows = [("server", server), ("port", audio_port.saturating_sub(1).to_string()), ("password", password.into())];
+    format!("\nEncoder (SHOUTcast v1)\n{}  The encoder sends its audio to the next port, {audio_port}.\n", pairs(&rows))
 }
 
-fn listeners(mount: &MountInfo) -> String {
-    let playlists = playlist_urls(mount).into_iter().map(|url| ("playlist", url));
-    let rows: Vec<_> = playlists.chain(mount.listen_urls.iter().cloned().map(|url| ("stream", url))).collect();
-    if rows.is_empty() { String::new() } else { format!("\nListeners\n{}", pairs(&rows)) }
+/// Whether the mount gets its audio from an encoder, and not from a relay or a transcoder.
+fn needs_encoder(mount: &MountInfo) -> bool {
+    mount.settings.as_ref().is_none_or(|settings| settings.relay.is_none() && settings.transcode.is_none())
 }
 
 fn urls(mount: &MountInfo) -> String {
-    let source = row_if_set("send to", &mount.source_url);
-    let text = listeners(mount);
-    match source {
-        Some(row) => format!("\nEncoder\n{}{text}", pairs(&[row])),
-        None => text,
+    let mut out = String::new();
+    if let Some(row) = row_if_set("send to", &mount.source_url) {
+        out += &format!("\nEncoder\n{}", pairs(&[row]));
     }
+    if needs_encoder(mount) {
+        out += &(ffmpeg(mount, PASSWORD_PLACEHOLDER) + &shoutcast(mount, PASSWORD_PLACEHOLDER));
+    }
+    out + &listeners(mount)
 }
 
 fn origin(mount: &MountInfo) -> String {
@@ -222,6 +229,8 @@ fn escape(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use autoradio_proto::admin::{MountSettings, RelaySettings};
+
     use super::{super::example, *};
     use crate::on_air::is_on_air;
 
@@ -251,6 +260,19 @@ mod tests {
         let quoted = r#"/it'\''s;$(b)'"$(printf '\342\200\256')"''"#;
         assert!(text.contains(&format!("radioctl reset-password '{quoted}\n")), "{text}");
         assert!(text.contains(&format!("{quoted}; done\n")) && !text.contains('\u{202e}'), "{text}");
+    }
+
+    #[test]
+    fn encoder_instructions_fit_the_kind_of_mount() {
+        let with = |settings| MountInfo { settings: Some(settings), ..example::mount("/a.mp3") };
+        let relay = with(MountSettings { relay: Some(RelaySettings::default()), ..MountSettings::default() });
+        for text in [created(&relay, "pw"), show(&relay)] {
+            assert!(!text.contains("ffmpeg") && text.contains("<autoradio-player"), "{text}");
+        }
+        let mount =
+            with(MountSettings { shoutcast: Some(true), shoutcast_port: Some(9_001), ..MountSettings::default() });
+        let expected = "Encoder (SHOUTcast v1)\n  server    radio.example.org\n  port      9000\n  password  pw\n";
+        assert!(created(&mount, "pw").contains(expected) && show(&mount).contains("port      9000"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
-//! Text output of `doctor`, `apply`, `import`, `hook` and `events`.
+//! Text output of `doctor`, `apply`, `hook` and `events`.
 
-use autoradio_proto::admin::{ApplyMountsReply, FindingInfo, HookInfo};
+use autoradio_proto::admin::{ApplyMountsReply, FindingInfo, HookInfo, SettingChange};
 use serde_json::Value;
 
 use super::{
@@ -33,21 +33,39 @@ pub(crate) fn findings(findings: &[FindingInfo], style: OutputStyle) -> String {
 }
 
 /// Lists the changes that were applied, or that a dry run would apply.
-pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool, style: OutputStyle) -> String {
-    let line = |colour, text: String| style.paint(colour, &sanitize::line(&text)) + "\n";
+pub(crate) fn applied(reply: &ApplyMountsReply, dry_run: bool, style: OutputStyle) -> String {
+    mount_changes(reply, style) + &notes_and_totals(reply, &[], dry_run, style)
+}
+
+fn line(style: OutputStyle, colour: Colour, text: &str) -> String {
+    style.paint(colour, &sanitize::line(text)) + "\n"
+}
+
+pub(super) fn mount_changes(reply: &ApplyMountsReply, style: OutputStyle) -> String {
     let mut out = String::new();
     for change in &reply.changes {
-        out += &line(Colour::Bold, format!("{} {}", change.action, change.name));
-        for setting in &change.settings {
-            let sides = [(Colour::Bad, '-', &setting.old), (Colour::Good, '+', &setting.new)];
-            for (colour, sign, value) in sides.into_iter().filter(|(.., value)| !value.is_empty()) {
-                out += &line(colour, format!("  {sign} {} = {value}", setting.name));
-            }
-        }
+        out += &line(style, Colour::Bold, &format!("{} {}", change.action, change.name));
+        out.extend(change.settings.iter().map(|setting| setting_change(setting, style)));
         if !change.password.is_empty() {
-            out += &line(Colour::Good, format!("  + password = {} (shown only once)", change.password));
+            out += &line(style, Colour::Good, &format!("  + password = {} (shown only once)", change.password));
         }
     }
+    out
+}
+
+pub(super) fn setting_change(setting: &SettingChange, style: OutputStyle) -> String {
+    let sides = [(Colour::Bad, '-', &setting.old), (Colour::Good, '+', &setting.new)];
+    let sides = sides.into_iter().filter(|(.., value)| !value.is_empty());
+    sides.map(|(colour, sign, value)| line(style, colour, &format!("  {sign} {} = {value}", setting.name))).collect()
+}
+
+pub(super) fn notes_and_totals(
+    reply: &ApplyMountsReply,
+    notes: &[String],
+    dry_run: bool,
+    style: OutputStyle,
+) -> String {
+    let mut out = String::new();
     out.extend(notes.iter().map(|note| format!("! {}\n", style.wrap(&sanitize::line(note), 2))));
     let [new, changed, gone] =
         ["create", "change", "delete"].map(|action| reply.changes.iter().filter(|it| it.action == action).count());
@@ -61,7 +79,7 @@ pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool,
         false => format!("{new} created, {changed} changed, {gone} deleted, {same} unchanged.\n"),
     };
     if !reply.failure.is_empty() {
-        out += &line(Colour::Bad, format!("The remaining changes failed: {}", reply.failure));
+        out += &line(style, Colour::Bad, &format!("The remaining changes failed: {}", reply.failure));
     }
     out
 }

@@ -90,9 +90,11 @@ fn share_lines(heights: &[Vec<usize>; 3], lines: usize) -> [usize; 3] {
 /// feed.
 fn warnings(reply: &StatusReply, style: OutputStyle) -> Vec<String> {
     let sign = style.paint(if reply.quorum { Colour::Warning } else { Colour::Bad }, "!");
-    let problems = reply.problems.iter().map(|problem| format!("{sign} {}\n", style.wrap(&sanitize::line(problem), 2)));
+    let warning = |text: &String| format!("{sign} {}\n", style.wrap(&sanitize::line(text), 2));
+    let problems = reply.problems.iter().map(warning);
     let impaired = mounts_by_urgency(reply).into_iter().take_while(|mount| playing_of(mount).impaired);
-    problems.chain(impaired.map(|mount| playing::warnings([playing::playing_sentence(mount)], style))).collect()
+    let impaired = impaired.map(|mount| playing::warnings([playing::playing_sentence(mount)], style));
+    problems.chain(impaired).chain(reply.rejected_sources.iter().map(warning)).collect()
 }
 
 /// Sorts the mounts: impaired mounts first, then by listener count, then mounts that are on air.

@@ -1,85 +1,129 @@
-//! An index of `icecast.xml`, so that importing a mount does not search the whole file. No IO.
+//! An index of `icecast.xml`, so that importing a mount does not search the whole file.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_runtime::input::size;
 
 use super::{
-    login, relay,
-    xml::{Element, children, is_default, is_true, text},
+    Remarks,
+    disk::{self, Disk},
+    relay,
+    roles::roles,
+    sockets::Sockets,
+    xml::{Element, children, is_default, is_true, take_text, text},
 };
 
-/// Maximum total size of the `<mount>` elements that are defaults or patterns. These elements are read again for every
-/// mount. Real files have one or two of them.
+/// Maximum total size of the default mounts, the mount patterns and the server's `<authentication>`. These elements are
+/// read again for every mount. Real files have two or three of them.
 const SHARED_BYTES_MAX: usize = 64 << 10;
 
 /// The characters that make a mount name a pattern.
 pub(super) const WILDCARDS: [char; 3] = ['*', '?', '['];
 
 /// The mounts and relays by name, and the server-wide settings.
+#[derive(Default)]
 pub(super) struct Config<'a> {
     named: BTreeMap<String, Vec<Element<'a>>>,
     /// Default and pattern mounts. A default without a name has no pattern and applies to all mounts.
     shared: Vec<(Option<glob::Pattern>, Element<'a>)>,
     pub(super) relays: BTreeMap<String, Element<'a>>,
     pub(super) fallbacks: BTreeSet<String>,
-    /// The name of every mount that the file mentions.
+    /// The fallbacks that are neither a known mount nor a file.
+    undefined_fallbacks: BTreeSet<String>,
+    /// The name of every mount that the file or the command line mentions.
     pub(super) names: BTreeSet<String>,
-    pub(super) restricts_listeners: bool,
-    pub(super) has_external_auth: bool,
-    pub(super) source_login: Option<(&'a str, &'a str)>,
+    pub(super) sockets: Sockets,
+    /// The server-wide roles.
+    pub(super) roles: Vec<Element<'a>>,
+    /// The server-wide `<source-password>`.
+    pub(super) source_password: Option<Element<'a>>,
     pub(super) relays_on_demand: bool,
 }
 
 impl<'a> Config<'a> {
-    pub(super) fn new(root: Element<'a>) -> Result<Self, String> {
-        let (mut named, mut shared) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
-        let (mut names, mut fallbacks, mut shared_bytes) = (BTreeSet::new(), BTreeSet::new(), 0);
-        for mount in children(root, "mount") {
+    /// Indexes the file. `more` names further mounts.
+    pub(super) fn new(
+        root: Element<'a>,
+        more: &[String],
+        disk: &mut Disk<'a>,
+        remarks: &mut Remarks,
+    ) -> Result<Self, String> {
+        let sections = children(root, "authentication").chain([root]);
+        let mut config = Self {
+            sockets: Sockets::read(root, remarks),
+            roles: roles(root).collect(),
+            source_password: sections
+                .filter(|it| text(*it, "source-password").is_some())
+                .find_map(|it| children(it, "source-password").last()),
+            relays_on_demand: take_text(root, "relays-on-demand").is_some_and(is_true),
+            ..Self::default()
+        };
+        config.index_mounts(root)?;
+        for element in root.descendants().filter(|it| it.has_tag_name("relay")) {
+            if let Some(local) = relay::local_mount(element) {
+                config.relays.entry(path(local)).or_insert(element);
+            }
+        }
+        let others = config.relays.keys().chain(config.sockets.shoutcast_ports.keys()).chain(more).map(String::as_str);
+        config.names.extend(others.chain(text(root, "shoutcast-mount")).map(path));
+        let undefined =
+            config.fallbacks.difference(&config.names).filter(|name| !disk::may_exist(&disk.web_path(name)));
+        config.undefined_fallbacks = undefined.cloned().collect();
+        config.names.extend(config.undefined_fallbacks.iter().cloned());
+        Ok(config)
+    }
+
+    fn index_mounts(&mut self, root: Element<'a>) -> Result<(), String> {
+        let mut shared_bytes: usize = children(root, "authentication").map(Element::source_bytes).sum();
+        // Icecast ignores a mount of any other type.
+        for mount in
+            children(root, "mount").filter(|it| matches!(it.attribute("type"), None | Some("normal" | "default")))
+        {
             let name = text(mount, "mount-name").map(path);
-            names.extend(name.clone().filter(|_| !is_default(&mount)));
-            fallbacks.extend(text(mount, "fallback-mount").map(path));
+            self.names.extend(name.clone().filter(|_| !is_default(&mount)));
+            self.fallbacks.extend(text(mount, "fallback-mount").map(path));
             match (name.as_deref().and_then(pattern), name) {
-                (None, Some(name)) => named.entry(name).or_default().push(mount),
+                (None, Some(name)) => self.named.entry(name).or_default().push(mount),
                 (None, None) if !is_default(&mount) => {}
                 (pattern, _) => {
                     shared_bytes += mount.source_bytes();
-                    shared.push((pattern, mount));
+                    self.shared.push((pattern, mount));
                 }
             }
             if shared_bytes > SHARED_BYTES_MAX {
-                let limit = size(SHARED_BYTES_MAX as u64);
-                return Err(format!("the default mounts and mount patterns exceed the limit of {limit}"));
+                break;
             }
         }
-        let mut relays = BTreeMap::new();
-        for element in root.descendants().filter(|it| it.has_tag_name("relay")) {
-            if let Some(local) = relay::local_mount(element) {
-                relays.entry(path(local)).or_insert(element);
-            }
+        if shared_bytes > SHARED_BYTES_MAX {
+            let limit = size(SHARED_BYTES_MAX as u64);
+            return Err(format!(
+                "the default mounts, mount patterns and server-wide roles exceed the limit of {limit}"
+            ));
         }
-        let shoutcast = children(root, "listen-socket").chain([root]).filter_map(|it| text(it, "shoutcast-mount"));
-        names.extend(fallbacks.iter().chain(relays.keys()).cloned().chain(shoutcast.map(path)));
-        Ok(Self {
-            named,
-            shared,
-            relays,
-            fallbacks,
-            names,
-            restricts_listeners: login::restricts_listeners(root),
-            has_external_auth: login::has_external_auth(root),
-            source_login: login::source_credentials(root),
-            relays_on_demand: text(root, "relays-on-demand").is_some_and(is_true),
-        })
+        Ok(())
     }
 
     /// The `<mount>` elements that apply to a name, in file order, with the defaults last.
     pub(super) fn layers(&self, name: &str) -> Vec<Element<'a>> {
-        let shared = self.shared.iter().filter(|(pattern, _)| pattern.as_ref().is_none_or(|it| it.matches(name)));
+        // As in Icecast, a wildcard does not match a slash.
+        let options = glob::MatchOptions { require_literal_separator: true, ..glob::MatchOptions::new() };
+        let shared =
+            self.shared.iter().filter(|(pattern, _)| pattern.as_ref().is_none_or(|it| it.matches_with(name, options)));
         let own = self.named.get(name).into_iter().flatten();
         let mut layers: Vec<_> = own.chain(shared.map(|(_, mount)| mount)).copied().collect();
         layers.sort_by_key(|mount| (is_default(mount), mount.index()));
         layers
+    }
+
+    pub(super) fn is_only_a_fallback(&self, name: &str) -> bool {
+        self.undefined_fallbacks.contains(name)
+    }
+
+    /// Records that one note covers all elements of a mount that is not imported. Returns the line of the first.
+    pub(super) fn mark_reported(&self, name: &str) -> Option<usize> {
+        let elements = || self.named.get(name).into_iter().flatten().chain(self.relays.get(name));
+        elements().for_each(|element| element.mark_reported());
+        elements().map(|element| element.line()).min()
     }
 }
 

@@ -1,9 +1,9 @@
 //! Decodes and parses an XML file, within limits that bound the parser's memory and time. No IO.
 
-use std::{borrow::Cow, collections::HashMap};
+use std::{collections::HashMap, ops::Range};
 
 use autoradio_runtime::input::size;
-use encoding_rs::{Encoding, WINDOWS_1252};
+use autoradio_text::file::TextFile;
 
 use super::{
     parser::{self, ENTITY_DEPTH_MAX},
@@ -19,24 +19,42 @@ const ENTITIES_MAX: usize = 256;
 /// Maximum total size of the text that the entity references expand to.
 const EXPANDED_BYTES_MAX: usize = 16 << 20;
 
-/// Decodes the file to text. A byte order mark determines the encoding. Without one, the order of preference is UTF-8
-/// (if valid), the encoding in the XML declaration, and Latin-1.
-pub(super) fn decode(bytes: &[u8]) -> Cow<'_, str> {
-    if let (None, Ok(text)) = (Encoding::for_bom(bytes), std::str::from_utf8(bytes)) {
-        return text.into();
-    }
-    let declared = || {
-        let declaration =
-            std::str::from_utf8(bytes.strip_prefix(b"<?xml")?.split(|byte| *byte == b'>').next()?).ok()?;
-        let encoding = Encoding::for_label(quoted(declaration.split_once("encoding")?.1).as_bytes())?;
-        (encoding.output_encoding() != encoding_rs::UTF_8).then_some(encoding)
+/// Decodes and parses the file. Bytes that are invalid in the file's encoding are tolerated only in comments.
+pub(super) fn read(bytes: &[u8]) -> Result<Document, String> {
+    let file = match declared_encoding(bytes) {
+        Some(label) => TextFile::decode_declared(bytes, label).map_err(|error| error.to_string())?,
+        None => TextFile::decode(bytes),
     };
-    declared().unwrap_or(WINDOWS_1252).decode(bytes).0
-}
-
-pub(super) fn parse(text: &str) -> Result<Document, String> {
+    let text = file.text();
+    for range in outside_comments(text) {
+        file.check(range).map_err(|error| {
+            format!("{error}, or name its encoding in the first line, as in <?xml version=\"1.0\" encoding=\"windows-1252\"?>")
+        })?;
+    }
     check_markup(text).and_then(|()| check_entities(text))?;
     parser::parse(text)
+}
+
+/// The encoding that the XML declaration names. The parser checks the declaration's syntax later.
+fn declared_encoding(bytes: &[u8]) -> Option<&str> {
+    let declaration = bytes.trim_ascii_start().strip_prefix(b"<?xml")?.split(|byte| *byte == b'>').next()?;
+    Some(quoted(std::str::from_utf8(declaration).ok()?.split_once("encoding")?.1)).filter(|label| !label.is_empty())
+}
+
+/// The byte ranges of `text` that are not comments.
+fn outside_comments(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let after = |from: usize, end: &str| text[from..].find(end).map_or(text.len(), |at| from + at + end.len());
+    let mut start = 0;
+    std::iter::from_fn(move || {
+        let (from, at) = (start, text[start..].find("<!").map_or(text.len(), |at| start + at));
+        let is_comment = text[at..].starts_with("<!--");
+        start = match &text[at..] {
+            _ if is_comment => after(at + "<!--".len(), "-->"),
+            rest if rest.starts_with("<![CDATA[") => after(at, "]]>"),
+            _ => after(at, "<!"),
+        };
+        (from < text.len()).then_some(from..if is_comment { at } else { start })
+    })
 }
 
 fn check_markup(text: &str) -> Result<(), String> {

@@ -1,50 +1,60 @@
-//! Reads the access rules for sources and listeners: passwords in Icecast 2.4, roles in 2.5.
+//! Finds the login with which encoders send to a mount. No IO.
 
-use super::xml::{Element, children, option, text};
+use autoradio_text::file::trim;
 
-/// The `<role>` elements of Icecast 2.5. In 2.4, `<authentication type="…">` is itself a role.
-fn roles(parent: Element<'_>) -> impl Iterator<Item = Element<'_>> {
-    let all = children(parent, "authentication").flat_map(|it| std::iter::once(it).chain(children(it, "role")));
-    all.filter(|role| role.has_attribute("type"))
+use super::{
+    config::Config,
+    roles::{self, kind, roles},
+    xml::{Element, option, take_option, take_text},
+};
+
+/// The well-known password from Icecast's example configuration.
+const EXAMPLE_PASSWORD: &str = "hackme";
+
+/// The username and the password of a mount's encoder.
+pub(super) struct SourceLogin<'a> {
+    /// Empty for the default.
+    pub(super) username: &'a str,
+    /// The password, or the reason why the mount gets a new one.
+    pub(super) password: Result<&'a str, &'static str>,
 }
 
-/// Whether the comma-separated list in `attribute` contains one of `words`.
-fn list_contains(role: Element<'_>, attribute: &str, words: &[&str]) -> bool {
-    let list = role.attribute(attribute).unwrap_or_default().to_ascii_lowercase();
-    list.split(',').any(|word| words.contains(&word.trim()))
-}
-
-/// The username and password for sources, from a `<mount>` or from the root element.
-pub(super) fn source_credentials(parent: Element<'_>) -> Option<(&str, &str)> {
-    let own = text(parent, "password").map(|password| (text(parent, "username").unwrap_or("source"), password));
-    let shared = children(parent, "authentication").chain([parent]).find_map(|it| text(it, "source-password"));
-    let by_role = roles(parent).filter(|role| role.attribute("type") == Some("static") && is_for_sources(*role));
-    let mut by_role = by_role.filter_map(|role| option(role, "username").zip(option(role, "password")));
-    own.or(shared.map(|password| ("source", password))).or_else(|| by_role.next())
-}
-
-fn is_for_sources(role: Element<'_>) -> bool {
-    let names_source_method =
-        |it| ["allow-method", "match-method", "method"].iter().any(|list| list_contains(it, list, &["source", "put"]));
-    names_source_method(role) || children(role, "acl").any(names_source_method)
-}
-
-/// Whether the element restricts who may listen. An unknown type of role counts as a restriction.
-pub(super) fn restricts_listeners(parent: Element<'_>) -> bool {
-    let denies = |it: Element<'_>| {
-        it.has_attribute("deny-all") || it.has_attribute("deny-web") || list_contains(it, "deny-method", &["get"])
+/// Searches the `<mount>` elements in `layers`, and then the server-wide settings.
+pub(super) fn source_login<'a>(config: &Config<'a>, layers: &[Element<'a>]) -> SourceLogin<'a> {
+    let username = || layers.iter().find_map(|mount| take_text(*mount, "username")).unwrap_or("source");
+    let with_password = |password| SourceLogin { username: username(), password: Ok(password) };
+    let of_mount = |mount: &Element<'a>| {
+        let for_sources = roles(*mount).filter(|role| roles::may_send(*role) || is_named_for_sources(*role));
+        take_text(*mount, "password").map(with_password).or_else(|| of_roles(for_sources))
     };
-    let applies_to_listeners =
-        |role: &Element<'_>| !role.has_attribute("match-method") || list_contains(*role, "match-method", &["get", "*"]);
-    roles(parent).filter(applies_to_listeners).any(|role| match role.attribute("type") {
-        Some("static") => false,
-        Some("anonymous") => denies(role) || children(role, "acl").any(denies),
-        Some("url") => option(role, "listener_add").or(option(role, "client_add")).is_some(),
-        _ => true,
-    })
+    let shared = || config.source_password.inspect(|it| it.mark_used(&[])).map(|it| with_password(trim(it.text())));
+    let of_server = || of_roles(config.roles.iter().copied().filter(|role| is_named_for_sources(*role)));
+    let missing = SourceLogin { username: "", password: Err("the file has no source password for this mount") };
+    let login = layers.iter().find_map(of_mount).or_else(shared).or_else(of_server).unwrap_or(missing);
+    if login.password == Ok(EXAMPLE_PASSWORD) {
+        let reason = "the password from Icecast's example configuration is replaced";
+        return SourceLogin { password: Err(reason), ..login };
+    }
+    login
 }
 
-/// Whether any role authenticates against an external program or file.
-pub(super) fn has_external_auth(parent: Element<'_>) -> bool {
-    roles(parent).any(|role| !matches!(role.attribute("type"), Some("static" | "anonymous")))
+fn is_named_for_sources(role: Element<'_>) -> bool {
+    roles::names_source_method(role) || option(role, "stream_auth").is_some()
+}
+
+/// The login of the first role that has one. A fixed login is preferred, because only that can be imported.
+fn of_roles<'a>(roles: impl Iterator<Item = Element<'a>>) -> Option<SourceLogin<'a>> {
+    let mut external = None;
+    for role in roles {
+        if kind(role) == "static" && option(role, "username").and(option(role, "password")).is_some() {
+            roles::mark_used(role);
+            let (username, password) = take_option(role, "username").zip(take_option(role, "password"))?;
+            return Some(SourceLogin { username: username.text, password: Ok(password.text) });
+        }
+        if !matches!(kind(role), "static" | "anonymous") {
+            let reason = "Icecast checked its encoders with a URL or a password file";
+            external = Some(SourceLogin { username: "", password: Err(reason) });
+        }
+    }
+    external
 }

@@ -1,7 +1,7 @@
 //! Builds a [`Document`] from the events of quick-xml.
 //!
 //! quick-xml only splits its input into events. This module expands entities and rejects XML that is not well-formed.
-//! It reads the entities in the document type declaration, and does not check the rest of that declaration.
+//! It reads the entities in the document type declaration, and rejects declarations that could change other content.
 
 use std::{collections::HashMap, fmt::Display, ops::Range};
 
@@ -12,7 +12,10 @@ use quick_xml::{
     name::{PrefixDeclaration, QName},
 };
 
-use super::tree::{Document, Node};
+use super::{
+    prolog,
+    tree::{Attribute, Document, Node},
+};
 
 /// Maximum total number of elements, text nodes and comments. A file of 10,000 mounts with 30 settings each has
 /// 900,000.
@@ -42,8 +45,6 @@ struct OpenElement {
     start: usize,
     /// The number of namespace prefixes that were in scope before this element.
     outer_prefixes: usize,
-    /// Whether the element has contained only text so far.
-    has_only_text: bool,
 }
 
 #[derive(Default)]
@@ -56,6 +57,8 @@ struct Parser<'a> {
     /// The position of each entity's value in `text`. `None` until the document type declaration has been read.
     entities: Option<HashMap<&'a str, Range<usize>>>,
     node_count: usize,
+    /// The number of line breaks before the current event. Content from an entity has the line of the reference.
+    line_breaks: usize,
     nested_references: usize,
     /// Whether the previous event was text. Adjacent texts count as one node.
     is_in_text: bool,
@@ -88,26 +91,36 @@ impl Parser<'_> {
                 }
                 Event::CData(content) if is_inside_root => self.add_text(&content.xml10_content())?,
                 Event::GeneralRef(reference) if is_inside_root => self.expand(&reference, at, depth)?,
+                Event::PI(_) if !is_instruction(&text[at..end]) => {
+                    return Err(self.error(at, "invalid processing instruction"));
+                }
                 Event::Comment(_) | Event::PI(_) => self.add_markup()?,
-                Event::Decl(declaration) if declaration.contains(['<', '>']) => {
-                    return Err(self.error(at, "the XML declaration must end with ?>"));
+                Event::Decl(_) if at == 0 => {
+                    prolog::check_declaration(&text[..end]).map_err(|it| self.error(at, it))?
                 }
-                Event::Decl(declaration) if at == 0 => drop(declaration.version().map_err(|it| self.error(at, it))?),
                 Event::DocType(_) if self.nodes.is_empty() && self.entities.is_none() => {
-                    self.entities = Some(declared_entities(text, at..end));
+                    let entities = prolog::declared_entities(text, at..end);
+                    self.entities = Some(entities.map_err(|(at, reason)| self.error(at, reason))?);
                 }
-                Event::Decl(_) | Event::DocType(_) => return Err(self.error(at, "misplaced declaration")),
+                Event::Decl(_) => return Err(self.error(at, "nothing may come before <?xml …?>")),
+                Event::DocType(_) => return Err(self.error(at, "misplaced <!DOCTYPE>")),
                 Event::Eof => {
                     let Some(open) = self.open[outer_elements..].last() else { return Ok(()) };
                     return Err(self.error(open.start, format!("<{}> is not closed", self.nodes[open.index].name)));
                 }
                 _ => return Err(self.error(at, "content outside the root element")),
             }
+            if depth == 0 {
+                self.line_breaks += text.as_bytes()[at..end].split(|byte| *byte == b'\n').count() - 1;
+            }
         }
     }
 
     fn start_element(&mut self, tag: &BytesStart<'_>, at: usize) -> Result<(), String> {
         self.add_markup()?;
+        if !has_separated_attributes(tag) {
+            return Err(self.error(at, "a space or a quote is missing between two attributes"));
+        }
         let outer_prefixes = self.prefixes.len();
         let (mut names, mut attributes) = (vec![tag.name()], Vec::new());
         for attribute in tag.attributes() {
@@ -118,19 +131,23 @@ impl Parser<'_> {
             let resolve = |name: &str| resolve_predefined_entity(name).or_else(|| self.text.get(self.entity(name)?));
             let value = attribute.normalized_value_with(XmlVersion::Explicit1_0, ENTITY_DEPTH_MAX, resolve);
             let value = value.map_err(|error| self.error(at, error))?.into_owned();
+            if let Some(c) = value.chars().find(|c| !is_xml_char(*c)) {
+                return Err(self.error(at, format!("the character {c:?} is not allowed")));
+            }
             match attribute.key.as_namespace_binding() {
                 Some(PrefixDeclaration::Named(prefix)) => self.prefixes.push(prefix.into()),
                 Some(PrefixDeclaration::Default) => {}
                 None => {
                     names.push(attribute.key);
-                    attributes.push((attribute.key.local_name().into_inner().into(), value));
+                    let name = attribute.key.local_name().into_inner().into();
+                    attributes.push(Attribute { name, value, ..Attribute::default() });
                 }
             }
         }
         names.into_iter().try_for_each(|name| self.check_name(name, at))?;
         let (name, parent) = (tag.local_name().into_inner().into(), self.open.last().map(|open| open.index));
-        self.open.push(OpenElement { index: self.nodes.len(), start: at, outer_prefixes, has_only_text: true });
-        self.nodes.push(Node { name, attributes, parent, ..Node::default() });
+        self.open.push(OpenElement { index: self.nodes.len(), start: at, outer_prefixes });
+        self.nodes.push(Node { name, attributes, parent, line: self.line_breaks + 1, ..Node::default() });
         Ok(())
     }
 
@@ -179,7 +196,7 @@ impl Parser<'_> {
     }
 
     fn add_text(&mut self, text: &str) -> Result<(), String> {
-        if let Some(open) = self.open.last().filter(|open| open.has_only_text) {
+        if let Some(open) = self.open.last() {
             self.nodes[open.index].text += text;
         }
         if std::mem::replace(&mut self.is_in_text, true) { Ok(()) } else { self.count_node() }
@@ -187,9 +204,6 @@ impl Parser<'_> {
 
     /// Records a node that is not text.
     fn add_markup(&mut self) -> Result<(), String> {
-        if let Some(open) = self.open.last_mut() {
-            open.has_only_text = false;
-        }
         self.is_in_text = false;
         self.count_node()
     }
@@ -208,33 +222,27 @@ impl Parser<'_> {
         let before = self.text.char_indices().take_while(|(offset, _)| *offset < at);
         let (line, column) =
             before.fold((1, 1), |(line, column), (_, c)| if c == '\n' { (line + 1, 1) } else { (line, column + 1) });
-        format!("the file is not valid XML: {reason} at {line}:{column}")
+        format!("line {line}: the file is not valid XML: {reason} at {line}:{column}")
     }
 }
 
-/// Finds the value of each internal entity in the document type declaration at `range`. If a name is declared twice,
-/// the first declaration wins. External entities and parameter entities are skipped, so referring to them is an error.
-fn declared_entities(text: &str, range: Range<usize>) -> HashMap<&str, Range<usize>> {
-    let (mut entities, mut rest) = (HashMap::new(), text.get(range.clone()).unwrap_or_default());
-    while let Some(found) = rest.find(['<', '"', '\'']) {
-        let (first, after) = rest[found..].split_at(1);
-        if let Some(declaration) = after.strip_prefix("!ENTITY")
-            && let Some((name, literal)) = declaration.trim_ascii_start().split_once(|c: char| c.is_ascii_whitespace())
-            && let Some((quote @ ("\"" | "'"), value)) = literal.trim_ascii_start().split_at_checked(1)
-            && let Some(length) = value.find(quote)
-        {
-            let start = range.end - value.len();
-            entities.entry(name).or_insert(start..start + length);
+/// Whether white space follows each attribute value except the last. quick-xml does not check this.
+fn has_separated_attributes(mut tag: &str) -> bool {
+    while let Some(at) = tag.find(['"', '\'']) {
+        let (quote, value) = tag[at..].split_at(1);
+        tag = value.split_once(quote).map_or("", |(_, rest)| rest);
+        if tag.starts_with(|c: char| !c.is_ascii_whitespace()) {
+            return false;
         }
-        let terminator = match first {
-            "<" if after.starts_with("!--") => "-->",
-            "<" if after.starts_with('?') => "?>",
-            "<" => "",
-            quote => quote,
-        };
-        rest = after.split_once(terminator).map_or("", |(_, rest)| rest);
     }
-    entities
+    true
+}
+
+/// Whether a processing instruction has a valid target.
+fn is_instruction(markup: &str) -> bool {
+    let content = markup.strip_prefix("<?").and_then(|it| it.strip_suffix("?>")).unwrap_or_default();
+    let target = content.split(|c: char| c.is_ascii_whitespace()).next().unwrap_or_default();
+    is_name(target) && !target.eq_ignore_ascii_case("xml")
 }
 
 /// The `Char` production of XML 1.0.
@@ -242,9 +250,9 @@ fn is_xml_char(c: char) -> bool {
     matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..)
 }
 
-/// The `Name` production of XML 1.0 without the colon, except that all characters from U+00C0 on are accepted.
-fn is_name(name: &str) -> bool {
-    let is_start = |c: char| c.is_ascii_alphabetic() || c == '_' || c >= '\u{c0}';
+/// The `Name` production of XML 1.0 without the colon, limited to letters and digits. Icecast's names are all ASCII.
+pub(super) fn is_name(name: &str) -> bool {
+    let is_start = |c: char| c.is_ascii_alphabetic() || c == '_' || (c >= '\u{c0}' && c.is_alphabetic());
     name.starts_with(is_start) && name.chars().all(|c| is_start(c) || matches!(c, '0'..='9' | '-' | '.' | '\u{b7}'))
 }
 
@@ -261,7 +269,7 @@ mod tests {
         .unwrap();
         let children = document.root_element().children();
         let children: Vec<_> = children.map(|it| (it.name(), it.text(), it.attribute("k"))).collect();
-        assert_eq!(children, [("b", "1<&2", Some("x&y!")), ("c", "x&y", None), ("d", "", None)]);
+        assert_eq!(children, [("b", "1<&23", Some("x&y!")), ("c", "x&y", None), ("d", "", None)]);
     }
 
     #[test]
@@ -274,6 +282,11 @@ mod tests {
             "<b k=1/></a>",
             "<b k='1' k='2'/></a>",
             "<b k='<'/></a>",
+            "<b k='1'l='2'/></a>",
+            "<b k='&#1;'/></a>",
+            "<b“/></a>",
+            "<?XML x?></a>",
+            "<? x?></a>",
             "<1/></a>",
             "<n:b/></a>",
             "<!-- -- --></a>",
@@ -287,6 +300,31 @@ mod tests {
             assert!(error.contains(" at 2:"), "{second_line}: {error}");
         }
         assert!(parse(" ").unwrap_err().contains("no root element"));
+    }
+
+    #[test]
+    fn malformed_declarations_are_rejected() {
+        for prolog in [
+            "<?xml version='1.0' encoding=latin1?>",
+            "<?xml version='1.0'encoding='latin1'?>",
+            "<?xml version='1.0' charset='latin1'?>",
+            "<?xml encoding='latin1'?>",
+            "<?xml version='1.0'><b?>",
+            "<!doctype a>",
+            "<!DOCTYPE a [<!ATTLIST mount type CDATA 'default'>]>",
+            "<!DOCTYPE a [<b/>]>",
+            "<!DOCTYPE a [<!ENTITY e 'x' 'y'>]>",
+            "<!DOCTYPE a [<!ENTITY e '&#60;b/>'>]>",
+        ] {
+            assert!(parse(&format!("{prolog}<a/>")).unwrap_err().starts_with("line 1: "), "{prolog}");
+        }
+        parse("<?xml version = '1.0' encoding=\"x\" standalone='no' ?><!DOCTYPE a SYSTEM 'a[1].dtd'><a/>").unwrap();
+    }
+
+    #[test]
+    fn elements_know_their_line() {
+        let document = parse("<!DOCTYPE a [\n<!ENTITY e '<c/>'>]>\n<a><!--\n--><b\n/>\n&e;</a>").unwrap();
+        assert_eq!(document.root_element().descendants().map(|it| it.line()).collect::<Vec<_>>(), [3, 4, 6]);
     }
 
     #[test]

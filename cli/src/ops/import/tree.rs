@@ -1,17 +1,32 @@
-//! A read-only tree of XML elements, stored in one vector so that deep nesting uses no stack.
+//! A tree of XML elements, stored in one vector so that deep nesting uses no stack.
+//!
+//! The tree records which elements and attributes the import has used, so that it can report all others.
+
+use std::cell::Cell;
+
+/// One attribute. Its name has no namespace prefix.
+#[derive(Debug, Default)]
+pub(super) struct Attribute {
+    pub(super) name: String,
+    pub(super) value: String,
+    pub(super) is_used: Cell<bool>,
+}
 
 /// One element. Names have no namespace prefix.
 #[derive(Debug, Default)]
 pub(super) struct Node {
     pub(super) name: String,
-    pub(super) attributes: Vec<(String, String)>,
-    /// The text before the first child element, comment or processing instruction.
+    pub(super) attributes: Vec<Attribute>,
+    /// The text that is directly in the element, without its comments and child elements.
     pub(super) text: String,
     pub(super) parent: Option<usize>,
     /// The index after the last descendant.
     pub(super) end: usize,
     /// The size of the element in the file, with its tags.
     pub(super) source_bytes: usize,
+    /// The line of the start tag, from 1.
+    pub(super) line: usize,
+    pub(super) is_used: Cell<bool>,
 }
 
 /// All elements in document order. The first is the root, which always exists.
@@ -58,7 +73,36 @@ impl<'a> Element<'a> {
     }
 
     pub(super) fn attribute(self, name: &str) -> Option<&'a str> {
-        self.node().attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
+        self.attributes().iter().find(|it| it.name == name).map(|it| it.value.as_str())
+    }
+
+    pub(super) fn attributes(self) -> &'a [Attribute] {
+        &self.node().attributes
+    }
+
+    pub(super) fn line(self) -> usize {
+        self.node().line
+    }
+
+    pub(super) fn is_used(self) -> bool {
+        self.node().is_used.get()
+    }
+
+    /// Records that the element and the named attributes are imported. Its children are not affected.
+    pub(super) fn mark_used(self, attributes: &[&str]) {
+        self.node().is_used.set(true);
+        self.attributes()
+            .iter()
+            .filter(|it| attributes.contains(&it.name.as_str()))
+            .for_each(|it| it.is_used.set(true));
+    }
+
+    /// Records that a note covers the element and everything in it.
+    pub(super) fn mark_reported(self) {
+        for element in self.descendants() {
+            element.node().is_used.set(true);
+            element.attributes().iter().for_each(|it| it.is_used.set(true));
+        }
     }
 
     pub(super) fn has_attribute(self, name: &str) -> bool {

@@ -1,0 +1,137 @@
+//! Reports every element and attribute that the import has not used. No IO.
+//!
+//! The report comes from the marks in the tree, not from a list of known elements. The table here only adds advice.
+
+use std::collections::HashMap;
+
+use autoradio_text::file::trim;
+
+use super::xml::Element;
+
+/// Maximum length of a name or value that a note quotes, in characters. Icecast's longest name has 24.
+const QUOTED_CHARS_MAX: usize = 64;
+/// Attributes that identify their element and are never secret.
+const SHOWN_ATTRIBUTES: [&str; 3] = ["type", "name", "source"];
+/// Sections that have no effect if they are empty.
+const SECTIONS: [&str; 7] = ["icecast", "limits", "paths", "logging", "security", "tls-context", "http-headers"];
+
+/// Advice by the names of elements, options and attributes. An element without an entry gets its parent's advice.
+const ADVICE: &[(&str, &str)] = &[
+    (
+        "burst-size burst-on-connect",
+        "the burst is measured in seconds (5 s by default); set it with edit-mount --burst",
+    ),
+    (
+        "on-connect on-disconnect event-bindings kartoffelsalat mount_add mount_remove",
+        "use a webhook instead; see radioctl hook add",
+    ),
+    ("fallback-override", "listeners always return to the source when it reconnects"),
+    ("fallback-when-full", "a full mount rejects new listeners"),
+    (
+        "master-server master-server-port master-update-interval master-username master-password",
+        "relay each mount of the master server with create-mount --relay",
+    ),
+    ("relay-user relay-password", "other servers relay each mount as a listener; there is no master relay"),
+    ("include", "wrap each included file in an <icecast> element and import it separately"),
+    ("clients", "use --max-clients on each node"),
+    ("sources queue-size client-timeout header-timeout", "the nodes have their own limits"),
+    ("source-timeout", "the default is 2 minutes; set it with edit-mount --source-timeout"),
+    ("accesslog", "use --access-log on each node"),
+    ("playlistlog", "song titles are events; see radioctl events title and radioctl hook add"),
+    ("logging logdir", "the nodes log to standard error or the journal"),
+    (
+        "ssl-certificate tls-certificate ssl-private-key ssl-allowed-ciphers tls-allowed-ciphers tls-context",
+        "the nodes serve HTTPS with their own certificates; see radioctl doctor",
+    ),
+    ("admin-user admin-password", "panels log in with a mount's password, or as a user from radioctl user add"),
+    ("hostname", "set the cluster's domain with radioctl cluster set domain"),
+    ("bind-address", "the nodes listen on the addresses of their own HTTP port"),
+    ("geoipdb", "copy the file to each node, and run radioctl cluster set country-database"),
+    ("webroot adminroot fileserve", "the nodes serve their own pages, and no files from a folder"),
+    ("basedir chroot changeowner pidfile", "the service manager sets the user and the sandbox"),
+    ("bitrate subtype", "the nodes read the format from the stream"),
+    ("allow_duplicate_users connections-per-user", "an account can be used by several listeners at once"),
+    ("stream_auth", "encoders log in with the mount's password, or as a DJ from radioctl dj create"),
+    ("role", "no imported mount uses it; for more logins, see radioctl dj create, listener add and user add"),
+    ("directory yp-directory", "a cluster has one directory, which sets the interval"),
+    (
+        "mount-name source-password username password stream-name stream-description stream-url genre charset public hidden \
+         intro fallback-mount max-listeners max-listener-duration shoutcast-mount port",
+        "it applies to no imported mount, or another element takes precedence",
+    ),
+];
+
+/// One note for each kind of unused element or attribute, with all its lines, in the order of the file.
+pub(super) fn notes(root: Element<'_>) -> Vec<String> {
+    let (mut kinds, mut positions) = (Vec::<(String, &str, Vec<usize>)>::new(), HashMap::new());
+    for element in root.descendants() {
+        for (what, advice) in unused_parts(element) {
+            let position = *positions.entry(what.clone()).or_insert(kinds.len());
+            if position == kinds.len() {
+                kinds.push((what, advice, Vec::new()));
+            }
+            kinds[position].2.push(element.line());
+        }
+    }
+    let note = |(what, advice, mut lines): (String, &str, Vec<usize>)| {
+        lines.dedup();
+        let (word, lines) =
+            (if lines.len() == 1 { "line" } else { "lines" }, lines.iter().map(usize::to_string).collect::<Vec<_>>());
+        format!("{word} {}: {what} is not imported: {advice}.", lines.join(", "))
+    };
+    kinds.into_iter().map(note).collect()
+}
+
+/// Describes the element if it is unused, or else its unused attributes, each with advice.
+fn unused_parts(element: Element<'_>) -> Vec<(String, &'static str)> {
+    let (has_children, has_text) = (element.children().next().is_some(), !trim(element.text()).is_empty());
+    let is_empty_section = !has_text && SECTIONS.contains(&element.name());
+    let has_attributes = !element.attributes().is_empty();
+    let is_dropped = if has_children {
+        has_attributes && !element.children().any(Element::is_used)
+    } else {
+        has_attributes || !is_empty_section
+    };
+    if !element.is_used() && is_dropped {
+        return vec![(describe(element), advice(element))];
+    }
+    // The notes about its children name an element that has children.
+    let unused = element.attributes().iter().filter(|it| !it.is_used.get());
+    let mut parts: Vec<_> = unused
+        .map(|it| {
+            let what = format!("the attribute {} of <{}>", short(&it.name), short(element.name()));
+            (what, advice_for(&it.name).unwrap_or_else(|| advice(element)))
+        })
+        .collect();
+    if has_children && has_text {
+        parts.push((format!("the text between the elements in <{}>", short(element.name())), "it is not a setting"));
+    }
+    parts
+}
+
+/// The start tag with all attributes, but without values that could be secret, followed by the parent.
+fn describe(element: Element<'_>) -> String {
+    let attribute = |name: &str, value: &str| {
+        format!(" {}=\"{}\"", short(name), if SHOWN_ATTRIBUTES.contains(&name) { short(value) } else { "…" })
+    };
+    let attributes: Vec<_> = element.attributes().iter().map(|it| attribute(&it.name, &it.value)).collect();
+    let parent = element.parent_element().filter(|it| it.parent_element().is_some());
+    let place = parent.map(|it| format!(" in <{}>", short(it.name()))).unwrap_or_default();
+    format!("<{}{}>{place}", short(element.name()), attributes.concat())
+}
+
+fn advice(element: Element<'_>) -> &'static str {
+    // Icecast's deepest element is four levels below the root.
+    let mut upwards = std::iter::successors(Some(element), |it| it.parent_element()).take(4);
+    let option = element.attribute("name").filter(|name| element.has_tag_name("option") && name.contains('_'));
+    let found = option.and_then(advice_for).or_else(|| upwards.find_map(|it| advice_for(it.name())));
+    found.unwrap_or("autoradio has no equivalent")
+}
+
+fn advice_for(name: &str) -> Option<&'static str> {
+    ADVICE.iter().find(|(names, _)| names.split(' ').any(|it| it == name)).map(|(_, advice)| *advice)
+}
+
+fn short(text: &str) -> &str {
+    text.char_indices().nth(QUOTED_CHARS_MAX).map_or(text, |(end, _)| &text[..end])
+}

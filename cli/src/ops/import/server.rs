@@ -1,0 +1,66 @@
+//! Converts the server-wide settings other than sockets: directories, address lists and aliases.
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::{BanTarget, Setting};
+
+use super::{
+    Remarks,
+    disk::Disk,
+    protection::{self, Protection},
+    roles::roles,
+    xml::{Element, children, take_in, take_text, text},
+};
+
+/// The URL of the first usable directory, in the form of Icecast 2.4 or 2.5.
+pub(super) fn directory(root: Element<'_>, remarks: &mut Remarks) -> Option<String> {
+    root.children().find_map(|element| {
+        let url = match element.name() {
+            "directory" => take_text(element, "yp-url")?,
+            "yp-directory" => element.attribute("url").inspect(|_| element.mark_used(&["url"]))?,
+            _ => return None,
+        };
+        Setting::Directory.parse(url).inspect_err(|reason| remarks.not_imported(element, reason)).ok()
+    })
+}
+
+pub(super) fn bans(root: Element<'_>, disk: &Disk<'_>, remarks: &mut Remarks) -> BTreeSet<BanTarget> {
+    let Some(file) = take_in(root, "paths", "deny-ip") else { return BTreeSet::new() };
+    disk.bans(file.text, &mut remarks.notes).unwrap_or_else(|reason| {
+        remarks.not_imported(file.element, &format!("{reason}. Until you import it, its addresses are not banned"));
+        BTreeSet::new()
+    })
+}
+
+/// The reason why no mount can be imported, if the server restricts listeners in a way that autoradio cannot.
+pub(super) fn unsupported_restriction(root: Element<'_>) -> Option<String> {
+    let advice = "enforce that with a firewall, and import a copy of the file without it";
+    if let Some(list) = take_in(root, "paths", "allow-ip") {
+        return Some(format!("<allow-ip> in line {} admits only listed addresses; {advice}", list.element.line()));
+    }
+    let is_open = |socket: &Element<'_>| matches!(protection::evaluate(roles(*socket)), Ok(Protection::Open(_)));
+    let socket = children(root, "listen-socket").find(|socket| !is_open(socket))?;
+    Some(format!("the <listen-socket> in line {} restricts who may listen on its port; {advice}", socket.line()))
+}
+
+/// Tells the listeners of each alias which URL to use. The aliases themselves are reported as not imported.
+pub(super) fn aliases(root: Element<'_>, remarks: &mut Remarks) {
+    for alias in
+        children(root, "paths").flat_map(Element::children).filter(|it| matches!(it.name(), "alias" | "resource"))
+    {
+        match (alias.attribute("source"), alias.attribute("destination").or(alias.attribute("dest"))) {
+            // A node serves its status page at the same path.
+            (Some("/"), Some("/status.xsl")) => alias.mark_used(&["source", "destination", "dest"]),
+            (Some(source), Some(destination)) if source != destination => remarks
+                .must_change
+                .push(format!("Links to the alias {source} (line {}) must use {destination} instead.", alias.line())),
+            _ => {}
+        }
+    }
+}
+
+/// What the operator does after the import.
+pub(super) fn next_step(root: Element<'_>) -> String {
+    let name = text(root, "hostname").filter(|name| *name != "localhost").unwrap_or("the server's name");
+    format!("To switch over, stop Icecast and point {name} at the nodes.")
+}
