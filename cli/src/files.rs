@@ -67,7 +67,7 @@ impl Session {
     }
 
     /// Uploads a file in chunks. The timeout applies to each chunk separately.
-    async fn put_file(&self, path: &Path, name: &str) -> Result<Outcome, CliError> {
+    pub(crate) async fn put_file(&self, path: &Path, name: &str) -> Result<Outcome, CliError> {
         let unreadable = |error: std::io::Error| CliError::File { path: path.into(), reason: error.to_string() };
         let mut file = File::open(path).await.map_err(unreadable)?;
         let total_bytes = file.metadata().await.map_err(unreadable)?.len();

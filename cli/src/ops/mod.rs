@@ -58,7 +58,7 @@ pub(crate) enum OpsCommand {
         #[arg(short, long)]
         yes: bool,
     },
-    /// Import mounts, relays and source passwords from Icecast 2.4 or 2.5; existing mounts are not changed
+    /// Import mounts, passwords, ports, listener rules and audio files from Icecast 2.4 or 2.5; existing mounts are not changed
     Import {
         /// The Icecast configuration file, or - for standard input
         file: PathBuf,

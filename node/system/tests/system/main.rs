@@ -12,6 +12,7 @@ mod fuzz;
 mod https;
 mod icecast;
 mod membership;
+mod migration;
 mod moved;
 mod names;
 mod no_majority;

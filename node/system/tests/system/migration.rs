@@ -41,7 +41,9 @@ fn prepare(folder: &Path) -> String {
         let line = format!(
             "-v error -f lavfi -i sine={hz}:d={seconds} -ac 2 -b:a 128k -compression_level 9 -write_xing 0 -id3v2_version 0 {hz}.mp3"
         );
-        assert!(Command::new("ffmpeg").args(line.split(' ')).current_dir(folder).status().expect("ffmpeg runs").success());
+        assert!(
+            Command::new("ffmpeg").args(line.split(' ')).current_dir(folder).status().expect("ffmpeg runs").success()
+        );
     }
     for page in ["status-json.xsl", "xml2json.xslt"] {
         fs::copy(Path::new("/usr/share/icecast2/web").join(page), folder.join(page)).expect("icecast2 is installed");
@@ -85,7 +87,8 @@ impl Station<'_> {
 
     /// The status code and the body of a request. A stream is cut off after two seconds.
     fn get(&self, url: &str) -> (String, String) {
-        let output = self.testbed.exec(Host::Client, &["curl", "--noproxy", "*", "-s", "-m", "2", "-w", "\n%{http_code}", url]);
+        let output =
+            self.testbed.exec(Host::Client, &["curl", "--noproxy", "*", "-s", "-m", "2", "-w", "\n%{http_code}", url]);
         let text = String::from_utf8_lossy(&output.stdout);
         let (body, code) = text.rsplit_once('\n').unwrap_or_default();
         (code.into(), body.into())
@@ -101,7 +104,9 @@ impl Station<'_> {
         wait_until(&format!("{stage}: {url} plays {expected:?}"), TIMEOUT, || {
             let mut recording = Recording::at(self.testbed, "short.mp3", url);
             // This is three seconds of audio, which is longer than the intro.
-            wait_until("audio or a rejection", TIMEOUT, || (recording.len() > 48_000 || !recording.connected()).then_some(()));
+            wait_until("audio or a rejection", TIMEOUT, || {
+                (recording.len() > 48_000 || !recording.connected()).then_some(())
+            });
             let file = recording.connected().then(|| recording.finish(Encoding::Mp3))?;
             let heard = tones(&file);
             fs::remove_file(file).expect("the recording exists");
@@ -125,7 +130,10 @@ impl Station<'_> {
     fn check_status(&self, stage: &str) {
         let titles = [
             ("/dj.mp3", format!("http://{SERVER}/admin.cgi?mode=updinfo&pass=shared-secret&song={stage}")),
-            ("/live.mp3", format!("http://studio:live-secret@{SERVER}/admin/metadata?mode=updinfo&mount=/live.mp3&song={stage}")),
+            (
+                "/live.mp3",
+                format!("http://studio:live-secret@{SERVER}/admin/metadata?mode=updinfo&mount=/live.mp3&song={stage}"),
+            ),
         ];
         for (mount, url) in titles {
             wait_until(&format!("{stage}: {mount} has its title"), TIMEOUT, || {
@@ -133,9 +141,17 @@ impl Station<'_> {
             });
         }
         let live = self.status("?mount=/live.mp3");
-        let fields = ["server_name", "genre", "server_type", "listenurl"].map(|name| live[name].as_str().unwrap_or_default());
-        assert_eq!(fields, ["Radio Test", "Jazz", "audio/mpeg", &format!("http://{SERVER}/live.mp3")], "{stage}: {live}");
-        assert!(live["listeners"].is_u64() && live["listener_peak"].is_u64() && live["stream_start"].is_string(), "{stage}: {live}");
+        let fields =
+            ["server_name", "genre", "server_type", "listenurl"].map(|name| live[name].as_str().unwrap_or_default());
+        assert_eq!(
+            fields,
+            ["Radio Test", "Jazz", "audio/mpeg", &format!("http://{SERVER}/live.mp3")],
+            "{stage}: {live}"
+        );
+        assert!(
+            live["listeners"].is_u64() && live["listener_peak"].is_u64() && live["stream_start"].is_string(),
+            "{stage}: {live}"
+        );
         wait_until(&format!("{stage}: the status lists all mounts except the hidden one"), TIMEOUT, || {
             let all = self.status("");
             let names = all.as_array()?.iter().map(|it| it["listenurl"].as_str()?.rsplit('/').next());
@@ -205,7 +221,10 @@ fn station_moves_from_icecast_unchanged_and_survives_a_node_death() {
     let mut icecast = cluster.testbed.spawn(Host::Node(1), "icecast.log", &line);
     let station = Station { testbed: &cluster.testbed, folder: folder.path() };
     station.write_etc("hosts", "127.0.0.1 localhost\n10.77.0.1 radio.test\n");
-    station.write_etc("resolv.conf", "nameserver 10.77.0.1\nnameserver 10.77.0.2\nnameserver 10.77.0.3\noptions timeout:1\n");
+    station.write_etc(
+        "resolv.conf",
+        "nameserver 10.77.0.1\nnameserver 10.77.0.2\nnameserver 10.77.0.3\noptions timeout:1\n",
+    );
     // These encoders run until the end, and reconnect by themselves.
     let mut live = station.live_encoder();
     let _others = [
