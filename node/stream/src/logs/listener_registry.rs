@@ -1,9 +1,9 @@
-//! The registry of this node's listeners, which lets hosting panels list, disconnect and move them.
+//! The registry of this node's listeners, through which hosting panels and access rules list, disconnect and move them.
 
 use std::{
     collections::BTreeMap,
     net::IpAddr,
-    ops::Bound::{Excluded, Included},
+    ops::{Bound::{Excluded, Included}, RangeBounds},
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, Waker},
@@ -12,10 +12,12 @@ use std::{
 use autoradio_cluster::trust::now_ms;
 use autoradio_icy::head::first_chars;
 use autoradio_machine::MountName;
-use autoradio_proto::peer::{ListenerInfo, ListenersReply, listeners_request::Action};
+use autoradio_proto::peer::{ListenerInfo, ListenersReply};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{oneshot, watch};
 use tracing_mutex::stdsync::Mutex;
+
+use super::Grant;
 
 /// Listeners per response. A page stays under a megabyte, and holds the registry's lock only briefly.
 pub const PAGE_SIZE: usize = 1_000;
@@ -34,7 +36,11 @@ pub struct Session {
     pub ip: IpAddr,
     /// The listener's `User-Agent`, truncated to [`AGENT_CHARS_MAX`] characters.
     pub user_agent: Arc<str>,
-    since_ms: u64,
+    /// When the listener connected, in milliseconds since 1970.
+    pub since_ms: u64,
+    /// How the listener was admitted. `None` if the mount had no access rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grant: Option<Arc<Grant>>,
 }
 
 impl Session {
@@ -45,7 +51,13 @@ impl Session {
         if truncated.len() < user_agent.len() {
             user_agent = truncated.into();
         }
-        Self { id: fastrand::u64(1..1 << ID_BITS), ip: ip.to_canonical(), user_agent, since_ms: now_ms() }
+        Self { id: fastrand::u64(1..1 << ID_BITS), ip: ip.to_canonical(), user_agent, since_ms: now_ms(), grant: None }
+    }
+
+    /// Records how the listener was admitted.
+    #[must_use]
+    pub fn with_grant(self, grant: Option<Arc<Grant>>) -> Self {
+        Self { grant, ..self }
     }
 
     fn info(&self) -> ListenerInfo {
@@ -54,7 +66,7 @@ impl Session {
     }
 }
 
-/// An operator's command for a listener.
+/// A command for a listener, from an operator or an access rule.
 #[derive(Clone, Debug)]
 pub enum ListenerCommand {
     /// Close the listener's connection.
@@ -70,6 +82,8 @@ struct Entry {
     session: Arc<Session>,
     /// Sends an operator's command to the listener. `None` once a command has been sent.
     command: Option<oneshot::Sender<ListenerCommand>>,
+    /// The version of the access rules that last reviewed the listener, and the time at which that review expires.
+    reviewed: (u64, u64),
 }
 
 /// This node's listeners. Cheap to clone.
@@ -128,7 +142,8 @@ impl Audience {
     /// Adds a listener to the registry until the returned guard is dropped.
     pub fn register(&self, mount: &MountName, session: Arc<Session>) -> ListenerRegistration {
         let ((sender, command), key) = (oneshot::channel(), (mount.clone(), session.id));
-        self.0.entries.lock().expect(UNPOISONED).insert(key.clone(), Entry { session, command: Some(sender) });
+        let entry = Entry { session, command: Some(sender), reviewed: (0, 0) };
+        self.0.entries.lock().expect(UNPOISONED).insert(key.clone(), entry);
         ListenerRegistration { audience: self.clone(), key, command, pending: None }
     }
 
@@ -137,34 +152,58 @@ impl Audience {
         self.0.command_sent.subscribe()
     }
 
-    /// Handles a panel's request to list, disconnect or move this node's listeners. The request may come through any
-    /// node.
-    ///
-    /// # Errors
-    /// The name of the destination mount is invalid.
-    pub fn handle_action(&self, mount: &MountName, action: Action) -> Result<ListenersReply, String> {
-        let (key, entries) = (|id| (mount.clone(), id), &self.0.entries);
-        let (first, last, command) = match action {
-            Action::ListAfter(after) => {
-                let range = (Excluded(key(after)), Included(key(u64::MAX)));
-                let listeners: Vec<_> = entries
-                    .lock()
-                    .expect(UNPOISONED)
-                    .range(range)
-                    .take(PAGE_SIZE)
-                    .map(|(_, it)| it.session.info())
-                    .collect();
-                return Ok(ListenersReply { more: listeners.len() == PAGE_SIZE, listeners, affected: 0 });
+    /// One page of a mount's listeners, with ids greater than `after`.
+    #[must_use]
+    pub fn list(&self, mount: &MountName, after: u64) -> ListenersReply {
+        let range = (Excluded((mount.clone(), after)), Included((mount.clone(), u64::MAX)));
+        let info = |(_, entry): (_, &Entry)| entry.session.info();
+        let listeners: Vec<_> = self.0.entries.lock().expect(UNPOISONED).range(range).take(PAGE_SIZE).map(info).collect();
+        ListenersReply { more: listeners.len() == PAGE_SIZE, listeners, ..ListenersReply::default() }
+    }
+
+    /// Disconnects the listener with this id. Returns the number of listeners found: 0 or 1.
+    #[must_use]
+    pub fn disconnect(&self, mount: &MountName, id: u64) -> u32 {
+        let range = (mount.clone(), id)..=(mount.clone(), id);
+        self.command(range, &ListenerCommand::Disconnect, |_, _| true)
+    }
+
+    /// Moves those listeners of a mount for whom `may_move` returns true. Returns their number.
+    #[must_use]
+    pub fn move_all(&self, from: &MountName, to: MountName, mut may_move: impl FnMut(&Session) -> bool) -> u32 {
+        let range = (from.clone(), 0)..=(from.clone(), u64::MAX);
+        self.command(range, &ListenerCommand::MoveTo(to), |_, entry| may_move(&entry.session))
+    }
+
+    /// Applies version `version` of the access rules. `allowed_until` returns the time up to which a listener may stay,
+    /// or `None` to disconnect the listener. It is called only for listeners who have not passed this version, or whose
+    /// time has come. It must not use the registry.
+    pub fn review(&self, version: u64, now_ms: u64, mut allowed_until: impl FnMut(&MountName, &Session) -> Option<u64>) {
+        self.command(.., &ListenerCommand::Disconnect, |mount, entry| {
+            if entry.reviewed.0 == version && now_ms < entry.reviewed.1 {
+                return false;
             }
-            Action::Fetched(_) | Action::Counts(_) => return Ok(ListenersReply::default()),
-            Action::Kill(id) => (id, id, ListenerCommand::Disconnect),
-            Action::MoveTo(other) => (0, u64::MAX, ListenerCommand::MoveTo(MountName::parse(&other)?)),
+            let until_ms = allowed_until(mount, &entry.session);
+            entry.reviewed = (version, until_ms.unwrap_or(0));
+            until_ms.is_none()
+        });
+    }
+
+    /// Sends a command to the selected listeners in `range`. Returns the number of listeners that received it.
+    fn command(
+        &self,
+        range: impl RangeBounds<Key>,
+        command: &ListenerCommand,
+        mut select: impl FnMut(&MountName, &mut Entry) -> bool,
+    ) -> u32 {
+        let selected = |((mount, _), entry): (&Key, &mut Entry)| {
+            if entry.command.is_some() && select(mount, entry) { entry.command.take() } else { None }
         };
-        let range = key(first)..=key(last);
-        let found: Vec<_> =
-            entries.lock().expect(UNPOISONED).range_mut(range).filter_map(|(_, it)| it.command.take()).collect();
+        let found: Vec<_> = self.0.entries.lock().expect(UNPOISONED).range_mut(range).filter_map(selected).collect();
         let affected = found.into_iter().map(|to| u32::from(to.send(command.clone()).is_ok())).sum();
-        self.0.command_sent.send_replace(());
-        Ok(ListenersReply { affected, ..ListenersReply::default() })
+        if affected > 0 {
+            self.0.command_sent.send_replace(());
+        }
+        affected
     }
 }

@@ -1,0 +1,259 @@
+//! The check of a new listener.
+
+use std::{
+    net::IpAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+};
+
+use arc_swap::{ArcSwap, ArcSwapOption};
+use autoradio_cluster::{password, trust::now_ms};
+use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_stream::logs::{Grant, Proof};
+
+use crate::{
+    Applicant, BanIndex, Context, Denial, Pass,
+    applicant::{LOGIN, QUERY_BYTES_MAX},
+    backend::Backends,
+    countries::{self, Countries},
+    keys::{Keys, Login},
+    link::{EXPIRES, LinkError, SIGNATURE},
+    review,
+    rules::{Rules, backend::Caller, has_rules, hash_id, verify_md5},
+    sessions::{self, Sessions},
+};
+
+/// Listener numbers stay below this value, because backends often store them as 32-bit signed integers.
+const IDS: u32 = 1 << 31;
+
+/// Enforces the access rules on one node. Cheap to clone.
+///
+/// A listener with one connection passes [`Access::screen`] and then [`Access::confirm`]. A player that sends many
+/// requests passes [`Access::join`] with each request.
+#[derive(Clone)]
+pub struct Access(pub(crate) Arc<Inner>);
+
+pub(crate) struct Inner {
+    pub(crate) ctx: Context,
+    pub(crate) bans: ArcSwap<BanIndex>,
+    pub(crate) countries: Countries,
+    pub(crate) backends: Backends,
+    pub(crate) sessions: Sessions,
+    keys: ArcSwapOption<Keys>,
+    /// Starts at a random value, so that nodes are unlikely to use the same number at the same time.
+    next_id: AtomicU32,
+}
+
+/// The result of the checks that need no authentication backend.
+#[derive(Default)]
+pub struct Screening {
+    /// `None` if the mount has no access rules.
+    grant: Option<Grant>,
+    login: Option<Login>,
+    /// The mounts whose backends must admit the listener, or must be notified when the listener leaves.
+    backends: Vec<(MountName, Arc<Mount>)>,
+}
+
+impl Screening {
+    /// Whether [`Access::confirm`] will wait for an authentication backend.
+    #[must_use]
+    pub fn needs_backend(&self) -> bool {
+        self.backends.iter().any(|(_, mount)| mount.auth_url.is_some())
+    }
+}
+
+impl Access {
+    /// Creates the checks of a node. They are complete only after [`Self::start`].
+    #[must_use]
+    pub fn new(ctx: Context) -> Self {
+        Self(Arc::new(Inner {
+            ctx,
+            bans: ArcSwap::default(),
+            countries: Countries::default(),
+            backends: Backends::default(),
+            sessions: Sessions::default(),
+            keys: ArcSwapOption::empty(),
+            next_id: AtomicU32::new(fastrand::u32(..IDS)),
+        }))
+    }
+
+    /// Loads the bans and the country database, and starts the tasks that run until the node stops.
+    pub async fn start(&self) {
+        countries::start(self).await;
+        review::start(self);
+        sessions::start(self);
+    }
+
+    /// Whether a ban applies to this listener. The relays of the local Icecast are exempt, so that a ban of other
+    /// Icecast servers does not interrupt them.
+    #[must_use]
+    pub fn is_banned(&self, ip: IpAddr, user_agent: &str) -> bool {
+        let is_local = || ip.to_canonical().is_loopback() || self.0.ctx.config.own_addresses.contains(&ip.to_canonical());
+        self.0.bans.load().contains(ip, user_agent) && !(user_agent.starts_with("Icecast") && is_local())
+    }
+
+    /// Whether the mount, or a mount from which it is derived, has access rules.
+    #[must_use]
+    pub fn is_protected(&self, applicant: &Applicant<'_>) -> bool {
+        let inherits = |catalog: &Catalog| Rules::new(catalog, applicant.mount, None).any(has_rules);
+        has_rules(applicant.settings) || (applicant.settings.transcode.is_some() && self.0.ctx.raft.with_catalog(inherits))
+    }
+
+    /// Applies all rules except the decision of an authentication backend. It has no effect on the listener, so it can
+    /// precede a redirect.
+    ///
+    /// # Errors
+    /// A rule rejects the listener.
+    pub async fn screen(&self, applicant: &Applicant<'_>) -> Result<Screening, Denial> {
+        self.screen_uncounted(applicant).await.inspect_err(|denial| self.count(applicant, *denial))
+    }
+
+    /// Like [`Self::screen`], for a mount that the listener has not requested yet.
+    pub async fn would_pass(&self, applicant: &Applicant<'_>) -> bool {
+        self.screen_uncounted(applicant).await.is_ok()
+    }
+
+    /// Admits a screened listener, if the authentication backends agree.
+    ///
+    /// # Errors
+    /// A backend rejects the listener or does not respond.
+    pub async fn confirm(&self, applicant: &Applicant<'_>, screening: Screening) -> Result<Pass, Denial> {
+        let grant = if screening.backends.is_empty() {
+            screening.grant
+        } else {
+            let asked = Box::pin(self.ask_backends(applicant, screening)).await;
+            Some(asked.inspect_err(|denial| self.count(applicant, *denial))?)
+        };
+        Ok(Pass::new(self, grant.map(Arc::new)))
+    }
+
+    /// The query that carries the listener's credentials in the URLs of redirects and playlists. It is empty if the
+    /// mount has no access rules.
+    #[must_use]
+    pub fn credentials_query(&self, applicant: &Applicant<'_>) -> String {
+        if !self.is_protected(applicant) {
+            return String::new();
+        }
+        let (query, keys) = (applicant.stable_query(), self.keys(&self.0.ctx.raft.catalog()));
+        let Some((login, keys)) = applicant.login(keys.as_deref()).zip(keys) else { return query };
+        let separator = if query.is_empty() { "" } else { "&" };
+        format!("{query}{separator}{LOGIN}={}", keys.encrypt_login(&login))
+    }
+
+    pub(crate) fn count(&self, applicant: &Applicant<'_>, denial: Denial) {
+        self.0.ctx.metrics.count_rejection(denial);
+        tracing::debug!(mount = %applicant.mount, "listener rejected: {denial}");
+    }
+
+    /// The keys of the catalog's link secret.
+    pub(crate) fn keys(&self, catalog: &Catalog) -> Option<Arc<Keys>> {
+        let secret = catalog.link_key.as_ref()?;
+        self.0.keys.load_full().filter(|keys| keys.secret == *secret).or_else(|| {
+            let keys = Arc::new(Keys::new(secret.clone()));
+            self.0.keys.store(Some(keys.clone()));
+            Some(keys)
+        })
+    }
+
+    async fn screen_uncounted(&self, applicant: &Applicant<'_>) -> Result<Screening, Denial> {
+        if self.is_banned(applicant.ip(), applicant.user_agent()) {
+            return Err(Denial::Banned);
+        }
+        if !self.is_protected(applicant) {
+            return Ok(Screening::default());
+        }
+        // Boxed, so that requests for open mounts need no memory for it.
+        Box::pin(self.screen_protected(applicant)).await
+    }
+
+    pub(crate) async fn screen_protected(&self, applicant: &Applicant<'_>) -> Result<Screening, Denial> {
+        if applicant.query_bytes() > QUERY_BYTES_MAX {
+            return Err(Denial::QueryTooLong);
+        }
+        let (catalog, now_ms) = (self.0.ctx.raft.catalog(), now_ms());
+        let keys = self.keys(&catalog);
+        let rules = Rules::new(&catalog, applicant.mount, keys.as_ref().map(|keys| keys.id));
+        if rules.mounts.is_empty() {
+            // The mount was deleted after the caller looked it up.
+            return Err(Denial::Revoked);
+        }
+        rules.check_country(|| self.0.countries.of(applicant.ip()))?;
+        let (link, login) = (verify_link(applicant, &rules, keys.as_deref(), now_ms), applicant.login(keys.as_deref()));
+        let (mut proofs, mut backends) = (Vec::from_iter(link.clone().ok()), Vec::new());
+        for (index, (name, mount)) in rules.mounts.iter().copied().enumerate() {
+            if let Some(login) = login.as_ref().filter(|_| mount.require_account && !rules.is_satisfied(index, &proofs)) {
+                proofs.extend(verify_account(&catalog, name, login, applicant.ip()).await?);
+            }
+            match (rules.is_satisfied(index, &proofs), mount.auth_url.is_some()) {
+                (true, false) if mount.auth_remove_url.is_some() => backends.push((name.clone(), mount.clone())),
+                (true, _) => {}
+                (false, true) => backends.push((name.clone(), mount.clone())),
+                (false, false) => return Err(missing_credentials(mount, login.is_some(), link.err())),
+            }
+        }
+        let id = self.0.next_id.fetch_add(1, Ordering::Relaxed) % IDS;
+        let grant = Grant { id, since_ms: now_ms, ends_ms: rules.ends_ms(now_ms, None), proofs, departures: Vec::new() };
+        Ok(Screening { grant: Some(grant), login, backends })
+    }
+
+    pub(crate) async fn ask_backends(&self, applicant: &Applicant<'_>, screening: Screening) -> Result<Grant, Denial> {
+        let (mut grant, ctx) = (screening.grant.unwrap_or_default(), &self.0.ctx);
+        let view = ctx.view.now();
+        let caller = Caller {
+            applicant: *applicant,
+            login: screening.login.as_ref(),
+            server: view.settings.domain().unwrap_or(&ctx.config.name),
+            port: applicant.client.extra_port.unwrap_or(ctx.config.http_port),
+            id: grant.id,
+        };
+        for (name, mount) in &screening.backends {
+            if let Some(url) = &mount.auth_url {
+                let limit_s = self.ask_backend(url, (name, mount), &caller).await;
+                // If this backend rejects the listener, the backends that have admitted the listener must be notified.
+                let limit_s = limit_s.inspect_err(|_| self.report_departure(&grant, grant.since_ms))?;
+                let ends_ms = limit_s.map(|limit_s| now_ms() + u64::from(limit_s) * 1_000);
+                grant.ends_ms = grant.ends_ms.into_iter().chain(ends_ms).min();
+                grant.proofs.push(Proof::Backend(name.clone()));
+            }
+            grant.departures.extend(caller.departure(name, mount));
+        }
+        Ok(grant)
+    }
+}
+
+/// Verifies the request's link. The link may be signed for any of the ruling mounts.
+fn verify_link(applicant: &Applicant<'_>, rules: &Rules<'_>, keys: Option<&Keys>, now_ms: u64) -> Result<Proof, Denial> {
+    let signature = applicant.head.parameter(SIGNATURE).filter(|_| rules.any(|mount| mount.private));
+    let (signature, expires) = (signature.ok_or(Denial::NoLink)?, applicant.head.parameter(EXPIRES).unwrap_or_default());
+    let keys = keys.ok_or(Denial::Link(LinkError::WrongSignature))?;
+    for (mount, _) in &rules.mounts {
+        match keys.link.verify(mount.as_str(), expires, signature, now_ms / 1_000) {
+            Ok(()) => return Ok(Proof::Link { mount: (*mount).clone(), key_id: keys.id }),
+            Err(LinkError::Expired) => return Err(Denial::Link(LinkError::Expired)),
+            Err(LinkError::WrongSignature) => {}
+        }
+    }
+    Err(Denial::Link(LinkError::WrongSignature))
+}
+
+/// Returns `None` if the mount has no such account, or if the password is wrong.
+async fn verify_account(catalog: &Catalog, mount: &MountName, login: &Login, ip: IpAddr) -> Result<Option<Proof>, Denial> {
+    let Some(account) = catalog.account(mount, &login.user) else { return Ok(None) };
+    let is_valid = match verify_md5(&account.password_hash, &login.password) {
+        Some(is_valid) => is_valid,
+        None => Box::pin(password::check(&account.password_hash, &login.password, Some(ip))).await.map_err(|_| Denial::Busy)?,
+    };
+    Ok(is_valid.then(|| Proof::Account { name: login.user.clone(), hash_id: hash_id(account) }))
+}
+
+/// Chooses the denial that fits the method that the listener tried.
+fn missing_credentials(mount: &Mount, has_login: bool, link_denial: Option<Denial>) -> Denial {
+    match link_denial {
+        _ if mount.require_account && has_login => Denial::WrongLogin,
+        Some(denial @ Denial::Link(_)) if mount.private => denial,
+        _ if mount.require_account => Denial::NoLogin,
+        _ => Denial::NoLink,
+    }
+}

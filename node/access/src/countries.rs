@@ -1,0 +1,189 @@
+//! Loads the country database, and loads it again when the file changes.
+
+use std::{
+    fs,
+    net::IpAddr,
+    os::unix::fs::MetadataExt,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use arc_swap::ArcSwapOption;
+use autoradio_runtime::aligned;
+use autoradio_stream::problems::Problem;
+use maxminddb::{LookupResult, PathElement::Key, Reader, WithinOptions};
+use tokio::{
+    task::{JoinHandle, spawn_blocking},
+    time::timeout,
+};
+
+use crate::{
+    Access,
+    rules::{Country, has_country_rules},
+};
+
+/// How often the setting and the file are checked for changes.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long one check waits for the file. A slower read continues in the background.
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
+/// The maximum size of the file, which is kept in memory. A database of cities has about half this size.
+const FILE_BYTES_MAX: u64 = 256 << 20;
+/// The number of networks among which a new database must have a country.
+const SAMPLE_NETWORKS: usize = 1_000;
+
+type Database = Reader<Vec<u8>>;
+/// A file's inode, size and time of its last change.
+type Stamp = (u64, u64, i64, i64);
+
+/// The database that is in use.
+#[derive(Default)]
+pub(crate) struct Countries {
+    database: ArcSwapOption<Database>,
+    version: AtomicU64,
+}
+
+impl Countries {
+    pub(crate) fn of(&self, ip: IpAddr) -> Country {
+        let database = self.database.load();
+        let Some(database) = database.as_deref() else { return Country::NoDatabase };
+        // A lookup fails for an IPv6 address in a database of IPv4 addresses.
+        database.lookup(ip.to_canonical()).ok().and_then(|found| code(&found)).map_or(Country::Unknown, Country::Code)
+    }
+
+    /// Changes whenever the database does.
+    pub(crate) fn version(&self) -> u64 {
+        self.version.load(Ordering::Acquire)
+    }
+
+    fn set(&self, database: Option<Database>) {
+        self.database.store(database.map(Arc::new));
+        self.version.fetch_add(1, Ordering::Release);
+    }
+}
+
+/// Reads a record's country. The first layout is that of MaxMind and DB-IP, and the others are those of IPinfo.
+fn code(found: &LookupResult<'_, Vec<u8>>) -> Option<[u8; 2]> {
+    [&[Key("country"), Key("iso_code")][..], &[Key("country_code")], &[Key("country")]].into_iter().find_map(|path| {
+        let code = found.decode_path::<&str>(path).ok()??;
+        Some(<[u8; 2]>::try_from(code.as_bytes()).ok()?.map(|letter| letter.to_ascii_uppercase()))
+    })
+}
+
+/// Follows the setting `country-database` and its file.
+#[derive(Default)]
+struct Loader {
+    path: String,
+    /// The file that was read last, and the reason if it was not usable.
+    stamp: Option<Stamp>,
+    error: Option<String>,
+    reading: Option<JoinHandle<Option<Read>>>,
+    problem: Option<(String, Problem)>,
+}
+
+/// The result of reading a file that has changed.
+type Read = (Option<Stamp>, Result<Database, String>);
+
+/// Loads the database, and starts the task that keeps it current.
+pub(crate) async fn start(access: &Access) {
+    let mut loader = Loader::default();
+    loader.poll(access).await;
+    access.0.ctx.supervisor.supervise("country database loader", (access.clone(), loader), |(access, loader), stop| {
+        Box::pin(async move {
+            while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
+                stop.run_until_cancelled(loader.poll(access)).await;
+            }
+        })
+    });
+}
+
+impl Loader {
+    async fn poll(&mut self, access: &Access) {
+        let (ctx, countries) = (&access.0.ctx, &access.0.countries);
+        let path = ctx.raft.settings().country_database.clone();
+        if path != self.path {
+            *self = Self { path, ..Self::default() };
+            if self.path.is_empty() {
+                countries.set(None);
+            }
+        }
+        if !self.path.is_empty() {
+            self.reload(countries).await;
+        }
+        let message = self.describe_problem(access);
+        if message.as_ref() != self.problem.as_ref().map(|(message, _)| message) {
+            self.problem = message.map(|message| {
+                let problem = ctx.problems.raise(&message);
+                (message, problem)
+            });
+        }
+    }
+
+    /// Reads the file if it has changed. If the file is not usable, the previous database stays in use, because tools
+    /// often replace the file in several steps.
+    async fn reload(&mut self, countries: &Countries) {
+        let (path, known) = (self.path.clone(), self.stamp);
+        let reading = self.reading.get_or_insert_with(|| spawn_blocking(move || read_if_changed(&path, known)));
+        let Ok(read) = timeout(READ_TIMEOUT, reading).await else {
+            self.error.get_or_insert_with(|| format!("reading it takes longer than {READ_TIMEOUT:?}"));
+            // Read the file again if this read finds no change, so that the error is cleared.
+            self.stamp = None;
+            return;
+        };
+        self.reading = None;
+        match read.unwrap_or_else(|error| Some((None, Err(error.to_string())))) {
+            None => {}
+            Some((stamp, Ok(database))) => {
+                tracing::info!(path = self.path, "loaded the country database");
+                countries.set(Some(database));
+                (self.stamp, self.error) = (stamp, None);
+            }
+            Some((stamp, Err(error))) => (self.stamp, self.error) = (stamp, Some(error)),
+        }
+    }
+
+    fn describe_problem(&self, access: &Access) -> Option<String> {
+        let effect = match access.0.countries.database.load().as_ref() {
+            Some(_) => "the previous database stays in use",
+            None => "mounts with --allow-countries reject all listeners, and --deny-countries has no effect",
+        };
+        if !self.path.is_empty() {
+            let (path, error) = (&self.path, self.error.as_ref()?);
+            return Some(format!(
+                "cannot load the country database {path}: {error}; {effect}; install an mmdb file there that the node can read"
+            ));
+        }
+        let catalog = access.0.ctx.raft.catalog();
+        let (mount, _) = catalog.mounts.iter().find(|(_, mount)| has_country_rules(mount))?;
+        Some(format!(
+            "{mount} has country rules, but no country database is set; {effect}; run radioctl cluster set country-database PATH"
+        ))
+    }
+}
+
+/// Returns `None` if the file still has the stamp `known`.
+fn read_if_changed(path: &str, known: Option<Stamp>) -> Option<Read> {
+    let metadata = match fs::metadata(path) {
+        Ok(metadata) => metadata,
+        Err(error) => return Some((None, Err(error.to_string()))),
+    };
+    // The time of the last change also covers a change of permissions.
+    let stamp = Some((metadata.ino(), metadata.size(), metadata.ctime(), metadata.ctime_nsec()));
+    if stamp == known {
+        return None;
+    }
+    if !metadata.is_file() || metadata.size() > FILE_BYTES_MAX {
+        return Some((stamp, Err(format!("it must be a regular file of at most {} MiB", FILE_BYTES_MAX >> 20))));
+    }
+    Some((stamp, fs::read(path).map_err(|error| error.to_string()).and_then(parse)))
+}
+
+fn parse(bytes: Vec<u8>) -> Result<Database, String> {
+    let invalid = |error| format!("it is not a valid mmdb file ({error})");
+    let database = Reader::from_source(bytes).map_err(invalid)?;
+    let networks = database.networks(WithinOptions::default()).map_err(invalid)?;
+    let has_countries = networks.take(SAMPLE_NETWORKS).flatten().any(|found| code(&found).is_some());
+    if has_countries { Ok(database) } else { Err("it contains no countries".into()) }
+}

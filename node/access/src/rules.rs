@@ -1,0 +1,129 @@
+//! The decisions about listeners, without IO.
+
+pub(crate) mod backend;
+pub(crate) mod bans;
+pub(crate) mod sessions;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use autoradio_machine::{Catalog, ListenerAccount, MD5_PREFIX, Mount, MountName};
+use autoradio_placement::seeded_hash::hash;
+use autoradio_stream::logs::{Grant, Proof};
+use data_encoding::HEXLOWER;
+use md5::{Digest, Md5};
+use subtle::ConstantTimeEq;
+
+use crate::Denial;
+
+/// What the country database knows about an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Country {
+    /// An ISO 3166-1 code in upper case.
+    Code([u8; 2]),
+    /// The database has no country for the address.
+    Unknown,
+    /// This node has no database.
+    NoDatabase,
+}
+
+/// Whether the mount's own settings need a check or a record for each listener.
+pub(crate) fn has_rules(mount: &Mount) -> bool {
+    mount.has_listener_rules() || mount.auth_remove_url.is_some()
+}
+
+pub(crate) fn needs_credentials(mount: &Mount) -> bool {
+    mount.private || mount.require_account || mount.auth_url.is_some()
+}
+
+pub(crate) fn has_country_rules(mount: &Mount) -> bool {
+    !mount.allow_countries.is_empty() || !mount.deny_countries.is_empty()
+}
+
+/// The rules that apply to one mount: its own, and those of the mounts from which it is derived.
+pub(crate) struct Rules<'a> {
+    pub(crate) catalog: &'a Catalog,
+    /// The mount itself comes first.
+    pub(crate) mounts: Vec<(&'a MountName, &'a Arc<Mount>)>,
+    /// Identifies the current link secret.
+    key_id: Option<u64>,
+}
+
+impl<'a> Rules<'a> {
+    pub(crate) fn new(catalog: &'a Catalog, mount: &MountName, key_id: Option<u64>) -> Self {
+        Self { catalog, mounts: catalog.ruling_mounts(mount), key_id }
+    }
+
+    /// Whether one of the ruling mounts has this property.
+    pub(crate) fn any(&self, property: impl Fn(&Mount) -> bool) -> bool {
+        self.mounts.iter().any(|(_, mount)| property(mount))
+    }
+
+    /// Applies the country lists. A listener whose country is unknown passes a deny list, but not an allow list.
+    pub(crate) fn check_country(&self, look_up: impl FnOnce() -> Country) -> Result<(), Denial> {
+        if !self.any(has_country_rules) {
+            return Ok(());
+        }
+        let country = look_up();
+        let is_in = |codes: &[String]| matches!(country, Country::Code(code) if codes.iter().any(|it| it.as_bytes() == code));
+        let excludes = |mount: &Mount| {
+            is_in(&mount.deny_countries) || !(mount.allow_countries.is_empty() || is_in(&mount.allow_countries))
+        };
+        match (self.any(excludes), country) {
+            (false, _) => Ok(()),
+            (true, Country::NoDatabase) => Err(Denial::NoCountryDatabase),
+            (true, _) => Err(Denial::Country),
+        }
+    }
+
+    /// Whether the proofs satisfy the ruling mount at `index`. One of the methods that the mount accepts is enough.
+    pub(crate) fn is_satisfied(&self, index: usize, proofs: &[Proof]) -> bool {
+        let (name, mount) = self.mounts[index];
+        let satisfies = |proof: &Proof| match proof {
+            Proof::Link { mount: signed, key_id } => {
+                mount.private
+                    && self.key_id == Some(*key_id)
+                    && self.mounts[..=index].iter().any(|(name, _)| *name == signed)
+            }
+            Proof::Account { name: user, hash_id: id } => {
+                mount.require_account && self.catalog.account(name, user).is_some_and(|it| hash_id(it) == *id)
+            }
+            Proof::Backend(asked) => {
+                mount.auth_url.is_some() && self.catalog.mounts.get(asked).is_some_and(|it| it.auth_url == mount.auth_url)
+            }
+        };
+        !needs_credentials(mount) || proofs.iter().any(satisfies)
+    }
+
+    /// When the time is up for a listener who started at `since_ms`. `granted_ms` is an end that was set earlier.
+    pub(crate) fn ends_ms(&self, since_ms: u64, granted_ms: Option<u64>) -> Option<u64> {
+        let limits = self.mounts.iter().filter_map(|(_, mount)| mount.max_listen_time_ms);
+        limits.map(|limit_ms| since_ms.saturating_add(limit_ms.into())).chain(granted_ms).min()
+    }
+
+    /// Checks the credentials and the time of an admitted listener. Returns when the listener's time is up.
+    pub(crate) fn check_grant(&self, grant: &Grant, now_ms: u64) -> Result<Option<u64>, Denial> {
+        if !(0..self.mounts.len()).all(|index| self.is_satisfied(index, &grant.proofs)) {
+            return Err(Denial::Revoked);
+        }
+        match self.ends_ms(grant.since_ms, grant.ends_ms) {
+            Some(ends_ms) if ends_ms <= now_ms => Err(Denial::TimeUp),
+            ends_ms => Ok(ends_ms),
+        }
+    }
+}
+
+/// Identifies an account's password hash, so that a new password disconnects the account's listeners.
+pub(crate) fn hash_id(account: &ListenerAccount) -> u64 {
+    hash(&account.password_hash)
+}
+
+/// Verifies a password against an MD5 hash from Icecast. Returns `None` for a hash of another kind.
+pub(crate) fn verify_md5(hash: &str, password: &str) -> Option<bool> {
+    let digest = hash.strip_prefix(MD5_PREFIX)?;
+    let is_match = |bytes: &[u8]| bool::from(HEXLOWER.encode(&Md5::digest(bytes)).as_bytes().ct_eq(digest.as_bytes()));
+    // Icecast hashed the bytes that its admin form received, and old browsers sent those in Latin-1.
+    let latin1 = || password.chars().map(|c| u8::try_from(c).ok()).collect::<Option<Vec<u8>>>();
+    Some(is_match(password.as_bytes()) || (!password.is_ascii() && latin1().is_some_and(|bytes| is_match(&bytes))))
+}
