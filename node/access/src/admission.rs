@@ -194,7 +194,7 @@ impl Access {
             }
         }
         let id = self.0.next_id.fetch_add(1, Ordering::Relaxed) % IDS;
-        let grant = Grant { id, since_ms: now_ms, ends_ms: rules.ends_ms(now_ms, None), proofs, departures: Vec::new() };
+        let grant = Grant { id, since_ms: now_ms, ends_ms: rules.ends_ms(now_ms, None), proofs, ..Grant::default() };
         Ok(Screening { grant: Some(grant), login, backends })
     }
 

@@ -24,4 +24,3 @@ pub use denial::Denial;
 pub use metrics::Metrics;
 pub use pass::Pass;
 pub use rules::bans::BanIndex;
-pub use sessions::SessionPass;

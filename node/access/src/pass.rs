@@ -1,4 +1,4 @@
-//! The admission of a listener who has one connection.
+//! The guard that an admitted listener holds.
 
 use std::sync::Arc;
 
@@ -7,18 +7,22 @@ use autoradio_stream::logs::{Grant, Session};
 
 use crate::Access;
 
-/// Guard for an admitted listener. Dropping it sends `listener_remove` to the mount's authentication backend.
+/// Guard for an admitted listener. Dropping it sends `listener_remove` to the mount's authentication backend. The pass
+/// of a session instead keeps that session alive.
 #[derive(Default)]
 pub struct Pass {
     grant: Option<Arc<Grant>>,
-    /// Set only if the listener's departure must be reported.
+    /// Set only if the end of the pass has an effect.
     access: Option<Access>,
 }
 
 impl Pass {
     pub(crate) fn new(access: &Access, grant: Option<Arc<Grant>>) -> Self {
-        let has_departures = grant.as_ref().is_some_and(|grant| !grant.departures.is_empty());
-        Self { grant, access: has_departures.then(|| access.clone()) }
+        if let Some(key) = grant.as_ref().and_then(|grant| grant.session) {
+            access.table().hold(key);
+        }
+        let has_effect = grant.as_ref().is_some_and(|grant| grant.session.is_some() || !grant.departures.is_empty());
+        Self { grant, access: has_effect.then(|| access.clone()) }
     }
 
     /// The grant for the listener's [`Session`]. `None` if the mount has no access rules.
@@ -35,8 +39,10 @@ impl Pass {
 
 impl Drop for Pass {
     fn drop(&mut self) {
-        if let (Some(access), Some(grant)) = (&self.access, &self.grant) {
-            access.report_departure(grant, now_ms());
+        let (Some(access), Some(grant)) = (&self.access, &self.grant) else { return };
+        match grant.session {
+            Some(key) => access.table().release(key, now_ms()),
+            None => access.report_departure(grant, now_ms()),
         }
     }
 }

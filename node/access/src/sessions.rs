@@ -25,7 +25,7 @@ use ring::digest::{self, SHA256};
 use tokio::time::timeout;
 
 use crate::{
-    Access, Applicant, Denial,
+    Access, Applicant, Denial, Pass,
     keys::Keys,
     link::LinkError,
     rules::{
@@ -40,8 +40,6 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// A message to a keeper is closed when it reaches this size, which keeps it far below gRPC's limit.
 const MESSAGE_BYTES: usize = 256 << 10;
-/// How often the session of an open connection is renewed.
-const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 /// Rejected requests keep a session for this long after its time is up. Otherwise a player that retries would start a
 /// new session.
 const RETRIES_MS: u64 = 60_000;
@@ -58,19 +56,12 @@ impl Default for Sessions {
     }
 }
 
-/// The admission of one request of a session.
-pub struct SessionPass {
-    key: SessionKey,
-    /// The terms on which the session was admitted.
-    pub grant: Arc<Grant>,
-}
-
 /// Starts the task that reports and ends sessions.
 pub(crate) fn start(access: &Access) {
     access.0.ctx.supervisor.supervise("listener sessions", access.clone(), |access, stop| {
         Box::pin(async move {
             while stop.run_until_cancelled(aligned::sleep(REPORT_INTERVAL)).await.is_some() {
-                let unreported = access.table().take_unreported();
+                let unreported = access.table().take_unreported(now_ms());
                 let ended = access.table().take_ended(now_ms());
                 access.end_sessions(ended);
                 stop.run_until_cancelled(access.report(unreported)).await;
@@ -80,29 +71,20 @@ pub(crate) fn start(access: &Access) {
 }
 
 impl Access {
-    /// Admits a request of an HLS player or of the web player. Returns `None` if the mount has no access rules.
+    /// Admits a request of an HLS player or of the web player, or of a listener who is redirected.
     ///
     /// # Errors
     /// A rule rejects the listener.
-    pub async fn join(&self, applicant: &Applicant<'_>) -> Result<Option<SessionPass>, Denial> {
+    pub async fn join(&self, applicant: &Applicant<'_>) -> Result<Pass, Denial> {
         let joined = if self.is_banned(applicant.ip(), applicant.user_agent()) {
             Err(Denial::Banned)
         } else if self.is_protected(applicant) {
             // Boxed, so that requests for open mounts need no memory for it.
-            Box::pin(self.join_protected(applicant)).await.map(Some)
+            Box::pin(self.join_protected(applicant)).await
         } else {
-            Ok(None)
+            Ok(Pass::default())
         };
         joined.inspect_err(|denial| self.count(applicant, *denial))
-    }
-
-    /// Keeps a session alive while its player is connected. Never returns.
-    pub async fn keep_alive(&self, pass: Option<&SessionPass>) {
-        let Some(pass) = pass else { return std::future::pending().await };
-        loop {
-            aligned::sleep(RENEW_INTERVAL).await;
-            self.table().touch(pass.key, now_ms());
-        }
     }
 
     /// Handles another node's message: stores the sessions that have a grant, and looks up the others. Returns the
@@ -134,7 +116,7 @@ impl Access {
         }
     }
 
-    async fn join_protected(&self, applicant: &Applicant<'_>) -> Result<SessionPass, Denial> {
+    async fn join_protected(&self, applicant: &Applicant<'_>) -> Result<Pass, Denial> {
         let catalog = self.0.ctx.raft.catalog();
         let keys = self.keys(&catalog);
         let rules = Rules::new(&catalog, applicant.mount, keys.as_ref().map(|keys| keys.id));
@@ -149,10 +131,10 @@ impl Access {
         let checked = rules.check_grant(&grant, now_ms);
         let is_retry = checked == Err(Denial::TimeUp)
             && rules.ends_ms(grant.since_ms, grant.ends_ms).is_some_and(|ends_ms| now_ms < ends_ms + RETRIES_MS);
-        if checked.is_ok() || is_retry {
+        if is_retry {
             self.table().touch(key, now_ms);
         }
-        checked.map(|_| SessionPass { key, grant })
+        checked.map(|_| Pass::new(self, Some(grant)))
     }
 
     async fn find_or_start(&self, applicant: &Applicant<'_>, key: SessionKey) -> Result<Arc<Grant>, Denial> {
@@ -168,7 +150,7 @@ impl Access {
             return Ok(record.grant);
         }
         let (screening, slot) = (screening?, self.0.sessions.slots.acquire(applicant.ip()).map_err(|_| Denial::Busy)?);
-        let grant = Arc::new(self.ask_backends(applicant, screening).await?);
+        let grant = Arc::new(Grant { session: Some(key), ..self.ask_backends(applicant, screening).await? });
         let record = Record { key, grant: grant.clone(), last_seen_ms: now_ms() };
         self.merge(Some(record.clone()), Some(slot), record.last_seen_ms);
         // Wait for the keepers, because the player's next request may reach another node.
@@ -259,7 +241,7 @@ impl Access {
         view.catalog.members.keys().copied().filter(|node| *node == view.me || is_alive(&view, *node)).collect()
     }
 
-    fn table(&self) -> MutexGuard<'_, SessionTable> {
+    pub(crate) fn table(&self) -> MutexGuard<'_, SessionTable> {
         self.0.sessions.table.lock().expect("the session lock is not poisoned")
     }
 }

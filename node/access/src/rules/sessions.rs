@@ -15,6 +15,8 @@ use autoradio_stream::logs::Grant;
 pub(crate) const IDLE_TIMEOUT_MS: u64 = 18_000;
 /// How long a keeper waits for late reports before it reports the end of a session.
 const REPORT_GRACE_MS: u64 = 3_000;
+/// How often a session is renewed while one of its requests stays open.
+const RENEW_INTERVAL_MS: u64 = 3_000;
 /// The maximum number of sessions that start on one node.
 pub(crate) const OWN_SESSIONS_MAX: usize = 50_000;
 /// The maximum size of the table. It also holds the sessions that started on other nodes.
@@ -54,46 +56,66 @@ struct Entry {
 
 /// The sessions that one node serves or keeps.
 #[derive(Default)]
-pub(crate) struct SessionTable(BTreeMap<SessionKey, Entry>);
+pub(crate) struct SessionTable {
+    entries: BTreeMap<SessionKey, Entry>,
+    /// The number of requests in flight on this node, for the sessions that have any.
+    held: BTreeMap<SessionKey, usize>,
+}
 
 impl SessionTable {
     /// The session with this key, unless it has ended.
     pub(crate) fn get(&self, key: SessionKey, now_ms: u64) -> Option<Record> {
-        self.0.get(&key).map(|entry| &entry.record).filter(|record| record.is_alive(now_ms)).cloned()
+        self.entries.get(&key).map(|entry| &entry.record).filter(|record| record.is_alive(now_ms)).cloned()
     }
 
     /// Records a request that this node has served.
     pub(crate) fn touch(&mut self, key: SessionKey, now_ms: u64) {
-        if let Some(entry) = self.0.get_mut(&key) {
+        if let Some(entry) = self.entries.get_mut(&key) {
             (entry.record.last_seen_ms, entry.is_unreported) = (now_ms, true);
         }
+    }
+
+    /// Keeps a session alive until [`Self::release`].
+    pub(crate) fn hold(&mut self, key: SessionKey) {
+        *self.held.entry(key).or_default() += 1;
+    }
+
+    pub(crate) fn release(&mut self, key: SessionKey, now_ms: u64) {
+        if let Some(count @ 2..) = self.held.remove(&key) {
+            self.held.insert(key, count - 1);
+        }
+        self.touch(key, now_ms);
     }
 
     /// Adds or updates a session. `slot` is set for a session that starts on this node. If the table has a different
     /// session with the same key, one of the two ends, and is returned.
     pub(crate) fn merge(&mut self, record: Record, slot: Option<FairPermit>, now_ms: u64) -> Option<Record> {
-        let is_full = self.0.len() >= SESSIONS_MAX && slot.is_none();
-        match self.0.get_mut(&record.key).map(|entry| &mut entry.record) {
+        let is_full = self.entries.len() >= SESSIONS_MAX && slot.is_none();
+        match self.entries.get_mut(&record.key).map(|entry| &mut entry.record) {
             Some(known) if known.rank() == record.rank() => {
                 known.last_seen_ms = known.last_seen_ms.max(record.last_seen_ms);
                 None
             }
             Some(known) if known.is_alive(now_ms) && known.rank() < record.rank() => Some(record),
             None if is_full => None,
-            _ => self.0.insert(record.key, Entry { record, is_unreported: false, _slot: slot }).map(|old| old.record),
+            _ => self.entries.insert(record.key, Entry { record, is_unreported: false, _slot: slot }).map(|old| old.record),
         }
     }
 
-    /// The sessions to report to their keepers.
-    pub(crate) fn take_unreported(&mut self) -> Vec<Record> {
+    /// Renews the sessions that are held, and returns the sessions to report to their keepers.
+    pub(crate) fn take_unreported(&mut self, now_ms: u64) -> Vec<Record> {
+        let is_due = |key: &SessionKey| self.entries.get(key).is_some_and(|it| it.record.last_seen_ms + RENEW_INTERVAL_MS <= now_ms);
+        for key in self.held.keys().copied().filter(is_due).collect::<Vec<_>>() {
+            self.touch(key, now_ms);
+        }
         let take = |entry: &mut Entry| std::mem::take(&mut entry.is_unreported).then(|| entry.record.clone());
-        self.0.values_mut().filter_map(take).collect()
+        self.entries.values_mut().filter_map(take).collect()
     }
 
     /// Removes and returns the sessions that have ended.
     pub(crate) fn take_ended(&mut self, now_ms: u64) -> Vec<Record> {
         let mut ended = Vec::new();
-        self.0.retain(|_, entry| {
+        self.entries.retain(|_, entry| {
             let stays = entry.record.is_alive(now_ms.saturating_sub(REPORT_GRACE_MS));
             if !stays {
                 ended.push(entry.record.clone());
@@ -104,7 +126,7 @@ impl SessionTable {
     }
 
     pub(crate) fn all(&self) -> Vec<Record> {
-        self.0.values().map(|entry| entry.record.clone()).collect()
+        self.entries.values().map(|entry| entry.record.clone()).collect()
     }
 }
 

@@ -144,12 +144,24 @@ fn session_ends_once_after_its_last_request_on_any_node() {
     let mut table = SessionTable::default();
     assert_eq!(table.merge(record(0, 0), None, 0), None);
     table.touch(1, 5_000);
-    assert_eq!([table.take_unreported(), table.take_unreported()], [vec![record(0, 5_000)], vec![]]);
+    assert_eq!([table.take_unreported(5_000), table.take_unreported(5_000)], [vec![record(0, 5_000)], vec![]]);
     assert_eq!([table.merge(record(0, 9_000), None, 9_000), table.merge(record(0, 7_000), None, 9_000)], [None, None]);
     let end_ms = 9_000 + IDLE_TIMEOUT_MS;
     assert!(table.get(1, end_ms - 1).is_some() && table.get(1, end_ms).is_none());
     assert_eq!(table.take_ended(end_ms), [], "a late report may still arrive");
     assert_eq!([table.take_ended(2 * end_ms), table.take_ended(2 * end_ms)], [vec![record(0, 9_000)], vec![]]);
+}
+
+#[test]
+fn session_is_renewed_while_any_of_its_requests_is_open() {
+    let mut table = SessionTable::default();
+    table.merge(record(0, 0), None, 0);
+    table.hold(1);
+    table.hold(1);
+    table.release(1, 0);
+    assert_eq!(table.take_unreported(10_000), [record(0, 10_000)]);
+    table.release(1, 11_000);
+    assert_eq!([table.take_unreported(20_000), table.take_unreported(30_000)], [vec![record(0, 11_000)], vec![]]);
 }
 
 #[test]

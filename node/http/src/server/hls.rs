@@ -3,12 +3,14 @@
 
 use std::{sync::Arc, time::Duration};
 
+use autoradio_access::Applicant;
 use autoradio_icy::paths::Resource;
 use autoradio_icy::{
     head::first_chars,
     response_heads::{Caching, RefusalReason, file_head},
+    visibility::is_hidden,
 };
-use autoradio_machine::{Mount, MountName};
+use autoradio_machine::MountName;
 use autoradio_media::{
     Track,
     hls::{SEGMENT_S, Segment, extension, playlist},
@@ -24,7 +26,7 @@ use tokio::time::{Instant, sleep};
 use super::{
     ConnectionError,
     listener::hold::{check_audio, hold_of, is_on_air},
-    listener_admission::{Offer, Rejection, check_mount},
+    listener_admission::{Offer, Rejection, applicant, check_mount, join_session, with_query},
     request::Request,
     state::ServerState,
 };
@@ -33,7 +35,7 @@ use crate::{
     context::Context,
     hls::{
         is_counted,
-        rules::{client_group, segment_source, variant_uri},
+        rules::{client_group, segment_source, variant_uri, with_query_in_uris},
     },
 };
 
@@ -68,19 +70,21 @@ pub(crate) async fn serve(
     let client_group = client_group(ip, &user_agent, head.header("x-playback-session-id").unwrap_or_default());
     let found = async {
         let settings = state.mount(&mount).await.ok_or(RefusalReason::UnknownMount)?;
-        let arrival = admit(state, &request, (&mount, &settings), client_group).await?;
+        let applicant = applicant(&request, &mount, &settings);
+        let pass = join_session(ctx, &request, &applicant).await?;
+        let arrival = admit(state, &applicant, client_group).await?;
         let player_state = if arrival.is_some() { PlayerState::New } else { PlayerState::Listening };
         let checksum = head.parameter("v").map(str::parse).transpose().map_err(|_| no_such_segment());
-        let file = file(ctx, (&mount, &settings), resource, checksum, player_state).await?;
+        let file = file(ctx, &applicant, resource, checksum, player_state).await?;
         // Admit the player only after a successful response. A player that was rejected because the log lags must still
         // count as new when it retries.
         if let Some(bandwidth) = arrival {
             ctx.hls.admit(&mount, client_group, ip, bandwidth);
         }
-        Ok::<_, Rejection>(file)
+        Ok::<_, Rejection>((file, pass.grant().is_some()))
     };
-    let (content_type, mut body) = match found.await {
-        Ok(file) => file,
+    let ((content_type, mut body), is_protected) = match found.await {
+        Ok(found) => found,
         Err(rejection) => return rejection.send(request).await,
     };
     let caching = match resource {
@@ -90,8 +94,8 @@ pub(crate) async fn serve(
         Resource::Segment(_) if head.parameter("v").is_none() => Caching::Never,
         Resource::Segment(_) | Resource::Init(_) => Caching::Immutable,
     };
-    let response =
-        file_head(&date::now(), content_type, Some(body.len()), caching, head.header("authorization").is_some());
+    let is_private = is_protected || head.header("authorization").is_some();
+    let response = file_head(&date::now(), content_type, Some(body.len()), caching, is_private);
     if head.method == "HEAD" {
         body.clear();
     }
@@ -115,11 +119,10 @@ pub(crate) async fn serve(
 /// Returns a bandwidth reservation for a client group that is new to this node, or `None` for a known group.
 async fn admit(
     state: &ServerState,
-    request: &Request,
-    (mount, settings): (&MountName, &Mount),
+    applicant: &Applicant<'_>,
     client_group: u64,
 ) -> Result<Option<Reservation>, Rejection> {
-    let ctx = state.context();
+    let (ctx, Applicant { mount, settings, client, .. }) = (state.context(), *applicant);
     if ctx.hls.is_kicked(mount, client_group) {
         return Err(
             RefusalReason::Other(403, "an operator has disconnected this listener; try again later".into()).into()
@@ -137,14 +140,14 @@ async fn admit(
     {
         return Err(refuse.into());
     }
-    let offer = Offer::new(ctx, request.from.ip(), &ctx.raft.with_catalog(|catalog| segment_source(catalog, mount)));
+    let offer = Offer::new(ctx, client.address.ip(), &ctx.raft.with_catalog(|catalog| segment_source(catalog, mount)));
     // Do not redirect a player that is already listening: it would be tied to one node, and could no longer fail over.
     if offer.room() == Room::Reserve && is_counted(ctx, mount, client_group).await {
         return Ok(Some(offer.accept_counted()?));
     }
     // Some players request the original URL again for each playlist. The client group seeds the choice of node, so they
     // are redirected to the same node each time.
-    offer.check_redirect(state, request, mount, client_group)?;
+    offer.check_redirect(state, applicant, client_group)?;
     if offer.room() > Room::Reserve && is_counted(ctx, mount, client_group).await {
         return Ok(Some(offer.accept_counted()?));
     }
@@ -156,33 +159,19 @@ async fn admit(
 /// of earlier versions omit.
 async fn file(
     ctx: &Context,
-    (mount, settings): (&MountName, &Mount),
+    applicant: &Applicant<'_>,
     resource: Resource,
     checksum: Result<Option<u32>, RefusalReason>,
     player_state: PlayerState,
 ) -> Result<File, RefusalReason> {
-    let window = |mount| {
-        let catalog = ctx.raft.catalog();
-        ctx.hls.window(&ctx.logs, &catalog, &segment_source(&catalog, mount))
-    };
-    let until = Instant::now() + WAIT_TIMEOUT;
+    let (mount, until) = (applicant.mount, Instant::now() + WAIT_TIMEOUT);
+    let window = |mount| window_of(ctx, mount);
     match resource {
         Resource::Playlist => {
             let listed = wait_for_playlist(ctx, || window(mount), until, player_state).await?;
-            Ok((playlist::CONTENT_TYPE, listed.playlist(mount)))
+            Ok((playlist::CONTENT_TYPE, with_query_in_uris(listed.playlist(mount), &ctx.access.credentials_query(applicant))))
         }
-        Resource::Variants => {
-            let (catalog, mut variants) = (ctx.raft.catalog(), Vec::new());
-            let on_air = settings.variants.iter().filter(|variant| catalog.origins.contains_key(*variant));
-            for variant in std::iter::once(mount).chain(on_air) {
-                match wait_for_playlist(ctx, || window(variant), until, player_state).await {
-                    Ok(listed) => variants.push((variant_uri(mount, variant), listed.segments.clone())),
-                    Err(refuse) if variant == mount => return Err(refuse),
-                    Err(_) => {}
-                }
-            }
-            Ok((playlist::CONTENT_TYPE, playlist::multivariant(&variants).into()))
-        }
+        Resource::Variants => Box::pin(variants(ctx, applicant, until, player_state)).await,
         Resource::Segment(number) => {
             let is_near = |newest: u64| (newest.saturating_sub(1)..=newest + SEGMENTS_MIN as u64).contains(&number);
             let (window, checksum) = (window(mount), checksum?);
@@ -202,6 +191,42 @@ async fn file(
             Ok((segment.content_type(), segment.init.unwrap_or_default().1))
         }
     }
+}
+
+fn window_of(ctx: &Context, mount: &MountName) -> Arc<Window> {
+    let catalog = ctx.raft.catalog();
+    ctx.hls.window(&ctx.logs, &catalog, &segment_source(&catalog, mount))
+}
+
+/// The multivariant playlist. It omits variants that are off air, that the listener may not play, or that are hidden
+/// while the mount is not.
+async fn variants(
+    ctx: &Context,
+    applicant: &Applicant<'_>,
+    until: Instant,
+    player_state: PlayerState,
+) -> Result<File, RefusalReason> {
+    let (mount, catalog, mut variants) = (applicant.mount, ctx.raft.catalog(), Vec::new());
+    let is_shown = |variant: &&MountName| {
+        catalog.origins.contains_key(*variant) && (!is_hidden(&catalog, variant) || is_hidden(&catalog, mount))
+    };
+    let shown: Vec<_> = applicant.settings.variants.iter().filter(is_shown).collect();
+    for variant in std::iter::once(mount).chain(shown) {
+        let Some(settings) = catalog.mounts.get(variant) else { continue };
+        let applicant = Applicant { mount: variant, settings, ..*applicant };
+        if variant != mount && !ctx.access.would_pass(&applicant).await {
+            continue;
+        }
+        match wait_for_playlist(ctx, || window_of(ctx, variant), until, player_state).await {
+            Ok(listed) => {
+                let uri = with_query(variant_uri(mount, variant), &ctx.access.credentials_query(&applicant));
+                variants.push((uri, listed.segments.clone()));
+            }
+            Err(refuse) if variant == mount => return Err(refuse),
+            Err(_) => {}
+        }
+    }
+    Ok((playlist::CONTENT_TYPE, playlist::multivariant(&variants).into()))
 }
 
 /// Waits until the playlist has enough segments to start playback, and returns its contents.

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use autoradio_icecast::State;
+use autoradio_icecast::{State, rules::is_offered};
 use autoradio_icy::response_heads::{RefusalReason, Response, redirect, redirect_source, refusal};
 use autoradio_machine::MountName;
 use autoradio_runtime::date;
@@ -12,9 +12,10 @@ use super::{ConnectionError, listener_admission, request::Request, source, state
 use crate::redirect::rules::{Destination, for_listener, for_source};
 
 /// Whether a request should be redirected to an Icecast. HTTPS and proxied requests are not redirected, because
-/// Icecast's port has no TLS and is not behind the reverse proxy.
+/// Icecast's port has no TLS and is not behind the reverse proxy. Requests on an extra port are served here too.
 pub(crate) fn applies(state: &ServerState, request: &Request) -> bool {
-    !state.context().config.icecast_proxy && !request.client.is_secure && !request.client.is_proxied
+    let client = &request.client;
+    !state.context().config.icecast_proxy && !client.is_secure && !client.is_proxied && client.extra_port.is_none()
 }
 
 /// Whether the local Icecast has loaded the mount. The other nodes' Icecasts are assumed to be in the same state. An
@@ -28,9 +29,16 @@ async fn icecast_knows_mount(state: &ServerState, mount: &MountName) -> bool {
 }
 
 /// The response that redirects or rejects a listener. `None` if this server must serve the listener.
-pub(crate) async fn listener(state: &ServerState, mount: &MountName, head_only: bool) -> Option<Response> {
+pub(crate) async fn listener(state: &ServerState, request: &Request, mount: &MountName, head_only: bool) -> Option<Response> {
     let refused = |refuse| Some(refusal(&refuse, &date::now(), !head_only));
     let Some(settings) = state.mount(mount).await else { return refused(RefusalReason::UnknownMount) };
+    let (access, applicant) = (&state.context().access, listener_admission::applicant(request, mount, &settings));
+    if access.is_protected(&applicant) || !state.context().raft.with_catalog(|catalog| is_offered(catalog, mount)) {
+        return None;
+    }
+    if let Err(denial) = access.screen(&applicant).await {
+        return refused(denial.into());
+    }
     if state.context().logs.isolation().is_starved(mount) {
         // Do not redirect to an Icecast. This server's admission check sends the listener to a node that has audio, or
         // rejects it.

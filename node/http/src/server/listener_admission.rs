@@ -1,12 +1,13 @@
-//! Decides whether a listener is admitted, redirected to another node, or rejected.
+//! Decides whether a listener is admitted, redirected to another node, or rejected. The access rules come first, and then
+//! the limits of the mount and of this node.
 
 use std::net::IpAddr;
 
+use autoradio_access::{Applicant, Denial, Pass};
 use autoradio_icy::{
-    forwarded::Client,
     paths::{STREAM_PREFIX, url_path},
     response_heads::{RefusalReason, redirect},
-    route::{is_never_redirected, redirected_target},
+    route::{REDIRECTED, is_never_redirected, redirected_target},
 };
 use autoradio_machine::{Mount, MountName};
 use autoradio_placement::{bandwidth::Room, eligibility::is_alive};
@@ -31,6 +32,32 @@ pub(crate) enum Rejection {
 impl From<RefusalReason> for Rejection {
     fn from(refuse: RefusalReason) -> Self {
         Self::Refused(refuse)
+    }
+}
+
+impl From<Denial> for Rejection {
+    fn from(denial: Denial) -> Self {
+        Self::Refused(denial.into())
+    }
+}
+
+/// Describes a request for the access rules.
+pub(crate) fn applicant<'a>(request: &'a Request, mount: &'a MountName, settings: &'a Mount) -> Applicant<'a> {
+    Applicant { mount, settings, head: &request.head, client: &request.client }
+}
+
+/// Admits a request that belongs to a session (`Access::join`). The connection is not evicted while the check waits.
+pub(crate) async fn join_session(ctx: &Context, request: &Request, applicant: &Applicant<'_>) -> Result<Pass, Denial> {
+    let _busy = ctx.access.is_protected(applicant).then(|| request.permit.begin_request());
+    ctx.access.join(applicant).await
+}
+
+/// Appends a query to a URL, which may already have one.
+pub(crate) fn with_query(url: String, query: &str) -> String {
+    match (query, url.contains('?')) {
+        ("", _) => url,
+        (_, true) => format!("{url}&{query}"),
+        (_, false) => format!("{url}?{query}"),
     }
 }
 
@@ -77,7 +104,7 @@ impl Offer {
         if self.bandwidth_room > bandwidth_room {
             return Err(no_bandwidth());
         }
-        Ok(Permit { _slot: Some(slot), bandwidth: self.bandwidth })
+        Ok(Permit { _slot: Some(slot), bandwidth: self.bandwidth, pass: Pass::default() })
     }
 
     /// Admits an HLS player that is already listening. The player needs only bandwidth here, because its slot is on the
@@ -90,31 +117,59 @@ impl Offer {
     pub(crate) fn check_redirect(
         &self,
         state: &ServerState,
-        request: &Request,
-        mount: &MountName,
+        applicant: &Applicant<'_>,
         seed: u64,
     ) -> Result<(), Rejection> {
-        if self.room() == Room::Free || request.client.is_proxied || is_never_redirected(&request.head) {
+        let Applicant { mount, head, client, .. } = *applicant;
+        if self.room() == Room::Free || client.is_proxied || is_never_redirected(head) {
             return Ok(());
         }
-        let other = playlist::other_node(state, mount, request.client.is_secure, self.room(), seed);
-        other.map_or(Ok(()), |base| Err(Rejection::Redirected(base + &redirected_target(&request.head))))
+        let Some(base) = playlist::other_node(state, mount, client, self.room(), seed) else { return Ok(()) };
+        let credentials = state.context().access.credentials_query(applicant);
+        Err(Rejection::Redirected(with_query(base + &redirected_target(head), &credentials)))
     }
 }
 
 /// Admits a listener of the plain stream. If `passthrough` is set, the listener is never redirected.
-pub(crate) fn admit(
+pub(crate) async fn admit(
     state: &ServerState,
-    client: &Client,
+    request: &Request,
     settings: &Mount,
     mount: &MountName,
     passthrough: bool,
 ) -> Result<Permit, Rejection> {
+    let (access, applicant) = (&state.context().access, applicant(request, mount, settings));
+    let screening = access.screen(&applicant).await?;
+    let reserved = reserve(state, &applicant, passthrough || request.client.is_proxied);
+    if !screening.needs_backend() {
+        let permit = reserved?;
+        return Ok(Permit { pass: access.confirm(&applicant, screening).await?, ..permit });
+    }
+    // Free the reserved capacity, so that a slow backend cannot take it from other mounts.
+    let (reserved, _busy) = (reserved.map(drop), request.permit.begin_request());
+    let pass = match reserved {
+        Ok(()) if request.head.parameter(REDIRECTED).is_some() => access.join(&applicant).await?,
+        Ok(()) => access.confirm(&applicant, screening).await?,
+        // Ask the backend before the redirect, because many players send their login only after a 401, and only to the
+        // first host. The other node finds the session, and does not ask again.
+        Err(Rejection::Redirected(url)) => {
+            access.join(&applicant).await?;
+            return Err(Rejection::Redirected(with_query(url, &format!("{REDIRECTED}=1"))));
+        }
+        Err(refused) => return Err(refused),
+    };
+    Ok(Permit { pass, ..reserve(state, &applicant, true)? })
+}
+
+/// Reserves this node's capacity for a listener of the plain stream, or chooses another node.
+fn reserve(state: &ServerState, applicant: &Applicant<'_>, passthrough: bool) -> Result<Permit, Rejection> {
+    let Applicant { mount, settings, client, .. } = *applicant;
     let ctx = state.context();
     let elsewhere = |room| {
         let base =
-            (!passthrough).then(|| playlist::other_node(state, mount, client.is_secure, room, fastrand::u64(..)))??;
-        Some(Rejection::Redirected(format!("{base}{STREAM_PREFIX}{}", url_path(mount))))
+            (!passthrough).then(|| playlist::other_node(state, mount, client, room, fastrand::u64(..)))??;
+        let url = format!("{base}{STREAM_PREFIX}{}", url_path(mount));
+        Some(Rejection::Redirected(with_query(url, &ctx.access.credentials_query(applicant))))
     };
     check_audio(ctx, mount).map_err(|refuse| elsewhere(Room::Exhausted).unwrap_or(refuse.into()))?;
     check_mount(ctx, settings, mount)?;
@@ -129,17 +184,19 @@ pub(crate) fn admit(
 }
 
 /// Admits a listener of the numbered stream. `resumes` is set if the listener lost its connection to another node.
-pub(crate) fn admit_numbered(
+pub(crate) async fn admit_numbered(
     state: &ServerState,
     request: &Request,
     settings: &Mount,
     mount: &MountName,
     resumes: bool,
 ) -> Result<Permit, Rejection> {
+    let applicant = applicant(request, mount, settings);
+    let pass = join_session(state.context(), request, &applicant).await?;
     check_mount(state.context(), settings, mount)?;
     let offer = Offer::new(state.context(), request.from.ip(), mount);
-    offer.check_redirect(state, request, mount, fastrand::u64(..))?;
-    Ok(offer.accept_within(if resumes { Room::Overdraft } else { Room::Reserve })?)
+    offer.check_redirect(state, &applicant, fastrand::u64(..))?;
+    Ok(Permit { pass, ..offer.accept_within(if resumes { Room::Overdraft } else { Room::Reserve })? })
 }
 
 fn no_bandwidth() -> RefusalReason {

@@ -75,7 +75,7 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
             }
         },
     };
-    let permit = match admit_numbered(&state, &request, &settings, &mount, after.is_some()) {
+    let permit = match admit_numbered(&state, &request, &settings, &mount, after.is_some()).await {
         Ok(permit) => permit,
         Err(rejection) => return rejection.send(request).await,
     };
@@ -99,7 +99,7 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
         Err(refuse) => return request.refuse(&refuse).await,
     };
     let nodes = playlist::urls_with_own_last(ctx, &request.client, &mount);
-    let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()));
+    let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()).with_grant(permit.pass.grant()));
     let (_counted, _handover_token) = (ListenerGaugeGuard::new(&ctx.metrics), ctx.handover.stream());
     request.visit = request.visit.start_listening(&mount, false);
     let mut unsent = request.start_stream(&file_head(&date::now(), CONTENT_TYPE, None, Caching::Never, false))?;

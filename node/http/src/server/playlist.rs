@@ -10,12 +10,13 @@ use autoradio_machine::{Member, MountName, NodeId};
 use autoradio_media::playlist::{m3u, pls, xspf};
 use autoradio_placement::{
     ClusterView,
-    balance::{base_url, best_nodes, redirect_target},
+    balance::{best_nodes, redirect_target},
     bandwidth::Room,
+    extra_ports::base_url_for,
     isolation::nodes_with_audio,
 };
 
-use super::{date, listener::hold::check_audio, request::Request, state::ServerState};
+use super::{date, listener::hold::check_audio, listener_admission::{applicant, with_query}, request::Request, state::ServerState};
 use crate::context::Context;
 
 /// The number of nodes in a playlist: enough to survive two failures, and few enough for hardware radios.
@@ -32,7 +33,13 @@ pub(crate) async fn answer(
     let Some(settings) = state.mount(mount).await else {
         return refusal(&RefusalReason::UnknownMount, &date::now(), with_body);
     };
-    let urls = urls_for(state.context(), &request.client, mount);
+    let (access, applicant) = (&state.context().access, applicant(request, mount, &settings));
+    // An authentication backend is not asked here, but when the player opens one of the URLs.
+    if let Err(denial) = access.screen(&applicant).await {
+        return refusal(&denial.into(), &date::now(), with_body);
+    }
+    let (urls, credentials) = (urls_for(state.context(), &request.client, mount), access.credentials_query(&applicant));
+    let urls: Vec<_> = urls.into_iter().map(|url| with_query(url, &credentials)).collect();
     if let Err(refuse) = check_audio(state.context(), mount)
         && urls.is_empty()
     {
@@ -51,7 +58,7 @@ pub(crate) async fn answer(
 pub(crate) fn urls_for(ctx: &Context, client: &Client, mount: &MountName) -> Vec<String> {
     let view = ctx.view.now();
     let members = nodes_for(ctx, &view, mount).into_iter().filter_map(|id| view.catalog.members.get(&id));
-    let urls: Vec<_> = members.filter_map(|member| url_at(&view, member, mount, client.is_secure)).collect();
+    let urls: Vec<_> = members.filter_map(|member| url_at(&view, member, mount, client)).collect();
     if ctx.logs.isolation().is_starved(mount) {
         return if client.is_proxied { Vec::new() } else { urls };
     }
@@ -64,21 +71,13 @@ pub(crate) fn urls_for(ctx: &Context, client: &Client, mount: &MountName) -> Vec
 /// Like [`urls_for`], with this node last. A listener that is connected here uses the list when this node dies.
 pub(crate) fn urls_with_own_last(ctx: &Context, client: &Client, mount: &MountName) -> Vec<String> {
     let (view, mut urls) = (ctx.view.now(), urls_for(ctx, client, mount));
-    let own = view.catalog.members.get(&view.me).and_then(|me| url_at(&view, me, mount, client.is_secure));
+    let own = view.catalog.members.get(&view.me).and_then(|me| url_at(&view, me, mount, client));
     urls.sort_by_key(|url| Some(url) == own.as_ref());
     urls
 }
 
-fn url_at(view: &ClusterView, member: &Member, mount: &MountName, is_secure: bool) -> Option<String> {
-    Some(base_at(view, member, is_secure)? + &url_path(mount))
-}
-
-/// A node's base URL. An HTTPS client is never sent to HTTP, which browsers would block.
-fn base_at(view: &ClusterView, member: &Member, is_secure: bool) -> Option<String> {
-    if !is_secure {
-        return base_url(member, &view.settings.domain);
-    }
-    Some(view.loads.get(&member.id)?.load.https.url.clone()).filter(|base| !base.is_empty())
+fn url_at(view: &ClusterView, member: &Member, mount: &MountName, client: &Client) -> Option<String> {
+    Some(base_url_for(view, member, client.is_secure, client.extra_port)? + &url_path(mount))
 }
 
 /// Returns the base URL of another node that has more spare capacity than `room`, which is this node's. The listener is
@@ -86,18 +85,18 @@ fn base_at(view: &ClusterView, member: &Member, is_secure: bool) -> Option<Strin
 pub(crate) fn other_node(
     state: &ServerState,
     mount: &MountName,
-    is_secure: bool,
+    client: &Client,
     room: Room,
     seed: u64,
 ) -> Option<String> {
     let view = state.context().view.now();
-    let base_of = |node: &NodeId| base_at(&view, view.catalog.members.get(node)?, is_secure);
+    let base_of = |node: &NodeId| base_url_for(&view, view.catalog.members.get(node)?, client.is_secure, client.extra_port);
     let node = if state.context().logs.isolation().is_starved(mount) {
         let is_drained = |node: &NodeId| view.catalog.members.get(node).is_some_and(|member| member.drained);
         nodes_with_audio(&view, mount).into_iter().find(|node| !is_drained(node) && base_of(node).is_some())?
     } else {
         redirect_target(&state.projected_view(&view), mount, room, seed, |member| {
-            !is_secure || base_of(&member.id).is_some()
+            !client.is_secure || base_of(&member.id).is_some()
         })?
     };
     state.record_redirect(&view, node, mount);

@@ -3,7 +3,7 @@
 const SERVER = new URL(document.currentScript?.src || location.href).origin;
 // How often the title is asked for, where it does not come with the sound.
 const TITLE_EVERY_MS = 15000;
-const WORDS = { play: "Play", stop: "Stop", volume: "Volume", live: "Live", connecting: "Connecting…", off: "Off air" };
+const WORDS = { play: "Play", stop: "Stop", volume: "Volume", live: "Live", connecting: "Connecting…", off: "Off air", denied: "No access" };
 const STYLE = `
 :host { display: block; container-type: inline-size; }
 :host([hidden]), [hidden] { display: none !important; }
@@ -93,7 +93,13 @@ class Player extends HTMLElement {
     if (!this.getAttribute("mount")) return;
     const playing = this.#playing = new AbortController();
     const onTitle = (title, cover, atS) => title === null ? this.#coming = null : (this.#coming ??= []).push({ title, cover, atS });
-    keepPlaying(this.audio, SERVER + this.#path(), onTitle, playing.signal).catch(() => this.#playing === playing && this.stop());
+    const query = (this.getAttribute("query") ?? "").replace(/^\?/, "");
+    this.#now.isDenied = false;
+    keepPlaying(this.audio, SERVER + this.#path(), query, onTitle, playing.signal).catch(error => {
+      if (this.#playing !== playing) return;
+      this.#now.isDenied = error instanceof Denied;
+      this.stop();
+    });
     navigator.mediaSession?.setActionHandler("play", () => this.play());
     this.#draw();
   }
@@ -123,7 +129,7 @@ class Player extends HTMLElement {
       .then(answer => answer.json()).catch(() => null);
     if (!status || path !== decodeURIComponent(this.#path())) return;
     const source = [status.icestats.source ?? []].flat().find(it => decodeURIComponent(new URL(it.listenurl).pathname) === path);
-    Object.assign(this.#now, { isOnAir: Boolean(source), name: source?.server_name }, this.#coming ? {} : { title: source?.title });
+    Object.assign(this.#now, { isOnAir: Boolean(source), name: source?.server_name === "Unspecified name" ? undefined : source?.server_name }, this.#coming ? {} : { title: source?.title });
     this.#draw();
   }
 
@@ -133,7 +139,7 @@ class Player extends HTMLElement {
     const word = key => this.getAttribute("label-" + key) ?? WORDS[key];
     // What is written again is read out again.
     const write = (part, text) => part.textContent !== text && (part.textContent = text, true);
-    const is = this.#playing ? (this.#isHeard() ? "live" : now.isOnAir === false ? "off" : "connecting") : { true: "live", false: "off" }[now.isOnAir];
+    const is = this.#playing ? (this.#isHeard() ? "live" : now.isOnAir === false ? "off" : "connecting") : now.isDenied ? "denied" : { true: "live", false: "off" }[now.isOnAir];
     write(name, this.getAttribute("name") ?? now.name ?? this.getAttribute("mount") ?? "");
     write(state, is ? word(is) : "");
     state.classList.toggle("live", is === "live");

@@ -11,8 +11,12 @@ const UNREAD_BYTES_MAX = 32 << 20;
 
 // The mount has no numbered stream, or this browser cannot play it.
 class Unsupported extends Error {}
-// An operator has disconnected this listener.
+// An operator or an access rule has disconnected this listener.
 class Kicked extends Error {}
+// An access rule rejects this listener.
+class Denied extends Kicked {}
+// The mount needs a username and a password.
+class NeedsLogin extends Denied {}
 
 function pause(ms, signal) {
   return new Promise(resolve => {
@@ -36,6 +40,8 @@ async function* records(url, quietMs, signal) {
   try {
     const answer = await inTime(fetch(url, { signal: own.signal, credentials: "omit", cache: "no-store" }));
     if (answer.status === 415) throw new Unsupported();
+    if (answer.status === 401) throw new NeedsLogin();
+    if (answer.status === 403) throw new Denied();
     if (answer.headers.get("content-type") !== "application/vnd.autoradio.numbered") throw new Error(answer.status);
     const reader = answer.body.getReader();
     let unread = new Uint8Array();
@@ -63,12 +69,14 @@ async function* records(url, quietMs, signal) {
 }
 
 // The pieces of the mount at `home`, each once and in order, until `signal`. `packed`: the types that may come as they are.
-async function* pieces(home, packed, signal) {
+async function* pieces(home, query, packed, signal) {
+  // On a mount with access rules, the nodes recognize this listener by `_player` after a failover.
+  const credentials = [`_player=${Math.random().toString(36).slice(2)}`, query].filter(Boolean).join("&");
   let nodes = [home], after = "now", failures = 0;
   while (!signal.aborted) {
     const node = nodes[0], quietMs = () => Math.min(QUIET_MS * (1 + Math.floor(failures / nodes.length)), QUIET_MAX_MS);
     try {
-      for await (const record of records(`${node}?after=${after}&packed=${packed}`, quietMs, signal)) {
+      for await (const record of records(`${node}?after=${after}&packed=${packed}&${credentials}`, quietMs, signal)) {
         if (record.end) throw new Kicked();
         // The answering node is the last of these, and the name of all comes after it: the browser may remember its address.
         if (record.nodes) nodes = [...new Set([node, ...record.nodes, home])];

@@ -21,7 +21,7 @@ function once(target, name, signal) {
 }
 
 // From the numbered stream: no frame is lost when a node dies. `onTitle` gets each title with the time at which it is heard.
-async function playNumbered(audio, home, onTitle, signal) {
+async function playNumbered(audio, home, query, onTitle, signal) {
   if (!Source) throw new Unsupported();
   const source = new Source(), url = URL.createObjectURL(source);
   // An iPhone opens no source without it.
@@ -32,7 +32,7 @@ async function playNumbered(audio, home, onTitle, signal) {
   const packed = Source.isTypeSupported('audio/mp4; codecs="mp3"') ? [] : ["audio/mpeg"];
   const change = (how, ...what) => { buffer[how](...what); return once(buffer, "updateend", signal); };
   let buffer, type, endS = 0, heldBack = [];
-  for await (const next of pieces(home, packed, signal)) {
+  for await (const next of pieces(home, query, packed, signal)) {
     heldBack.push(next);
     const inHandS = endS - audio.currentTime;
     if (inHandS < 0.25 && heldBack.reduce((sum, piece) => sum + piece.duration_s, 0) < CUSHION_S) continue;
@@ -69,25 +69,28 @@ async function playUrl(audio, url, signal) {
   }
 }
 
-async function playHls(audio, home, _onTitle, signal) {
+async function playHls(audio, home, query, _onTitle, signal) {
   if (!audio.canPlayType("application/vnd.apple.mpegurl")) throw new Unsupported();
-  await playUrl(audio, home + ".m3u8", signal);
+  await playUrl(audio, home + ".m3u8" + (query && "?" + query), signal);
 }
 
-const playPlain = (audio, home, _onTitle, signal) => playUrl(audio, `${home}?at=${Date.now()}`, signal);
+const playPlain = (audio, home, query, _onTitle, signal) => playUrl(audio, `${home}?${query && query + "&"}at=${Date.now()}`, signal);
 
 // Plays the mount at `home` in the best way that works, and begins anew when that breaks: then `onTitle` gets null.
 // Throws `Kicked`, and what `play()` refuses.
-async function keepPlaying(audio, home, onTitle, signal) {
-  const ways = [playNumbered, playHls, playPlain];
+async function keepPlaying(audio, home, query, onTitle, signal) {
+  let ways = [playNumbered, playHls, playPlain];
   for (let way = 0, failures = 0; !signal.aborted; ) {
     onTitle(null);
-    const began = Date.now(), playing = ways[way](audio, home, onTitle, signal);
+    const began = Date.now(), playing = ways[way](audio, home, query, onTitle, signal);
     // At once, while the click still counts.
     const refused = new Promise((_, reject) => {
       if (audio.getAttribute("src")) audio.play().catch(error => error.name === "NotAllowedError" && reject(error));
     });
     const error = await Promise.race([playing, refused]).catch(error => error);
+    // Only a URL that the browser plays by itself can make it prompt for a login.
+    if (error instanceof NeedsLogin) { [ways, way] = [[playPlain], 0]; continue; }
+    if (error instanceof Unsupported && ways.length === 1) throw new Denied();
     if (error instanceof Kicked || error?.name === "NotAllowedError") throw error;
     failures = Date.now() - began > 2 * STALL_MS + RETRY_MS[1] ? 0 : failures + 1;
     if (error instanceof Unsupported || failures % 3 === 2) way = (way + 1) % ways.length;

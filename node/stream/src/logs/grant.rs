@@ -16,6 +16,8 @@ pub struct Grant {
     pub since_ms: u64,
     /// When the listener's time is up, in milliseconds since 1970.
     pub ends_ms: Option<u64>,
+    /// The key of the session that several requests share. `None` if the grant is for one connection.
+    pub session: Option<u128>,
     /// The credentials that were verified.
     pub proofs: Vec<Proof>,
     /// The requests to send when the listener leaves.

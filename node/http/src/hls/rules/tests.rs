@@ -97,3 +97,10 @@ fn variant_must_exist_only_when_it_is_added() {
     catalog.mounts.insert(name("/high"), high.clone().into());
     assert_eq!(check(&catalog, &name("/high"), &high), Ok(()));
 }
+
+#[test]
+fn query_is_added_to_segments_and_initialization_sections() {
+    let playlist = "#EXTM3U\n#EXT-X-MAP:URI=\"a.hls/7.mp4\"\n#EXTINF:6.0,\na.hls/1.m4s?v=2\n";
+    let expected = "#EXTM3U\n#EXT-X-MAP:URI=\"a.hls/7.mp4?t=x\"\n#EXTINF:6.0,\na.hls/1.m4s?v=2&t=x\n";
+    assert_eq!(["", "t=x"].map(|query| super::with_query_in_uris(playlist.into(), query)), [playlist, expected]);
+}
