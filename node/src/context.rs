@@ -133,6 +133,25 @@ fn sources_context(
     }
 }
 
+fn access_context(config: &Config, stream: &autoradio_stream::Context, metrics: &Metrics) -> autoradio_access::Context {
+    autoradio_access::Context {
+        config: autoradio_access::Config {
+            name: config.name.clone(),
+            http_port: config.http_listen.first().map_or(0, std::net::SocketAddr::port),
+            own_addresses: config.http_listen.iter().map(|address| address.ip().to_canonical()).collect(),
+        },
+        raft: stream.raft.clone(),
+        view: stream.view.clone(),
+        peers: stream.peers.clone(),
+        audience: stream.logs.audience().clone(),
+        problems: metrics.stream.problems.clone(),
+        metrics: metrics.access.clone(),
+        stop: stream.stop.clone(),
+        tasks: stream.tasks.clone(),
+        supervisor: stream.supervisor.clone(),
+    }
+}
+
 fn http_context(
     config: &Config,
     stream: autoradio_stream::Context,
@@ -145,6 +164,7 @@ fn http_context(
     let claims = Claims::new(stream.clone(), Arc::new(replication), Arc::new(filler));
     autoradio_http::Context {
         config: Arc::new(config.http()),
+        access: autoradio_access::Access::new(access_context(config, &stream, metrics)),
         ingest: Ingest::start(claims.clone()),
         claims,
         certificate: https.certificate.clone(),

@@ -24,6 +24,8 @@ pub struct Metrics {
     pub sources: Arc<autoradio_sources::Metrics>,
     /// The metrics of sources and listeners.
     pub http: Arc<autoradio_http::Metrics>,
+    /// The metrics of the access rules.
+    pub access: Arc<autoradio_access::Metrics>,
     /// The metrics of requests and webhooks.
     pub events: Arc<autoradio_events::Metrics>,
     /// The metrics of the local Icecast.
@@ -49,6 +51,7 @@ impl Default for Metrics {
             stream: Arc::default(),
             sources: Arc::default(),
             http: Arc::default(),
+            access: Arc::default(),
             events: Arc::default(),
             icecast: Arc::default(),
             dns: autoradio_dns::Metrics::default(),
@@ -69,6 +72,7 @@ impl Metrics {
     fn register(&self) {
         let mut registry = self.registry.lock().expect("the lock is not poisoned");
         self.http.register(&mut registry);
+        self.access.register(&mut registry);
         self.stream.register(&mut registry);
         self.events.register(&mut registry);
         self.sources.register(&mut registry);

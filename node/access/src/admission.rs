@@ -90,7 +90,8 @@ impl Access {
     /// Icecast servers does not interrupt them.
     #[must_use]
     pub fn is_banned(&self, ip: IpAddr, user_agent: &str) -> bool {
-        let is_local = || ip.to_canonical().is_loopback() || self.0.ctx.config.own_addresses.contains(&ip.to_canonical());
+        let is_local =
+            || ip.to_canonical().is_loopback() || self.0.ctx.config.own_addresses.contains(&ip.to_canonical());
         self.0.bans.load().contains(ip, user_agent) && !(user_agent.starts_with("Icecast") && is_local())
     }
 
@@ -98,7 +99,8 @@ impl Access {
     #[must_use]
     pub fn is_protected(&self, applicant: &Applicant<'_>) -> bool {
         let inherits = |catalog: &Catalog| Rules::new(catalog, applicant.mount, None).any(has_rules);
-        has_rules(applicant.settings) || (applicant.settings.transcode.is_some() && self.0.ctx.raft.with_catalog(inherits))
+        has_rules(applicant.settings)
+            || (applicant.settings.transcode.is_some() && self.0.ctx.raft.with_catalog(inherits))
     }
 
     /// Applies all rules except the decision of an authentication backend. It has no effect on the listener, so it can
@@ -183,7 +185,8 @@ impl Access {
         let (link, login) = (verify_link(applicant, &rules, keys.as_deref(), now_ms), applicant.login(keys.as_deref()));
         let (mut proofs, mut backends) = (Vec::from_iter(link.clone().ok()), Vec::new());
         for (index, (name, mount)) in rules.mounts.iter().copied().enumerate() {
-            if let Some(login) = login.as_ref().filter(|_| mount.require_account && !rules.is_satisfied(index, &proofs)) {
+            if let Some(login) = login.as_ref().filter(|_| mount.require_account && !rules.is_satisfied(index, &proofs))
+            {
                 proofs.extend(verify_account(&catalog, name, login, applicant.ip()).await?);
             }
             match (rules.is_satisfied(index, &proofs), mount.auth_url.is_some()) {
@@ -224,9 +227,15 @@ impl Access {
 }
 
 /// Verifies the request's link. The link may be signed for any of the ruling mounts.
-fn verify_link(applicant: &Applicant<'_>, rules: &Rules<'_>, keys: Option<&Keys>, now_ms: u64) -> Result<Proof, Denial> {
+fn verify_link(
+    applicant: &Applicant<'_>,
+    rules: &Rules<'_>,
+    keys: Option<&Keys>,
+    now_ms: u64,
+) -> Result<Proof, Denial> {
     let signature = applicant.head.parameter(SIGNATURE).filter(|_| rules.any(|mount| mount.private));
-    let (signature, expires) = (signature.ok_or(Denial::NoLink)?, applicant.head.parameter(EXPIRES).unwrap_or_default());
+    let (signature, expires) =
+        (signature.ok_or(Denial::NoLink)?, applicant.head.parameter(EXPIRES).unwrap_or_default());
     let keys = keys.ok_or(Denial::Link(LinkError::WrongSignature))?;
     for (mount, _) in &rules.mounts {
         match keys.link.verify(mount.as_str(), expires, signature, now_ms / 1_000) {
@@ -239,11 +248,18 @@ fn verify_link(applicant: &Applicant<'_>, rules: &Rules<'_>, keys: Option<&Keys>
 }
 
 /// Returns `None` if the mount has no such account, or if the password is wrong.
-async fn verify_account(catalog: &Catalog, mount: &MountName, login: &Login, ip: IpAddr) -> Result<Option<Proof>, Denial> {
+async fn verify_account(
+    catalog: &Catalog,
+    mount: &MountName,
+    login: &Login,
+    ip: IpAddr,
+) -> Result<Option<Proof>, Denial> {
     let Some(account) = catalog.account(mount, &login.user) else { return Ok(None) };
     let is_valid = match verify_md5(&account.password_hash, &login.password) {
         Some(is_valid) => is_valid,
-        None => Box::pin(password::check(&account.password_hash, &login.password, Some(ip))).await.map_err(|_| Denial::Busy)?,
+        None => Box::pin(password::check(&account.password_hash, &login.password, Some(ip)))
+            .await
+            .map_err(|_| Denial::Busy)?,
     };
     Ok(is_valid.then(|| Proof::Account { name: login.user.clone(), hash_id: hash_id(account) }))
 }

@@ -40,7 +40,8 @@ impl Keys {
     pub(crate) fn new(secret: autoradio_machine::LinkKey) -> Self {
         // The text that a link signs starts with a digit, so no link reveals one of these keys.
         let root = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
-        let [id, cipher, nonces] = ["id", "login cipher", "login nonces"].map(|name| hmac::sign(&root, name.as_bytes()));
+        let [id, cipher, nonces] =
+            ["id", "login cipher", "login nonces"].map(|name| hmac::sign(&root, name.as_bytes()));
         let cipher = UnboundKey::new(&CHACHA20_POLY1305, cipher.as_ref()).expect("SHA-256 yields a key of 32 bytes");
         Self {
             link: LinkKey::new(secret.as_str()),
@@ -56,7 +57,8 @@ impl Keys {
     pub(crate) fn encrypt_login(&self, login: &Login) -> String {
         let mut bytes = format!("{}:{}", login.user, login.password).into_bytes();
         let nonce: [u8; NONCE_LEN] = prefix(&hmac::sign(&self.nonces, &bytes));
-        let sealed = self.cipher.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut bytes);
+        let sealed =
+            self.cipher.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut bytes);
         sealed.expect("a login is far shorter than the cipher's limit");
         BASE64URL_NOPAD.encode(&[&nonce[..], &bytes].concat())
     }

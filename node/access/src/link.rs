@@ -65,7 +65,8 @@ mod tests {
     /// The signature comes from `printf %s 1800000000:/café.mp3 | openssl dgst -sha256 -hmac secret`.
     #[test]
     fn link_is_valid_only_unchanged_and_before_it_expires() {
-        let (key, signature) = (LinkKey::new("secret"), "7c0a28d2c1e5ccd7af0468679be8c929c707fbb5697c6f7190a3fa0322965ee5");
+        let (key, signature) =
+            (LinkKey::new("secret"), "7c0a28d2c1e5ccd7af0468679be8c929c707fbb5697c6f7190a3fa0322965ee5");
         assert_eq!(key.sign("/café.mp3", 1_800_000_000), format!("expires=1800000000&signature={signature}"));
         let verify = |mount, expires, signature, now| key.verify(mount, expires, signature, now);
         let upper = signature.to_uppercase();

@@ -38,7 +38,8 @@ pub(crate) fn start(access: &Access) {
     let catalog = access.0.ctx.raft.catalog();
     access.0.bans.store(Arc::new(BanIndex::new(&catalog.bans, now_ms())));
     let has_rules = has_any_rules(&catalog);
-    let reviewer = Reviewer { access: access.clone(), catalog, read_ms: 0, countries_version: 0, version: 1, has_rules };
+    let reviewer =
+        Reviewer { access: access.clone(), catalog, read_ms: 0, countries_version: 0, version: 1, has_rules };
     access.0.ctx.supervisor.supervise("listener review", reviewer, |reviewer, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(reviewer.run()).await;

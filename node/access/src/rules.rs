@@ -66,7 +66,8 @@ impl<'a> Rules<'a> {
             return Ok(());
         }
         let country = look_up();
-        let is_in = |codes: &[String]| matches!(country, Country::Code(code) if codes.iter().any(|it| it.as_bytes() == code));
+        let is_in =
+            |codes: &[String]| matches!(country, Country::Code(code) if codes.iter().any(|it| it.as_bytes() == code));
         let excludes = |mount: &Mount| {
             is_in(&mount.deny_countries) || !(mount.allow_countries.is_empty() || is_in(&mount.allow_countries))
         };
@@ -90,7 +91,8 @@ impl<'a> Rules<'a> {
                 mount.require_account && self.catalog.account(name, user).is_some_and(|it| hash_id(it) == *id)
             }
             Proof::Backend(asked) => {
-                mount.auth_url.is_some() && self.catalog.mounts.get(asked).is_some_and(|it| it.auth_url == mount.auth_url)
+                mount.auth_url.is_some()
+                    && self.catalog.mounts.get(asked).is_some_and(|it| it.auth_url == mount.auth_url)
             }
         };
         !needs_credentials(mount) || proofs.iter().any(satisfies)

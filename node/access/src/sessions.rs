@@ -112,7 +112,9 @@ impl Access {
     pub fn restore_sessions(&self, saved: Bytes) {
         match SharedSessions::decode(saved) {
             Ok(saved) => self.merge_all(&saved.sessions),
-            Err(error) => tracing::warn!(%error, "cannot read the saved listener sessions; HLS players are authenticated again"),
+            Err(error) => {
+                tracing::warn!(%error, "cannot read the saved listener sessions; HLS players are authenticated again")
+            }
         }
     }
 

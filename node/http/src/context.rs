@@ -2,6 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
+use autoradio_access::Access;
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_events::Reporter;
 use autoradio_icecast::SharedState;
@@ -39,6 +40,8 @@ pub struct Config {
 pub struct Context {
     /// The settings from the command line.
     pub config: Arc<Config>,
+    /// Decides who may listen.
+    pub access: Access,
     /// Claims mounts for sources on this node.
     pub claims: Claims,
     /// Authenticates sources and puts them on air.

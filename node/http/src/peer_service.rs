@@ -37,6 +37,10 @@ impl ReplicationService for PeerService {
     }
 
     async fn listeners(&self, request: ListenersRequest) -> Result<ListenersReply, Status> {
+        if let Some(Action::Sessions(shared)) = &request.action {
+            let sessions = self.ctx.access.exchange_sessions(&shared.sessions);
+            return Ok(ListenersReply { sessions, ..ListenersReply::default() });
+        }
         let mount = MountName::parse(&request.mount).map_err(Status::invalid_argument)?;
         let (mut reply, by_hls) = (self.replication.listeners(request.clone()).await?, &self.ctx.hls);
         match request.action {
@@ -44,7 +48,11 @@ impl ReplicationService for PeerService {
             Some(Action::Kill(id)) => reply.affected += u32::from(by_hls.kick(&mount, id)),
             Some(Action::Fetched(fetched)) => hls::count(&self.ctx, &mount, fetched.fetches),
             Some(Action::Counts(household)) => reply.affected = by_hls.counts(&mount, household).into(),
-            Some(Action::MoveTo(_)) | None => {}
+            Some(Action::MoveTo(other)) => {
+                let other = MountName::parse(&other).map_err(Status::invalid_argument)?;
+                reply.affected = self.ctx.access.move_listeners(&mount, &other);
+            }
+            Some(Action::Sessions(_)) | None => {}
         }
         Ok(reply)
     }

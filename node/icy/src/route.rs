@@ -13,9 +13,9 @@ use table::Handler;
 /// The maximum length of a mount name, in bytes. The store enforces the same limit.
 const MAX_MOUNT_BYTES: usize = 255;
 
-/// The query parameter that a node adds when it redirects a request for HLS or for the web player's numbered stream.
-/// Earlier versions ignore the parameter.
-const REDIRECTED: &str = "redirected";
+/// The query parameter that a node adds when it redirects a request for HLS or for the web player's numbered stream,
+/// or a listener whom an authentication backend has admitted. Earlier versions ignore the parameter.
+pub const REDIRECTED: &str = "redirected";
 
 /// Returns the path and query to use when a node at capacity redirects a request for HLS or for the web player's
 /// numbered stream.

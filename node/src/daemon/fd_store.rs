@@ -10,6 +10,7 @@ use std::{
 use autoradio_http::handover::{HandoverState, Role, decode, encode};
 use autoradio_runtime::{fd_bundle::FdBundle, inherited};
 use autoradio_watchdog::notify;
+use bytes::Bytes;
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -36,6 +37,9 @@ struct Manifest {
     since_boot_s: i64,
     listening: Vec<SocketAddr>,
     air: HandoverState,
+    /// The sessions of HLS players and web players on protected mounts.
+    #[serde(default)]
+    sessions: Bytes,
 }
 
 /// Saves the node's listener and source connections in systemd's store.
@@ -46,7 +50,8 @@ pub(super) async fn save(context: &Context) -> io::Result<()> {
     let own = air.listening.drain(..).filter(|(address, _)| matches!(inherited::tcp_listener(*address), Ok(None)));
     let (listening, mut descriptors): (_, Vec<_>) = own.unzip();
     descriptors.append(&mut air.sockets);
-    let manifest = Manifest { since_boot_s: since_boot_s(), listening, air };
+    let manifest =
+        Manifest { since_boot_s: since_boot_s(), listening, air, sessions: context.http.access.save_sessions() };
     let store =
         move || notify::store(BUNDLE_NAME, FdBundle { state: encode(&manifest)?.into(), descriptors }.pack()?.as_fd());
     spawn_blocking(store).await??;
@@ -57,20 +62,20 @@ pub(super) async fn save(context: &Context) -> io::Result<()> {
     Ok(())
 }
 
-/// Loads the previous process's state, if any. Listening sockets whose address is in `wanted` are added to the
+/// Loads the previous process's state and its listener sessions, if any. Listening sockets whose address is in `wanted` are added to the
 /// [`inherited`] sockets. The others may belong to extra ports, and stay in the returned state.
-pub(super) async fn receive(wanted: Vec<SocketAddr>) -> HandoverState {
-    let Some(parcel) = inherited::take(BUNDLE_NAME).pop() else { return HandoverState::default() };
+pub(super) async fn receive(wanted: Vec<SocketAddr>) -> (HandoverState, Bytes) {
+    let Some(parcel) = inherited::take(BUNDLE_NAME).pop() else { return Default::default() };
     let opened = spawn_blocking(move || open(&parcel, &wanted)).await;
     notify::forget(BUNDLE_NAME);
     opened.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|error| {
         tracing::warn!(%error, "cannot take over listeners and sources from the previous process; they must reconnect");
-        HandoverState::default()
+        Default::default()
     })
 }
 
-fn open(parcel: &OwnedFd, wanted: &[SocketAddr]) -> io::Result<HandoverState> {
-    let Some(FdBundle { state, descriptors }) = FdBundle::unpack(parcel)? else { return Ok(HandoverState::default()) };
+fn open(parcel: &OwnedFd, wanted: &[SocketAddr]) -> io::Result<(HandoverState, Bytes)> {
+    let Some(FdBundle { state, descriptors }) = FdBundle::unpack(parcel)? else { return Ok(Default::default()) };
     let (mut manifest, mut descriptors) = (decode::<Manifest>(&state)?, descriptors.into_iter());
     for (address, socket) in manifest.listening.iter().zip(&mut descriptors) {
         if wanted.contains(address) {
@@ -84,7 +89,7 @@ fn open(parcel: &OwnedFd, wanted: &[SocketAddr]) -> io::Result<HandoverState> {
         return Err(io::Error::other(format!("the previous process exited {age_s} s ago")));
     }
     manifest.air.sockets = descriptors.collect();
-    Ok(manifest.air)
+    Ok((manifest.air, manifest.sessions))
 }
 
 /// Drops the spare handles of the inherited listening sockets, so that the sockets close with the HTTP server.

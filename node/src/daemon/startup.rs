@@ -41,6 +41,7 @@ pub(super) async fn start(
     });
     let icecast = autoradio_icecast::start(&icecast_context(context)).map_err(|error| failed("Icecast", &error))?;
     let pages = status::router(context.clone()).merge(autoradio_admin::panels(context.admin()));
+    Box::pin(http.access.start()).await;
     let addresses = autoradio_http::start(http, listeners, pages, saved, icecast.map(Inlets::new));
     tracing::info!(?addresses, "accepting sources and listeners");
     autoradio_events::start(&autoradio_events::Context {

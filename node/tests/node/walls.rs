@@ -33,7 +33,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 30] = [
     ("node/sources", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"]),
     ("node/icecast", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"]),
     ("node/events", &["cluster", "icy", "machine", "placement", "runtime", "text", "watched"]),
-    ("node/access", &["cluster", "icy", "machine", "placement", "runtime", "text", "watched"]),
+    ("node/access", &["cluster", "events", "icy", "machine", "placement", "proto", "runtime", "stream", "text"]),
     (
         "node/http",
         &[

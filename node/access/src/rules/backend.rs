@@ -70,7 +70,9 @@ fn field(name: &str, value: &str) -> String {
 /// A backend's decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    Admitted { limit_s: Option<u32> },
+    Admitted {
+        limit_s: Option<u32>,
+    },
     Rejected,
     /// The response is a server error without a decision.
     Failed,

@@ -98,13 +98,18 @@ impl SessionTable {
             }
             Some(known) if known.is_alive(now_ms) && known.rank() < record.rank() => Some(record),
             None if is_full => None,
-            _ => self.entries.insert(record.key, Entry { record, is_unreported: false, _slot: slot }).map(|old| old.record),
+            _ => self
+                .entries
+                .insert(record.key, Entry { record, is_unreported: false, _slot: slot })
+                .map(|old| old.record),
         }
     }
 
     /// Renews the sessions that are held, and returns the sessions to report to their keepers.
     pub(crate) fn take_unreported(&mut self, now_ms: u64) -> Vec<Record> {
-        let is_due = |key: &SessionKey| self.entries.get(key).is_some_and(|it| it.record.last_seen_ms + RENEW_INTERVAL_MS <= now_ms);
+        let is_due = |key: &SessionKey| {
+            self.entries.get(key).is_some_and(|it| it.record.last_seen_ms + RENEW_INTERVAL_MS <= now_ms)
+        };
         for key in self.held.keys().copied().filter(is_due).collect::<Vec<_>>() {
             self.touch(key, now_ms);
         }

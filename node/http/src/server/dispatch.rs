@@ -55,7 +55,7 @@ pub(crate) async fn short_response(
             Some(playlist::answer(state, request, mount, *kind, !head_only).await.into())
         }
         Route::Listen { mount, head_only, passthrough: false } if icecast_redirect::applies(state, request) => {
-            icecast_redirect::listener(state, mount, *head_only).await.map(Arc::new)
+            icecast_redirect::listener(state, request, mount, *head_only).await.map(Arc::new)
         }
         Route::Http if pages::is_health(&request.head) => Some(state.pages().health(&request.client).await?),
         _ => None,

@@ -169,7 +169,10 @@ async fn file(
     match resource {
         Resource::Playlist => {
             let listed = wait_for_playlist(ctx, || window(mount), until, player_state).await?;
-            Ok((playlist::CONTENT_TYPE, with_query_in_uris(listed.playlist(mount), &ctx.access.credentials_query(applicant))))
+            Ok((
+                playlist::CONTENT_TYPE,
+                with_query_in_uris(listed.playlist(mount), &ctx.access.credentials_query(applicant)),
+            ))
         }
         Resource::Variants => Box::pin(variants(ctx, applicant, until, player_state)).await,
         Resource::Segment(number) => {

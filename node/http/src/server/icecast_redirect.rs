@@ -29,7 +29,12 @@ async fn icecast_knows_mount(state: &ServerState, mount: &MountName) -> bool {
 }
 
 /// The response that redirects or rejects a listener. `None` if this server must serve the listener.
-pub(crate) async fn listener(state: &ServerState, request: &Request, mount: &MountName, head_only: bool) -> Option<Response> {
+pub(crate) async fn listener(
+    state: &ServerState,
+    request: &Request,
+    mount: &MountName,
+    head_only: bool,
+) -> Option<Response> {
     let refused = |refuse| Some(refusal(&refuse, &date::now(), !head_only));
     let Some(settings) = state.mount(mount).await else { return refused(RefusalReason::UnknownMount) };
     let (access, applicant) = (&state.context().access, listener_admission::applicant(request, mount, &settings));

@@ -166,8 +166,7 @@ fn reserve(state: &ServerState, applicant: &Applicant<'_>, passthrough: bool) ->
     let Applicant { mount, settings, client, .. } = *applicant;
     let ctx = state.context();
     let elsewhere = |room| {
-        let base =
-            (!passthrough).then(|| playlist::other_node(state, mount, client, room, fastrand::u64(..)))??;
+        let base = (!passthrough).then(|| playlist::other_node(state, mount, client, room, fastrand::u64(..)))??;
         let url = format!("{base}{STREAM_PREFIX}{}", url_path(mount));
         Some(Rejection::Redirected(with_query(url, &ctx.access.credentials_query(applicant))))
     };

@@ -16,7 +16,13 @@ use autoradio_placement::{
     isolation::nodes_with_audio,
 };
 
-use super::{date, listener::hold::check_audio, listener_admission::{applicant, with_query}, request::Request, state::ServerState};
+use super::{
+    date,
+    listener::hold::check_audio,
+    listener_admission::{applicant, with_query},
+    request::Request,
+    state::ServerState,
+};
 use crate::context::Context;
 
 /// The number of nodes in a playlist: enough to survive two failures, and few enough for hardware radios.
@@ -90,7 +96,8 @@ pub(crate) fn other_node(
     seed: u64,
 ) -> Option<String> {
     let view = state.context().view.now();
-    let base_of = |node: &NodeId| base_url_for(&view, view.catalog.members.get(node)?, client.is_secure, client.extra_port);
+    let base_of =
+        |node: &NodeId| base_url_for(&view, view.catalog.members.get(node)?, client.is_secure, client.extra_port);
     let node = if state.context().logs.isolation().is_starved(mount) {
         let is_drained = |node: &NodeId| view.catalog.members.get(node).is_some_and(|member| member.drained);
         nodes_with_audio(&view, mount).into_iter().find(|node| !is_drained(node) && base_of(node).is_some())?

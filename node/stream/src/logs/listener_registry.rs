@@ -3,7 +3,10 @@
 use std::{
     collections::BTreeMap,
     net::IpAddr,
-    ops::{Bound::{Excluded, Included}, RangeBounds},
+    ops::{
+        Bound::{Excluded, Included},
+        RangeBounds,
+    },
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, Waker},
@@ -157,7 +160,8 @@ impl Audience {
     pub fn list(&self, mount: &MountName, after: u64) -> ListenersReply {
         let range = (Excluded((mount.clone(), after)), Included((mount.clone(), u64::MAX)));
         let info = |(_, entry): (_, &Entry)| entry.session.info();
-        let listeners: Vec<_> = self.0.entries.lock().expect(UNPOISONED).range(range).take(PAGE_SIZE).map(info).collect();
+        let listeners: Vec<_> =
+            self.0.entries.lock().expect(UNPOISONED).range(range).take(PAGE_SIZE).map(info).collect();
         ListenersReply { more: listeners.len() == PAGE_SIZE, listeners, ..ListenersReply::default() }
     }
 
@@ -178,7 +182,12 @@ impl Audience {
     /// Applies version `version` of the access rules. `allowed_until` returns the time up to which a listener may stay,
     /// or `None` to disconnect the listener. It is called only for listeners who have not passed this version, or whose
     /// time has come. It must not use the registry.
-    pub fn review(&self, version: u64, now_ms: u64, mut allowed_until: impl FnMut(&MountName, &Session) -> Option<u64>) {
+    pub fn review(
+        &self,
+        version: u64,
+        now_ms: u64,
+        mut allowed_until: impl FnMut(&MountName, &Session) -> Option<u64>,
+    ) {
         self.command(.., &ListenerCommand::Disconnect, |mount, entry| {
             if entry.reviewed.0 == version && now_ms < entry.reviewed.1 {
                 return false;

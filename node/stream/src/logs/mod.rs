@@ -5,6 +5,7 @@
 mod awake_clock;
 mod burst;
 mod chunks;
+mod grant;
 mod hls_window;
 mod isolation;
 mod listener_registry;
@@ -19,6 +20,7 @@ mod shows;
 pub use awake_clock::AwakeClock;
 pub use burst::Burst;
 pub use chunks::{Chunk, Lagged, ListenerStart};
+pub use grant::{Departure, Grant, Proof};
 pub use hls_window::{MediaPlaylist, Window};
 pub use isolation::Isolation;
 pub use listener_registry::{AGENT_CHARS_MAX, Audience, ListenerCommand, ListenerRegistration, PAGE_SIZE, Session};

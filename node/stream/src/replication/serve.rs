@@ -7,6 +7,7 @@ use autoradio_machine::MountName;
 use autoradio_placement::takeover::URGENT_IDLE_MS;
 use autoradio_proto::peer::{
     HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest, SubscribeRequest,
+    listeners_request::Action,
 };
 use autoradio_text::Title;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -94,7 +95,17 @@ impl ReplicationService for Replication {
         let action = request.action.ok_or_else(|| {
             Status::unimplemented("this node's version does not support the requested listener action")
         })?;
-        self.ctx.logs.audience().handle_action(&mount, action).map_err(Status::invalid_argument)
+        Ok(match action {
+            Action::ListAfter(after) => self.ctx.logs.audience().list(&mount, after),
+            Action::Kill(id) => ListenersReply {
+                affected: self.ctx.logs.audience().disconnect(&mount, id),
+                ..ListenersReply::default()
+            },
+            // The HTTP server handles these actions, because they concern HLS or the access rules.
+            Action::MoveTo(_) | Action::Fetched(_) | Action::Counts(_) | Action::Sessions(_) => {
+                ListenersReply::default()
+            }
+        })
     }
 
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status> {
