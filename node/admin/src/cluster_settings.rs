@@ -2,12 +2,15 @@
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Command, PutRequest, Setting, Settings};
-use autoradio_placement::settings::{default_of, in_force};
+use autoradio_placement::{
+    extra_ports::check_http_port,
+    settings::{default_of, in_force},
+};
 use autoradio_proto::admin::{ListSettingsReply, SettingInfo};
 use autoradio_text::redact;
 use tonic::Status;
 
-use super::error::from_raft;
+use super::{context::Context, error::from_raft, service::view_now};
 
 /// Describes a setting. The stored value takes precedence over this node's options, and those over the default.
 fn info(setting: Setting, stored: &Settings, options: &Settings) -> SettingInfo {
@@ -29,7 +32,7 @@ pub(super) fn list(raft: &RaftHandle) -> ListSettingsReply {
 }
 
 /// Changes a setting for all nodes. An empty value selects the default.
-pub(super) async fn set(raft: &RaftHandle, caller: &Requester, name: &str, value: &str) -> Result<SettingInfo, Status> {
+pub(super) async fn set(context: &Context, caller: &Requester, name: &str, value: &str) -> Result<SettingInfo, Status> {
     let setting = Setting::from_name(name).map_err(Status::invalid_argument)?;
     let redacted = redact::urls_in(value);
     if redact::is_redacted(value) {
@@ -37,7 +40,12 @@ pub(super) async fn set(raft: &RaftHandle, caller: &Requester, name: &str, value
     }
     let value =
         setting.parse(value).map_err(|reason| Status::invalid_argument(format!("{name} {redacted:?}: {reason}")))?;
+    if setting == Setting::ExtraHttpPorts {
+        let view = view_now(context);
+        let mut ports = value.split(',').filter_map(|port| port.parse().ok());
+        ports.try_for_each(|port| check_http_port(&view, port)).map_err(Status::invalid_argument)?;
+    }
     let put = PutRequest { key: setting.key(), value: value.clone().into(), ..PutRequest::default() };
-    raft.propose_as(caller, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
+    context.raft.propose_as(caller, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
     Ok(info(setting, &Settings::from([(setting, value)]), &Settings::new()))
 }

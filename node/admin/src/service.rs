@@ -133,6 +133,7 @@ impl Admin for AdminService {
         transcode::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         hls::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
+        settings::check_source_port(&view_now(&context), &name, &mount).map_err(Status::invalid_argument)?;
         let (password, password_hash) = password::generate()?;
         mount.password_hash = password_hash;
         mounts::create(&context.raft, &asker, &name, &mount).await?;
@@ -157,6 +158,7 @@ impl Admin for AdminService {
             settings::apply(mount, settings.clone())?;
             alias::check_sid(&context.raft.catalog(), &name, mount)?;
             hls::check(&context.raft.catalog(), &name, mount)?;
+            settings::check_source_port(&view_now(&context), &name, mount)?;
             if settings.relay.is_some() {
                 relay::check_relay(&view_now(&context).catalog, mount)?;
             }
@@ -286,7 +288,7 @@ impl Admin for AdminService {
     async fn set_setting(&self, request: Request<SetSettingRequest>) -> Result<Response<SettingInfo>, Status> {
         let (asker, SetSettingRequest { name, value }) = (Requester::of(&request), request.into_inner());
         let context = self.for_viewer(&asker).await?;
-        Ok(Response::new(cluster_settings::set(&context.raft, &asker, &name, &value).await?))
+        Ok(Response::new(cluster_settings::set(&context, &asker, &name, &value).await?))
     }
 
     async fn add_listeners(

@@ -115,6 +115,7 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
         if wanted.settings.as_ref().is_none_or(|settings| settings.require_account.is_none()) {
             new.require_account = old.require_account;
         }
+        settings::check_source_port(view, &name, &new).map_err(|reason| invalid_mount(&name, &reason))?;
         if new != old {
             let change = change(&name, if present.is_some() { "change" } else { "create" }, difference(&old, &new));
             after.catalog.mounts.insert(name.clone(), Arc::new(new.clone()));

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{MountName, SharedMap};
@@ -35,12 +34,6 @@ pub struct ListenerAccount {
 }
 
 impl ListenerAccount {
-    /// The store key of the account `name` on `mount`.
-    #[must_use]
-    pub fn key(mount: &MountName, name: &str) -> Bytes {
-        (prefix(mount) + name).into()
-    }
-
     /// Checks that a player can send this name with Basic authentication.
     ///
     /// # Errors
