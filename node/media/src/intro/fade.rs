@@ -51,7 +51,7 @@ pub(super) fn ogg_flac(stream: &Stream, audio: &Bytes) -> Option<Vec<Bytes>> {
     let pages = pages(audio);
     let count = pages.iter().position(|page| !page.ends_mid_packet())? + 1;
     let last = pages.get(count - 1).filter(|last| last.marks.serial == stream.serial && !last.marks.eos)?;
-    let len = pages.iter().take(count).map(|page| page.data.len()).sum();
+    let len: usize = pages.iter().take(count).map(|page| page.data.len()).sum();
     let mut packets = packets(&audio.slice(..len), stream.serial);
     let first = packets.first_mut()?;
     *first = flac_frame(first)?;
