@@ -2,15 +2,17 @@
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
-use autoradio_proto::admin::{APPLY_BYTES_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, SettingChange};
+use autoradio_proto::admin::{
+    APPLY_BYTES_MAX, ApplyMountsReply, ApplyMountsRequest, ListSettingsRequest, MountChange, SettingChange,
+};
 use autoradio_runtime::input::size;
 use prost::Message;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::{Ops, mounts_file};
+use super::{Ops, mounts_file, old_node};
 use crate::{
-    command::{Outcome, RESPONSE_BYTES_MAX, Session},
+    command::{Admin, Outcome, RESPONSE_BYTES_MAX, Session},
     error::{CliError, Effect},
     exit::Exit,
     input, render,
@@ -28,10 +30,17 @@ impl Session {
     pub(super) async fn apply(&self, file: &Path, prune: bool, dry_run: bool) -> Result<Outcome, CliError> {
         let mounts = mounts_file::read(&input::read(file, FILE_BYTES_MAX)?).map_err(invalid_file(file))?;
         let known_settings = autoradio_settings::clearable().map(String::from).collect();
-        let request = ApplyMountsRequest { mounts, known_settings, prune, dry_run, only_new: false };
+        let mut request = ApplyMountsRequest { mounts, known_settings, prune, dry_run, only_new: false };
         check_size("apply", &request)?;
-        let ops = Ops::new(self.connect(Instant::now() + self.timeout).await?);
-        let reply = self.apply_mounts("apply", ops, request).await?;
+        let deadline = Instant::now() + self.timeout;
+        let connection = self.connect(deadline).await?;
+        let mut admin = Admin::new(connection.clone());
+        let listed =
+            self.await_response("apply", Effect::Reads, deadline, admin.list_settings(ListSettingsRequest {})).await?;
+        if old_node::is_old(&listed.settings) {
+            restrict_to_old_settings(&mut request)?;
+        }
+        let reply = self.apply_mounts("apply", Ops::new(connection), request).await?;
         let exit = if reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
         let (to_text, to_json) =
             (|| render::applied(&reply, dry_run, self.style), || reply_to_json(&reply, &[], dry_run));
@@ -50,6 +59,15 @@ impl Session {
         let mut ops = ops.max_decoding_message_size(RESPONSE_BYTES_MAX);
         session.await_response(command, effect, Instant::now() + session.timeout, ops.apply_mounts(request)).await
     }
+}
+
+fn restrict_to_old_settings(request: &mut ApplyMountsRequest) -> Result<(), CliError> {
+    request.known_settings.retain(|name| old_node::knows(name));
+    let unknown =
+        request.mounts.iter().find_map(|it| Some((&it.name, old_node::unknown_setting(it.settings.as_ref()?)?)));
+    unknown.map_or(Ok(()), |(mount, setting)| {
+        Err(CliError::Usage(format!("apply: {mount} uses {setting}, but {}; nothing was changed", old_node::ADVICE)))
+    })
 }
 
 pub(super) fn check_size(command: &str, request: &ApplyMountsRequest) -> Result<(), CliError> {

@@ -56,8 +56,7 @@ pub(super) fn convert<'a>(
     let mut converter = Converter { layers, mount: PlannedMount { name: name.into(), ..PlannedMount::default() } };
     converter.source(config)?;
     converter.listeners(config, disk, file_notes)?;
-    let mount = &converter.mount;
-    check(&mount.username, &mount.settings)?;
+    check(&converter.mount.settings)?;
     converter.descriptions();
     converter.limits();
     converter.fallback(config, disk);
@@ -68,11 +67,9 @@ pub(super) fn convert<'a>(
     Ok(converter.mount)
 }
 
-/// Validates the settings as a node does, and returns the mount that a node would store.
-pub(super) fn check(username: &str, settings: &MountSettings) -> Result<Mount, String> {
-    let mut mount = Mount { username: username.into(), ..Mount::default() };
-    autoradio_settings::apply(&mut mount, settings.clone())?;
-    Ok(mount)
+/// Validates the settings as a node does.
+fn check(settings: &MountSettings) -> Result<(), String> {
+    autoradio_settings::apply(&mut Mount::default(), settings.clone())
 }
 
 struct Converter<'a> {
@@ -108,7 +105,7 @@ impl<'a> Converter<'a> {
     fn set(&mut self, value: Value<'_>, change: impl FnOnce(&mut MountSettings)) {
         let mut settings = self.mount.settings.clone();
         change(&mut settings);
-        if self.or_note(value, check(&self.mount.username, &settings)).is_some() {
+        if self.or_note(value, check(&settings)).is_some() {
             self.mount.settings = settings;
         }
     }

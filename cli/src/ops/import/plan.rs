@@ -55,7 +55,7 @@ impl Plan {
         plan.http_ports = config.sockets.http_ports;
         server::aliases(root, &mut plan.remarks);
         if plan.directory.is_some() {
-            plan.remarks.notes.push("The directory lists only mounts with <public>1</public>. An encoder cannot make its mount public; use edit-mount --public.".into());
+            plan.remarks.notes.push("The directory lists only mounts with <public>1</public>, and only if the cluster has a domain. An encoder cannot make its mount public; use edit-mount --public.".into());
         }
         if more.is_empty() {
             plan.remarks.notes.push("Icecast also accepts sources on mounts that are not in its configuration. To import such a mount, name it with --mount.".into());

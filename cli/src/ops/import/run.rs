@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use autoradio_machine::{BanTarget, Level, Setting};
+use autoradio_machine::{BanTarget, Setting};
 use autoradio_proto::admin::{
     ApplyMountsReply, ApplyMountsRequest, BanInfo, ListBansRequest, ListFilesRequest, ListListenersRequest,
     ListMountsRequest, ListSettingsRequest, MountSettings, NewListener, SetSettingRequest, SettingChange, WantedMount,
@@ -29,12 +29,14 @@ use crate::{
     error::{CliError, Effect},
     exit::Exit,
     input,
-    ops::{Ops, apply},
+    ops::{
+        Ops, apply,
+        old_node::{self, ADVICE as OLD_NODE},
+    },
     render::{self, ImportReport},
 };
 
 const COMMAND: &str = "import";
-const OLD_NODE: &str = "the node runs an older version; upgrade all nodes, and import again";
 
 impl Session {
     pub(in crate::ops) async fn import(
@@ -48,8 +50,15 @@ impl Session {
         let plan = Plan::read(&bytes, folder, more, except).map_err(apply::invalid_file(file))?;
         let connection = self.connect(Instant::now() + self.timeout).await?;
         let report = ImportReport { dry_run, ..ImportReport::default() };
-        let mut import =
-            Import { session: self, connection, plan, report, existing: BTreeMap::new(), settings: BTreeMap::new() };
+        let mut import = Import {
+            session: self,
+            connection,
+            plan,
+            report,
+            existing: BTreeMap::new(),
+            settings: BTreeMap::new(),
+            is_node_old: false,
+        };
         Box::pin(import.run()).await?;
         let report = import.into_report();
         let exit = if report.reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
@@ -67,6 +76,7 @@ struct Import<'a> {
     existing: BTreeMap<String, MountSettings>,
     /// The cluster settings by name.
     settings: BTreeMap<String, String>,
+    is_node_old: bool,
 }
 
 impl Import<'_> {
@@ -103,6 +113,7 @@ impl Import<'_> {
 
     async fn read_cluster(&mut self) -> Result<(), CliError> {
         let settings = self.wait(Effect::Reads, self.admin().list_settings(ListSettingsRequest {})).await?.settings;
+        self.is_node_old = old_node::is_old(&settings);
         self.settings = settings.into_iter().map(|it| (it.name, it.value)).collect();
         let mounts = self.wait(Effect::Reads, self.admin().list_mounts(ListMountsRequest {})).await?.mounts;
         self.existing = mounts.into_iter().map(|it| (it.name, it.settings.unwrap_or_default())).collect();
@@ -117,17 +128,12 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// An older node ignores the settings that it does not know, so it would create a protected mount without its rule.
-    fn is_node_old(&self) -> bool {
-        !self.settings.contains_key(Setting::ExtraHttpPorts.name())
-    }
-
     /// Leaves out the mounts that the cluster would reject. A node reports one of them per dry run.
     async fn reject_unusable_mounts(&mut self) -> Result<(), CliError> {
-        if self.is_node_old() {
+        if self.is_node_old {
             let needs_upgrade = |it: &mut PlannedMount| {
-                let is_known = mount::check(&it.username, &it.settings).is_ok_and(|mount| mount.level() < Level::FIFTH);
-                (!is_known || it.intro.is_some()) && !self.existing.contains_key(&it.name)
+                (old_node::unknown_setting(&it.settings).is_some() || it.intro.is_some())
+                    && !self.existing.contains_key(&it.name)
             };
             for mount in self.plan.mounts.extract_if(.., needs_upgrade).collect::<Vec<_>>() {
                 self.plan.leave_out(&mount.name, OLD_NODE);
@@ -165,7 +171,7 @@ impl Import<'_> {
         if missing.is_empty() {
             return Ok(());
         }
-        if self.is_node_old() {
+        if self.is_node_old {
             self.plan.remarks.notes.push(format!("<deny-ip> is not imported: {OLD_NODE}."));
             return Ok(());
         }
@@ -302,7 +308,7 @@ impl Import<'_> {
     /// Changes a cluster setting. The inner error is the reason why the value is rejected.
     async fn set(&mut self, setting: Setting, value: &str) -> Result<Result<(), String>, CliError> {
         let value = match setting.parse(value) {
-            Ok(_) if self.is_node_old() => return Ok(Err(OLD_NODE.into())),
+            Ok(_) if self.is_node_old => return Ok(Err(OLD_NODE.into())),
             Ok(value) => value,
             Err(reason) => return Ok(Err(reason)),
         };
