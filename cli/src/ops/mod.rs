@@ -7,6 +7,7 @@ mod events;
 mod hook;
 mod import;
 mod mounts_file;
+mod old_node;
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
