@@ -106,10 +106,6 @@ pub(super) fn check_count(mounts: usize) -> Result<(), String> {
 }
 
 /// Parses one mount from its table.
-pub(super) fn mount(name: &str, table: Table) -> Result<WantedMount, String> {
-    parse_mount(name, table).map_err(|mistake| format!("{name}: {}", mistake.reason))
-}
-
 fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
     let username = table.remove("username").map(|value| text("username", &value)).transpose()?;
     let transcode = match table.remove("transcode") {
