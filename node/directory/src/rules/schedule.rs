@@ -49,7 +49,7 @@ pub(crate) enum Role {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     Add(Broadcast),
-    Touch(Session, Broadcast),
+    Touch(Box<Session>, Broadcast),
     Remove(Session),
 }
 
@@ -200,7 +200,7 @@ impl Timers {
             return (role == Role::Leader && due_ms <= now_ms).then(|| (due_ms, Action::Remove(session.clone())));
         }
         let due_ms = due_ms(self.touch.as_ref(), session);
-        broadcast.filter(|_| due_ms <= now_ms).map(|now| (due_ms, Action::Touch(session.clone(), now.clone())))
+        broadcast.filter(|_| due_ms <= now_ms).map(|now| (due_ms, Action::Touch(session.clone().into(), now.clone())))
     }
 
     /// A changed listing is tried again soon, because the change may fix what the directory refused.
