@@ -108,7 +108,7 @@ async fn open_stream(
         request.refuse(&check_audio(ctx, mount).err().unwrap_or(RefusalReason::NoSource)).await?;
         return Ok(None);
     };
-    let (response, icy) = response_head(ctx, &request, &settings, mount, &joined.burst.content_type);
+    let (response, icy) = response_head(ctx, &request, mount, &joined.burst.content_type);
     if head_only {
         request.respond(&response).await?;
         return Ok(None);
@@ -179,7 +179,6 @@ async fn join(
 fn response_head(
     ctx: &Context,
     request: &Request,
-    mount: &Mount,
     name: &MountName,
     content_type: &str,
 ) -> (Response, Option<Box<IcyInserter>>) {
@@ -190,10 +189,16 @@ fn response_head(
         // Give the stream a name, because VLC requests titles only from a named stream.
         ice.insert("name".into(), name.to_string());
     }
-    let date = date::now();
+    let (date, is_public) = (date::now(), autoradio_icy::visibility::is_public(&catalog, name));
     let bitrate_bits_per_s = ctx.logs.get(name).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
-    let response =
-        listener_head(&ListenerResponse { date: &date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s });
+    let response = listener_head(&ListenerResponse {
+        date: &date,
+        content_type,
+        ice,
+        is_public,
+        icy_metadata,
+        bitrate_bits_per_s,
+    });
     let metaint = usize::try_from(METAINT_BYTES).unwrap_or(usize::MAX);
     (response, icy_metadata.then(|| Box::new(IcyInserter::new(metaint))))
 }
