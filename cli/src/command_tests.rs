@@ -1,10 +1,14 @@
 use std::{error::Error, path::PathBuf};
 
+use autoradio_machine::ListWrite;
 use autoradio_proto::admin::{
-    CreateDjRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply, DeleteFileRequest, DeleteMountReply, DjReply,
-    ExplainRouteReply, ExplainRouteRequest, KickSourceReply, KickSourceRequest, ListDjsReply, ListDjsRequest,
-    ListFilesReply, ListFilesRequest, ListMountsReply, ListSettingsReply, ListSettingsRequest, PutFileReply,
-    PutFileRequest, SetDrainedReply, SetSettingRequest, SettingInfo, StatusReply, TakeOverReply, TakeOverRequest,
+    AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, CreateDjRequest, CreateLinkReply,
+    CreateLinkRequest, DeleteBansReply, DeleteBansRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply,
+    DeleteFileRequest, DeleteListenerReply, DeleteListenerRequest, DeleteMountReply, DjReply, ExplainRouteReply,
+    ExplainRouteRequest, KickSourceReply, KickSourceRequest, LinkSecretReply, LinkSecretRequest, ListBansReply,
+    ListBansRequest, ListDjsReply, ListDjsRequest, ListFilesReply, ListFilesRequest, ListListenersReply,
+    ListListenersRequest, ListMountsReply, ListSettingsReply, ListSettingsRequest, PutFileReply, PutFileRequest,
+    SetDrainedReply, SetSettingRequest, SettingInfo, StatusReply, TakeOverReply, TakeOverRequest,
     admin_server::{self, AdminServer},
 };
 use tokio_stream::wrappers::UnixListenerStream;
@@ -91,6 +95,45 @@ impl admin_server::Admin for MockDaemon {
     async fn kick_source(&self, _: Request<KickSourceRequest>) -> RpcResult<KickSourceReply> {
         Err(Status::unimplemented(""))
     }
+
+    async fn add_listeners(&self, request: Request<AddListenersRequest>) -> RpcResult<AddListenersReply> {
+        let listeners = request.into_inner().listeners;
+        assert!(listeners.len() <= ListWrite::ENTRIES_MAX);
+        Ok(Response::new(AddListenersReply {
+            existing: listeners.into_iter().map(|it| it.name).collect(),
+            ..Default::default()
+        }))
+    }
+
+    async fn list_listeners(&self, _: Request<ListListenersRequest>) -> RpcResult<ListListenersReply> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn delete_listener(&self, _: Request<DeleteListenerRequest>) -> RpcResult<DeleteListenerReply> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn add_bans(&self, request: Request<AddBansRequest>) -> RpcResult<AddBansReply> {
+        let added = request.into_inner().bans;
+        assert!(added.len() <= ListWrite::ENTRIES_MAX);
+        Ok(Response::new(AddBansReply { added, existing: 0 }))
+    }
+
+    async fn list_bans(&self, _: Request<ListBansRequest>) -> RpcResult<ListBansReply> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn delete_bans(&self, _: Request<DeleteBansRequest>) -> RpcResult<DeleteBansReply> {
+        Ok(Response::new(DeleteBansReply::default()))
+    }
+
+    async fn create_link(&self, _: Request<CreateLinkRequest>) -> RpcResult<CreateLinkReply> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn link_secret(&self, _: Request<LinkSecretRequest>) -> RpcResult<LinkSecretReply> {
+        Err(Status::unimplemented(""))
+    }
 }
 
 /// Starts a [`MockDaemon`] and returns a session that connects to it.
@@ -159,6 +202,34 @@ async fn settings_are_shown_set_and_unset() {
     assert_eq!(outputs[0]["settings"][0]["name"], "domain");
     assert!(outputs[0]["settings"][0]["value"].is_null());
     assert_eq!((&outputs[1]["setting"]["value"], &outputs[2]["setting"]["is_default"]), (&"1m".into(), &true.into()));
+    remove_socket(&session);
+}
+
+#[tokio::test]
+async fn long_lists_are_sent_in_batches_and_outcomes_have_exit_codes() {
+    let (session, folder) = (with_daemon("lists", Output::Json), tempfile::tempdir().unwrap());
+    let run = async |line: &str, text: String| {
+        let file = folder.path().join("list");
+        std::fs::write(&file, text).unwrap();
+        let words = line.split(' ').map(|word| if word == "FILE" { file.clone().into() } else { word.into() });
+        let args = crate::synonyms::parse(&words.collect::<Vec<_>>()).unwrap();
+        match session.run(&args.command).await {
+            Ok(outcome) => (outcome.exit, serde_json::from_str(&outcome.text).unwrap()),
+            Err(error) => (error.exit(), serde_json::Value::Null),
+        }
+    };
+    let lines = |line: fn(usize) -> String| (0..2_500).map(line).collect::<String>();
+    let (exit, json) = run("radioctl ban add --file FILE", lines(|n| format!("2001:db8::{n}\n"))).await;
+    assert_eq!((exit, json["added"].as_array().unwrap().len()), (Exit::Ok, 2_500));
+    let (exit, json) = run("radioctl listener import /a FILE", lines(|n| format!("u{n}:00\n")) + "broken").await;
+    assert_eq!((exit, &json["existing"]), (Exit::Failed, &2_500.into()));
+    for (line, exit) in [
+        ("radioctl ban add --file FILE", Exit::Usage),
+        ("radioctl ban delete ::1", Exit::NotFound),
+        ("radioctl listener add /a anna", Exit::Conflict),
+    ] {
+        assert_eq!(run(line, "broken".into()).await.0, exit, "{line}");
+    }
     remove_socket(&session);
 }
 
