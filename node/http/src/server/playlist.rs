@@ -5,8 +5,9 @@ use autoradio_icy::{
     paths::url_path,
     response_heads::{RefusalReason, Response, document, refusal},
     route::PlaylistKind,
+    stream_info,
 };
-use autoradio_machine::{Member, MountName, NodeId};
+use autoradio_machine::{Catalog, Member, MountName, NodeId};
 use autoradio_media::playlist::{m3u, pls, xspf};
 use autoradio_placement::{
     ClusterView,
@@ -45,13 +46,17 @@ pub(crate) async fn answer(
         return refusal(&denial.into(), &date::now(), with_body);
     }
     let (urls, credentials) = (urls_for(state.context(), &request.client, mount), access.credentials_query(&applicant));
-    let urls: Vec<_> = urls.into_iter().map(|url| with_query(url, &credentials)).collect();
+    // A player opens the later URLs when it fails over, and should not play the intro again.
+    let intro = |index| if index > 0 && settings.intro.is_some() { "intro=0" } else { "" };
+    let complete = |(index, url): (usize, String)| with_query(with_query(url, intro(index)), &credentials);
+    let urls: Vec<_> = urls.into_iter().enumerate().map(complete).collect();
     if let Err(refuse) = check_audio(state.context(), mount)
         && urls.is_empty()
     {
         return refusal(&refuse, &date::now(), with_body);
     }
-    let title = settings.title.as_deref().unwrap_or(mount.as_str());
+    let name = |catalog: &Catalog| stream_info::configured(catalog, mount, "name").unwrap_or(mount.as_str()).to_owned();
+    let title = &state.context().raft.with_catalog(name);
     let (mime, body) = match kind {
         PlaylistKind::M3u => ("audio/x-mpegurl", m3u(title, &urls)),
         PlaylistKind::Pls => ("audio/x-scpls", pls(title, &urls)),
