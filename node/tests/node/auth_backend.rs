@@ -42,7 +42,11 @@ impl Backend {
     }
 
     pub(crate) fn settings(&self) -> MountSettings {
-        MountSettings { auth_url: Some(self.url.clone()), auth_remove_url: Some(self.url.clone()), ..Default::default() }
+        MountSettings {
+            auth_url: Some(self.url.clone()),
+            auth_remove_url: Some(self.url.clone()),
+            ..Default::default()
+        }
     }
 
     /// The requests with this action so far.

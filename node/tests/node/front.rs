@@ -13,6 +13,7 @@ use tokio::{
 
 use crate::support::{Cluster, TIMEOUT, eventually};
 
+mod access;
 mod cache;
 mod capacity;
 mod crowd;

@@ -2,6 +2,7 @@
 #![allow(missing_docs)]
 
 mod again;
+mod auth_backend;
 mod bootstrap;
 mod clocks;
 mod cluster;

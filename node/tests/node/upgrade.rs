@@ -18,6 +18,7 @@ use tokio::{
 
 use crate::support::{TIMEOUT, eventually};
 
+mod access;
 mod intro;
 mod service;
 mod shoutcast;

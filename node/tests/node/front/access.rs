@@ -72,7 +72,8 @@ async fn settle(cluster: &Cluster) {
     for context in cluster.running() {
         context.raft.barrier().await.expect("the cluster has a majority");
         let newest = cluster.running().map(|context| context.raft.catalog().mounts).next();
-        eventually("the catalog is current", async || (Some(context.raft.catalog().mounts) == newest).then_some(())).await;
+        eventually("the catalog is current", async || (Some(context.raft.catalog().mounts) == newest).then_some(()))
+            .await;
     }
 }
 
@@ -236,7 +237,8 @@ async fn accounts_admit_the_same_logins_as_icecasts_htpasswd() {
     std::fs::write(&file, format!("anna:{MD5_HASH}\n")).unwrap();
     std::fs::set_permissions(&file, std::os::unix::fs::PermissionsExt::from_mode(0o644)).unwrap();
     let option = format!(r#"<option name="filename" value="{}"/>"#, file.path().display());
-    let (icecast, _sending) = icecast_on_air(&format!(r#"<authentication type="htpasswd">{option}</authentication>"#)).await;
+    let (icecast, _sending) =
+        icecast_on_air(&format!(r#"<authentication type="htpasswd">{option}</authentication>"#)).await;
     let cluster = Cluster::start(1).await;
     let _air = on_air(&cluster, "/live", MountSettings::default(), 50).await;
     add_account(cluster.context(0), "/live", "anna", MD5_HASH).await;
@@ -271,7 +273,8 @@ async fn login_survives_playlists_and_redirects_until_the_account_is_deleted() {
     assert_eq!([status(there, "/live.m3u", "").await, status(there, "/live", &login("anna", "x")).await], [401; 2]);
 
     let playlist = body(there, "/live.m3u", &anna).await;
-    let (segment, redirect) = (last_segment(there, "/live.m3u8", &anna).await, redirect_from(there, "/live", &anna).await);
+    let (segment, redirect) =
+        (last_segment(there, "/live.m3u8", &anna).await, redirect_from(there, "/live", &anna).await);
     let segment = format!("http://{}{segment}", http_addr(here));
     let (urls, mut streams) = ([playlist.lines().last().unwrap(), &redirect, &segment], Vec::new());
     for url in urls {
@@ -356,7 +359,8 @@ async fn ban_disconnects_on_all_nodes_and_uses_the_address_from_a_trusted_proxy(
 async fn maximum_listening_time_ends_every_kind_of_listener_on_every_node() {
     let cluster = Cluster::start(2).await;
     let (here, there) = (cluster.context(0), cluster.context(1));
-    let _air = on_air(&cluster, "/live", MountSettings { max_listen_time_ms: Some(600_000), ..Default::default() }, 470).await;
+    let _air =
+        on_air(&cluster, "/live", MountSettings { max_listen_time_ms: Some(600_000), ..Default::default() }, 470).await;
     let segment = last_segment(here, "/live.m3u8", "").await;
     let earlier = admitted(there, "/live", "").await;
     edit(here, "/live", MountSettings { max_listen_time_ms: Some(2_000), ..Default::default() }).await;

@@ -197,6 +197,27 @@ async fn http2_connection_carries_source_and_listeners_and_a_restart_ends_them_c
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn private_mount_needs_a_link_over_https_and_http2() {
+    let station = Station::start().await;
+    let context = station.context();
+    let mounted = create(context, "/live", MountSettings { private: Some(true), ..Default::default() }).await;
+    let mut sender = source(context, &mounted, "/live", "").await;
+    sender.write_all(&frames(0..50)).await.unwrap();
+    let secret = eventually("the cluster has a link secret", async || context.raft.catalog().link_key).await;
+    let link = autoradio_access::link::LinkKey::new(secret.as_str()).sign("/live", u64::MAX);
+    let (mut client, connection) = h2::client::handshake(station.connect("h2").await).await.unwrap();
+    let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
+    for (query, status) in [("", "403"), (link.as_str(), "200")] {
+        let request = Request::get(format!("https://radio.test/live?{query}")).body(()).unwrap();
+        assert_eq!(client.send_request(request, true).unwrap().0.await.unwrap().status().as_str(), status);
+        let mut line = [0; 12];
+        station.get(&format!("/live?{query}")).await.read_exact(&mut line).await.unwrap();
+        assert!(line.ends_with(status.as_bytes()), "{}", line.escape_ascii());
+    }
+    station.cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn sender_connects_over_https() {
     let station = Station::start().await;
     let context = station.context();

@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(2);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The most listeners that connect before pending connections are polled again.
 const CONNECT_BATCH: usize = 256;
-const AGENT: &str =
+pub(crate) const AGENT: &str =
     "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36";
 
 /// A distinct server address for listener `number`, in the network that `scripts/bench` routes to loopback. The kernel

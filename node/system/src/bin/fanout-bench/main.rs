@@ -6,6 +6,7 @@
 
 #![allow(clippy::cast_precision_loss, reason = "approximate figures for display")]
 
+mod access;
 mod crowd;
 mod floor;
 mod goals;
@@ -24,7 +25,7 @@ use crate::{goals::Goals, server::Build};
 /// no source reaches the end of the file while its node runs.
 const SOUND_S: u32 = 150;
 const USAGE: &str =
-    "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short|hls] [--listeners N] [--seconds N]";
+    "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short|hls|access] [--listeners N] [--seconds N]";
 
 type Part = fn(&Bench, &mut Goals);
 
@@ -57,12 +58,13 @@ fn main() -> ExitCode {
             _ => panic!("{USAGE}"),
         }
     }
-    let parts: [(_, Part); 5] = [
+    let parts: [(_, Part); 6] = [
         ("cost", listeners::cost),
         ("many", listeners::many),
         ("crowd", listeners::crowd),
         ("short", short::measure),
         ("hls", hls::measure),
+        ("access", access::measure),
     ];
     let parts: Vec<_> = parts.into_iter().filter(|(name, _)| only.as_ref().is_none_or(|only| only == name)).collect();
     assert!(!parts.is_empty(), "{USAGE}");

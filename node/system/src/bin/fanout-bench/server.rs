@@ -109,12 +109,7 @@ impl ServerProcess {
             command.args(options.split(' ')).env("AUTORADIO_ENVIRONMENT_FILES", "none");
             command
         });
-        let (made, _) = wait_until("the node makes a mount", START_TIMEOUT, || {
-            let mut radioctl = Command::new(&build.radioctl);
-            radioctl.arg("--socket").arg(node.folder.path().join("admin")).args(["-o", "json", "create-mount", MOUNT]);
-            let output = radioctl.output().expect("radioctl runs");
-            serde_json::from_slice::<serde_json::Value>(&output.stdout).ok().filter(|_| output.status.success())
-        });
+        let made = node.run_radioctl(&build.radioctl, &["create-mount", MOUNT]);
         let login = ["/mount/username", "/password"].map(|field| made.pointer(field)?.as_str());
         let (path, mut source) = (format!("/_stream{MOUNT}"), Command::new(program("raw-source")));
         source.arg("audio/mpeg").arg(sound).arg(&path).args(login.map(|text| text.expect("radioctl prints the login")));
@@ -122,6 +117,21 @@ impl ServerProcess {
         node.children.push(source.spawn().expect("the source starts"));
         node.server.wait_for(&path, "200");
         node
+    }
+
+    /// Runs this build's radioctl on the node until the command succeeds, and returns its JSON output.
+    pub(crate) fn radioctl(&self, arguments: &[&str]) -> serde_json::Value {
+        self.run_radioctl(&program("radioctl"), arguments)
+    }
+
+    fn run_radioctl(&self, radioctl: &Path, arguments: &[&str]) -> serde_json::Value {
+        let run = || {
+            let mut command = Command::new(radioctl);
+            command.arg("--socket").arg(self.folder.path().join("admin")).args(["-o", "json"]).args(arguments);
+            let output = command.output().expect("radioctl runs");
+            serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success())
+        };
+        wait_until(&format!("radioctl {arguments:?} succeeds"), START_TIMEOUT, run).0
     }
 
     /// Waits until the node's Icecast serves the mount, and returns that Icecast.

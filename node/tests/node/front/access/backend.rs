@@ -47,7 +47,8 @@ async fn backend_receives_the_same_requests_as_from_icecast() {
     let (theirs, ours) = (Backend::start().await, Backend::start().await);
     let options = [(ADD, &*theirs.url), (REMOVE, &theirs.url), ("headers", "cookie,x-absent"), ("header_prefix", "H.")];
     let options = options.map(|(name, value)| format!(r#"<option name="{name}" value="{value}"/>"#)).concat();
-    let (icecast, _sending) = icecast_on_air(&format!(r#"<authentication type="url">{options}</authentication>"#)).await;
+    let (icecast, _sending) =
+        icecast_on_air(&format!(r#"<authentication type="url">{options}</authentication>"#)).await;
     let cluster = Cluster::start(1).await;
     let settings = MountSettings {
         auth_forward_headers: vec!["cookie".into(), "x-absent".into()],
@@ -91,7 +92,8 @@ async fn backend_hears_once_of_an_hls_player_and_of_a_redirected_listener() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failing_backend_rejects_only_new_listeners_of_its_mount() {
-    let (cluster, backend) = (Cluster::start_with(1, |_, config| config.max_clients = 10).await, Backend::start().await);
+    let (cluster, backend) =
+        (Cluster::start_with(1, |_, config| config.max_clients = 10).await, Backend::start().await);
     let context = cluster.context(0);
     let (_, mut sender) = on_air(&cluster, "/live", backend.settings(), 50).await;
     let _other = on_air(&cluster, "/other", backend.settings(), 50).await;

@@ -37,9 +37,11 @@ fn database(lower: &str, upper: &str) -> Vec<u8> {
 async fn country_lists_follow_the_database_and_a_missing_one_opens_no_allow_list() {
     let cluster = Cluster::start_with(1, |_, config| config.trusted_proxies = vec!["127.0.0.1".parse().unwrap()]).await;
     let (context, dir, germany) = (cluster.context(0), tempfile::tempdir().unwrap(), vec!["DE".to_owned()]);
-    let _allow = on_air(&cluster, "/allow", MountSettings { allow_countries: germany.clone(), ..Default::default() }, 50).await;
+    let _allow =
+        on_air(&cluster, "/allow", MountSettings { allow_countries: germany.clone(), ..Default::default() }, 50).await;
     let _deny = on_air(&cluster, "/deny", MountSettings { deny_countries: germany, ..Default::default() }, 50).await;
-    let [lower, upper, unknown] = ["10.0.0.1", "203.0.113.9", "2001:db8::1"].map(|ip| format!("X-Forwarded-For: {ip}\r\n"));
+    let [lower, upper, unknown] =
+        ["10.0.0.1", "203.0.113.9", "2001:db8::1"].map(|ip| format!("X-Forwarded-For: {ip}\r\n"));
     let statuses = async |from: &str| [status(context, "/allow", from).await, status(context, "/deny", from).await];
     wait_for_problem(context, "no country database is set", true).await;
     assert_eq!(statuses(&lower).await, [503, 200]);
@@ -52,7 +54,10 @@ async fn country_lists_follow_the_database_and_a_missing_one_opens_no_allow_list
 
     std::fs::write(&path, database("DE", "FR")).unwrap();
     wait_for_problem(context, "country database", false).await;
-    assert_eq!([statuses(&lower).await, statuses(&upper).await, statuses(&unknown).await], [[200, 403], [403, 200], [403, 200]]);
+    assert_eq!(
+        [statuses(&lower).await, statuses(&upper).await, statuses(&unknown).await],
+        [[200, 403], [403, 200], [403, 200]]
+    );
     assert_eq!(status(context, "/allow.m3u8", &upper).await, 403);
 
     let stream = admitted(context, "/allow", &lower).await;
