@@ -41,7 +41,7 @@ pub(crate) async fn run(ctx: &Context) {
                 calls.spawn(async move { send_request(&ctx, node, &mount, action).await });
             }
         }
-        ctx.hls.sweep(|group| counting.node_for(group) == view.me);
+        ctx.hls.sweep(|group| counting.node_for(group) == view.me, |ip, agent| ctx.access.is_banned(ip, agent));
         calls.join_all().await;
     }
 }

@@ -190,9 +190,9 @@ impl HlsListeners {
         tables.counted.contains_key(&(mount.clone(), id))
     }
 
-    /// Removes expired entries, and listeners that have left, were kicked, or are now counted by another node.
-    pub(crate) fn sweep(&self, is_ours: impl Fn(u64) -> bool) {
-        let gone = self.lock().sweep(Instant::now(), is_ours);
+    /// Removes expired entries, and listeners that have left, were kicked or banned, or are now counted by another node.
+    pub(crate) fn sweep(&self, is_ours: impl Fn(u64) -> bool, is_banned: impl Fn(IpAddr, &str) -> bool) {
+        let gone = self.lock().sweep(Instant::now(), is_ours, is_banned);
         // Drop the listeners after the lock is released, because dropping a listener emits an event.
         drop(gone);
     }
@@ -211,7 +211,12 @@ impl Tables {
         (known.is_none() && !is_full).then_some(key)
     }
 
-    fn sweep(&mut self, now: Instant, is_ours: impl Fn(u64) -> bool) -> Vec<CountedListener> {
+    fn sweep(
+        &mut self,
+        now: Instant,
+        is_ours: impl Fn(u64) -> bool,
+        is_banned: impl Fn(IpAddr, &str) -> bool,
+    ) -> Vec<CountedListener> {
         self.windows.retain(|_, (used, _)| now < *used + WINDOW_IDLE_TIMEOUT);
         self.admitted.retain(|_, last| now < *last + LISTENER_TIMEOUT);
         self.arrivals.retain(|_, arrival| now < arrival.since + ARRIVAL_TIMEOUT);
@@ -220,6 +225,7 @@ impl Tables {
             let group = client_group_of(*id);
             now < it.last_fetch + LISTENER_TIMEOUT
                 && is_ours(group)
+                && !is_banned(it.ip, &it.user_agent)
                 && !self.kicked.contains_key(&(mount.clone(), group))
         };
         let gone: Vec<Key> =

@@ -318,7 +318,7 @@ async fn panel_moves_only_the_listeners_whom_the_destination_admits() {
 #[tokio::test(flavor = "multi_thread")]
 async fn ban_disconnects_on_all_nodes_and_uses_the_address_from_a_trusted_proxy() {
     let trust_loopback = |index, config: &mut autoradio_node::config::Config| {
-        config.trusted_proxies.extend((index == 1).then(|| "127.0.0.1".parse().unwrap()));
+        config.trusted_proxies = if index == 1 { vec!["127.0.0.1".parse().unwrap()] } else { Vec::new() };
     };
     let cluster = Cluster::start_with(2, trust_loopback).await;
     let (direct, proxied) = (cluster.context(0), cluster.context(1));
