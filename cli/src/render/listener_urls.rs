@@ -54,9 +54,12 @@ fn rules(name: &str, settings: &MountSettings) -> Vec<String> {
 
 fn player(mount: &MountInfo, url: &str) -> String {
     let Some(server) = url.strip_suffix(mount.name.as_str()) else { return String::new() };
+    // A private mount plays only with the query of a signed link.
+    let is_private = mount.settings.as_ref().is_some_and(MountSettings::private);
+    let query = if is_private { " query=\"expires=TIME&amp;signature=HEX\"" } else { "" };
     let escape = |text: &str| sanitize::line(&text.replace('&', "&amp;").replace('"', "&quot;").replace('<', "&lt;"));
     format!(
-        "\nWeb player (on an HTTPS page, write https)\n  <script src=\"{}/player.js\"></script>\n  <autoradio-player mount=\"{}\"></autoradio-player>\n",
+        "\nWeb player (on an HTTPS page, write https)\n  <script src=\"{}/player.js\"></script>\n  <autoradio-player mount=\"{}\"{query}></autoradio-player>\n",
         escape(server),
         escape(&mount.name)
     )

@@ -119,11 +119,18 @@ impl<'a> Config<'a> {
         self.undefined_fallbacks.contains(name)
     }
 
-    /// Records that one note covers all elements of a mount that is not imported. Returns the line of the first.
-    pub(super) fn mark_reported(&self, name: &str) -> Option<usize> {
-        let elements = || self.named.get(name).into_iter().flatten().chain(self.relays.get(name));
-        elements().for_each(|element| element.mark_reported());
-        elements().map(|element| element.line()).min()
+    fn own_elements(&self, name: &str) -> impl Iterator<Item = Element<'a>> {
+        self.named.get(name).into_iter().flatten().chain(self.relays.get(name)).copied()
+    }
+
+    /// The line of the first element that defines the mount.
+    pub(super) fn line(&self, name: &str) -> Option<usize> {
+        self.own_elements(name).map(Element::line).min()
+    }
+
+    /// Records that one note covers all elements of a mount that is not imported.
+    pub(super) fn mark_reported(&self, name: &str) {
+        self.own_elements(name).for_each(Element::mark_reported);
     }
 }
 

@@ -26,6 +26,7 @@ const ADVICE: &[(&str, &str)] = &[
         "use a webhook instead; see radioctl hook add",
     ),
     ("fallback-override", "listeners always return to the source when it reconnects"),
+    ("http-headers", "the nodes send their own headers, including those for CORS"),
     ("fallback-when-full", "a full mount rejects new listeners"),
     (
         "master-server master-server-port master-update-interval master-username master-password",

@@ -21,6 +21,8 @@ use super::{
 #[derive(Debug, Default)]
 pub(super) struct PlannedMount {
     pub(super) name: String,
+    /// The line of the mount's own element, if it has one.
+    pub(super) line: Option<usize>,
     /// Empty for the default.
     pub(super) username: String,
     /// Empty to generate one.
@@ -52,8 +54,12 @@ pub(super) fn convert<'a>(
     for layer in &layers {
         layer.mark_used(&["type"]);
         take(*layer, "mount-name");
+        protection::check_spelling(*layer)?;
     }
-    let mut converter = Converter { layers, mount: PlannedMount { name: name.into(), ..PlannedMount::default() } };
+    let mut converter = Converter {
+        layers,
+        mount: PlannedMount { name: name.into(), line: config.line(name), ..PlannedMount::default() },
+    };
     converter.source(config)?;
     converter.listeners(config, disk, file_notes)?;
     check(&converter.mount.settings)?;

@@ -57,7 +57,9 @@ impl Plan {
         if plan.directory.is_some() {
             plan.remarks.notes.push("The directory lists only mounts with <public>1</public>, and only if the cluster has a domain. An encoder cannot make its mount public; use edit-mount --public.".into());
         }
-        if more.is_empty() {
+        if config.names.iter().all(|name| name.contains(WILDCARDS)) {
+            plan.remarks.must_change.push("The file lists no mounts, so the nodes reject every encoder. Import again, and name each mount with --mount.".into());
+        } else if more.is_empty() {
             plan.remarks.notes.push("Icecast also accepts sources on mounts that are not in its configuration. To import such a mount, name it with --mount.".into());
         }
         plan.dropped = dropped::notes(root);
@@ -98,8 +100,8 @@ impl Plan {
                 }
                 Err(reason) => {
                     bytes += reason.len();
-                    let place = config.mark_reported(name).map(|line| format!(" (line {line})")).unwrap_or_default();
-                    self.leave_out(name, &format!("{reason}{place}"));
+                    config.mark_reported(name);
+                    self.leave_out(name, config.line(name), &reason);
                 }
             }
             if bytes > APPLY_BYTES_MAX {
@@ -111,8 +113,9 @@ impl Plan {
     }
 
     /// Records that a mount is not imported. The caller removes it from `mounts`.
-    pub(super) fn leave_out(&mut self, name: &str, reason: &str) {
-        self.remarks.notes.push(format!("{name} is left out: {reason}."));
+    pub(super) fn leave_out(&mut self, name: &str, line: Option<usize>, reason: &str) {
+        let place = line.map(|line| format!("line {line}: ")).unwrap_or_default();
+        self.remarks.notes.push(format!("{place}{name} is left out: {reason}."));
         self.remarks
             .must_change
             .push(format!("{name}: its encoder and its listeners need another mount, because it is left out."));

@@ -17,9 +17,10 @@ pub(super) fn check_declaration(markup: &str) -> Result<(), &'static str> {
         label.starts_with(|c: char| c.is_ascii_alphabetic())
             && label.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
     };
-    let is_valid = value_of("version").is_some_and(|version| version.starts_with("1."))
-        && value_of("encoding").is_none_or(is_label)
-        && value_of("standalone").is_none_or(|word| ["yes", "no"].contains(&word));
+    let is_valid =
+        value_of("version").and_then(|it| it.strip_prefix("1.")).is_some_and(|minor| minor.parse::<u8>().is_ok())
+            && value_of("encoding").is_none_or(is_label)
+            && value_of("standalone").is_none_or(|word| ["yes", "no"].contains(&word));
     if is_valid && rest.trim_ascii_start() == "?>" {
         return Ok(());
     }

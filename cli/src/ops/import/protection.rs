@@ -64,6 +64,23 @@ pub(super) fn evaluate<'a>(stack: impl Iterator<Item = Element<'a>>) -> Result<P
     Ok(Protection::Open(anonymous))
 }
 
+/// Rejects a `<mount>` with an element that may be meant to restrict listeners, but that is not a role.
+pub(super) fn check_spelling(mount: Element<'_>) -> Result<(), String> {
+    let is_role = |it: Element<'_>| it.has_tag_name("role") && it.has_attribute("type");
+    let is_unclear = |it: &Element<'_>| match it.name() {
+        "authentication" => !it.has_attribute("type") && !it.children().all(is_role),
+        "role" | "include" => true,
+        other => other.to_ascii_lowercase().starts_with("auth"),
+    };
+    mount.children().find(is_unclear).map_or(Ok(()), |it| {
+        Err(format!(
+            "<{}> in line {} may restrict listeners, but is not a valid <authentication>",
+            it.name(),
+            it.line()
+        ))
+    })
+}
+
 fn add_option(role: Element<'_>) -> &'static str {
     if is_legacy(role) { "listener_add" } else { "client_add" }
 }

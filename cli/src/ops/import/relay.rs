@@ -64,7 +64,7 @@ fn is_private(url: &Url) -> bool {
     match url.host() {
         Some(Host::Ipv4(ip)) => ip.is_private() || ip.is_loopback(),
         Some(Host::Ipv6(ip)) => ip.is_unique_local() || ip.is_loopback(),
-        Some(Host::Domain(name)) => !name.contains('.'),
+        Some(Host::Domain(name)) => !name.trim_end_matches('.').contains('.'),
         None => false,
     }
 }

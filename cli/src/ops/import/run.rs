@@ -136,7 +136,7 @@ impl Import<'_> {
                     && !self.existing.contains_key(&it.name)
             };
             for mount in self.plan.mounts.extract_if(.., needs_upgrade).collect::<Vec<_>>() {
-                self.plan.leave_out(&mount.name, OLD_NODE);
+                self.plan.leave_out(&mount.name, mount.line, OLD_NODE);
             }
         }
         loop {
@@ -154,8 +154,8 @@ impl Import<'_> {
             if mount.settings.fallback.pop_if(|other| reason.contains(other.as_str())).is_some() {
                 mount.remarks.notes.push(format!("{}: the fallback is not imported: {reason}.", mount.name));
             } else {
-                let name = self.plan.mounts.remove(index).name;
-                self.plan.leave_out(&name, &reason);
+                let mount = self.plan.mounts.remove(index);
+                self.plan.leave_out(&mount.name, mount.line, &reason);
             }
         }
     }

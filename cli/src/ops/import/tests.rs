@@ -93,6 +93,8 @@ fn restricted_mounts_are_never_open() {
     for (own, expected) in [
         (r#"<authentication type="htpasswd"/>"#.into(), "accounts"),
         (r#"<authentication type="command"/>"#.into(), "left out"),
+        (r#"<Authentication type="htpasswd"/>"#.into(), "left out"),
+        (roles(r#"<option name="filename" value="/users"/>"#), "left out"),
         (url("listener_add"), "url"),
         (url("listener-add"), "left out"),
         (url("listener_add").replace("http:", "ldap:"), "left out"),
@@ -227,7 +229,7 @@ fn unusable_mounts_and_settings_do_not_stop_the_rest() {
     for expected in [
         "/a b is left out",
         "/admin is left out",
-        "upstreams (line 4)",
+        "line 4: /relay is left out",
         "<genre> in line 3",
         "<charset> in",
         "<max-listeners> in",
