@@ -81,6 +81,8 @@ struct Timers {
     /// The latest `TouchFreq`.
     touch_interval_ms: Option<u64>,
     added_ms: Option<u64>,
+    /// Since when the addition has been waiting for the mount's bit rate to be measured.
+    unmeasured_since_ms: Option<u64>,
     /// Since when the mount has been off air, or has differed from its entry.
     outdated_since_ms: Option<u64>,
     /// The number of consecutive transient failures.
@@ -129,7 +131,7 @@ impl Schedule {
         let unlisted: Vec<_> = on_air.iter().filter(|(name, _)| !sessions.contains_key(*name)).collect();
         let room = if role == Role::Leader { LISTED_MAX.saturating_sub(sessions.len()) } else { 0 };
         let additions = unlisted.iter().filter_map(|&(name, broadcast)| {
-            let due_ms = self.timers.get(name).map_or(0, |timers| timers.add_due_ms(&broadcast.listing));
+            let due_ms = self.timers.entry(name.clone()).or_default().add_due_ms(broadcast, now_ms);
             (due_ms <= now_ms).then(|| (now_ms, name, Action::Add(broadcast.clone())))
         });
         due.extend(additions.take(room.min(REQUESTS_MAX)));
@@ -203,12 +205,14 @@ impl Timers {
         broadcast.filter(|_| due_ms <= now_ms).map(|now| (due_ms, Action::Touch(session.clone().into(), now.clone())))
     }
 
-    /// A changed listing is tried again soon, because the change may fix what the directory refused.
-    fn add_due_ms(&self, listing: &Listing) -> u64 {
+    /// When to add the mount. The first attempt waits briefly for the bit rate, because a touch cannot set it.
+    fn add_due_ms(&mut self, broadcast: &Broadcast, now_ms: u64) -> u64 {
+        self.unmeasured_since_ms = broadcast.kbit_per_s.is_none().then(|| self.unmeasured_since_ms.unwrap_or(now_ms));
         match &self.add {
-            Some((failed, _, retry_ms)) if failed == listing => *retry_ms,
+            Some((failed, _, retry_ms)) if *failed == broadcast.listing => *retry_ms,
+            // The change may fix what the directory refused.
             Some((_, failed_ms, _)) => failed_ms + SETTLING_MS,
-            None => 0,
+            None => self.unmeasured_since_ms.map_or(0, |since_ms| since_ms + SETTLING_MS),
         }
     }
 

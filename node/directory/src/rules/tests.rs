@@ -119,6 +119,17 @@ fn touches_follow_the_directorys_latest_interval() {
 }
 
 #[test]
+fn addition_waits_briefly_for_the_bit_rate() {
+    for (bits_per_s, expected) in [(64_000, "add@3"), (0, "add@10")] {
+        let mut it = Simulation::new();
+        it.cluster.log("/a", 2, 7, 9).bitrate_bits_per_s = 0;
+        assert!(it.run(3, ACCEPTED).is_empty());
+        it.cluster.log("/a", 2, 7, 9).bitrate_bits_per_s = bits_per_s;
+        assert_eq!(it.run(11, ACCEPTED)[0], expected);
+    }
+}
+
+#[test]
 fn entry_survives_a_short_gap_and_a_fallback() {
     let mut it = Simulation::listed();
     let mut claim = it.cluster.view.catalog.origins.remove(&name("/a")).unwrap();
