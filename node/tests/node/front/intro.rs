@@ -16,10 +16,10 @@ use tokio_util::task::AbortOnDropHandle;
 use super::*;
 use crate::support::free_addr;
 
-/// Two tones that start and end at full amplitude, so that any joint without a fade is a step.
+/// Two loud tones. The jingle ends at its peak, so a joint without a fade is a step.
 const JINGLE: &str = "aevalsrc=0.5*cos(2*PI*400*t):d=3";
-const PROGRAMME: &str = "aevalsrc=0.5*cos(2*PI*150*t):d=90:s=48000";
-const MP3: &str = "-b:a 128k -write_xing 0 -id3v2_version 0 -f mp3";
+const PROGRAMME: &str = "sine=150:r=48000:d=90,volume=4";
+const MP3: &str = "-b:a 128k -compression_level 9 -write_xing 0 -id3v2_version 0 -f mp3";
 const RATE_HZ: usize = 48_000;
 /// The jingle's own samples differ by up to 0.027.
 const STEP_MAX: f32 = 0.08;
@@ -41,7 +41,7 @@ async fn ffmpeg(options: &str, input: &[u8]) -> Vec<u8> {
 }
 
 async fn encode(signal: &str, options: &str) -> Vec<u8> {
-    ffmpeg(&format!("-f lavfi -i {signal} {options}"), &[]).await
+    ffmpeg(&format!("-v error -f lavfi -i {signal} {options}"), &[]).await
 }
 
 async fn decode(stream: &[u8], options: &str) -> Vec<f32> {
@@ -107,7 +107,7 @@ async fn listen(server: SocketAddr, target: &str, headers: &str, seconds: u32) -
     stream.write_all(format!("GET {target} HTTP/1.0\r\n{headers}\r\n").as_bytes()).await.expect("it is taken");
     let head = head_of(&mut stream).await;
     let mime = head.lines().find_map(|line| line.strip_prefix("Content-Type: ")).unwrap_or_else(|| panic!("{head}"));
-    let (mut parser, mut icy) = (Parser::new(mime), head.contains("icy-metaint").then(|| IcyExtractor::new(16_000)));
+    let (mut parser, mut icy) = (Parser::new(mime), head.contains("icy-metaint: ").then(|| IcyExtractor::new(16_000)));
     let (mut heard, mut heard_us) = (Vec::new(), 0);
     while heard_us < seconds * 1_000_000 + 100_000 {
         let mut read = BytesMut::with_capacity(1 << 16);
@@ -135,7 +135,7 @@ async fn intro_joins_the_live_stream_without_a_click_in_every_format() {
     upload_jingle(context).await;
     let formats = [
         ("/a.mp3", "audio/mpeg", MP3, "Icy-MetaData: 1\r\n"),
-        ("/a.aac", "audio/aac", "-aac_coder fast -f adts", "Icy-MetaData: 1\r\n"),
+        ("/a.aac", "audio/aac", "-aac_coder fast -b:a 128k -f adts", "Icy-MetaData: 1\r\n"),
         ("/a.ogg", "audio/ogg", "-c:a libvorbis -f ogg", ""),
         ("/a.opus", "audio/ogg", "-c:a libopus -compression_level 0 -f ogg", "User-Agent: Mozilla/5.0\r\n"),
         ("/a.flac", "audio/ogg", "-c:a flac -sample_fmt s16 -f ogg", ""),
