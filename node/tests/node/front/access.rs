@@ -276,7 +276,8 @@ async fn login_survives_playlists_and_redirects_until_the_account_is_deleted() {
     let (segment, redirect) =
         (last_segment(there, "/live.m3u8", &anna).await, redirect_from(there, "/live", &anna).await);
     let segment = format!("http://{}{segment}", http_addr(here));
-    let (urls, mut streams) = ([playlist.lines().last().unwrap(), &redirect, &segment], Vec::new());
+    let listed = playlist.lines().find(|url| url.contains(&http_addr(here).to_string())).expect(&playlist);
+    let (urls, mut streams) = ([listed, &redirect, &segment], Vec::new());
     for url in urls {
         let (stream, head) = follow(url).await;
         assert!(status_of(&head) == 200 && !url.contains("secret") && !url.contains("anna"), "{url}: {head}");
