@@ -36,8 +36,10 @@ pub(super) async fn start(
     context.supervisor.supervise_to_completion("nightly snapshots", context.etcd.clone(), |etcd, _| {
         backup::run_nightly_backups(etcd.clone())
     });
-    context.supervisor.supervise("listener access upkeep", context.raft.clone(), |raft, _| {
-        autoradio_admin::maintain_listener_access(raft.clone())
+    context.supervisor.supervise("listener access upkeep", context.raft.clone(), |raft, stop| {
+        Box::pin(async move {
+            stop.run_until_cancelled(autoradio_admin::maintain_listener_access(raft.clone())).await;
+        })
     });
     let icecast = autoradio_icecast::start(&icecast_context(context)).map_err(|error| failed("Icecast", &error))?;
     let pages = status::router(context.clone()).merge(autoradio_admin::panels(context.admin()));
