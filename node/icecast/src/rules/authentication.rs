@@ -20,6 +20,9 @@ const INLETS_MAX: usize = 50;
 /// mount. The other mounts share threads, because during a reload new listeners wait 85 ms per thread (measured with
 /// 2.4.4).
 const OWN_THREADS_MAX: usize = 10;
+/// Icecast 2.4 hides unknown paths of up to this many segments. The inlet and the feed of a new hidden mount are
+/// therefore hidden even before the reload.
+const HIDDEN_DEPTH: usize = 3;
 /// The files that Icecast 2.4 serves without asking the daemon. The health check requests the first.
 const PUBLIC_FILES: [&str; 3] = ["/style.css", "/status.xsl", status_page::PATH];
 
@@ -110,7 +113,8 @@ impl<'a> Authentication<'a> {
         let shared = |doc: &mut Doc| self.urls(doc, &[("stream_auth", &self.url), (LISTENER_ACTION, &path_url)]);
         let others = catalog.mounts.keys().filter(|name| !self.inlets.contains(*name));
         // A pattern's `*` matches one path segment. The default section cannot hide inlets, because feeds inherit from it.
-        for depth in others.map(|name| name.as_str().matches('/').count()).collect::<BTreeSet<_>>() {
+        let depths = others.map(|name| name.as_str().matches('/').count()).chain(1..=HIDDEN_DEPTH);
+        for depth in depths.collect::<BTreeSet<_>>() {
             inlet(doc, &"/*".repeat(depth), shared);
         }
         doc.element("mount", &[("type", "default")], shared);

@@ -81,12 +81,12 @@ fn protected_mount_has_no_relay_and_its_inlet_stays_behind_the_alias() {
 
 #[test]
 fn further_inlets_share_a_pattern_and_no_mount_name_is_one() {
-    let paths = (0..20).map(|number| format!("/{number}")).chain(["/*[".into(), "/x/y/z".into()]);
+    let paths = (0..20).map(|number| format!("/{number}")).chain(["/*[".into(), "/v/w/x/y/z".into()]);
     let mounts = catalog(paths.map(|path| (name(&path), Arc::new(example::mount()))));
     let text = icecast_xml(&config(), &mounts, &BTreeMap::new(), &BTreeSet::new());
     let names = text.split("<mount-name>").skip(1).filter_map(|rest| rest.split('<').next());
     let with_star: Vec<_> = names.filter(|name| name.contains('*')).collect();
-    assert_eq!(with_star, [r"/_stream/\*\[", r"/\*\[", "/*", "/*/*/*"]);
+    assert_eq!(with_star, [r"/_stream/\*\[", r"/\*\[", "/*", "/*/*", "/*/*/*", "/*/*/*/*/*"]);
 }
 
 #[test]

@@ -181,8 +181,9 @@ async fn icecast_enforces_bans_and_does_not_offer_protected_mounts() {
     let (by_network, head) = request_from([127, 0, 9, 9], icecast, "GET /live", "").await.unwrap();
     assert!(head.contains(" 200 "), "{head}");
     for target in ["/status.xsl", "/status-json.xsl"] {
-        let text = page(icecast, target).await;
-        assert!(text.contains("/live") && !text.contains("/hidden") && !text.contains("/members"), "{text}");
+        let with_live = async || Some(page(icecast, target).await).filter(|text| text.contains("/live"));
+        let text = eventually("the page shows the public mount", with_live).await;
+        assert!(!text.contains("/hidden") && !text.contains("/members"), "{text}");
     }
 
     let bans = vec![
