@@ -29,7 +29,7 @@ fn aac_reason(codec: Option<Codec>, url: &str) -> Option<String> {
     Some(match codec {
         Some(Codec::Aac) => return None,
         Some(Codec::Mp3) => "The web player plays MP3, but browsers need AAC to open the HLS URL.".into(),
-        Some(Codec::Vorbis) => format!("HLS cannot carry Vorbis, so {url}.m3u8 needs AAC."),
+        Some(Codec::Vorbis) => format!("Vorbis cannot be sent as HLS, so {url}.m3u8 needs AAC."),
         Some(Codec::Opus | Codec::Flac) => "Some browsers cannot play this codec, or open its HLS URL.".into(),
         None => "Browsers can open the HLS URL only if the source sends AAC.".into(),
     })
