@@ -6,10 +6,7 @@ use autoradio_machine::ListWrite;
 use autoradio_proto::admin::{
     AddListenersReply, AddListenersRequest, DeleteListenerRequest, ListListenersRequest, NewListener,
 };
-use autoradio_text::{
-    file::{self, Line, LineError, TextFile},
-    shell,
-};
+use autoradio_text::shell;
 use clap::Subcommand;
 use serde_json::json;
 use tonic::Status;
@@ -18,7 +15,7 @@ use crate::{
     command::{Admin, Outcome, Session},
     error::{CliError, Effect},
     exit::Exit,
-    input, json, login, render, sanitize,
+    icecast_lists, input, json, login, render, sanitize,
 };
 
 /// Maximum size of an htpasswd file. It is enough for the cluster's limit of 100,000 accounts with the longest names.
@@ -67,28 +64,6 @@ pub(crate) enum ListenerCommand {
         #[arg(long)]
         replace: bool,
     },
-}
-
-/// Parses an htpasswd file. Returns its accounts, and a message with the line number for each unusable line.
-pub(crate) fn parse_htpasswd(bytes: &[u8]) -> (Vec<NewListener>, Vec<String>) {
-    let (mut accounts, mut problems) = (Vec::new(), Vec::new());
-    for line in TextFile::decode(bytes).entries() {
-        match parse_account(&line) {
-            Ok(account) => accounts.push(account),
-            Err(error) => problems.push(error.to_string()),
-        }
-    }
-    (accounts, problems)
-}
-
-/// The error never quotes the line, which may hold a password.
-fn parse_account(line: &Line<'_>) -> Result<NewListener, LineError> {
-    match line.check(line.text)?.rsplit_once(':').map(|(name, hash)| (file::trim(name), file::trim(hash))) {
-        Some((name, hash)) if !name.is_empty() && !hash.is_empty() => {
-            Ok(NewListener { name: name.into(), password_hash: hash.into(), ..NewListener::default() })
-        }
-        _ => Err(line.error("expected NAME:HASH")),
-    }
 }
 
 impl Session {
@@ -145,7 +120,10 @@ impl Session {
     }
 
     async fn import_listeners(&self, mount: &str, file: &Path, replace: bool) -> Result<Outcome, CliError> {
-        let (accounts, mut problems) = parse_htpasswd(&input::read(file, HTPASSWD_BYTES_MAX)?);
+        let list = icecast_lists::accounts(&input::read(file, HTPASSWD_BYTES_MAX)?);
+        let mut problems: Vec<_> = list.errors.iter().map(ToString::to_string).collect();
+        let account = |(name, password_hash)| NewListener { name, password_hash, ..NewListener::default() };
+        let accounts: Vec<_> = list.entries.into_iter().map(account).collect();
         if accounts.is_empty() {
             let reason = problems.first().map_or("the file has no accounts", String::as_str);
             return Err(CliError::Usage(format!("{}: {reason}; give an htpasswd file of Icecast", file.display())));
@@ -182,20 +160,5 @@ impl Session {
             total.rejected.extend(reply.rejected);
         }
         Ok(total)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn unusable_htpasswd_lines_are_reported_and_do_not_stop_the_others() {
-        let file = b"\xef\xbb\xbfanna:0123 \r\n# caf\xe9\r\n\r\nhunter2\r\nben:\r\nj\xf6rg:4567\r\ncarl b:$2y$x";
-        let (accounts, problems) = parse_htpasswd(file);
-        let accounts: Vec<_> = accounts.iter().map(|it| (it.name.as_str(), it.password_hash.as_str())).collect();
-        assert_eq!(accounts, [("anna", "0123"), ("carl b", "$2y$x")]);
-        assert_eq!(problems[..2], ["line 4: expected NAME:HASH", "line 5: expected NAME:HASH"]);
-        assert!(problems.len() == 3 && problems[2].starts_with("line 6: "), "{problems:?}");
     }
 }

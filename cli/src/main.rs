@@ -18,6 +18,7 @@ mod exit;
 mod files;
 mod generate;
 mod help;
+mod icecast_lists;
 mod input;
 mod json;
 mod links;

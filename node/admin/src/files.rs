@@ -3,7 +3,7 @@
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
     Command, DeleteRequest, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, Machine, Mount, MountName, Op, StoredFile,
-    TxnRequest, put_file_chunk,
+    TxnRequest, check_audio, put_file_chunk,
 };
 use autoradio_proto::admin::{FileInfo, PutFileRequest};
 use autoradio_text::shell;
@@ -25,10 +25,8 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Requester, request: PutFileRe
             "the file is larger than the limit of {max_mib} MiB; shorten it, or encode it as MP3 or Opus"
         )));
     }
-    if offset == 0 && !is_audio(&data) {
-        return Err(Status::invalid_argument(
-            "not an audio file; supported formats are MP3, AAC, M4A, Ogg, FLAC, WebM, WAV and AIFF",
-        ));
+    if offset == 0 {
+        check_audio(&data).map_err(Status::invalid_argument)?;
     }
     let end = offset.saturating_add(data.len());
     if data.is_empty() || data.len() > FILE_CHUNK_BYTES || end > bytes {
@@ -49,15 +47,6 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Requester, request: PutFileRe
         }
     }
     Ok(content)
-}
-
-/// Guesses from its first bytes whether a file is audio. A file that only looks like audio fails later, during
-/// transcoding, and `radioctl status` reports that failure.
-fn is_audio(start: &[u8]) -> bool {
-    let signatures: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
-    // A recorded stream may begin in the middle of a frame, so search for a sync word.
-    let has_sync = || start.windows(2).take(8_192).any(|pair| matches!(pair, [0xff, 0xe2 | 0xe3 | 0xf0..=0xfd]));
-    signatures.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp") || has_sync()
 }
 
 async fn propose(raft: &RaftHandle, asker: &Requester, command: Command) -> Result<(), Status> {

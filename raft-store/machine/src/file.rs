@@ -121,6 +121,22 @@ impl FileName {
     }
 }
 
+/// Guesses from its first bytes whether a file is audio. A file that only looks like audio fails later, during
+/// transcoding, and `radioctl status` reports that failure.
+///
+/// # Errors
+/// A message that lists the supported formats.
+pub fn check_audio(start: &[u8]) -> Result<(), &'static str> {
+    let signatures: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
+    // A recorded stream may begin in the middle of a frame, so search for a sync word.
+    let has_sync = || start.windows(2).take(8_192).any(|pair| matches!(pair, [0xff, 0xe2 | 0xe3 | 0xf0..=0xfd]));
+    let is_audio =
+        signatures.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp") || has_sync();
+    is_audio
+        .then_some(())
+        .ok_or("not an audio file; supported formats are MP3, AAC, M4A, Ogg, FLAC, WebM, WAV and AIFF")
+}
+
 fn put(key: Bytes, value: Bytes) -> Command {
     Command::Put(PutRequest { key, value, ..PutRequest::default() })
 }

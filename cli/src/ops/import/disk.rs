@@ -3,18 +3,16 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, File},
-    io,
+    io::{self, Read},
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use autoradio_machine::{BanTarget, FILE_BYTES_MAX};
+use autoradio_machine::{BanTarget, FILE_BYTES_MAX, FILE_CHUNK_BYTES, check_audio};
 use autoradio_runtime::input::{self, size};
 
-use super::{
-    lists::{self, List},
-    xml::{Element, is_true, take_in},
-};
+use super::xml::{Element, is_true, take_in};
+use crate::icecast_lists::{self as lists, List};
 
 /// Maximum size of an htpasswd or `<deny-ip>` file. It allows for the 100,000 entries that a cluster can store.
 const LIST_BYTES_MAX: u64 = 16 << 20;
@@ -88,15 +86,20 @@ impl<'a> Disk<'a> {
     }
 }
 
-/// Checks that a file can be read and is not too large to upload.
+/// Checks that a file can be read, and that a node would accept it.
 pub(super) fn audio_file(path: PathBuf) -> Result<AudioFile, String> {
-    let bytes = open(&path).and_then(|file| file.metadata()).map_err(|error| unreadable(&path, &error))?.len();
+    let mut start = Vec::new();
+    let inspect =
+        |file: File| (&file).take(FILE_CHUNK_BYTES as u64).read_to_end(&mut start).and_then(|_| file.metadata());
+    let bytes = open(&path).and_then(inspect).map_err(|error| unreadable(&path, &error))?.len();
     match bytes {
         0 => Err(format!("{} is empty", path.display())),
         _ if bytes > FILE_BYTES_MAX as u64 => {
             Err(format!("{} is larger than the limit of {}", path.display(), size(FILE_BYTES_MAX as u64)))
         }
-        _ => Ok(AudioFile { path, bytes }),
+        _ => check_audio(&start)
+            .map_err(|reason| format!("{} is {reason}", path.display()))
+            .map(|()| AudioFile { path, bytes }),
     }
 }
 

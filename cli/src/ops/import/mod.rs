@@ -6,7 +6,6 @@ mod config;
 mod disk;
 mod document;
 mod dropped;
-mod lists;
 mod login;
 mod mount;
 mod parser;

@@ -4,7 +4,8 @@ use std::{fs, path::Path};
 
 use autoradio_proto::admin::MountSettings;
 
-use super::{lists, plan::Plan};
+use super::plan::Plan;
+use crate::icecast_lists as lists;
 
 /// The MD5 digest of `secret`.
 const HASH: &str = "5ebe2294ecd0e0f08eab7690d2a6ee69";

@@ -8,13 +8,13 @@ use autoradio_machine::{BanTarget, ListenerAccount, MD5_PREFIX};
 use autoradio_text::file::{Line, LineError, TextFile, is_blank, trim};
 
 /// The usable entries of a file, and an error for each other line.
-pub(super) struct List<T> {
-    pub(super) entries: T,
-    pub(super) errors: Vec<LineError>,
+pub(crate) struct List<T> {
+    pub(crate) entries: T,
+    pub(crate) errors: Vec<LineError>,
 }
 
 /// Reads the password hashes by name. If a name occurs twice, its first line counts.
-pub(super) fn accounts(bytes: &[u8]) -> List<BTreeMap<String, String>> {
+pub(crate) fn accounts(bytes: &[u8]) -> List<BTreeMap<String, String>> {
     let (mut entries, mut errors) = (BTreeMap::new(), Vec::new());
     for line in TextFile::decode(bytes).entries() {
         match account(line) {
@@ -41,7 +41,7 @@ fn account(line: Line<'_>) -> Result<(&str, String), LineError> {
 }
 
 /// Reads addresses and networks. Icecast-KH also has patterns such as `203.0.113.*`.
-pub(super) fn bans(bytes: &[u8]) -> List<BTreeSet<BanTarget>> {
+pub(crate) fn bans(bytes: &[u8]) -> List<BTreeSet<BanTarget>> {
     let (mut entries, mut errors) = (BTreeSet::new(), Vec::new());
     for line in TextFile::decode(bytes).entries() {
         let text = without_comment(line.text);
