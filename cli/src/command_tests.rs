@@ -221,7 +221,7 @@ async fn long_lists_are_sent_in_batches_and_outcomes_have_exit_codes() {
     let lines = |line: fn(usize) -> String| (0..2_500).map(line).collect::<String>();
     let (exit, json) = run("radioctl ban add --file FILE", lines(|n| format!("2001:db8::{n}\n"))).await;
     assert_eq!((exit, json["added"].as_array().unwrap().len()), (Exit::Ok, 2_500));
-    let (exit, json) = run("radioctl listener import /a FILE", lines(|n| format!("u{n}:00\n")) + "broken").await;
+    let (exit, json) = run("radioctl listener import /a FILE", lines(|n| format!("u{n}:{n:032}\n")) + "broken").await;
     assert_eq!((exit, &json["existing"]), (Exit::Failed, &2_500.into()));
     for (line, exit) in [
         ("radioctl ban add --file FILE", Exit::Usage),
