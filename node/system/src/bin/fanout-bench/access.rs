@@ -56,7 +56,7 @@ fn make_private(node: &ServerProcess) -> String {
     node.radioctl(&["edit-mount", MOUNT, "--private"]);
     let link = node.radioctl(&["link", MOUNT, "--expires", "1h"]);
     node.server.wait_for(MOUNT, "403");
-    format!("{MOUNT}?{}", link["query"].as_str().expect("radioctl prints the query"))
+    format!("{MOUNT}?{}", link["link"]["query"].as_str().expect("radioctl prints the query"))
 }
 
 /// Bans addresses that lie between those of the listeners, and user agents. Returns the target to request.
