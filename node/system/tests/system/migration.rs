@@ -3,7 +3,7 @@
 
 use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command, time::Duration};
 
-use autoradio_system::{Cluster, Encoding, Host, Job, Recording, Testbed, detect_tones, wait_until};
+use autoradio_system::{Cluster, Host, Job, Recording, Testbed, detect_tones, wait_until};
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -80,9 +80,13 @@ impl Station<'_> {
 
     /// libshout, which adds 1 to the port.
     fn shoutcast_encoder(&self) -> Job {
-        let input = format!("multifilesrc location={}.mp3 loop=true ! mpegaudioparse", SHOUTCAST.0);
-        let output = "shout2send protocol=icy ip=radio.test port=8000 password=shared-secret streamname=DJ sync=true";
-        self.encoder(SHOUTCAST.0, &format!("gst-launch-1.0 -q {input} ! {output}"))
+        // The pipeline has no parser, because a parser's tags would overwrite the song title.
+        let input = "fdsrc ! audio/mpeg,mpegversion=1,layer=3 ! identity datarate=16000 sync=true";
+        let output = "shout2send protocol=icy ip=radio.test port=8000 password=shared-secret streamname=DJ sync=false";
+        self.encoder(
+            SHOUTCAST.0,
+            &format!("while cat {}.mp3; do :; done | gst-launch-1.0 -q {input} ! {output}", SHOUTCAST.0),
+        )
     }
 
     /// The status code and the body of a request. A stream is cut off after two seconds.
@@ -107,10 +111,13 @@ impl Station<'_> {
             wait_until("audio or a rejection", TIMEOUT, || {
                 (recording.len() > 48_000 || !recording.connected()).then_some(())
             });
-            let file = recording.connected().then(|| recording.finish(Encoding::Mp3))?;
-            let heard = tones(&file);
-            fs::remove_file(file).expect("the recording exists");
-            (heard == expected).then_some(())
+            let is_playing = recording.connected();
+            drop(recording);
+            // The file is not cut to whole frames, because Icecast joins the intro to the middle of a frame.
+            let file = self.testbed.folder("recordings").join("short.mp3");
+            let is_heard = is_playing && tones(&file) == expected;
+            fs::write(file, "").expect("the recording is emptied");
+            is_heard.then_some(())
         });
     }
 
