@@ -6,7 +6,7 @@ use autoradio_icy::{
     route, shoutcast, xml,
 };
 use autoradio_machine::MountName;
-use autoradio_stream::ingest::{Credentials, IngestError, TitleOutcome};
+use autoradio_stream::ingest::{Credentials, IngestError, Purpose, TitleOutcome};
 use autoradio_text::Title;
 use socket2::SockRef;
 
@@ -45,17 +45,12 @@ pub(crate) async fn serve_shoutcast(
     if candidates.is_empty() {
         return request.refuse(&no_such_source()).await;
     }
-    let (name, password) = match ctx.ingest.select_mount(&candidates, request.from.ip()).await {
-        Ok((name, password)) => (name, password.to_owned()),
+    let (name, credentials) = match ctx.ingest.select_mount(&candidates, Purpose::Title, request.from.ip()).await {
+        Ok(selected) => selected,
         Err(error) => return request.refuse(&auth::rejection(error)).await,
     };
-    let Some(mount) = catalog.mounts.get(&name) else { return request.refuse(&no_such_source()).await };
-    let title = route::title(&shoutcast::with_charset(head, mount.charset.as_deref()));
-    // Name the mount's own user, so that an encoder on standby does not replace the titles of the DJ on air.
-    let credentials = match mount.shoutcast {
-        true => Credentials::User { user: mount.username.clone(), password },
-        false => Credentials::Password(password),
-    };
+    let charset = catalog.mounts.get(&name).and_then(|mount| mount.charset.as_deref());
+    let title = route::title(&shoutcast::with_charset(head, charset));
     update(ctx, request, &name, &credentials, title).await
 }
 

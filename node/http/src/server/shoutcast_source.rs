@@ -12,7 +12,7 @@ use autoradio_icy::{
 use autoradio_machine::MountName;
 use autoradio_runtime::connection_limits::ConnectionPermit;
 use autoradio_stream::{
-    ingest::{Credentials, IngestError, PublishRequest, Publisher},
+    ingest::{Credentials, IngestError, PublishRequest, Publisher, Purpose},
     origin::Body,
 };
 use bytes::{Buf, BytesMut};
@@ -121,7 +121,7 @@ impl Handshake<'_> {
         if line == shoutcast::PROBE_PASSWORD {
             return Err(IngestError::Unauthorized.into());
         }
-        let (mount, password) = self.log_in(port, &line, permit).await.map_err(|error| {
+        let (mount, credentials) = self.log_in(port, &line, permit).await.map_err(|error| {
             auth::report_target(ctx, &self.target, self.from.ip(), &error);
             Failure::from(error)
         })?;
@@ -135,7 +135,7 @@ impl Handshake<'_> {
             content_type: head.content_type(),
             user_agent: head.header("user-agent").unwrap_or(DEFAULT_USER_AGENT).to_owned(),
             stream_info: head.ice(),
-            ..PublishRequest::new(mount.clone(), self.from, Credentials::Password(password))
+            ..PublishRequest::new(mount.clone(), self.from, credentials)
         };
         let published = ctx.ingest.publish(request, permit).await;
         let publisher = published.inspect_err(|_| _ = ctx.metrics.sources_refused_total.inc())?;
@@ -143,13 +143,13 @@ impl Handshake<'_> {
     }
 
     /// Finds the mount that the password line belongs to, and checks that the source may send to it now. Returns the
-    /// mount and the password without its stream id.
+    /// mount and the credentials of the account.
     async fn log_in(
         &mut self,
         port: u16,
         line: &str,
         permit: &ConnectionPermit,
-    ) -> Result<(MountName, String), IngestError> {
+    ) -> Result<(MountName, Credentials), IngestError> {
         let (ctx, from) = (self.ctx, self.from.ip());
         let _in_flight = permit.begin_request().ok_or(IngestError::Evicted)?;
         let candidates = ctx.raft.with_catalog(|catalog| shoutcast::source_candidates(catalog, port, line));
@@ -158,11 +158,11 @@ impl Handshake<'_> {
         {
             self.target = only.to_string();
         }
-        let (mount, password) = ctx.ingest.select_mount(&candidates, from).await?;
+        let (mount, credentials) = ctx.ingest.select_mount(&candidates, Purpose::Source, from).await?;
         self.target = mount.to_string();
-        let identity = ctx.ingest.authenticate(&mount, &Credentials::Password(password.to_owned()), from).await?;
+        let identity = ctx.ingest.authenticate(&mount, &credentials, from).await?;
         ctx.ingest.check_in_advance(&mount, &identity, from).await?;
-        Ok((mount, password.to_owned()))
+        Ok((mount, credentials))
     }
 
     /// Reads until `parse` has a result, and consumes the bytes that it parsed.

@@ -1,15 +1,27 @@
 //! Checks a source's credentials against the mount's password and its DJs.
 
-use std::{net::IpAddr, sync::Arc};
+use std::net::IpAddr;
 
 use autoradio_cluster::password;
 use autoradio_machine::{Mount, MountName, TRANSCODER_PRIORITY};
 
 use super::{
     Credentials, Ingest, IngestError, OutsideSlot,
-    logins::{Reading, readings},
+    logins::{Reading, readings, unnamed_djs},
     password_rehash::Rehash,
 };
+
+/// The number of DJs against whom one title's password is checked. A check takes microseconds, but anyone can cause it.
+const UNNAMED_DJS_MAX: usize = 400;
+
+/// What a password without a mount was sent for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// A source logs in.
+    Source,
+    /// A title is set. A DJ's password then needs no name, because Liquidsoap leaves the name out.
+    Title,
+}
 
 /// An authenticated source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,28 +54,42 @@ impl Ingest {
         self.identify(name, &mount, credentials, from).await
     }
 
-    /// Returns the first candidate whose password belongs to an account of its mount. This is for protocols that do not
-    /// name the mount. It grants nothing: the caller must still authenticate, which then needs no slow hash.
+    /// Returns the first candidate whose password belongs to an account of its mount, with the credentials of that
+    /// account. This is for protocols that do not name the mount. It grants nothing: the caller must still
+    /// authenticate, which then needs no slow hash.
     ///
     /// # Errors
     /// No password is correct, or too many password checks are queued.
-    pub async fn select_mount<'a>(
+    pub async fn select_mount(
         &self,
-        candidates: &[(MountName, &'a str)],
+        candidates: &[(MountName, &str)],
+        purpose: Purpose,
         from: IpAddr,
-    ) -> Result<(MountName, &'a str), IngestError> {
+    ) -> Result<(MountName, Credentials), IngestError> {
         let catalog = self.context().raft.catalog();
-        let mounts: Vec<Option<Arc<Mount>>> =
-            candidates.iter().map(|(name, _)| catalog.mounts.get(name).cloned()).collect();
-        let (mut attempts, mut owners) = (Vec::new(), Vec::new());
-        for (candidate, mount) in candidates.iter().zip(&mounts) {
-            for reading in mount.iter().flat_map(|mount| readings(mount, None, candidate.1)) {
-                attempts.push((reading.hash, reading.password));
-                owners.push(candidate);
-            }
+        let mut found = Vec::new();
+        for (name, password) in candidates {
+            let Some(mount) = catalog.mounts.get(name) else { continue };
+            found.extend(readings(mount, None, password).into_iter().map(|reading| (name, mount, reading)));
         }
-        let found = password::first_match(&attempts, Some(from)).await?;
-        found.and_then(|index| owners.get(index)).map(|owner| (*owner).clone()).ok_or(IngestError::Unauthorized)
+        let most = found.len() + UNNAMED_DJS_MAX;
+        for (name, password) in candidates.iter().filter(|_| purpose == Purpose::Title) {
+            let Some(mount) = catalog.mounts.get(name).filter(|mount| mount.shoutcast) else { continue };
+            let on_air = catalog.origins.get(name).map(|claim| claim.origin.dj.as_str());
+            let room = most - found.len();
+            found.extend(unnamed_djs(mount, on_air, password).take(room).map(|reading| (name, mount, reading)));
+        }
+        let attempts: Vec<_> = found.iter().map(|(_, _, reading)| (reading.hash, reading.password)).collect();
+        let index = password::first_match(&attempts, Some(from)).await?;
+        let (name, mount, reading) = index.and_then(|index| found.get(index)).ok_or(IngestError::Unauthorized)?;
+        let password = reading.password.to_owned();
+        let credentials = match reading.account {
+            None if !mount.shoutcast => Credentials::Password(password),
+            // Name the mount's own user, so that an encoder on standby does not replace the titles of the DJ on air.
+            None | Some("") => Credentials::User { user: mount.username.clone(), password },
+            Some(dj) => Credentials::User { user: dj.to_owned(), password },
+        };
+        Ok(((*name).clone(), credentials))
     }
 
     pub(super) async fn identify(

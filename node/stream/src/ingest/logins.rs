@@ -1,6 +1,7 @@
 //! The accounts that a login may mean. Programs without a field for the user name send `name:password` or
 //! `name,password` as the password.
 
+use autoradio_cluster::password::is_quick;
 use autoradio_machine::Mount;
 use subtle::ConstantTimeEq;
 
@@ -26,6 +27,16 @@ pub(super) fn readings<'a>(mount: &'a Mount, user: Option<&'a str>, password: &'
     let split = password.rmatch_indices(SEPARATORS).map(|(at, _)| at).find(|at| is_account(&password[..*at]));
     let named = split.map(|at| reading(mount, Some(&password[..at]), &password[at + 1..]));
     named.into_iter().chain([reading(mount, user, password)]).collect()
+}
+
+/// The readings of a password as that of each DJ. A DJ with a slow hash is included only while on air.
+pub(super) fn unnamed_djs<'a>(
+    mount: &'a Mount,
+    on_air: Option<&'a str>,
+    password: &'a str,
+) -> impl Iterator<Item = Reading<'a>> {
+    let djs = mount.djs.iter().filter(move |(name, dj)| on_air == Some(name.as_str()) || is_quick(&dj.password_hash));
+    djs.map(move |(name, _)| reading(mount, Some(name.as_str()), password))
 }
 
 fn reading<'a>(mount: &'a Mount, user: Option<&'a str>, password: &'a str) -> Reading<'a> {

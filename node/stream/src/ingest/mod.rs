@@ -16,7 +16,7 @@ mod titles;
 
 use std::{net::IpAddr, sync::Arc};
 
-pub use auth::Identity;
+pub use auth::{Identity, Purpose};
 pub use error::{IngestError, OutsideSlot};
 pub use publisher::{Publication, Publisher, StoppedSource};
 pub use request::{Credentials, PublishRequest};

@@ -198,9 +198,12 @@ async fn mounts_share_a_shoutcast_port_that_opens_when_it_is_free_and_closes_whe
         wait_for_dj(context, mount, dj).await;
         sources.push(source);
     }
-    for (address, password, song) in
-        [(titles, second, "Two"), (source_addr(titles), format!("anna,{anna}"), "Live"), (titles, own, "Standby")]
-    {
+    for (address, password, song) in [
+        (titles, second, "Two"),
+        (source_addr(titles), format!("anna,{anna}"), "Named"),
+        (titles, anna, "Live"),
+        (titles, own, "Standby"),
+    ] {
         let response = get(address, &format!("/admin.cgi?mode=updinfo&pass={password}&song={song}")).await;
         assert!(response.contains("successful"), "{response}");
     }
