@@ -98,6 +98,9 @@ fn answer(status: &Status) -> String {
             "the request or its reply exceeds a size limit ({}); retry with fewer mounts per command",
             message.trim_start_matches("Error, ")
         ),
+        Code::Unimplemented if status.message().is_empty() => {
+            "this node's version does not support the command; upgrade the node".to_owned()
+        }
         Code::Unavailable if !message.contains("majority") => {
             format!("no majority is available to accept changes: {message}")
         }
