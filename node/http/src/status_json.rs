@@ -5,7 +5,7 @@ use autoradio_machine::{Catalog, Mount, MountName, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView,
     eligibility::{eligibility, is_alive},
-    health::{HealthStatus, health, without_majority},
+    health::{HealthStatus, public_health, without_majority},
     label::{compare_names, node_label, sorted_labels},
     log_holders::LogHolders,
     playing::{Playing, playing},
@@ -135,7 +135,7 @@ impl MountStatus {
 /// Builds the status from a cluster view.
 #[must_use]
 pub fn status(view: &ClusterView) -> Status {
-    let (health, logs, closed) = (health(view), LogHolders::of(view), find_blocked(view));
+    let (health, logs, closed) = (public_health(view), LogHolders::of(view), find_blocked(view));
     let mut nodes: Vec<NodeStatus> = view.catalog.members.keys().map(|id| node_status(view, &closed, *id)).collect();
     nodes.sort_by(|a, b| compare_names(&a.name, &b.name).then_with(|| a.id.cmp(&b.id)));
     let alive_nodes = || nodes.iter().filter(|n| n.is_alive);

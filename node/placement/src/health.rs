@@ -64,6 +64,20 @@ pub struct Health {
 /// Evaluates the health of the cluster in a view.
 #[must_use]
 pub fn health(view: &ClusterView) -> Health {
+    let mut health = public_health(view);
+    // These mistakes do not degrade the cluster, because the nodes run without the affected lines.
+    for id in members_by_name(view) {
+        let Some(report) = view.loads.get(id).filter(|_| is_alive(view, *id)) else { continue };
+        let name = node_label(view, *id);
+        let mistakes = report.load.config_mistakes.iter();
+        health.problems.extend(mistakes.map(|mistake| redact::urls_in(&format!("{name}: {mistake}."))));
+    }
+    health
+}
+
+/// Like [`health`], without the mistakes in the nodes' configuration, which quote paths, variables and values.
+#[must_use]
+pub fn public_health(view: &ClusterView) -> Health {
     let reachable: BTreeSet<NodeId> =
         view.voters.iter().copied().filter(|id| reach::counts_for_majority(view, *id)).collect();
     let by_set = view.voters_by_set().map(|voters| fault_tolerance_of(voters, &reachable));

@@ -138,6 +138,9 @@ pub struct Load {
     /// Problems of mounts on the node, one sentence each, such as dead air or a fallback file that cannot be prepared.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mount_problems: Vec<String>,
+    /// Mistakes in the node's configuration, one sentence each. Not for public pages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub config_mistakes: Vec<String>,
     /// Whether the node's Icecast accepts sources. Earlier releases do so only with proxying off.
     pub icecast_takes_sources: bool,
     /// The [extra ports](crate::extra_ports) that the node has open.

@@ -1,6 +1,12 @@
 //! Merges the sources of options. In order of precedence: flags, the environment, `/etc/default`, `autoradio.toml`.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    io::ErrorKind,
+    net::{IpAddr, SocketAddr, UdpSocket},
+    path::Path,
+};
 
 use clap::{Parser, error::ContextKind};
 
@@ -105,7 +111,10 @@ impl Layers {
         match Cli::try_parse_from(&self.words).map(|cli| cli.command) {
             Err(error) => Some((invalid_argument(&error).1, self.explain_usage(&error))),
             Ok(CliCommand::Run(options) | CliCommand::Init(options) | CliCommand::Join { options, .. }) => {
-                let error = resolve(&options, &HostFacts::gather(&options)).err()?;
+                let Err(error) = resolve(&options, &HostFacts::gather(&options)) else {
+                    let mut new = self.origins.iter().filter(|(_, entry)| entry.was_unreadable);
+                    return new.find_map(|(option, it)| Some((option.clone(), missing_resource(option, &it.value)?)));
+                };
                 Some((error.option.to_owned(), self.explain(&error)))
             }
             Ok(_) => None,
@@ -127,6 +136,24 @@ impl Layers {
         let ((shown, option), message) = (invalid_argument(error), error.to_string());
         let Some(Entry { location, name, .. }) = self.origins.get(&option) else { return message };
         format!("error: {location}: {}", message.trim_start_matches("error: ").replacen(&shown, name, 1))
+    }
+}
+
+/// Why the node could not start with a valid value: the machine lacks the address or the file that it names.
+fn missing_resource(option: &str, value: &str) -> Option<String> {
+    match option {
+        "cert-file" | "key-file" | "trusted-ca-file" => {
+            File::open(value).err().map(|error| format!("cannot read {value}: {error}"))
+        }
+        "listen-peer-urls" | "listen-client-urls" | "http-listen" | "https-listen" | "dns-listen" => {
+            let address = |part: &str| part.trim().trim_end_matches('/').rsplit('/').next()?.parse::<SocketAddr>().ok();
+            // Try port 0, because the running node may hold the real port.
+            let is_foreign =
+                |ip: &IpAddr| UdpSocket::bind((*ip, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
+            let ip = value.split(',').filter_map(address).map(|it| it.ip()).find(is_foreign)?;
+            Some(format!("no interface of this machine has the address {ip}"))
+        }
+        _ => None,
     }
 }
 
@@ -248,6 +275,18 @@ mod tests {
             let message = layers.first_error().unwrap().1;
             assert!(message.contains(expected), "{message}");
         }
+    }
+
+    #[test]
+    fn foreign_address_that_earlier_releases_could_not_read_does_not_stop_the_node() {
+        let urls = |defaults: &[u8]| {
+            let layers = layers(RUN, defaults, "", &[]).unwrap().without_new_errors();
+            layers.added("listen-client-urls").map(str::to_owned)
+        };
+        assert_eq!(urls(b"# \xfc\nETCD_LISTEN_CLIENT_URLS=http://192.0.2.77:2379"), None);
+        assert!(urls(b"# \xfc\nETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:2379").is_some());
+        assert!(urls(b"ETCD_LISTEN_CLIENT_URLS=http://192.0.2.77:2379").is_some());
+        assert!(missing_resource("cert-file", "/nonexistent/cert.pem").is_some());
     }
 
     #[test]

@@ -56,7 +56,8 @@ pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
                 Instant::now() + backoff.next_delay()
             });
         }
-        let problems = daemon.watch_context().value().ok().map(|context| context.metrics.stream.problems.clone());
+        let problems =
+            daemon.watch_context().value().ok().map(|context| context.metrics.stream.config_mistakes.clone());
         mistakes.show(problems.as_ref());
         tokio::time::sleep(POLL_INTERVAL).await;
     }

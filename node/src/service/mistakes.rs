@@ -2,7 +2,7 @@
 
 use autoradio_stream::problems::{Problem, Problems};
 
-/// Maximum number of mistakes shown, so that they leave room in the load report for problems with mounts.
+/// Maximum number of mistakes shown, because the load report goes to every node each second.
 const SHOWN_MAX: usize = 5;
 
 /// The current mistakes, and the guards of those that are shown.
@@ -18,7 +18,7 @@ impl Mistakes {
         *self = Self { texts, shown: Vec::new() };
     }
 
-    /// Raises the mistakes that are not shown yet. `problems` is `None` while the daemon has no running node.
+    /// Shows the mistakes that are not shown yet. `problems` is `None` while the daemon has no running node.
     pub(super) fn show(&mut self, problems: Option<&Problems>) {
         let Some(problems) = problems else { return self.shown.clear() };
         if !self.shown.is_empty() {
@@ -27,7 +27,7 @@ impl Mistakes {
         let more = self.texts.len().saturating_sub(SHOWN_MAX);
         let summary = (more > 0).then(|| format!("the log lists {more} more mistakes in the configuration"));
         let texts = self.texts.iter().take(SHOWN_MAX).chain(&summary);
-        self.shown = texts.map(|text| problems.raise(text.trim_end_matches('.'))).collect();
+        self.shown = texts.map(|text| problems.show(text.trim_end_matches('.'))).collect();
     }
 }
 

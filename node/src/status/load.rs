@@ -46,6 +46,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         links: ctx.peers.links(),
         replication_lag_ms: ctx.http.logs.replication().lag_ms(),
         mount_problems: metrics.stream.problems.all(),
+        config_mistakes: metrics.stream.config_mistakes.all(),
         icecast_takes_sources: true,
         extra_ports: ctx.http.extra_ports.ports(),
         counts_hls: true,

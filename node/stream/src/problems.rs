@@ -20,6 +20,12 @@ impl Problems {
     /// Logs a problem and shows it until the guard is dropped. The message must not end in a full stop.
     pub fn raise(&self, message: &str) -> Problem {
         tracing::warn!("{message}");
+        self.show(message)
+    }
+
+    /// Like [`Self::raise`], for a problem that is already in the log.
+    #[must_use]
+    pub fn show(&self, message: &str) -> Problem {
         let message = Arc::from(message);
         add(&mut self.0.lock().expect(UNPOISONED), &message);
         Problem { _message: message }

@@ -38,6 +38,15 @@ fn dead_nodes_are_left_out_of_totals() {
 }
 
 #[test]
+fn configuration_mistakes_are_shown_only_to_operators() {
+    let mut it = on_air();
+    let before = status_json(&it.view);
+    it.load(1).config_mistakes = vec!["/etc/default/autoradio:1: AUTORADIO_BWLIMT is ignored".into()];
+    assert_eq!(status_json(&it.view), before);
+    assert!(autoradio_placement::health::health(&it.view).problems.concat().contains("AUTORADIO_BWLIMT"));
+}
+
+#[test]
 fn hidden_mount_is_named_nowhere() {
     let mut it = on_air();
     it.on_air("/studio", 2, 8, 1, &[2, 3]);
