@@ -56,7 +56,8 @@ fn version_2_4() {
     let (logins, settings, notes) = imported(file, &["/more"]);
     assert_eq!(logins, ["/live anna:a&b", "/loop source:shared", "/more source:shared"]);
     let (live, relay) = (&settings[0], settings[1].relay.clone().unwrap());
-    assert_eq!((live.genre.as_deref(), live.public, live.max_listeners), (Some("Jazz"), Some(false), None));
+    // As in Icecast, -1 selects the default mount's value.
+    assert_eq!((live.genre.as_deref(), live.public, live.max_listeners), (Some("Jazz"), Some(true), None));
     assert_eq!((live.fallback.join(","), settings[2].public), ("/loop".into(), Some(true)));
     assert_eq!(relay.urls, ["http://u:p%40%2541@10.0.0.1:8001/x"]);
     assert!(relay.allow_private && !relay.on_demand);
@@ -77,8 +78,9 @@ fn version_2_5() {
           <upstream type="normal"><uri>http://a.test/1</uri></upstream>
           <upstream type="normal"><server>b.test</server></upstream>
           <upstream type="default"><port>81</port><mount>/2</mount></upstream></relay></mount>"#;
-    let (logins, settings, notes) = imported(file, &[]);
-    assert_eq!(logins, ["/live dj:secret", "/relay source:"]);
+    let (logins, settings, notes) = imported(file, &["/studio"]);
+    assert_eq!(logins, ["/live dj:secret", "/relay source:", "/studio source:"]);
+    assert!(!notes.contains("/relay:") && notes.contains("/studio: the encoder needs"), "{notes}");
     let relay = settings[1].relay.clone().unwrap();
     assert_eq!(relay.urls, ["http://a.test/1", "http://b.test:81/2"]);
     assert!(relay.on_demand && !relay.allow_private && notes.contains("is replaced"), "{notes}");
