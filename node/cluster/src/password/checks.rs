@@ -1,4 +1,4 @@
-//! Two dedicated threads that run the slow password hashes, each with its own reusable buffer.
+//! Pools of dedicated threads that run the slow password hashes. Each thread has its own reusable buffer.
 //!
 //! The allocator keeps freed memory per thread. On a shared thread pool, forty wrong passwords permanently cost half a
 //! gigabyte.
@@ -16,7 +16,7 @@ use tokio::{sync::oneshot, time::timeout};
 
 use super::{cache::PasswordCache, phc_format::ParsedHash, queue::CheckQueue};
 
-/// Number of hashing threads, which also limits how fast passwords can be guessed. Each check takes 19 MiB and about 20
+/// Number of threads in a pool, which also limits how fast passwords can be guessed. Each check takes 19 MiB and about 20
 /// ms of CPU time.
 const THREADS: usize = 2;
 /// How long a caller waits for a queued check before it gets [`Busy`].
@@ -31,9 +31,14 @@ pub struct Busy;
 
 type Job = Box<dyn FnOnce(&mut Vec<Memory>) + Send>;
 
-static POOL: LazyLock<HashPool> = LazyLock::new(HashPool::new);
+/// The pool for sources and users, and for hashing new passwords.
+pub(super) static POOL: LazyLock<HashPool> = LazyLock::new(HashPool::new);
+/// The pool for listener accounts. It is separate, because many listeners log in at once when a node dies, and that
+/// node's sources must not wait behind them.
+pub(super) static LISTENER_POOL: LazyLock<HashPool> = LazyLock::new(HashPool::new);
 
-struct HashPool {
+/// Hashing threads with their queue and their cache.
+pub(super) struct HashPool {
     state: Mutex<PoolState>,
     job: Condvar,
     cache: Mutex<PasswordCache>,
@@ -99,6 +104,7 @@ impl HashPool {
 
 /// Runs `work` on a hashing thread with that thread's buffer. Jobs from a `known` network have priority.
 pub(super) async fn run_queued<T: Send + 'static>(
+    pool: &'static HashPool,
     network: Option<NetworkPrefix>,
     known: bool,
     work: impl FnOnce(&mut Vec<Memory>) -> T + Send + 'static,
@@ -110,7 +116,7 @@ pub(super) async fn run_queued<T: Send + 'static>(
             let _sent = sender.send(work(memory));
         }
     };
-    if !POOL.submit(network, known, Box::new(job)) {
+    if !pool.submit(network, known, Box::new(job)) {
         return Err(Busy);
     }
     match timeout(QUEUE_TIMEOUT, receiver).await {
@@ -120,15 +126,21 @@ pub(super) async fn run_queued<T: Send + 'static>(
 }
 
 /// Verifies a password against a slow hash, using the cache if possible.
-pub(super) async fn check(hash: &str, form: ParsedHash, password: &str, from: Option<IpAddr>) -> Result<bool, Busy> {
+pub(super) async fn check(
+    pool: &'static HashPool,
+    hash: &str,
+    form: ParsedHash,
+    password: &str,
+    from: Option<IpAddr>,
+) -> Result<bool, Busy> {
     let network = from.map(NetworkPrefix::site);
-    let (keys, now) = (POOL.lock_cache().keys(hash, password, network), Instant::now());
-    if POOL.lock_cache().is_verified(&keys, now) {
+    let (keys, now) = (pool.lock_cache().keys(hash, password, network), Instant::now());
+    if pool.lock_cache().is_verified(&keys, now) {
         return Ok(true);
     }
-    let (known, password) = (POOL.lock_cache().is_known_network(&keys, now), password.to_owned());
-    let is_valid = run_queued(network, known, move |memory| form.verify(password.as_bytes(), memory)).await?;
-    POOL.lock_cache().record(&keys, is_valid, Instant::now());
+    let (known, password) = (pool.lock_cache().is_known_network(&keys, now), password.to_owned());
+    let is_valid = run_queued(pool, network, known, move |memory| form.verify(password.as_bytes(), memory)).await?;
+    pool.lock_cache().record(&keys, is_valid, Instant::now());
     Ok(is_valid)
 }
 

@@ -46,7 +46,7 @@ pub async fn hash(password: String) -> Result<String, Status> {
         return Err(Status::invalid_argument(format!("a password must be at most {PASSWORD_BYTES_MAX} bytes long")));
     }
     // The caller is already authenticated, so the job gets priority.
-    let made = checks::run_queued(None, true, move |memory| phc_format::slow(&password, memory)).await;
+    let made = checks::run_queued(&checks::POOL, None, true, move |memory| phc_format::slow(&password, memory)).await;
     made.map_err(|busy| Status::resource_exhausted(busy.to_string()))?.map_err(failed)
 }
 
@@ -55,13 +55,30 @@ pub async fn hash(password: String) -> Result<String, Status> {
 /// # Errors
 /// `Busy` if too many checks are queued.
 pub async fn check(hash: &str, password: &str, from: Option<IpAddr>) -> Result<bool, Busy> {
+    check_in(&checks::POOL, hash, password, from).await
+}
+
+/// Like [`check`], for a listener account. Listeners have their own queue, so they cannot delay a source's login.
+///
+/// # Errors
+/// `Busy` if too many checks of listeners are queued.
+pub async fn check_listener(hash: &str, password: &str, from: IpAddr) -> Result<bool, Busy> {
+    check_in(&checks::LISTENER_POOL, hash, password, Some(from)).await
+}
+
+async fn check_in(
+    pool: &'static checks::HashPool,
+    hash: &str,
+    password: &str,
+    from: Option<IpAddr>,
+) -> Result<bool, Busy> {
     static LOG_THROTTLE: LazyLock<LogThrottle> = LazyLock::new(LogThrottle::default);
     if password.len() > PASSWORD_BYTES_MAX {
         return Ok(false);
     }
     match ParsedHash::parse(hash) {
         Ok(quick @ ParsedHash::Quick { .. }) => Ok(quick.verify(password.as_bytes(), &mut Vec::new())),
-        Ok(slow) => checks::check(hash, slow, password, from).await,
+        Ok(slow) => checks::check(pool, hash, slow, password, from).await,
         // An empty hash belongs to a user without a password, so no password matches.
         Err(_) if hash.is_empty() => Ok(false),
         Err(reason) => {

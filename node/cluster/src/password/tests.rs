@@ -82,3 +82,15 @@ async fn first_match_caches_mismatches_only_after_a_match_and_bounds_slow_hashes
     attempts.extend([(slow.as_str(), "chosen"), (quick.as_str(), password.as_str())]);
     assert_eq!(first_match(&attempts, None).await, Ok(Some(SLOW_ATTEMPTS_MAX + 1)));
 }
+
+#[tokio::test]
+async fn source_logs_in_while_the_queue_of_listeners_is_full() {
+    const BCRYPT: &str = "$2y$10$S4qcH5d5hCzO1VhfqclxqOGzfV9HTe1KPQ5qqTUkA.o6K5e5AjzoK";
+    let mut listeners = tokio::task::JoinSet::new();
+    for number in 0..2_000_u16 {
+        let [high, low] = number.to_be_bytes();
+        listeners.spawn(check_listener(BCRYPT, "wrong", [10, high, low, 1].into()));
+    }
+    while listeners.join_next().await.expect("the queue overflows").unwrap() != Err(Busy) {}
+    assert_eq!(check(BCRYPT, "secret", Some([192, 0, 2, 1].into())).await, Ok(true));
+}
