@@ -103,7 +103,8 @@ impl Station<'_> {
         serde_json::from_str::<Value>(&body).unwrap_or_default()["icestats"]["source"].take()
     }
 
-    /// Waits until a new listener of the URL hears these tones in this order, and no others.
+    /// Waits until a new listener of the URL hears these tones in this order, and no others. The intro is optional
+    /// unless it is listed, because a node skips it for listeners who reconnect or fail over.
     fn hear(&self, stage: &str, url: &str, expected: &[u32]) {
         wait_until(&format!("{stage}: {url} plays {expected:?}"), TIMEOUT, || {
             let mut recording = Recording::at(self.testbed, "short.mp3", url);
@@ -115,7 +116,7 @@ impl Station<'_> {
             drop(recording);
             // The file is not cut to whole frames, because Icecast joins the intro to the middle of a frame.
             let file = self.testbed.folder("recordings").join("short.mp3");
-            let is_heard = is_playing && tones(&file) == expected;
+            let is_heard = is_playing && (tones(&file) == expected || without_intro(tones(&file)) == expected);
             fs::write(file, "").expect("the recording is emptied");
             is_heard.then_some(())
         });
@@ -124,7 +125,7 @@ impl Station<'_> {
     /// Checks everything that the station relies on. It restarts the `live` encoder.
     fn check(&self, stage: &str, live: &mut Job) {
         self.hear(stage, &format!("http://{SERVER}/backup.mp3"), &[BACKUP.0]);
-        self.hear(stage, &format!("http://{SERVER}/live.mp3"), &[INTRO.0, LIVE.0]);
+        self.hear(stage, &format!("http://{SERVER}/live.mp3"), &[LIVE.0]);
         self.hear(stage, &format!("http://{SERVER}/dj.mp3"), &[SHOUTCAST.0]);
         self.hear(stage, &format!("http://anna:secret@{SERVER}/members.mp3"), &[MEMBERS.0]);
         for login in ["", "anna:wrong@", "ben:secret@"] {
@@ -185,7 +186,7 @@ impl Station<'_> {
         *live = self.live_encoder();
         wait_for(LIVE.0);
         assert!(recording.connected(), "{stage}");
-        assert_eq!(tones(&file), [INTRO.0, LIVE.0, BACKUP.0, LIVE.0], "{stage}");
+        assert_eq!(without_intro(tones(&file)), [LIVE.0, BACKUP.0, LIVE.0], "{stage}");
     }
 
     /// Writes a file of the client's `/etc`, for the programs that start from now on.
@@ -201,6 +202,10 @@ fn tones(recording: &Path) -> Vec<u32> {
     let mut tones: Vec<_> = detect_tones(recording).into_iter().map(|(hz, _)| hz).filter(|hz| *hz > 0).collect();
     tones.dedup();
     tones
+}
+
+fn without_intro(tones: Vec<u32>) -> Vec<u32> {
+    tones.into_iter().skip_while(|hz| *hz == INTRO.0).collect()
 }
 
 /// Imports the file, and checks the dry run and a second run.
@@ -239,6 +244,7 @@ fn station_moves_from_icecast_unchanged_and_survives_a_node_death() {
         station.ffmpeg(MEMBERS, "source:shared-secret", "/members.mp3"),
         station.shoutcast_encoder(),
     ];
+    station.hear("Icecast", &format!("http://{SERVER}/live.mp3"), &[INTRO.0, LIVE.0]);
     station.check("Icecast", &mut live);
 
     cluster.init();
