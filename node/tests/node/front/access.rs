@@ -67,23 +67,14 @@ async fn last_segment(context: &Context, playlist: &str, headers: &str) -> Strin
     format!("/{}", body(context, playlist, headers).await.lines().last().expect("the playlist has a segment"))
 }
 
-/// Waits until every node has applied the changes that were made through the first running node.
-async fn settle(cluster: &Cluster) {
-    for context in cluster.running() {
-        context.raft.barrier().await.expect("the cluster has a majority");
-        let newest = cluster.running().map(|context| context.raft.catalog().mounts).next();
-        eventually("the catalog is current", async || (Some(context.raft.catalog().mounts) == newest).then_some(()))
-            .await;
-    }
-}
-
 /// Creates a mount whose listeners stay connected without audio, and sends `count` frames. 470 frames make two segments.
 async fn on_air(cluster: &Cluster, mount: &str, settings: MountSettings, count: u32) -> (MountLogin, TcpStream) {
     let settings = MountSettings { hold_ms: Some(120_000), source_timeout_ms: Some(120_000), ..settings };
     let mounted = create(cluster.context(0), mount, settings).await;
     let mut sender = source(cluster.context(0), &mounted, mount, "").await;
     sender.write_all(&frames(0..count)).await.expect("the frames are sent");
-    settle(cluster).await;
+    let has_source = |context: &Context| context.raft.catalog().origins.keys().any(|name| name.as_str() == mount);
+    eventually("all nodes know the source", async || cluster.running().all(has_source).then_some(())).await;
     (mounted, sender)
 }
 
