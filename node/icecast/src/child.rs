@@ -12,7 +12,7 @@ use autoradio_runtime::{
     child::{LastLine, describe_exit, log_output, signal, spawn_with_parent_thread, terminate},
     port_owner,
 };
-use autoradio_watched::WatchReceiverExt;
+use autoradio_watched::{WatchExt, WatchReceiverExt};
 use rustix::process::Signal;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -23,7 +23,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::executable::Program;
+use super::{executable::Program, threads};
 use crate::state::{SharedState, State};
 
 /// The first and the longest delay before Icecast is restarted. The first delay exceeds the one-second interval of load
@@ -74,6 +74,8 @@ enum RunOutcome {
     Stopped,
     /// The node's own server needs the port.
     PortReleased,
+    /// Icecast was stopped because it had leaked too many threads.
+    LeakedThreads,
     /// Icecast exited, hung or failed to start. Holds the reason.
     Exited(String),
     /// Icecast was not started because its port is in use. Holds a description of the port's owner.
@@ -92,7 +94,7 @@ impl ChildSupervisor {
             }
             let pause = match ended {
                 RunOutcome::Stopped => break,
-                RunOutcome::PortReleased => continue,
+                RunOutcome::PortReleased | RunOutcome::LeakedThreads => continue,
                 RunOutcome::PortTaken(why) => {
                     self.state.set(State::PortTaken { listen: self.listen, why });
                     jittered(PORT_RETRY)
@@ -210,10 +212,35 @@ impl ChildSupervisor {
                     return RunOutcome::Exited(format!("stopped responding on {}", self.listen));
                 }
                 changed = self.config.changed(), if configured => match changed {
-                    Ok(()) => self.reload(child).await,
+                    Ok(()) => {
+                        if self.has_leaked_threads(child).await {
+                            self.state.set(State::Starting);
+                            terminate(NAME, child).await;
+                            return RunOutcome::LeakedThreads;
+                        }
+                        self.reload(child).await;
+                    }
                     // The configuration task has ended. Icecast keeps running.
                     Err(_) => configured = false,
                 },
+            }
+        }
+    }
+
+    /// Whether Icecast needs a restart instead of another reload. Logs the reason.
+    async fn has_leaked_threads(&self, child: &Child) -> bool {
+        let Some(pid) = child.id() else { return false };
+        let limit = self.config.with_value(|text| threads::limit(text));
+        let counted = tokio::task::spawn_blocking(move || threads::count(pid)).await;
+        match counted.map_err(io::Error::other).and_then(|count| count) {
+            Ok(count) if count > limit => {
+                tracing::warn!(count, limit, "restarting the local Icecast, because it has leaked too many threads");
+                true
+            }
+            Ok(_) => false,
+            Err(error) => {
+                tracing::warn!(%error, "cannot count the threads of the local Icecast; reloading it anyway");
+                false
             }
         }
     }

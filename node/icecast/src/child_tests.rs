@@ -116,6 +116,26 @@ async fn reload_sends_sighup_and_stop_sends_sigterm() {
 }
 
 #[tokio::test]
+async fn child_with_leaked_threads_is_restarted_instead_of_reloaded() {
+    let listen = free_port();
+    let script = format!(
+        "[ -e started ] && exec sleep 60; exec /usr/bin/python3 -c 'import _thread, signal, time\n\
+         signal.signal(signal.SIGHUP, signal.SIG_IGN)\n\
+         for _ in range({}): _thread.start_new_thread(time.sleep, (60,))\n\
+         open(\"started\", \"w\").close(); time.sleep(60)'",
+        threads::limit("")
+    );
+    let fixture = Fixture::start(&script, listen);
+    let port = listen_once_started(listen, &fixture.dir.path().join("icecast/started"));
+    fixture.until("running", |fixture| fixture.state.get() == State::Running).await;
+    drop(port.join().unwrap());
+    fixture.config.send_replace("<second/>".into());
+    fixture.until("a restart", |fixture| fixture.starts.get() == 2).await;
+    assert_eq!(fixture.read_file("icecast.xml"), "<second/>");
+    fixture.stop().await;
+}
+
+#[tokio::test]
 async fn child_that_ignores_sigterm_is_killed() {
     let listen = free_port();
     let fixture = Fixture::start("trap '' TERM; touch started; while :; do sleep 0.05; done", listen);

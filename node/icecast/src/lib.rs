@@ -24,6 +24,7 @@ mod secrets;
 mod selection;
 mod state;
 mod tap;
+mod threads;
 mod version;
 
 pub use context::{Config, Context};
