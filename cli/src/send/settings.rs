@@ -20,6 +20,8 @@ use crate::{error::CliError, input};
 /// Maximum size of an environment file. A file with every variable and its comments is far smaller.
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
+/// The default of `LISTEN` in `autoradio-send@.service`.
+const UNIT_LISTEN: &str = "127.0.0.1:8000";
 const PASSWORD: &str = "AUTORADIO_PASSWORD";
 /// The variables that an environment file can set.
 const VARIABLES: [&str; 7] =
@@ -42,10 +44,13 @@ impl Settings {
         env: impl Fn(&str) -> Option<String>,
         warn: impl FnMut(String),
     ) -> Result<Self, CliError> {
-        let file = match &args.env_file {
+        let mut file = match &args.env_file {
             Some(path) => EnvFile::parse(path, &input::read(path, FILE_BYTES_MAX)?, warn),
             None => EnvFile { path: Path::new(""), variables: BTreeMap::new() },
         };
+        if env("CREDENTIALS_DIRECTORY").is_some() {
+            file.variables.retain(|name, line| !env(name).is_some_and(|value| is_from_drop_in(line, &value)));
+        }
         let variable = |name: &str| -> Result<Option<String>, CliError> {
             // MOUNT and LISTEN are too general to be taken from the environment of an interactive shell.
             let inherited = || env(name).filter(|_| args.env_file.is_some() || name.starts_with("AUTORADIO_"));
@@ -75,6 +80,13 @@ impl Settings {
         let ca = variable("AUTORADIO_CACERT")?.or(file.value("SSL_CERT_FILE")?.filter(|path| !path.is_empty()));
         Ok(Self { mount, to, listen, user, password, ca: ca.map(PathBuf::from) })
     }
+}
+
+/// Whether a systemd drop-in file has overridden this line. systemd exports the file's own lines too, so only a different
+/// value comes from a drop-in file.
+fn is_from_drop_in(line: &Assignment, inherited: &str) -> bool {
+    let is_unit_default = line.name == "LISTEN" && inherited == UNIT_LISTEN;
+    !is_unit_default && line.verbatim.as_ref().is_some_and(|verbatim| verbatim != inherited)
 }
 
 /// The readings of a password. What looks like a comment or a typographic quote may be part of it.
@@ -130,12 +142,16 @@ mod tests {
 
     /// The settings, and the warnings without the file's path.
     fn read(bytes: &[u8]) -> (Result<Settings, String>, Vec<String>) {
+        read_with(bytes, &[("LISTEN", UNIT_LISTEN)])
+    }
+
+    fn read_with(bytes: &[u8], variables: &[(&str, &str)]) -> (Result<Settings, String>, Vec<String>) {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, bytes).unwrap();
         let args = SendArgs { mount: None, file: None, to: None, listen: None, env_file: Some(file.path().into()) };
         let relative = |text: String| text.replace(file.path().to_str().unwrap(), "FILE");
         let mut warnings = Vec::new();
-        let env = |name: &str| (name == "LISTEN").then(|| "127.0.0.1:8000".to_owned());
+        let env = |name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned());
         let settings = Settings::read(&args, env, |warning| warnings.push(relative(warning)));
         (settings.map_err(|error| relative(error.to_string())), warnings)
     }
@@ -155,6 +171,20 @@ mod tests {
     fn password_is_also_tried_as_systemd_reads_it() {
         let password = read(b"MOUNT=/a\nAUTORADIO_PASSWORD=top #1").0.unwrap().password.unwrap();
         assert_eq!(password.readings().collect::<Vec<_>>(), ["top", "top #1"]);
+    }
+
+    #[test]
+    fn systemd_drop_in_overrides_the_file() {
+        let file = b"MOUNT=/a # main\nAUTORADIO_TO=old.test\nexport LISTEN=127.0.0.1:9000";
+        let exported = [
+            ("CREDENTIALS_DIRECTORY", "/run"),
+            ("MOUNT", "/a # main"),
+            ("AUTORADIO_TO", "new.test"),
+            ("LISTEN", UNIT_LISTEN),
+        ];
+        let unit = read_with(file, &exported).0.unwrap();
+        assert_eq!((unit.mount.as_str(), unit.to.as_str(), unit.listen.unwrap().port()), ("/a", "new.test", 9000));
+        assert_eq!(read_with(file, &exported[1..]).0.unwrap().to, "old.test");
     }
 
     #[test]
