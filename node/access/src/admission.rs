@@ -120,7 +120,7 @@ impl Access {
     /// Admits a screened listener, if the authentication backends agree.
     ///
     /// # Errors
-    /// A backend rejects the listener or does not respond.
+    /// A backend rejects the listener, grants no time, or does not respond.
     pub async fn confirm(&self, applicant: &Applicant<'_>, screening: Screening) -> Result<Pass, Denial> {
         let grant = if screening.backends.is_empty() {
             screening.grant
@@ -128,7 +128,15 @@ impl Access {
             let asked = Box::pin(self.ask_backends(applicant, screening)).await;
             Some(asked.inspect_err(|denial| self.count(applicant, *denial))?)
         };
-        Ok(Pass::new(self, grant.map(Arc::new)))
+        // A backend may grant no time at all. Such a listener must not get the burst. Dropping the pass reports the
+        // departure.
+        let is_over = grant.as_ref().and_then(|grant| grant.ends_ms).is_some_and(|ends_ms| ends_ms <= now_ms());
+        let pass = Pass::new(self, grant.map(Arc::new));
+        if is_over {
+            self.count(applicant, Denial::TimeUp);
+            return Err(Denial::TimeUp);
+        }
+        Ok(pass)
     }
 
     /// The query that carries the listener's credentials in the URLs of redirects and playlists. It is empty if the
@@ -257,7 +265,7 @@ async fn verify_account(
     let Some(account) = catalog.account(mount, &login.user) else { return Ok(None) };
     let is_valid = match verify_md5(&account.password_hash, &login.password) {
         Some(is_valid) => is_valid,
-        None => Box::pin(password::check(&account.password_hash, &login.password, Some(ip)))
+        None => Box::pin(password::check_listener(&account.password_hash, &login.password, ip))
             .await
             .map_err(|_| Denial::Busy)?,
     };

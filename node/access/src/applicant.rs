@@ -20,6 +20,8 @@ pub(crate) const QUERY_BYTES_MAX: usize = 4_096;
 pub(crate) const LOGIN: &str = "_login";
 /// The query parameter with which the web player distinguishes its sessions.
 const PLAYER: &str = "_player";
+/// The query parameter with which playlists and the web player skip the intro.
+const INTRO: &str = "intro";
 /// The punctuation that may stay unencoded in a query parameter, also inside a playlist's quotes.
 const PLAIN: &[u8] = b"-._~!$'()*+,;=:@/?%[]";
 
@@ -64,7 +66,7 @@ impl<'a> Applicant<'a> {
 
     /// The query without the parameters that autoradio added. An authentication backend receives it.
     pub(crate) fn station_query(&self) -> String {
-        self.query_where(|name| self.is_stable(name) && name != PLAYER)
+        self.query_where(|name| self.is_stable(name) && name != PLAYER && name != INTRO)
     }
 
     fn is_stable(&self, name: &str) -> bool {
@@ -104,6 +106,7 @@ mod tests {
         let client = Client::at(([192, 0, 2, 1], 1).into());
         for (target, stable, station) in [
             ("/a", "", ""),
+            ("/a?intro=0", "intro=0", ""),
             ("/a?v=2&t=a%2Bb+c&_login=x&&flag", "v=2&t=a%2Bb+c&flag", "v=2&t=a%2Bb+c&flag"),
             ("/a.hls/1.mp3?redirected=1&v=2&t=1", "t=1", "t=1"),
             ("/a?after=1.2&packed=&_player=7&t=1#x", "_player=7&t=1", "t=1"),

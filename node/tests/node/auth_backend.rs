@@ -82,6 +82,7 @@ async fn respond(mut stream: TcpStream, forms: watch::Sender<Vec<Form>>) {
     let head = match form["user"].as_str() {
         "hang" => return std::future::pending().await,
         "crash" => "500 Internal Server Error",
+        "spent" => "200 OK\r\nicecast-auth-user: 1\r\nicecast-auth-timelimit: 0",
         "brief" => "200 OK\r\nicecast-auth-user: 1\r\nicecast-auth-timelimit: 1",
         _ if form["pass"] == "secret" || form["mount"].contains("token=good") => "200 OK\r\nicecast-auth-user: 1",
         _ => "200 OK\r\nicecast-auth-message: unknown",

@@ -74,7 +74,7 @@ async function playHls(audio, home, query, _onTitle, signal) {
   await playUrl(audio, home + ".m3u8" + (query && "?" + query), signal);
 }
 
-const playPlain = (audio, home, query, _onTitle, signal) => playUrl(audio, `${home}?${query && query + "&"}intro=0&at=${Date.now()}`, signal);
+const playPlain = (audio, home, query, _onTitle, signal) => playUrl(audio, `${home}?${query && query + "&"}intro=0&_player=${Date.now()}`, signal);
 
 // Plays the mount at `home` in the best way that works, and begins anew when that breaks: then `onTitle` gets null.
 // Throws `Kicked`, and what `play()` refuses.

@@ -122,3 +122,14 @@ async fn failing_backend_rejects_only_new_listeners_of_its_mount() {
     wait_for_problem(context, "hidden-path", false).await;
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn listener_who_is_granted_no_time_gets_no_audio() {
+    let (cluster, backend) = (Cluster::start(1).await, Backend::start().await);
+    let _air = on_air(&cluster, "/live", backend.settings(), 50).await;
+    for range in ["", "Range: bytes=0-1\r\n"] {
+        assert_eq!(status(cluster.context(0), "/live", &(login("spent", "") + range)).await, 403, "{range}");
+    }
+    backend.wait_for(REMOVE, 2).await;
+    cluster.shutdown().await;
+}
