@@ -92,7 +92,7 @@ pub struct IcecastConfig {
     pub admin: String,
     /// The configuration syntax to write.
     pub dialect: Dialect,
-    /// Whether the cluster announces public mounts to a directory. Icecast only reports this to listeners, in `icy-pub`.
+    /// Whether the cluster announces public mounts to a directory. Icecast only shows this in its statistics.
     /// Its configuration names no directory, so it announces nothing itself.
     pub has_directory: bool,
     /// The password of Icecast's authentication requests to the daemon. It is also the secret in inlet paths.
