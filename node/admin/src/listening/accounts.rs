@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
+use autoradio_http::hls::rules::is_sibling;
 use autoradio_machine::{Catalog, Command, ListWrite, ListenerAccount, MD5_PREFIX, MountName};
 use autoradio_proto::admin::{
     AddListenersReply, AddedListener, LISTENER_PASSWORDS_MAX, ListListenersReply, ListenerInfo, NewListener,
@@ -35,6 +36,12 @@ pub(crate) async fn add(
     let passwords = listeners.iter().filter(|listener| !listener.password.is_empty()).count();
     check_count("passwords", passwords, LISTENER_PASSWORDS_MAX)?;
     let mut catalog = catalog_with(raft, mount).await?;
+    if let Some(copy) = catalog.mounts.get(mount).filter(|it| is_sibling(it)).and_then(|it| it.transcode.as_ref()) {
+        return Err(Status::failed_precondition(format!(
+            "{mount} is the copy that --hls-aac creates, and uses the accounts of {0}; add the account to {0}",
+            copy.source
+        )));
+    }
     let (mut reply, mut prepared, mut listed) = (AddListenersReply::default(), Vec::new(), BTreeSet::new());
     for listener in listeners {
         let name = listener.name.clone();

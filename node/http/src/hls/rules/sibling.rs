@@ -24,12 +24,14 @@ fn is_aac_of(other: &Mount, mount: &MountName) -> bool {
 }
 
 /// The mount whose segments appear in `mount`'s playlist: its AAC sibling if it has one, else the mount itself.
+///
+/// A sibling with listener rules of its own is not used, because a request for `mount` does not pass those rules.
 #[must_use]
 pub fn segment_source(catalog: &Catalog, mount: &MountName) -> MountName {
     let wanted = catalog.mounts.get(mount).filter(|mount| mount.hls_aac);
     let sibling = wanted.and_then(|_| sibling_name(mount).ok());
     sibling
-        .filter(|name| catalog.mounts.get(name).is_some_and(|it| is_aac_of(it, mount)))
+        .filter(|name| catalog.mounts.get(name).is_some_and(|it| is_aac_of(it, mount) && !it.has_listener_rules()))
         .unwrap_or_else(|| mount.clone())
 }
 

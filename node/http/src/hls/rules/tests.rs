@@ -84,6 +84,9 @@ fn sibling_is_created_and_deleted_with_hls_aac() {
     assert_eq!((made.check(), segment_source(&catalog, &live)), (Ok(()), live.clone()));
     catalog.mounts.insert(sibling.clone(), Mount::clone(made).into());
     assert_eq!((sibling_changes(&catalog), segment_source(&catalog, &live)), (vec![], name("/live.ogg.aac")));
+    let mut protected = catalog.clone();
+    protected.mounts.insert(sibling.clone(), Mount { private: true, ..Mount::clone(made) }.into());
+    assert_eq!(segment_source(&protected, &live), live);
     catalog.mounts.remove(&live);
     assert_eq!(sibling_changes(&catalog), [SiblingChange::Delete(sibling.clone())]);
     catalog.mounts.insert(sibling.clone(), Mount::default().into());
