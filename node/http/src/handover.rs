@@ -60,8 +60,8 @@ pub struct HandoverState {
     /// The connections' sockets, in the same order as `connections`.
     #[serde(skip)]
     pub sockets: Vec<OwnedFd>,
-    /// The listening sockets. New clients wait in their backlog until the next process accepts them. In that
-    /// process, only the sockets of extra ports remain here.
+    /// The listening sockets. New clients wait in the sockets' backlog until the next process accepts them. The next
+    /// process takes out the sockets of its configured addresses, which leaves only those of extra ports.
     #[serde(skip)]
     pub listening: Vec<(SocketAddr, OwnedFd)>,
 }

@@ -21,7 +21,7 @@ impl OpenPorts {
         OpenPort { all: self.clone(), address }
     }
 
-    /// The ports that are open at one address or more, in ascending order.
+    /// The ports that are open on at least one address, in ascending order.
     #[must_use]
     pub fn ports(&self) -> Vec<u16> {
         Vec::from_iter(self.0.with_value(|all| all.iter().map(SocketAddr::port).collect::<BTreeSet<_>>()))

@@ -146,7 +146,7 @@ impl Dialer {
         Ok(())
     }
 
-    /// Sends the request that `head` builds. After a 401, it reconnects and tries the next reading of the password.
+    /// Sends the request that `head` builds. After a 401, reconnects and tries the next candidate password.
     async fn log_in(
         &self,
         connection: &mut Box<dyn Connection>,

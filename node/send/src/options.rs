@@ -19,7 +19,7 @@ pub struct Options {
     pub(crate) servers: Vec<(String, u16)>,
     pub(crate) tls: Option<TlsConnector>,
     pub(crate) user: String,
-    /// The password, and other readings of it. Never empty.
+    /// The candidate passwords: the given password, then the other ways to interpret its text. Never empty.
     passwords: Vec<String>,
     /// The index of the password that a node accepted last.
     accepted: AtomicUsize,
@@ -54,7 +54,8 @@ impl Options {
         })
     }
 
-    /// Adds passwords to try when a node rejects the first, because a password in a file can have several readings.
+    /// Adds passwords to try when a node rejects the first password. A password in a file can be ambiguous: for
+    /// example, `#` may start a comment or be part of the password.
     #[must_use]
     pub fn with_other_passwords(mut self, others: &[String]) -> Self {
         self.passwords.extend_from_slice(others);

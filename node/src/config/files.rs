@@ -97,7 +97,8 @@ impl EnvironmentFiles {
         }
         let verbatim = verbatim.filter(|_| was_readable(bytes, &name));
         let was_unreadable = verbatim.is_none();
-        // Earlier releases took a comment for part of the value. A node may keep its data in a folder of that name.
+        // Earlier releases treated a trailing comment as part of the value. If a path with that full name exists, keep
+        // using it, because it may hold the node's data.
         let existing = verbatim.map(|text| text.trim().to_owned());
         let value = match existing.filter(|text| value.as_ref() != Ok(text) && Path::new(text).exists()) {
             Some(existing) => {
@@ -112,7 +113,8 @@ impl EnvironmentFiles {
     }
 }
 
-/// Whether earlier releases found the variable. They needed plain UTF-8, LF or CRLF, and no byte order mark before it.
+/// Whether earlier releases could read the variable `name` from this file. They needed valid UTF-8, LF or CRLF line
+/// ends, and no byte order mark before the name.
 fn was_readable(bytes: &[u8], name: &str) -> bool {
     let sets_it = |line: &str| {
         let found = line.split_once('=').map_or("", |(found, _)| found.trim());

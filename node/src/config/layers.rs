@@ -83,14 +83,16 @@ impl Layers {
         self.words.iter().skip(self.sources.typed.len()).find_map(|word| word.strip_prefix(&flag))
     }
 
-    /// Ignores, with a warning, the lines that earlier releases could not read and that would stop the node now. A node
-    /// that started before an upgrade must start after it. May block on the resolver if there are such lines.
+    /// Drops, with a warning, each line that earlier releases could not read and that would now prevent the node from
+    /// starting. An upgrade must not break a configuration that worked. If there are such lines, this may block on a
+    /// DNS lookup.
     #[must_use]
     pub fn without_new_errors(self) -> Self {
         let mut current = self.clone();
         while current.origins.values().any(|entry| entry.was_unreadable) {
             let Some((option, message)) = current.first_error() else { return current };
-            // If another option has the error, it conflicts with one of these lines.
+            // Blame the line that set the invalid option. If earlier releases could read that line, assume a conflict
+            // with a line that they could not read, and blame that line instead.
             let blamed = current.origins.get(&option).filter(|entry| entry.was_unreadable).cloned();
             let Some(entry) = blamed.or_else(|| current.origins.values().find(|it| it.was_unreadable).cloned()) else {
                 break;
@@ -139,7 +141,7 @@ impl Layers {
     }
 }
 
-/// Why the node could not start with a valid value: the machine lacks the address or the file that it names.
+/// Checks that this machine has the address or the file that an option's value names. Returns the problem, if any.
 fn missing_resource(option: &str, value: &str) -> Option<String> {
     match option {
         "cert-file" | "key-file" | "trusted-ca-file" => {
@@ -157,7 +159,7 @@ fn missing_resource(option: &str, value: &str) -> Option<String> {
     }
 }
 
-/// The argument that an error is about: as clap shows it, such as `--hold <HOLD>`, and as a bare name.
+/// The argument that an error is about, in two forms: as clap shows it, such as `--hold <HOLD>`, and as a bare name.
 fn invalid_argument(error: &clap::Error) -> (String, String) {
     let shown = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
     let option = shown.trim_start_matches('-').split([' ', '=', '[']).next().unwrap_or_default().to_owned();
@@ -237,7 +239,7 @@ mod tests {
         Layers::of(line.split(' ').map(String::from).collect(), environment)
     }
 
-    /// A public address spares the lookup of the host name.
+    /// The command line sets a public address, so that the tests do not look up the host name.
     const RUN: &str = "x run --public-ip=127.0.0.1";
 
     #[test]

@@ -41,7 +41,8 @@ const UNSUPPORTED_ETCD: &str = "\
 pub struct Warning {
     /// The message, without a final full stop.
     pub text: String,
-    /// Whether a setting was probably lost. `radioctl status` shows such warnings, and the others are only logged.
+    /// Whether an intended setting probably has no effect. `radioctl status` shows such warnings. Other warnings are
+    /// only logged.
     pub is_mistake: bool,
 }
 
@@ -74,8 +75,8 @@ pub(super) fn in_file(location: &str, name: &str) -> Warning {
     if is_close || has_prefix(name) { Warning::mistake(text) } else { Warning::note(text) }
 }
 
-/// The warning for a variable in the process's environment. Only a close misspelling gets one, because other programs
-/// use the same prefixes: Kubernetes sets `AUTORADIO_SERVICE_HOST`, for example.
+/// The warning for an unknown variable in the process's environment. Only a close misspelling causes a warning, because
+/// other programs use the same prefixes: Kubernetes sets `AUTORADIO_SERVICE_HOST`, for example.
 pub(super) fn in_environment(name: &str) -> Option<Warning> {
     if !has_prefix(name) || is_known(name) || ENVIRONMENT_ONLY.contains(&name) || other_reader(name).is_some() {
         return None;
@@ -85,7 +86,7 @@ pub(super) fn in_environment(name: &str) -> Option<Warning> {
     is_close.then(|| Warning::mistake(format!("the environment variable {name} is ignored, because {reason}")))
 }
 
-/// Why a correctly spelt variable of another program has no effect.
+/// If `name` is a variable of radioctl or etcd, returns the reason why the daemon ignores it.
 fn other_reader(name: &str) -> Option<&'static str> {
     let is_in = |list: &str, rest: &str| list.split(' ').any(|known| known == rest);
     match name.split_once('_')? {

@@ -62,8 +62,9 @@ pub(super) async fn save(context: &Context) -> io::Result<()> {
     Ok(())
 }
 
-/// Loads the previous process's state and its listener sessions, if any. Listening sockets whose address is in `wanted` are added to the
-/// [`inherited`] sockets. The others may belong to extra ports, and stay in the returned state.
+/// Loads the previous process's state and its listener sessions, if any. Listening sockets whose address is in `wanted`
+/// are added to the [`inherited`] sockets. The other listening sockets stay in the returned state, because they may
+/// belong to extra ports.
 pub(super) async fn receive(wanted: Vec<SocketAddr>) -> (HandoverState, Bytes) {
     let Some(parcel) = inherited::take(BUNDLE_NAME).pop() else { return Default::default() };
     let opened = spawn_blocking(move || open(&parcel, &wanted)).await;

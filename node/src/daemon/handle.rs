@@ -307,7 +307,7 @@ impl Daemon {
         self.inner.context.value()
     }
 
-    /// The node's context, or why there is none.
+    /// Watches the node's context. While no node is running, the value is the reason.
     #[must_use]
     pub fn watch_context(&self) -> watch::Receiver<NodeState> {
         self.inner.context.subscribe()

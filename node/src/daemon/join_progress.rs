@@ -21,8 +21,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// bounded, so it may never promote the learner.
 const VOTERS_ENOUGH: usize = 3;
 
-/// Waits until the node has caught up as a voter, or as a learner if there are enough voters. A founder also waits for
-/// the cluster's settings to be written.
+/// Waits until the node has caught up as a voter, or as a learner if there are enough voters. A node that founds a
+/// cluster also waits for the cluster's settings to be written.
 pub(super) async fn settled(context: &Context, founds: bool) -> Result<(), SetupError> {
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     let mut logged = String::new();

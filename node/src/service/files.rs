@@ -26,9 +26,9 @@ const RETRY_MAX: Duration = Duration::from_secs(30);
 /// What [`follow`] does with the files.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// Reports their mistakes.
+    /// Only reports the mistakes in the files.
     Report,
-    /// Also starts the cluster and sets its first domain.
+    /// Reports the mistakes, starts the cluster and sets its first domain.
     Apply,
 }
 
@@ -63,7 +63,8 @@ pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
     }
 }
 
-/// The warnings that the next start would log. An `autoradio.toml` that would prevent that start counts as one.
+/// The warnings that the next start would log. An error in `autoradio.toml` that would prevent that start is returned
+/// as a warning too.
 async fn warnings(layers: Result<Layers, String>) -> Vec<Warning> {
     let checked = spawn_blocking(|| layers.map(Layers::without_new_errors)).await;
     match checked.unwrap_or_else(|error| Err(error.to_string())) {

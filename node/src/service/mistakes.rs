@@ -5,7 +5,7 @@ use autoradio_stream::problems::{Problem, Problems};
 /// Maximum number of mistakes shown, because the load report goes to every node each second.
 const SHOWN_MAX: usize = 5;
 
-/// The current mistakes, and the guards of those that are shown.
+/// The current configuration mistakes, and the guards that keep them visible in `radioctl status`.
 #[derive(Debug, Default)]
 pub(super) struct Mistakes {
     texts: Vec<String>,

@@ -67,7 +67,7 @@ impl ByLabel {
         Self { text: PageCache::default(), mount_logs: context.http.logs.clone(), omits_hidden_mounts: false }
     }
 
-    /// The gauges for the public ports.
+    /// Returns a copy that omits the gauges of hidden mounts, for use on the public ports.
     pub(super) fn without_hidden_mounts(self) -> Self {
         Self { text: PageCache::default(), omits_hidden_mounts: true, ..self }
     }

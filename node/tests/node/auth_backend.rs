@@ -54,7 +54,7 @@ impl Backend {
         self.forms.value().into_iter().filter(|form| form["action"] == action).collect()
     }
 
-    /// Waits for `count` requests with this action. The timeout allows for the idle time that ends a session.
+    /// Waits for `count` requests with this action. The timeout is long enough for an idle session to expire.
     pub(crate) async fn wait_for(&self, action: &str, count: usize) -> Vec<Form> {
         let mut forms = self.forms.clone();
         let arrived = forms.until(|forms| forms.iter().filter(|form| form["action"] == action).count() >= count);

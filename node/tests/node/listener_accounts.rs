@@ -15,7 +15,7 @@ use crate::{
     support::eventually,
 };
 
-/// Starts a node with the private mount `/live`, once the cluster has reached the feature level for it.
+/// Starts a node, and creates the private mount `/live` once the cluster's feature level allows private mounts.
 async fn start() -> (Station, AdminClient<Channel>) {
     let station = Station::start().await;
     let mut root = AdminClient::new(station.by_socket());
@@ -25,7 +25,7 @@ async fn start() -> (Station, AdminClient<Channel>) {
     (station, root)
 }
 
-/// Each listener is a name, a password and a hash.
+/// Builds a request to add accounts. Each tuple holds a name, a password and a password hash.
 fn add(mount: &str, listeners: &[(&str, &str, &str)]) -> AddListenersRequest {
     let listener = |&(name, password, hash): &(&str, &str, &str)| NewListener {
         name: name.into(),

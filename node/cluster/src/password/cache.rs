@@ -25,7 +25,8 @@ pub(super) struct PasswordCache {
     key: hmac::Key,
     passwords: BTreeMap<CacheKey, Instant>,
     networks: BTreeMap<CacheKey, Instant>,
-    /// Passwords that do not match this hash but matched another. Guesses never get here.
+    /// Passwords that do not match one hash but matched another hash in the same login. A wrong guess matches no hash,
+    /// so it is never stored here.
     mismatches: BTreeMap<CacheKey, Instant>,
 }
 

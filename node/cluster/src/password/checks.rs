@@ -33,8 +33,8 @@ type Job = Box<dyn FnOnce(&mut Vec<Memory>) + Send>;
 
 /// The pool for sources and users, and for hashing new passwords.
 pub(super) static POOL: LazyLock<HashPool> = LazyLock::new(HashPool::new);
-/// The pool for listener accounts. It is separate, because many listeners log in at once when a node dies, and that
-/// node's sources must not wait behind them.
+/// The pool for listener accounts. When a node dies, its listeners and sources all log in again at once. A separate
+/// pool keeps the sources from waiting behind the listeners.
 pub(super) static LISTENER_POOL: LazyLock<HashPool> = LazyLock::new(HashPool::new);
 
 /// Hashing threads with their queue and their cache.

@@ -26,7 +26,7 @@ const DISTINCT_MIN: usize = 12;
 /// The longest password that is hashed, in bytes.
 const PASSWORD_BYTES_MAX: usize = 512;
 
-/// The maximum number of slow hashes that [`first_match`] computes, because one request can cause them all.
+/// The maximum number of slow hashes that [`first_match`] computes. It limits the CPU time that one request can use.
 const SLOW_ATTEMPTS_MAX: usize = 8;
 
 fn failed(reason: impl std::fmt::Display) -> Status {
@@ -90,9 +90,9 @@ async fn check_in(
     }
 }
 
-/// Returns the index of the first pair of hash and password that matches. Slow hashes after the first
-/// `SLOW_ATTEMPTS_MAX` are skipped. After a match, the mismatches before it are cached too, so that the same login needs
-/// no slow hash the next time.
+/// Returns the index of the first pair of hash and password that matches. At most `SLOW_ATTEMPTS_MAX` slow hashes are
+/// tried, and the rest are skipped. If a pair matches, the earlier mismatches are cached too, so that repeating the
+/// login needs no slow hash.
 ///
 /// # Errors
 /// `Busy` if too many checks are queued.

@@ -64,8 +64,8 @@ pub async fn icecast_json(State(pages): State<StatusPages>, request: Request) ->
     (headers, status.page(scheme, host, mount)).into_response()
 }
 
-/// Redirects one of Icecast's status pages to the front page. Uses 302, because the oldest clients follow no other
-/// redirect.
+/// Redirects a request for one of Icecast's status pages to the front page. Uses 302, because the oldest clients follow
+/// no other redirect.
 pub async fn to_front_page() -> Response {
     (StatusCode::FOUND, [(header::LOCATION, "/")], "The stations are listed on /\n").into_response()
 }

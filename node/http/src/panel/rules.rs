@@ -45,7 +45,7 @@ pub struct Station<'a> {
     /// The maximum number of listeners.
     capacity: u64,
     connected_s: u64,
-    /// Icecast's name for the way in which listeners log in.
+    /// Icecast's name for the mount's method of listener authentication.
     authenticator: Option<&'static str>,
 }
 
@@ -65,7 +65,7 @@ impl<'a> Station<'a> {
         Some(Self { name, mount, origin, info, status, peak, capacity, connected_s, authenticator })
     }
 
-    /// Removes what a page without a login must not show.
+    /// Removes the details that public pages must not show.
     #[must_use]
     pub fn into_public(self, catalog: &Catalog) -> Self {
         Self { status: self.status.into_public(catalog), ..self }

@@ -47,7 +47,7 @@ impl Directory {
         self.requests.value().into_iter().filter(|form| form["action"] == action).collect()
     }
 
-    /// Waits for the request with this action and this index among them.
+    /// Waits for request number `index` among the requests with this action.
     async fn wait_for(&self, action: &str, index: usize) -> Form {
         eventually(&format!("{action} {index}"), async || self.all(action).get(index).cloned()).await
     }
@@ -90,7 +90,8 @@ async fn requests_equal_icecasts_and_the_entry_outlives_its_announcer() {
         server.set_title().await;
         server.wait_for("/a", "listeners", 1).await;
     }
-    // Icecast adds a new source after a minute, but adds the existing sources to a new directory at once.
+    // Icecast announces a new source only after a minute, but announces existing sources to a new directory at once. So
+    // add the directory after the source has connected.
     icecast.reload(&format!("{ICECAST_MOUNT}<directory><yp-url>{}</yp-url></directory>", theirs.url));
     set(context, "directory", &ours.url).await;
     wait_for_problem(context, "the cluster has no domain").await;
@@ -108,7 +109,7 @@ async fn requests_equal_icecasts_and_the_entry_outlives_its_announcer() {
 
     let leader = cluster.leader().await;
     if leader == survivor {
-        // The leadership has moved to the node that has the source, so give it away instead of stopping that node.
+        // The leader is the node that has the source, so transfer the leadership instead of stopping that node.
         let other = cluster.context(cluster.follower().await).raft.node_id();
         cluster.context(leader).raft.transfer_leadership(Some(other), TIMEOUT).await.expect("the leadership moves");
     } else {

@@ -1,5 +1,5 @@
-//! Encoders that worked with Icecast: SHOUTcast sources, sloppy request heads and logins without a user name. Where
-//! Icecast has the behaviour, a real Icecast receives the same bytes.
+//! Encoders that worked with Icecast: SHOUTcast sources, malformed request heads and logins without a user name. Where
+//! Icecast supports a case, the test also sends the same bytes to a real Icecast.
 
 use std::{net::TcpListener, process::Stdio};
 

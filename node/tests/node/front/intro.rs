@@ -16,12 +16,13 @@ use tokio_util::task::AbortOnDropHandle;
 use super::*;
 use crate::support::free_addr;
 
-/// Two loud tones. The jingle ends at its peak, so a joint without a fade is a step.
+/// The jingle and the programme are loud tones. The jingle ends at its peak, so a transition without a fade causes a
+/// jump in the samples.
 const JINGLE: &str = "aevalsrc=0.5*cos(2*PI*400*t):d=3";
 const PROGRAMME: &str = "sine=150:r=48000:d=90,volume=4";
 const MP3: &str = "-b:a 128k -compression_level 9 -write_xing 0 -id3v2_version 0 -f mp3";
 const RATE_HZ: usize = 48_000;
-/// The jingle's own samples differ by up to 0.027.
+/// The largest allowed jump between consecutive samples. Within the jingle, they differ by up to 0.027.
 const STEP_MAX: f32 = 0.08;
 
 /// Runs ffmpeg, which must report nothing, and returns its output.

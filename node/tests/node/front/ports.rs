@@ -1,4 +1,4 @@
-//! Extra ports, and sources and access rules at a real local Icecast.
+//! Tests the extra ports. Also tests sources and access rules with a real local Icecast.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -116,7 +116,8 @@ async fn icecast_accepts_sources_until_it_gives_up_its_port() {
     let Some(cluster) = node_with_icecast().await else { return };
     let (context, mut encoders) = (cluster.context(0), JoinSet::new());
     let icecast = context.config.icecast_listen;
-    // The mount under test is not among those that get their own authentication thread.
+    // Only the first mounts get their own authentication thread in Icecast. Create ten mounts first, so that the mount
+    // under test does not get one.
     for number in 0..10 {
         create(context, &format!("/{number}"), MountSettings::default()).await;
     }
@@ -196,7 +197,7 @@ async fn icecast_enforces_bans_and_does_not_offer_protected_mounts() {
     assert!(is_rejected([127, 0, 9, 1], "/_stream/live", "").await);
     assert!(!is_rejected([127, 0, 8, 1], "/live", "").await);
     assert!(is_rejected([127, 0, 0, 1], "/members", "").await);
-    // A listener that is not banned receives more than it has buffered.
+    // Check that the listener that is not banned still receives new audio, beyond what its socket has buffered.
     let buffered = allowed.peek(&mut vec![0; 1 << 20]).await.unwrap();
     timeout(TIMEOUT, allowed.read_exact(&mut vec![0; buffered + 1])).await.unwrap().unwrap();
 

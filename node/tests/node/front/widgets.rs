@@ -1,4 +1,4 @@
-//! The pages that widgets and panels read, compared with those of a real Icecast, and hidden mounts.
+//! Compares the pages that widgets and panels read with those of a real Icecast. Also tests hidden mounts.
 
 use std::{collections::BTreeSet, path::PathBuf, process::Stdio};
 
@@ -163,7 +163,8 @@ fn kind(page: &str) -> (&str, String) {
     (page.split(' ').nth(1).unwrap_or_default(), media_type.unwrap_or_default().to_owned())
 }
 
-/// Checks that we have each of Icecast's fields, with the same value, or with the same form where values must differ.
+/// Checks that `ours` has each of Icecast's fields with the same value. Where values must differ, compares only their
+/// format.
 fn assert_same_fields(theirs: &Value, ours: &Value) {
     let form = |value: &Value| {
         let text = value.as_str().unwrap_or_default();

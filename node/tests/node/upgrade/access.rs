@@ -1,4 +1,4 @@
-//! A restart keeps the admissions of listeners on a protected mount.
+//! Listeners who were admitted to a protected mount stay admitted after a restart.
 
 use autoradio_proto::admin::{AddBansRequest, BanInfo, EditMountRequest};
 

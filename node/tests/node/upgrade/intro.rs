@@ -35,7 +35,7 @@ impl OggListener {
     }
 }
 
-/// Whether a page holds audio of the source. The intro is the same song, but it is encoded again.
+/// Whether an Ogg page holds the source's audio. The intro is the same song, but it is re-encoded, so its bytes differ.
 fn is_live(cut: &Cut) -> bool {
     let tail = &cut.data[cut.data.len().saturating_sub(24)..];
     SONG.windows(tail.len()).any(|bytes| bytes == tail)

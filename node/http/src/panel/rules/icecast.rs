@@ -1,4 +1,5 @@
-//! Icecast's pages below `/admin`, with the element names of Icecast 2.4. Each is XML, or HTML at its `.xsl` URL.
+//! Icecast's pages below `/admin`, with the element names of Icecast 2.4. Each page is XML, and its `.xsl` URL serves
+//! it as HTML.
 
 use autoradio_icy::{
     paths::url_path,

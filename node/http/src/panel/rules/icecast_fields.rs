@@ -31,7 +31,7 @@ pub struct Server<'a> {
 }
 
 impl<'a> Server<'a> {
-    /// The details for a request to `host` with the scheme `http` or `https`.
+    /// Collects the server details for a request to `host`. `scheme` is `http` or `https`.
     #[must_use]
     pub fn of(view: &ClusterView, scheme: &'a str, host: &'a str) -> Self {
         let running = view.loads.iter().filter(|(id, _)| is_alive(view, **id));
@@ -52,14 +52,14 @@ impl<'a> Server<'a> {
     }
 }
 
-/// A time in Icecast's two formats.
+/// Formats a time as two fields, one in each of Icecast's date formats.
 fn time([plain, iso8601]: [&'static str; 2], at_ms: u64) -> [(&'static str, Value); 2] {
     let at = i64::try_from(at_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
     [(plain, "%a, %d %b %Y %H:%M:%S %z"), (iso8601, "%Y-%m-%dT%H:%M:%S%z")]
         .map(|(name, format)| (name, at.strftime(format).to_string().into()))
 }
 
-/// Untrusted text without control characters.
+/// Converts untrusted text to a field value, and removes its control characters.
 fn text(value: &str) -> Value {
     value.replace(char::is_control, "").into()
 }
@@ -90,7 +90,7 @@ pub(super) fn public_source_fields(server: &Server<'_>, station: &Station<'_>) -
     fields
 }
 
-/// The fields of a mount that need a login.
+/// The fields of a mount that are shown only after a login.
 pub(super) fn private_source_fields(station: &Station<'_>) -> Fields {
     let mut fields = Fields::from([
         ("max_listeners", station.mount.max_listeners.map_or("unlimited".into(), Value::from)),
