@@ -69,7 +69,9 @@ async fn warnings(layers: Result<Layers, String>) -> Vec<Warning> {
     let checked = spawn_blocking(|| layers.map(Layers::without_new_errors)).await;
     match checked.unwrap_or_else(|error| Err(error.to_string())) {
         Ok(layers) => layers.warnings,
-        Err(reason) => vec![Warning { text: format!("the node will not start again: {reason}"), is_mistake: true }],
+        Err(reason) => {
+            vec![Warning { text: format!("the next start of the node will fail: {reason}"), is_mistake: true }]
+        }
     }
 }
 
