@@ -1,4 +1,4 @@
-//! Sends the requests that the schedule asks for, and stores their results.
+//! Sends the directory requests that are due, and stores their results.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -26,7 +26,8 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout of one request. This is the longest timeout that Icecast allows.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a stopping node waits for requests in flight. An entry whose session id is lost would be added again.
+/// How long a stopping node waits for requests in flight. Without the wait, a new entry's session id could be lost, and
+/// the next leader would add the mount a second time.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 
 struct Announcer<'a> {
@@ -39,7 +40,8 @@ struct Announcer<'a> {
     shown: BTreeMap<String, Problem>,
 }
 
-/// Runs until `stop` is cancelled. The entries stay in the directory, because another node continues them.
+/// Announces mounts until `stop` is cancelled. The entries then stay in the directory, because another node takes over
+/// their updates.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     let mut announcer = Announcer {
         ctx,
@@ -121,7 +123,7 @@ impl Announcer<'_> {
         let accepted = self.post(directory, &protocol::add(broadcast)).await?;
         let session = accepted.session(directory, &broadcast.listing)?;
         if let Err(error) = store::create(&self.ctx.raft, mount, &session).await {
-            // No other node knows this entry, so it would become a duplicate.
+            // The session id was not stored, so a later attempt would add a duplicate. Remove the new entry.
             self.remove(mount, &session).await;
             return Err(Failure::Transient(format!("the cluster cannot store the entry: {error}")));
         }
@@ -129,7 +131,8 @@ impl Announcer<'_> {
         Ok(accepted)
     }
 
-    /// Makes one attempt. If it fails, the directory drops the entry when the touches stop.
+    /// Sends one request to remove the mount's entry. If the request fails, the entry expires, because it is no longer
+    /// updated.
     async fn remove(&self, mount: &MountName, session: &Session) {
         let directory = redact::origin(&session.directory);
         match self.post(&session.directory, &protocol::remove(&session.id)).await {

@@ -1,7 +1,8 @@
 //! Announces public mounts to a stream directory, with Icecast's YP protocol (`docs/streaming/directories.md`).
 //!
-//! The leader adds, touches and removes the entries. It stores each entry's session id in the replicated store, so the
-//! next leader continues the same entry. Read [`start`] and [`Context`] first, then `rules/schedule.rs`.
+//! The leader adds, updates ("touches") and removes the directory's entries. It stores each entry's session id in the
+//! replicated store, so the next leader can update the same entry. Read [`start`] and [`Context`] first, then
+//! `rules/schedule.rs`.
 
 mod announcer;
 mod rules;
@@ -18,7 +19,7 @@ pub struct Context {
     pub raft: RaftHandle,
     /// The current view of the cluster.
     pub view: ViewHandle,
-    /// Shows in the status why a mount is not listed.
+    /// The problems shown in `radioctl status`. The announcer reports there why a mount is not listed.
     pub problems: Problems,
 }
 

@@ -1,4 +1,4 @@
-//! Decides what the directory is told about each mount, without IO.
+//! Decides which details of each mount are sent to the directory. This module does no IO.
 
 pub(crate) mod protocol;
 pub(crate) mod schedule;
@@ -25,11 +25,11 @@ pub(crate) type Sessions = BTreeMap<MountName, Session>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Session {
-    /// The directory's URL, which the entry's removal needs after the setting has changed.
+    /// The directory's URL. It is stored so that the entry can still be removed after the `directory` setting changes.
     pub(crate) directory: String,
-    /// The directory's `SID`. It authorizes changes to the entry, so it is never logged.
+    /// The session id (`SID`) that the directory assigned. It authorizes changes to the entry, so it is never logged.
     pub(crate) id: String,
-    /// The directory's `TouchFreq` at the time of the addition.
+    /// The interval between updates (`TouchFreq`) that the directory requested when the entry was added.
     pub(crate) touch_interval_ms: Option<u64>,
     pub(crate) listing: Listing,
     /// The mod revision of the session's key.
@@ -37,7 +37,8 @@ pub(crate) struct Session {
     pub(crate) revision: i64,
 }
 
-/// The details that only an addition can set. When one changes, the entry is removed and added again.
+/// The details of an entry that only an `add` request can set. When a detail changes, the entry is removed and added
+/// again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Listing {
@@ -70,7 +71,7 @@ fn broadcasts(view: &ClusterView, sessions: &Sessions) -> BTreeMap<MountName, Br
     names.iter().filter_map(on_air).collect()
 }
 
-/// The cluster's URL. The port is the first member's, so that it does not depend on which node announces.
+/// The cluster's base URL. It uses the first member's HTTP port, so that every node announces the same URL.
 fn base_url(view: &ClusterView) -> Option<String> {
     let domain = view.settings.domain()?;
     Some(match view.catalog.members.values().map(|member| member.public.http_port).find(|port| *port != 0) {
@@ -90,7 +91,7 @@ fn broadcast(
     let (catalog, claim) = (&view.catalog, view.catalog.origins.get(name)?);
     let log = logs.on(name, claim.origin.node).filter(|log| log.epoch == claim.epoch)?;
     let info = stream_info::of_mount(catalog, name);
-    // A fallback sends no details, so it keeps those of the source that it replaces.
+    // A fallback has no stream details, so reuse the details that are stored in the mount's entry.
     let kept = session.filter(|_| claim.origin.is_fallback()).map(|session| &session.listing);
     let detail = |key: &str, kept: Option<&String>| {
         let value = info.get(key).filter(|value| !value.is_empty()).or(kept);

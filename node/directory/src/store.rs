@@ -13,9 +13,10 @@ use crate::rules::{Session, Sessions};
 
 /// A session's key is this prefix plus the mount's path.
 const PREFIX: &str = "autoradio/jobs/directory";
-/// The first key after all sessions. Every path starts with `/`, and `0` follows that character.
+/// The exclusive end of the range of session keys. Every mount path starts with `/`, and `0` is the next ASCII
+/// character.
 const END: &str = "autoradio/jobs/directory0";
-/// The timeout of a write. It outlasts an election.
+/// The timeout of a write to the store. It is longer than a leader election takes.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why the store could not be read or written.
@@ -43,7 +44,8 @@ pub(crate) fn load(raft: &RaftHandle) -> Result<Sessions, StoreError> {
     let request = RangeRequest { key: PREFIX.into(), range_end: END.into(), ..RangeRequest::default() };
     let parse = |pair: &KeyValue| {
         let mount = MountName::parse(std::str::from_utf8(&pair.key).ok()?.strip_prefix(PREFIX)?).ok()?;
-        // An etcd client may have written anything. An empty session belongs to no directory, so it gets deleted.
+        // An etcd client may have written an invalid value. Read it as an empty session, which belongs to no directory
+        // and is therefore deleted.
         let session: Session = serde_json::from_slice(&pair.value).unwrap_or_default();
         Some((mount, Session { revision: pair.mod_revision, ..session }))
     };

@@ -33,7 +33,8 @@ pub const FORM: &str = "application/x-www-form-urlencoded";
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Limits concurrent DNS lookups, because they share the blocking threads with disk IO.
 static DNS_LOOKUPS: Semaphore = Semaphore::const_new(32);
-/// The concurrent DNS lookups of one client. An unresponsive name server so leaves lookups for the other clients.
+/// Maximum number of concurrent DNS lookups per `HttpClient`. With this limit, one client's unresponsive name server
+/// cannot block the lookups of other clients.
 const CLIENT_LOOKUPS_MAX: usize = 8;
 
 /// Why a request failed. No message contains the URL's credentials, path or query.
@@ -98,7 +99,7 @@ pub struct Post<'a> {
     pub timeout: Duration,
 }
 
-/// Posts to URLs that an owner has configured. Cheap to clone.
+/// An HTTP client that sends POST requests to URLs that an owner has configured. Cheap to clone.
 ///
 /// Private addresses are allowed, because most receivers are on private networks.
 #[derive(Clone, Debug)]
@@ -122,7 +123,7 @@ impl HttpClient {
         Self { tls: self.tls.clone(), ..Self::default() }
     }
 
-    /// Makes one attempt, and returns the response's head whatever its status is.
+    /// Sends the request once, without retries. Returns the response head, even for an error status.
     ///
     /// # Errors
     /// No response arrived.

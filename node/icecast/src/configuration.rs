@@ -28,7 +28,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The parts of the cluster view that the configuration depends on. They change far less often than the view.
 #[derive(Clone, Default)]
 pub(super) struct ConfigInputs {
-    /// The catalog at the last change that affects the configuration.
+    /// The catalog as of the last change that affected Icecast's configuration.
     catalog: Catalog,
     settings: Arc<ClusterSettings>,
     /// The bit rates of mounts that set their own burst, to convert the burst from milliseconds to Icecast's bytes.

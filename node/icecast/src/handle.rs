@@ -30,17 +30,19 @@ impl Icecast {
         self.loaded_revision.value()
     }
 
-    /// Waits briefly until Icecast has loaded the configuration of this revision. Returns whether it has.
+    /// Waits up to `RELOAD_TIMEOUT` for Icecast to load the configuration of `revision`. Returns `false` on timeout.
     pub(super) async fn has_loaded(&self, revision: u64) -> bool {
         let has = |loaded: &u64| *loaded >= revision;
         self.loaded_revision.with_value(has)
             || timeout(RELOAD_TIMEOUT, self.loaded_revision.clone().until(has)).await.is_ok()
     }
 
-    /// Disconnects each listener whose address and user agent are `selected`. Returns their number.
+    /// Disconnects each listener for whose address and user agent `selected` returns true. Returns the number of
+    /// disconnected listeners.
     ///
     /// # Errors
-    /// Icecast did not list its mounts, or a mount's listeners could not be checked. The other mounts are checked anyway.
+    /// Icecast did not list its mounts, or a mount's listeners could not be checked. A failure on one mount does not
+    /// stop the check of the other mounts.
     pub async fn disconnect_listeners(&self, selected: impl Fn(IpAddr, &str) -> bool + Sync) -> io::Result<usize> {
         let mounts = self.target.admin("listmounts", &[]).await?;
         let (mut count, mut failure) = (0, None);
@@ -63,7 +65,7 @@ impl Icecast {
         Ok(listeners.len())
     }
 
-    /// Writes the text that Icecast sends for the pending request of `/status-json.xsl`.
+    /// Writes the file from which Icecast serves the pending request for `/status-json.xsl`.
     ///
     /// # Errors
     /// Icecast does not respond, or the file cannot be written.

@@ -22,7 +22,7 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 const UNPOISONED: &str = "the inlet lock is never poisoned";
 
-/// The inlets of the local Icecast. Cheap to clone.
+/// The inlets of the local Icecast: the hidden mounts to which encoders send. Cheap to clone.
 #[derive(Clone)]
 pub struct Inlets {
     icecast: Icecast,
@@ -48,7 +48,7 @@ pub struct Inlet {
 }
 
 impl Inlets {
-    /// Creates the inlets. A node must create them only once, because they track who holds each inlet.
+    /// Creates the inlets. Call this only once per node, because the value tracks which encoder holds each inlet.
     #[must_use]
     pub fn new(icecast: Icecast) -> Self {
         Self { icecast, holders: Arc::default() }

@@ -92,8 +92,8 @@ pub struct IcecastConfig {
     pub admin: String,
     /// The configuration syntax to write.
     pub dialect: Dialect,
-    /// Whether the cluster announces public mounts to a directory. Icecast only shows this in its statistics.
-    /// Its configuration names no directory, so it announces nothing itself.
+    /// Whether the cluster announces public mounts to a directory. This affects only Icecast's statistics. Icecast
+    /// itself announces nothing, because its configuration names no directory.
     pub has_directory: bool,
     /// The password of Icecast's authentication requests to the daemon. It is also the secret in inlet paths.
     pub login_password: String,
@@ -210,13 +210,15 @@ fn paths(doc: &mut Doc, config: &IcecastConfig, catalog: &Catalog, relays: &BTre
         let mut alias = |from: &str, to: &str| doc.empty("alias", &[("source", from), ("destination", to)]);
         alias("/", "/status.xsl");
         for name in catalog.mounts.keys() {
-            // A mount that is not offered needs this alias too, or listeners would reach its inlet.
+            // Write the alias even if Icecast does not offer the mount. Without it, listeners would reach the mount's
+            // inlet.
             let feed = feed_path(name);
             alias(name.as_str(), &feed);
             alias(&format!("{name}.xspf"), &format!("{feed}.xspf"));
             alias(&secret_path(name.as_str(), &config.login_password), name.as_str());
             if relays.contains(name) {
-                // Listeners reach a relay only as the feed's fallback, after the check for bans.
+                // Send direct requests for the relay to the feed, so that listeners cannot bypass the feed's check for
+                // bans. The relay remains the feed's fallback.
                 alias(&relay_path(name), &feed);
             }
         }
@@ -280,7 +282,8 @@ fn feed_settings(doc: &mut Doc, config: &IcecastConfig, mount: &Mount, bitrate_b
     doc.leaf("queue-size", &QUEUE_BYTES.max(burst.saturating_mul(2)).to_string());
 }
 
-/// Writes the details that override the source's. The feed sends them too, but only when it connects.
+/// Writes the mount's name, description, genre and URL, which override the source's values. The feed also sends these
+/// details, but only when it connects.
 fn stream_details(doc: &mut Doc, catalog: &Catalog, name: &MountName) {
     let elements =
         [("stream-name", "name"), ("stream-description", "description"), ("genre", "genre"), ("stream-url", "url")];

@@ -1,4 +1,4 @@
-//! Decides whether the local Icecast may use its port, and which mounts it is fed.
+//! Decides whether the local Icecast may use its port, and which mounts the node feeds to it.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -10,17 +10,19 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{context::Context, rules::offered, state::State};
 
-/// The current decisions, and the task that updates them.
+/// The current decisions about Icecast's port and feeds. The method `run` keeps them up to date.
 #[derive(Default)]
 pub(super) struct Selection {
-    /// Whether the node's own server needs Icecast's port. Icecast has no other port, so it does not run meanwhile.
+    /// Whether the node's own server needs Icecast's port. While this is true, Icecast is stopped, because it has no
+    /// other port.
     pub(super) is_port_released: watch::Sender<bool>,
-    /// The mounts to feed. Ending a feed disconnects its listeners, so a new listener rule needs no reload.
+    /// The mounts to feed. Ending a feed disconnects its listeners, so a new listener rule takes effect without a
+    /// reload of Icecast.
     pub(super) fed: watch::Sender<BTreeSet<MountName>>,
     ports: WantedPorts,
 }
 
-/// Everything that the fed mounts depend on, apart from the node's logs.
+/// The state that determines which mounts are fed, apart from the node's mount logs.
 #[derive(Default)]
 struct FeedInputs {
     mounts: SharedMap<MountName, Arc<Mount>>,
@@ -29,7 +31,7 @@ struct FeedInputs {
 }
 
 impl Selection {
-    /// Decides who gets the port.
+    /// Decides whether Icecast or the node's own server gets Icecast's port.
     pub(super) fn update_port(&mut self, ctx: &Context) {
         let is_released = self.ports.of(&ctx.view.now()).contains_key(&ctx.config.icecast_listen.port());
         self.is_port_released.send_if_modified(|old| std::mem::replace(old, is_released) != is_released);
@@ -47,7 +49,7 @@ impl Selection {
             };
             self.update_port(ctx);
             let view = views.latest();
-            // Never send a feed to another program that has the port.
+            // Feed nothing unless Icecast has the port, because another program could receive the feeds.
             let has_port = !self.is_port_released.value()
                 && !matches!(ctx.metrics.icecast.get(), State::Off | State::PortTaken { .. });
             let has_bans = !view.catalog.bans.is_empty();

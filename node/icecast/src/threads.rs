@@ -1,14 +1,16 @@
 //! Detects that the local Icecast has leaked too many threads.
 //!
 //! Icecast 2.4 never ends an authentication thread that has admitted a listener or a page request, and every reload
-//! starts new ones. Only a restart frees them. They count towards the task limit that Icecast shares with the daemon.
+//! starts new threads. Only a restart frees the old threads. They count towards the task limit that Icecast shares with
+//! the daemon.
 
 use std::{fs, io};
 
-/// The most threads that one `<mount>` section accounts for: its source, an encoder's inlet and its authentication.
+/// The maximum number of threads that one `<mount>` section needs: one each for its source, its inlet and its
+/// authentication.
 const THREADS_PER_SECTION: usize = 3;
-/// The number of further threads that are tolerated. It is high because a restart disconnects Icecast's clients, and far
-/// below systemd's usual limit of 4,915 tasks.
+/// The number of threads that Icecast may have beyond those that its mounts need. The number is high, because a restart
+/// disconnects Icecast's clients. It is still far below systemd's usual limit of 4,915 tasks.
 const SPARE_THREADS_MAX: usize = 500;
 
 /// The most threads that an Icecast with this configuration may have.

@@ -81,7 +81,7 @@ pub fn selected_mount(catalog: &Catalog, head: &RequestHead) -> Option<MountName
 }
 
 /// Returns the mount with this SHOUTcast stream id. If no mount has id 1, then id 1 selects the only mount that exists,
-/// or else the only mount that is on air. Hidden mounts count for that choice only if the request `needs_login`.
+/// or else the only mount that is on air. That default ignores hidden mounts, unless `needs_login` is true.
 fn mount_with_sid(catalog: &Catalog, sid: u32, needs_login: bool) -> Option<MountName> {
     let set = catalog.mounts.iter().find(|(_, mount)| mount.sid == Some(sid)).map(|(name, _)| name);
     if set.is_some() || sid != 1 {

@@ -38,8 +38,8 @@ impl Framing {
         matches!(self, Self::Ended)
     }
 
-    /// Whether the connection's next bytes show that the body does not have this framing. For a chunked body, `raw` must
-    /// be its first bytes.
+    /// Whether `raw`, the connection's next bytes, shows that the body does not have this framing. For a chunked body,
+    /// `raw` must be the start of the body.
     #[must_use]
     pub fn is_contradicted_by(&self, raw: &[u8]) -> bool {
         match self {

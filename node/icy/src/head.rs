@@ -153,9 +153,8 @@ impl RequestHead {
     /// The stream information from the `ice-*`, `icy-*` and `x-audiocast-*` headers.
     ///
     /// Keys are in lower case without the prefix (`ice-name` becomes `name`). Values are truncated and have no control
-    /// characters.
-    /// The prefixes take precedence in that order. `icy-br` and `icy-pub` get the keys of their `ice-` equivalents, `bitrate`
-    /// and `public`.
+    /// characters. If a key occurs with several prefixes, `ice-` takes precedence, then `icy-`. `icy-br` and `icy-pub`
+    /// get the keys of their `ice-` equivalents, `bitrate` and `public`.
     #[must_use]
     pub fn ice(&self) -> BTreeMap<String, String> {
         ice_headers(&self.headers)

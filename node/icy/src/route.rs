@@ -87,7 +87,7 @@ pub enum Route {
         /// The value of `pass=`, which SHOUTcast's `/admin.cgi` uses.
         password: Option<String>,
     },
-    /// A title update at `/admin.cgi` that names no mount. The value is that of `pass=`, which selects the mount.
+    /// A title update at `/admin.cgi` that names no mount. Holds the password from `pass=`, which selects the mount.
     ShoutcastTitle(String),
     /// `OPTIONS` for the server or for a path, including CORS preflight requests.
     Options,

@@ -1,7 +1,8 @@
 //! The SHOUTcast v1 source protocol: its ports, its handshake, and the mounts that a password may belong to.
 //!
 //! The encoder connects to the source port and sends a password on one line. The server responds with [`ACCEPTED`]. The
-//! encoder then sends `icy-*` headers, an empty line and the audio. It sends titles to `/admin.cgi` on the port below.
+//! encoder then sends `icy-*` headers, an empty line and the audio. It sends titles to `/admin.cgi` on the source port
+//! minus 1.
 
 use std::collections::BTreeSet;
 
@@ -12,9 +13,9 @@ use crate::{
     head::{HeadResult, MAX_AUTHORIZATION_BYTES, RequestHead, bounded_text, parse_head_with_charset},
 };
 
-/// The stream id that encoders use unless they are given another.
+/// The stream id that encoders use by default.
 const DEFAULT_SID: u32 = 1;
-/// The maximum length of a rejection, because encoders read the response into small buffers.
+/// The maximum length of a rejection message, because encoders read the response into small buffers.
 const REJECTION_BYTES_MAX: usize = 200;
 
 /// The response to a correct password, as Icecast sends it.
@@ -40,15 +41,16 @@ pub fn title_ports(catalog: &Catalog) -> BTreeSet<u16> {
     sources.iter().map(|port| port.saturating_sub(1)).filter(|port| *port > 0 && !sources.contains(port)).collect()
 }
 
-/// The mounts that a source on `port` may mean, in the order in which to check them. A password that ends in `:#SID`
-/// selects the mount with that stream id. It is then also tried unchanged, because a real password may end that way.
+/// The mounts to which a source on `port` may belong, in the order in which to check them. A password that ends in
+/// `:#SID` selects the mount with that stream id. The whole password is then tried as well, because a real password may
+/// have such an ending.
 #[must_use]
 pub fn source_candidates<'a>(catalog: &Catalog, port: u16, password: &'a str) -> Vec<Candidate<'a>> {
     with_passwords(catalog, &mounts_on(catalog, |own| own == port), password)
 }
 
-/// The mounts that a title without `mount=` may be meant for, in the order in which to check them. The title arrived on
-/// `port`. `selected` is the mount that `sid=` selects, or the default mount.
+/// The mounts to which a title update without `mount=` may belong, in the order in which to check them. The update
+/// arrived on `port`. `selected` is the mount that `sid=` selects, or the default mount.
 #[must_use]
 pub fn title_candidates<'a>(
     catalog: &Catalog,
@@ -71,7 +73,8 @@ pub fn title_candidates<'a>(
     with_passwords(catalog, &mounts, password)
 }
 
-/// The SHOUTcast mounts on the wanted ports: first by stream id, then those without an id by name.
+/// The SHOUTcast mounts whose source port passes `is_wanted`. They are sorted by stream id. Mounts without an id come
+/// last, sorted by name.
 fn mounts_on(catalog: &Catalog, is_wanted: impl Fn(u16) -> bool) -> Vec<MountName> {
     let mut mounts: Vec<_> =
         catalog.mounts.iter().filter(|(_, mount)| mount.shoutcast_source_port().is_some_and(&is_wanted)).collect();
@@ -105,7 +108,7 @@ pub fn is_http(first_bytes: &[u8]) -> bool {
 pub enum Parsed<T> {
     /// More bytes are needed.
     Incomplete,
-    /// The value, and the number of bytes that it took.
+    /// The parsed value, and the number of bytes consumed.
     Complete(T, usize),
     /// The input is invalid, for this reason.
     Invalid(&'static str),
@@ -114,7 +117,8 @@ pub enum Parsed<T> {
 /// Parses the password line, which may end in LF, CRLF or CRCRLF.
 #[must_use]
 pub fn parse_password(bytes: &[u8]) -> Parsed<String> {
-    // SHOUTcast v2 starts with Ultravox's sync byte and a zero, and TLS with a handshake record. Neither sends a line.
+    // Detect SHOUTcast v2 (Ultravox's sync byte and a zero) and TLS (a handshake record) by their first bytes, because
+    // neither sends a password line.
     match bytes {
         [0x5a, 0, ..] => return Parsed::Invalid("SHOUTcast v2 is not supported; choose SHOUTcast v1 or Icecast"),
         [0x16, 3, ..] => return Parsed::Invalid("the SHOUTcast port has no TLS; turn TLS off in the encoder"),
@@ -127,7 +131,7 @@ pub fn parse_password(bytes: &[u8]) -> Parsed<String> {
     }
 }
 
-/// Parses the headers that follow the password, as those of an Icecast source. `charset` is the mount's setting.
+/// Parses the headers that follow the password, with the rules for an Icecast source. `charset` is the mount's setting.
 #[must_use]
 pub fn parse_headers(bytes: &[u8], charset: Option<&str>) -> Parsed<RequestHead> {
     const REQUEST_LINE: &[u8] = b"SOURCE / HTTP/1.0\n";
@@ -143,7 +147,8 @@ pub fn parse_headers(bytes: &[u8], charset: Option<&str>) -> Parsed<RequestHead>
     }
 }
 
-/// The line that rejects a source. It never contains `OK`, which libshout accepts anywhere in the response.
+/// The line that rejects a source. It never contains `OK`, because libshout treats `OK` anywhere in the response as
+/// success.
 #[must_use]
 pub fn rejection(reason: &str) -> Vec<u8> {
     format!("{}\r\n", bounded_text(reason, REJECTION_BYTES_MAX).replace("OK", "Ok")).into_bytes()

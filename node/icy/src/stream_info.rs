@@ -8,11 +8,12 @@ use autoradio_machine::{Catalog, Mount, MountName};
 
 /// The keys of [`crate::head::RequestHead::ice`] for which a mount has a setting.
 const CONFIGURABLE_KEYS: [&str; 4] = ["name", "description", "genre", "url"];
-/// The number of mounts that are searched for a setting: the mount, its transcoding input, and so on. It also ends the
-/// search if transcoding mounts form a loop.
+/// The maximum number of mounts that are searched for a setting: the mount, its transcoding input, and so on. The limit
+/// also ends the search if transcoding mounts form a loop.
 const SEARCHED_MOUNTS_MAX: usize = 8;
 
-/// The text to show under `key`, which is a key of [`crate::head::RequestHead::ice`]. It is never empty.
+/// The mount's stream detail for `key`, which is a key of [`crate::head::RequestHead::ice`]. The returned text is never
+/// empty.
 #[must_use]
 pub fn value<'a>(catalog: &'a Catalog, name: &MountName, key: &str) -> Option<&'a str> {
     let announced = || catalog.origins.get(name)?.origin.ice.get(key).map(String::as_str);

@@ -3,7 +3,7 @@
 
 use autoradio_machine::{Catalog, MountName};
 
-/// Replaces the problems that name a hidden mount.
+/// The text that public pages show instead of the problems that name a hidden mount.
 const PROBLEMS_WITHHELD: &str = "Some problems are shown only by radioctl status.";
 
 /// Whether pages without a login must not name the mount.
@@ -28,7 +28,8 @@ pub fn authenticator(catalog: &Catalog, name: &MountName) -> Option<&'static str
     })
 }
 
-/// Whether the mount is offered to stream directories. As in Icecast, the setting wins over the source's `ice-public`.
+/// Whether the mount is offered to stream directories. As in Icecast, the mount's `public` setting overrides the
+/// source's `ice-public` header.
 #[must_use]
 pub fn is_public(catalog: &Catalog, name: &MountName) -> bool {
     let is_set = catalog.mounts.get(name).is_some_and(|mount| mount.public);

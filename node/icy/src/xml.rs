@@ -24,7 +24,7 @@ impl Format {
         }
     }
 
-    /// Builds a document with this root element, whose content `fill` writes.
+    /// Builds a document with the root element `root`. `fill` writes the element's content.
     pub fn document(self, root: &str, fill: impl FnOnce(&mut Xml)) -> String {
         let mut xml = Xml { format: self, text: String::new() };
         match self {
@@ -56,7 +56,7 @@ pub struct Xml {
 }
 
 impl Xml {
-    /// Builds an XML document with this root element, whose content `fill` writes.
+    /// Builds an XML document with the root element `root`. `fill` writes the element's content.
     pub fn document(root: &str, fill: impl FnOnce(&mut Self)) -> String {
         Format::Xml.document(root, fill)
     }

@@ -38,7 +38,8 @@ pub enum IntroMismatch {
     /// The codec, its setup, the sample rate or the channels differ.
     #[error("the file has not been transcoded to the mount's format yet")]
     Format,
-    /// A decoder that starts with plain AAC ignores the upper half of HE-AAC's spectrum, or fails.
+    /// The stream is HE-AAC. A decoder that starts with a plain AAC intro ignores the upper half of HE-AAC's spectrum,
+    /// or fails.
     #[error("the mount is in HE-AAC, which ffmpeg cannot encode; use AAC-LC, or remove the intro")]
     HeAac,
 }
@@ -47,9 +48,10 @@ pub enum IntroMismatch {
 #[derive(Debug)]
 pub struct Intro {
     container: Container,
-    /// The file's codec headers. They are only compared, because listeners receive the live stream's headers.
+    /// The file's codec headers. They are only compared with the live stream's headers, and are never sent to
+    /// listeners.
     header: Bytes,
-    /// Never empty.
+    /// The intro's audio. There is always at least one chunk.
     chunks: Vec<IntroChunk>,
 }
 
@@ -68,15 +70,15 @@ pub struct IntroCursor {
     chunks: usize,
     played: Duration,
     end: StreamEnd,
-    /// For Ogg, maps the intro's pages into the logical stream whose headers the listener has.
+    /// For Ogg, maps the intro's pages into the logical stream whose headers the listener has received.
     ogg: Option<OggShift>,
 }
 
 impl Intro {
-    /// The longest intro, because every node keeps every intro in memory. A file is cut one chunk later, so that a file
-    /// of exactly this length is not reported as too long.
+    /// The maximum length of an intro. The limit exists because every node keeps every intro in memory. A longer file
+    /// is cut one chunk after this length, so that a file of exactly this length is not reported as too long.
     pub const LENGTH_MAX: Duration = Duration::from_secs(60);
-    /// The least play time of a chunk, except the last. It matches the interval at which listeners are written to.
+    /// The minimum play time of every chunk but the last. It matches the interval between writes to a listener.
     pub const CHUNK: Duration = Duration::from_secs(1);
 
     /// The ffmpeg filters that prepare a file for use as an intro. They limit its length, fade its first and last
@@ -93,12 +95,13 @@ impl Intro {
         let mut cuts = parser.push(file);
         cuts.extend(parser.finish());
         match container {
-            // The splicer clears the end-of-stream flag, and counts the samples that the last page would trim.
+            // Pass the pages through the splicer. It clears the end-of-stream flag, and counts the samples that the
+            // last page would trim.
             Container::Ogg => {
                 let mut splice = OggSplice::single_chain();
                 cuts = cuts.into_iter().flat_map(|cut| splice.push(cut)).collect();
             }
-            // The last cluster is silent, and may tell the decoder to discard samples.
+            // Drop the last cluster. It holds only silence, and may make the decoder discard samples.
             Container::WebM => drop(cuts.pop()),
             Container::Mp3 | Container::Adts | Container::Flac => {}
             Container::Bytes => return None,
@@ -118,7 +121,7 @@ impl Intro {
         (!intro.chunks.is_empty()).then_some(intro)
     }
 
-    /// The stream's counters after this frame.
+    /// The stream's timestamp and sequence counters after the frame `cut`.
     fn end_of(&self, cut: &Cut) -> Option<StreamEnd> {
         let at = |time| StreamEnd { time, ..StreamEnd::default() };
         match self.container {
@@ -204,8 +207,8 @@ impl IntroCursor {
         Some(shift.apply(&chunk.bytes).0)
     }
 
-    /// Ends the intro. `header` is the live stream's current codec header, and `is_new_chain` says that the listener
-    /// has not received that header. Returns the bytes to send first, and the retimer for all live audio that follows.
+    /// Ends the intro. `header` is the live stream's current codec header. `is_new_chain` is true if the listener has
+    /// not received that header. Returns the bytes to send first, and the retimer for all live audio that follows.
     #[must_use]
     pub fn finish(self, content_type: &str, header: Bytes, is_new_chain: bool) -> (Vec<Bytes>, Retimer) {
         let container = Container::of_mime(content_type);
@@ -226,7 +229,7 @@ impl IntroCursor {
 }
 
 impl StreamEnd {
-    /// The counters after these pages of `stream`.
+    /// The granule position, page sequence number and block size after the pages of `stream` in `frame`.
     fn of_ogg(stream: &Stream, frame: &Bytes) -> Option<Self> {
         let pages = pages(frame);
         let last = pages.last()?;

@@ -1,5 +1,5 @@
-//! The ports that nodes open while the configuration asks for them: the setting `extra-http-ports`, and the ports of
-//! SHOUTcast sources.
+//! The ports that nodes open only while the configuration requires them: the ports in the setting `extra-http-ports`,
+//! and the ports of SHOUTcast sources.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -22,7 +22,8 @@ pub enum Protocol {
     Shoutcast,
 }
 
-/// The extra ports that the configuration asks for. Views change several times a second, so the ports are cached.
+/// A cache of the extra ports that the configuration requires. The cache exists because the cluster view changes
+/// several times a second.
 #[derive(Clone, Debug, Default)]
 pub struct WantedPorts {
     mounts: SharedMap<MountName, Arc<Mount>>,
@@ -31,7 +32,7 @@ pub struct WantedPorts {
 }
 
 impl WantedPorts {
-    /// The ports that `view` asks for.
+    /// The extra ports that the configuration in `view` requires.
     pub fn of(&mut self, view: &ClusterView) -> &BTreeMap<u16, Protocol> {
         if !self.mounts.ptr_eq(&view.catalog.mounts) || self.settings != view.settings {
             *self = Self { mounts: view.catalog.mounts.clone(), settings: view.settings.clone(), ports: wanted(view) };
@@ -40,15 +41,18 @@ impl WantedPorts {
     }
 }
 
-/// A SHOUTcast encoder sends its titles by HTTP to the port below its source port, so that port is opened too.
+/// Computes the extra ports. A SHOUTcast encoder sends its titles by HTTP to its source port minus 1, so that port is
+/// included.
 fn wanted(view: &ClusterView) -> BTreeMap<u16, Protocol> {
     let http = view.settings.extra_http_ports.iter().copied().chain(title_ports(&view.catalog));
-    // The source ports come last and win, because their handler also passes HTTP requests on.
+    // Add the source ports last, so that they replace HTTP ports with the same number. The SHOUTcast handler serves
+    // HTTP requests too.
     let sources = source_ports(&view.catalog).into_iter().map(|port| (port, Protocol::Shoutcast));
     http.map(|port| (port, Protocol::Http)).chain(sources).collect()
 }
 
-/// Checks that no node needs `port` for another service. The local Icecast's port is free, because Icecast gives it up.
+/// Checks that no node needs `port` for another service. The local Icecast's port counts as free, because the node
+/// stops Icecast when it needs that port.
 ///
 /// # Errors
 /// A message that names the node and the service.

@@ -65,7 +65,8 @@ pub struct Health {
 #[must_use]
 pub fn health(view: &ClusterView) -> Health {
     let mut health = public_health(view);
-    // These mistakes do not degrade the cluster, because the nodes run without the affected lines.
+    // List configuration mistakes without marking the cluster as degraded, because a node ignores the invalid lines and
+    // keeps running.
     for id in members_by_name(view) {
         let Some(report) = view.loads.get(id).filter(|_| is_alive(view, *id)) else { continue };
         let name = node_label(view, *id);
@@ -75,7 +76,8 @@ pub fn health(view: &ClusterView) -> Health {
     health
 }
 
-/// Like [`health`], without the mistakes in the nodes' configuration, which quote paths, variables and values.
+/// Like [`health`], but omits mistakes in the nodes' configuration. Those messages quote paths, variables and values,
+/// which must not be public.
 #[must_use]
 pub fn public_health(view: &ClusterView) -> Health {
     let reachable: BTreeSet<NodeId> =

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterView, eligibility::is_alive, label::node_label};
 
-/// The number of rejections that the status lists for the whole cluster. Older ones are only in the nodes' logs.
+/// The maximum number of rejections that the status lists for the whole cluster. Older rejections appear only in the
+/// nodes' logs.
 const LISTED_MAX: usize = 32;
 
 /// The rejections of one client for one reason.

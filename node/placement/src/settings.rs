@@ -37,7 +37,7 @@ pub struct ClusterSettings {
     pub extra_http_ports: Vec<u16>,
     /// The URL of the YP directory; empty if no mount is announced.
     pub directory: String,
-    /// The path of the mmdb file for country rules; empty for none.
+    /// The path of the IP-to-country database (an mmdb file) for country rules; empty if no database is set.
     pub country_database: String,
 }
 
@@ -108,8 +108,9 @@ pub fn in_force(setting: Setting, value: Option<&String>) -> &str {
     value.map(String::as_str).filter(|text| !text.is_empty()).unwrap_or(default_of(setting))
 }
 
-/// The settings that a new cluster stores. It stores all that are also options of the daemon, so that the options of
-/// nodes that join later have no effect. The others need a feature level that a new cluster has not reached yet.
+/// The settings that a new cluster stores. Every setting that is also a daemon option is stored, so that the options of
+/// nodes that join later have no effect. The other settings need a feature level that a new cluster has not reached
+/// yet.
 #[must_use]
 pub fn initial_settings(options: &Settings) -> Settings {
     Setting::ALL

@@ -141,7 +141,8 @@ pub struct Load {
     /// Mistakes in the node's configuration, one sentence each. Not for public pages.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub config_mistakes: Vec<String>,
-    /// Whether the node's Icecast accepts sources. Earlier releases do so only with proxying off.
+    /// Whether the node's Icecast accepts sources. In earlier releases, Icecast accepts sources only if proxying is
+    /// off.
     pub icecast_takes_sources: bool,
     /// The [extra ports](crate::extra_ports) that the node has open.
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -13,7 +13,8 @@ pub struct Metrics {
     pub sources_frozen_total: Counter,
     /// Current problems with mounts on this node.
     pub problems: Problems,
-    /// Current mistakes in this node's configuration. They are kept apart, because public pages must not show them.
+    /// Current mistakes in this node's configuration. They are separate from other problems, because public pages must
+    /// not show them.
     pub config_mistakes: Problems,
     /// The sources that this node has recently rejected.
     pub rejections: Rejections,

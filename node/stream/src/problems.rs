@@ -23,7 +23,7 @@ impl Problems {
         self.show(message)
     }
 
-    /// Like [`Self::raise`], for a problem that is already in the log.
+    /// Like [`Self::raise`], for a problem that the caller has already logged.
     #[must_use]
     pub fn show(&self, message: &str) -> Problem {
         let message = Arc::from(message);

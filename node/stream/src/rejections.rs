@@ -1,4 +1,5 @@
-//! Records rejected sources for the log and for `radioctl status`. Anyone can cause a rejection, so both are bounded.
+//! Records rejected sources for the log and for `radioctl status`. Any client can cause a rejection, so the number of
+//! log lines and status entries is limited.
 
 use std::{
     net::IpAddr,
@@ -10,22 +11,26 @@ use autoradio_icy::head::bounded_text;
 use autoradio_machine::{Catalog, MountName};
 use autoradio_placement::rejected_sources::RejectedSource;
 
-/// How long the status shows a rejection. Long enough for an operator to check.
+/// How long `radioctl status` shows a rejection. An operator needs time to check why an encoder cannot connect.
 const TTL: Duration = Duration::from_secs(300);
-/// The number of rejections that a node keeps. They are in its load report, which goes to every node each second.
+/// The maximum number of rejections that a node keeps. They are in its load report, which goes to every node each
+/// second.
 const ENTRIES_MAX: usize = 16;
-/// The number of rejections kept for one address while others need the room, so that one client cannot hide the rest.
+/// The number of rejections that one address may keep when the table is full, so that one client cannot displace the
+/// rejections of other clients.
 const ENTRIES_PER_CLIENT_MAX: usize = 4;
 /// The maximum lengths of a path and of a reason.
 const TARGET_BYTES_MAX: usize = 100;
 const REASON_BYTES_MAX: usize = 250;
 /// Repeats of a rejection are logged as one line per interval.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// The number of new rejections that are logged per [`LOG_INTERVAL`]. One more line counts the rest.
+/// The maximum number of new rejections that are logged per [`LOG_INTERVAL`]. One further log line reports how many
+/// were omitted.
 const LOGGED_MAX: u32 = 60;
 /// How long a client may take to repeat a request with its password. libshout always tries without one first.
 const CHALLENGE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The number of clients that are awaited. Further requests without a password are not recorded.
+/// The maximum number of clients that are tracked while they may still repeat a request with a password. Further
+/// requests without a password are not recorded.
 const CHALLENGES_MAX: usize = 64;
 const NO_CREDENTIALS: &str = "the encoder sent no user name and password";
 
@@ -52,7 +57,8 @@ impl Rejections {
 
     /// Logs the repeated rejections that are due, and forgets old ones. Call it once a second.
     pub(crate) fn poll(&self, catalog: &Catalog) {
-        // A client may have sent its credentials to another node, because the cluster's name has several addresses.
+        // Check whether the client is on air, because it may have sent its credentials to another node. The cluster's
+        // DNS name has several addresses.
         let is_on_air = |target: &str, from: IpAddr| {
             let claim = MountName::parse(target).ok().and_then(|name| catalog.origins.get(&name));
             claim.is_some_and(|claim| claim.origin.source == from.to_string())
@@ -80,7 +86,8 @@ fn log(line: &RejectedSource) {
     tracing::info!(mount = %line.target, from = %line.from, count = line.count, "source refused: {}", line.reason);
 }
 
-/// Hides a path that looks like a URL with a login, which a user may have pasted into the encoder's mount field.
+/// Returns the target as the log and the status show it. A path that looks like a URL with a login is replaced, because
+/// a user may have pasted a password into the encoder's mount field.
 fn shown_target(target: &str) -> String {
     if target.is_empty() || target.contains([':', '@']) {
         return "an invalid path".to_owned();
@@ -114,7 +121,8 @@ struct Challenge {
     at: Instant,
 }
 
-/// The decisions, without a clock or a log. The methods return the lines to log.
+/// The table of recent rejections. It reads no clock and writes no log: its methods take the time, and return the lines
+/// to log.
 #[derive(Debug, Default)]
 struct Table {
     /// Ordered by the last rejection, oldest first.
@@ -161,7 +169,7 @@ impl Table {
         }
     }
 
-    /// Returns the lines that are due, and the number of rejections that get no line.
+    /// Returns the log lines that are due, and the number of rejections that were omitted from the log.
     fn poll(&mut self, is_on_air: impl Fn(&str, IpAddr) -> bool, now: Instant) -> (Vec<RejectedSource>, u64) {
         let has_ended = self.interval.is_none_or(|(began, _)| now.duration_since(began) >= LOG_INTERVAL);
         let mut omitted = 0;

@@ -1,4 +1,5 @@
-//! Decodes a text file as editors save it. Every file that users write goes through [`TextFile`].
+//! Decodes text files in the encodings and line endings that editors produce. Every file that users write goes through
+//! [`TextFile`].
 //!
 //! Decoding never fails, because an invalid byte in a comment must not make a file unusable. A parser calls
 //! [`Line::check`] or [`TextFile::check`] on the parts that it uses, and gets a [`LineError`] for an invalid byte there.
@@ -56,7 +57,8 @@ impl TextFile {
     /// Decodes UTF-8 or UTF-16, with or without a byte order mark.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Self {
-        // Reading a pipe up to its first LF byte leaves out the second byte of a line ending in UTF-16LE.
+        // Restore the last byte of a UTF-16LE line ending. That byte is missing if the caller read a pipe only up to
+        // the first LF byte.
         if bytes.len() % 2 == 1 && bytes.ends_with(b"\0\n") {
             let completed = [bytes, b"\0"].concat();
             if unicode_encoding(&completed) == Some(UTF_16LE) {
@@ -80,7 +82,8 @@ impl TextFile {
             line: 1,
             reason: format!("the encoding {label:?} is not supported; save the file as UTF-8"),
         })?;
-        // The declaration was readable as ASCII, so a declared UTF-16 is wrong. `output_encoding` maps it to UTF-8.
+        // Treat a declared UTF-16 as UTF-8, which `output_encoding` does. The file cannot be UTF-16, because its
+        // declaration was readable as ASCII.
         Ok(Self::decode_as(bytes, declared.output_encoding()))
     }
 
@@ -121,7 +124,8 @@ impl TextFile {
         self.text.lines().zip(1..).map(|(text, number)| Line { number, text, file: self })
     }
 
-    /// The entries of a list with one entry per line, each [`trim`]med. Skips blank lines and lines that start with `#`.
+    /// The entries of a list with one entry per line. Applies [`trim`] to each entry. Skips blank lines and lines that
+    /// start with `#`.
     pub fn entries(&self) -> impl Iterator<Item = Line<'_>> {
         let trimmed = self.lines().map(|line| Line { text: trim(line.text), ..line });
         trimmed.filter(|line| !line.text.is_empty() && !line.text.starts_with('#'))
@@ -149,7 +153,7 @@ pub struct Line<'a> {
 }
 
 impl Line<'_> {
-    /// Returns `part`, which is this line's text or was taken from it, if it was decoded without loss.
+    /// Returns `part` if it was decoded without loss. `part` must be this line's text, or be taken from that text.
     ///
     /// # Errors
     /// `part` has an invalid byte.
@@ -182,12 +186,13 @@ pub fn trim(text: &str) -> &str {
     text.trim_matches(is_blank)
 }
 
-/// The encoding that a byte order mark, or the zero bytes of UTF-16, reveal.
+/// Detects a Unicode encoding from a byte order mark, or from the zero bytes that are typical of UTF-16.
 fn unicode_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
     if let Some((encoding, _)) = Encoding::for_bom(bytes) {
         return Some(encoding);
     }
-    // In UTF-16, every ASCII character has one zero byte. Assume that a quarter of the characters or more are ASCII.
+    // Detect UTF-16 by counting ASCII characters, each of which has one zero byte. Assume that at least a quarter of
+    // the characters are ASCII.
     let units = || bytes[..bytes.len().min(SAMPLE_BYTES)].chunks_exact(2);
     let ascii = |zero_at: usize| units().filter(|unit| unit[zero_at] == 0 && unit[1 - zero_at] != 0).count();
     let (encoding, count) = if ascii(1) >= ascii(0) { (UTF_16LE, ascii(1)) } else { (UTF_16BE, ascii(0)) };
@@ -198,7 +203,7 @@ fn unicode_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
 fn normalize(text: &str) -> String {
     let mut normal = String::with_capacity(text.len());
     for piece in text.split_inclusive('\n') {
-        // A file that was converted to CRLF twice has two CRs before each LF.
+        // Remove every CR before an LF, because a file that was converted to CRLF twice has two CRs there.
         let (body, ending) = piece.strip_suffix('\n').map_or((piece, ""), |body| (body.trim_end_matches('\r'), "\n"));
         for (index, line) in body.split('\r').enumerate() {
             normal.push_str(if index > 0 { "\n" } else { "" });

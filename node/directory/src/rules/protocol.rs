@@ -7,12 +7,12 @@ use autoradio_icy::{head::bounded_text, response::ResponseHead, target::percent_
 
 use super::{Broadcast, Listing, Session};
 
-/// The accepted values of `TouchFreq`, in seconds. The minimum is Icecast's. The maximum keeps a wrong value from
-/// stopping the touches for good.
+/// The accepted range of `TouchFreq`, the interval between updates of an entry, in seconds. The minimum is the same as
+/// in Icecast. The maximum prevents a wrong value from stopping the updates permanently.
 const TOUCH_INTERVAL_S: RangeInclusive<u64> = 30..=86_400;
-/// Maximum length of a `SID`, which every node stores. Directories send a UUID or a number.
+/// Maximum length of a session id (`SID`), which every node stores. Directories send a UUID or a number.
 const SID_BYTES_MAX: usize = 256;
-/// Maximum length of a `YPMessage` in the status, which goes to every node each second.
+/// Maximum length of a directory's error text (`YPMessage`) in the status. The text is sent to every node each second.
 const MESSAGE_BYTES_MAX: usize = 200;
 
 /// The result of a request.
@@ -37,11 +37,11 @@ pub(crate) enum Failure {
 }
 
 impl Accepted {
-    /// The session that this response to an addition starts.
+    /// Creates the session of a new entry from this response to an `add` request.
     pub(crate) fn session(&self, directory: &str, listing: &Listing) -> Result<Session, Failure> {
         let Self { id, touch_interval_ms } = self.clone();
         if id.is_empty() || id.len() > SID_BYTES_MAX {
-            let reason = format!("its response has no SID of 1 to {SID_BYTES_MAX} bytes");
+            let reason = format!("the response has no session id (SID) of 1 to {SID_BYTES_MAX} bytes");
             return Err(Failure::Refused { reason, touch_interval_ms });
         }
         Ok(Session { directory: directory.to_owned(), id, touch_interval_ms, listing: listing.clone(), revision: 0 })
@@ -59,11 +59,14 @@ pub(crate) fn outcome(head: &ResponseHead) -> Outcome {
         }
         (Some(_), _) => {
             let message = head.header("ypmessage").filter(|message| !message.is_empty());
-            format!("it refused with \"{}\"", bounded_text(message.unwrap_or("no reason given"), MESSAGE_BYTES_MAX))
+            format!(
+                "it rejected the request with \"{}\"",
+                bounded_text(message.unwrap_or("no reason given"), MESSAGE_BYTES_MAX)
+            )
         }
         (None, status @ (408 | 429 | 500..)) => return Err(Failure::Transient(format!("it returned HTTP {status}"))),
-        (None, status @ 300..400) => format!("it redirects (HTTP {status}); set the directory's new URL"),
-        (None, status) => format!("its response (HTTP {status}) has no YPResponse header; check the directory's URL"),
+        (None, status @ 300..400) => format!("the server redirects (HTTP {status}); set the directory's new URL"),
+        (None, status) => format!("the response (HTTP {status}) has no YPResponse header; check the directory's URL"),
     };
     Err(Failure::Refused { reason, touch_interval_ms })
 }

@@ -12,7 +12,7 @@ use super::{
     protocol::{Failure, Outcome},
 };
 
-/// Maximum number of listed mounts: as many as a cluster is designed to have on air.
+/// Maximum number of mounts that are listed in the directory. A cluster is designed for this many mounts on air.
 pub(super) const LISTED_MAX: usize = 1_000;
 /// Maximum number of requests in flight. It is enough to touch [`LISTED_MAX`] entries every 30 s if a request takes
 /// half a second.
@@ -20,17 +20,18 @@ pub(crate) const REQUESTS_MAX: usize = 16;
 /// Maximum number of different failures in the status. The load report must keep room for other problems.
 const FAILURES_SHOWN_MAX: usize = 3;
 
-/// How long a change must last before the announcer acts on it. Elections and reconnecting encoders take less time.
+/// How long a change must last before the announcer acts on it. A leader election or an encoder's reconnect takes less
+/// time, so neither affects the entries.
 const SETTLING_MS: u64 = 10_000;
-/// The time from an addition to the first touch, which brings the title. This is Icecast's value.
+/// The delay between adding an entry and its first update (touch), which sends the title. Icecast uses the same delay.
 const FIRST_TOUCH_MS: u64 = 5_000;
-/// The touch interval if the directory names none. This is Icecast's value.
+/// The interval between updates (touches) if the directory specifies no interval. Icecast uses the same default.
 const DEFAULT_TOUCH_INTERVAL_MS: u64 = 30_000;
 /// The delay after a transient failure. It doubles with each further failure, up to [`RETRY_MAX_MS`].
 const RETRY_FIRST_MS: u64 = 30_000;
-/// Icecast's delay after a network error or a refused touch.
+/// The longest delay before a retry. Icecast waits this long after a network error or a refused touch.
 const RETRY_MAX_MS: u64 = 20 * 60_000;
-/// Icecast's delay after a refused addition.
+/// The delay before a retry after the directory has refused to add an entry. Icecast uses the same delay.
 const REFUSED_ADD_MS: u64 = 2 * 3_600_000;
 
 /// What a node does for the directory.
@@ -38,10 +39,10 @@ const REFUSED_ADD_MS: u64 = 2 * 3_600_000;
 pub(crate) enum Role {
     /// The node adds, touches and removes entries.
     Leader,
-    /// There is no majority, and the node only touches the stored entries. It cannot store a new session, and a mount
-    /// that it sees off air may be on air in another partition.
+    /// The cluster has no majority, so the node only touches the stored entries. It adds no entry, because it cannot
+    /// store a new session. It removes no entry, because a mount that seems off air may be on air in another partition.
     Deputy,
-    /// Another node announces.
+    /// The node sends no requests, because another node announces the mounts.
     Standby,
 }
 
@@ -60,7 +61,7 @@ pub(crate) struct Plan {
     pub(crate) problems: Vec<String>,
 }
 
-/// The announcer's memory. It holds only timing, so a node that takes over can start without it.
+/// The announcer's in-memory state. It holds only timers, so a node that takes over can start with an empty schedule.
 #[derive(Debug, Default)]
 pub(crate) struct Schedule {
     /// The directory to which `timers` apply.
@@ -72,13 +73,13 @@ pub(crate) struct Schedule {
 /// The timing of one mount's requests.
 #[derive(Debug, Default)]
 struct Timers {
-    /// The listing that last failed, when it failed, and when to retry it.
+    /// The last listing whose request failed, the time of the failure, and the time of the retry.
     add: Option<(Listing, u64, u64)>,
     /// A session id, and when to touch that session.
     touch: Option<(String, u64)>,
     /// A session id, and when to remove that session again if it is still stored.
     remove: Option<(String, u64)>,
-    /// The latest `TouchFreq`.
+    /// The interval between touches (`TouchFreq`) that the directory requested most recently.
     touch_interval_ms: Option<u64>,
     added_ms: Option<u64>,
     /// Since when the addition has been waiting for the mount's bit rate to be measured.
@@ -90,7 +91,7 @@ struct Timers {
     failure: Option<String>,
 }
 
-/// The time in `timer` if it is for this session. Otherwise the request is due at once.
+/// Returns the time in `timer` if the timer belongs to `session`. Otherwise returns 0, so the request is due at once.
 fn due_ms(timer: Option<&(String, u64)>, session: &Session) -> u64 {
     timer.filter(|(id, _)| *id == session.id).map_or(0, |(_, due_ms)| *due_ms)
 }
@@ -142,7 +143,8 @@ impl Schedule {
         Plan { actions, problems }
     }
 
-    /// Why nothing can be added, if that is the case. `waiting` mounts have no entry and cannot get one.
+    /// A message that explains why no entry can be added, or `None` if nothing prevents it. `waiting` is the number of
+    /// mounts that have no entry and cannot get one.
     fn obstacle(&self, view: &ClusterView, role: Role, waiting: usize) -> Option<String> {
         if !self.directory.is_empty() && view.settings.domain().is_none() {
             let advice = "run radioctl cluster set domain NAME";
@@ -153,13 +155,13 @@ impl Schedule {
         (waiting > 0).then(|| match role {
             Role::Leader => format!(
                 "the limit of {LISTED_MAX} directory entries is reached, so {waiting} more cannot be added; \
-                 use radioctl edit-mount --public=false to free some"
+                 use radioctl edit-mount --public=false to unlist other mounts"
             ),
             _ => "mounts that have no directory entry are added when a majority of the nodes is back".to_owned(),
         })
     }
 
-    /// One problem for each reason why requests for these mounts fail.
+    /// Returns one problem message for each distinct reason why requests for the mounts in `on_air` fail.
     fn failures(&self, on_air: &BTreeMap<MountName, Broadcast>) -> Vec<String> {
         let mut by_reason: BTreeMap<&str, (&MountName, usize)> = BTreeMap::new();
         for (name, timers) in self.timers.iter().filter(|(name, _)| on_air.contains_key(*name)) {
@@ -186,7 +188,7 @@ impl Schedule {
 }
 
 impl Timers {
-    /// The request that is due for a stored session, and since when.
+    /// Returns the request that is due for a stored session, and the time at which it became due.
     fn next_for_session(
         &mut self,
         role: Role,
@@ -210,7 +212,7 @@ impl Timers {
         self.unmeasured_since_ms = broadcast.kbit_per_s.is_none().then(|| self.unmeasured_since_ms.unwrap_or(now_ms));
         match &self.add {
             Some((failed, _, retry_ms)) if *failed == broadcast.listing => *retry_ms,
-            // The change may fix what the directory refused.
+            // The listing has changed since the failure. Retry soon, because the directory may accept it now.
             Some((_, failed_ms, _)) => failed_ms + SETTLING_MS,
             None => self.unmeasured_since_ms.map_or(0, |since_ms| since_ms + SETTLING_MS),
         }
@@ -248,8 +250,8 @@ impl Timers {
             }
             Err(Failure::Transient(_)) => regular_ms.max(now_ms + self.next_retry_ms()),
             Err(Failure::Refused { .. }) => {
-                // An old entry has probably expired, and is added again soon. A directory that keeps dropping a new
-                // entry gets Icecast's delay.
+                // A refused touch usually means that the entry has expired, so add the mount again soon. If the entry
+                // was added only recently, wait until `RETRY_MAX_MS` after that addition.
                 let retry_ms = regular_ms.max(self.added_ms.map_or(0, |added_ms| added_ms + RETRY_MAX_MS));
                 self.add = Some((broadcast.listing.clone(), now_ms, retry_ms));
                 retry_ms

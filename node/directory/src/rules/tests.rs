@@ -173,7 +173,10 @@ fn new_name_or_directory_replaces_the_entry() {
 fn refused_addition_is_shown_and_waits_two_hours_or_for_a_change() {
     let mut it = Simulation::new();
     assert_eq!(it.run(7_300, REFUSED), ["add@0", "add@7200"]);
-    assert_eq!(it.problems, ["cannot announce /a to the directory http://yp.test: it refused with \"Bad name\""]);
+    assert_eq!(
+        it.problems,
+        ["cannot announce /a to the directory http://yp.test: it rejected the request with \"Bad name\""]
+    );
     it.cluster.mount("/a").title = Some("Good name".into());
     assert_eq!(it.run(7_302, ACCEPTED), ["add@7300"]);
     assert!(it.problems.is_empty());

@@ -1,5 +1,5 @@
-//! Writes the parts of the configuration that make Icecast ask the daemon about encoders and listeners (URL
-//! authentication). `logins` parses these requests.
+//! Writes the parts of the configuration that make Icecast ask the daemon whether to admit an encoder or a listener
+//! (URL authentication). The `logins` module parses these requests.
 
 use std::collections::BTreeSet;
 
@@ -14,19 +14,20 @@ use super::{
     status_page,
 };
 
-/// The maximum number of mounts that accept encoders through Icecast 2.5, which needs authentication settings for each.
+/// The maximum number of mounts that accept encoders through Icecast 2.5. That version needs separate authentication
+/// settings for each mount.
 const INLETS_MAX: usize = 50;
 /// The number of mounts that have their own authentication thread in Icecast 2.4, so that a slow login delays no other
 /// mount. The other mounts share threads, because during a reload new listeners wait 85 ms per thread (measured with
 /// 2.4.4).
 const OWN_THREADS_MAX: usize = 10;
-/// Icecast 2.4 hides unknown paths of up to this many segments. The inlet and the feed of a new hidden mount are
-/// therefore hidden even before the reload.
+/// The configuration always makes Icecast 2.4 hide unknown paths of up to this many segments. The inlet and the feed of
+/// a new hidden mount are therefore hidden even before Icecast reloads.
 const HIDDEN_DEPTH: usize = 3;
-/// The files that Icecast 2.4 serves without asking the daemon. The health check requests the first.
+/// The files that Icecast 2.4 serves without an authentication request. The health check requests `/style.css`.
 const PUBLIC_FILES: [&str; 3] = ["/style.css", "/status.xsl", status_page::PATH];
 
-/// The mounts whose encoders can connect to every version of Icecast.
+/// The mounts that accept encoders through the local Icecast, whichever version of Icecast is installed.
 #[must_use]
 pub fn with_inlets(catalog: &Catalog) -> BTreeSet<MountName> {
     oldest(catalog, INLETS_MAX)
@@ -37,19 +38,19 @@ pub(super) struct Authentication<'a> {
     config: &'a IcecastConfig,
     /// The URL of the daemon's handler.
     url: String,
-    /// The mounts whose inlets have their own section.
+    /// The mounts whose inlets have their own `<mount>` section.
     inlets: BTreeSet<MountName>,
 }
 
 impl<'a> Authentication<'a> {
-    /// Returns `None` if the node has no HTTP server that Icecast could ask.
+    /// Returns `None` if the node has no HTTP server to which Icecast could send authentication requests.
     pub(super) fn new(config: &'a IcecastConfig, catalog: &Catalog) -> Option<Self> {
         let url = format!("http://{}{LOGIN_PATH}", config.http_address?);
         Some(Self { config, url, inlets: oldest(catalog, config.dialect.pick((OWN_THREADS_MAX, INLETS_MAX))) })
     }
 
-    /// Writes the settings inside the section of a feed. Icecast 2.5 also authenticates encoders there, because its
-    /// aliases apply to sources too.
+    /// Writes the authentication settings in a feed's `<mount>` section. Icecast 2.5 also authenticates encoders in
+    /// that section, because it applies aliases to sources too.
     pub(super) fn feed(&self, doc: &mut Doc, name: &MountName, checks_bans: bool) {
         let bans_url = checks_bans.then(|| self.check_url(CHECK_BANS));
         let has_inlet = self.inlets.contains(name);
@@ -99,8 +100,8 @@ impl<'a> Authentication<'a> {
         }
     }
 
-    /// Writes the sections for all other paths of Icecast 2.4: pages, the inlets that share threads, and paths that are
-    /// not mounts. Icecast asks about the last too, so that the daemon can report the rejected encoder.
+    /// Writes Icecast 2.4's sections for all other paths: pages, the inlets that share threads, and paths that are not
+    /// mounts. Paths that are not mounts are authenticated too, so that the daemon can report an encoder that uses one.
     fn other_paths(&self, doc: &mut Doc, catalog: &Catalog) {
         for path in PUBLIC_FILES {
             doc.element("mount", &[("type", "normal")], |doc| doc.leaf("mount-name", path));
@@ -112,7 +113,8 @@ impl<'a> Authentication<'a> {
         let path_url = self.check_url(CHECK_PATH);
         let shared = |doc: &mut Doc| self.urls(doc, &[("stream_auth", &self.url), (LISTENER_ACTION, &path_url)]);
         let others = catalog.mounts.keys().filter(|name| !self.inlets.contains(*name));
-        // A pattern's `*` matches one path segment. The default section cannot hide inlets, because feeds inherit from it.
+        // Write one pattern per path depth, because `*` matches only one segment. The default section cannot hide the
+        // inlets, because the feeds would inherit that setting.
         let depths = others.map(|name| name.as_str().matches('/').count()).chain(1..=HIDDEN_DEPTH);
         for depth in depths.collect::<BTreeSet<_>>() {
             inlet(doc, &"/*".repeat(depth), shared);

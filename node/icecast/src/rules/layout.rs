@@ -17,7 +17,8 @@ pub(super) fn relay_path(mount: &MountName) -> String {
     format!("{STREAM_PREFIX}{}", feed_path(mount))
 }
 
-/// The secret path at which the daemon reads `path` itself, although an alias sends all other clients elsewhere.
+/// The secret path through which the daemon reads Icecast's real `path`. An alias sends requests for `path` itself
+/// elsewhere.
 pub(crate) fn secret_path(path: &str, secret: &str) -> String {
     format!("{STREAM_PREFIX}/admin/{secret}{path}")
 }

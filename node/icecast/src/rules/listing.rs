@@ -7,7 +7,7 @@ use quick_xml::{Reader, escape::unescape, events::Event};
 
 use super::layout::mount_at;
 
-/// What Icecast lists for a listener that sent no user agent.
+/// The user agent that Icecast lists for a listener that sent no `User-Agent` header.
 const NO_USER_AGENT: &str = "Unknown";
 
 /// A listener of Icecast.
@@ -31,7 +31,8 @@ pub(crate) fn listener_counts(listing: &str) -> Result<BTreeMap<MountName, u32>,
     Ok(counts)
 }
 
-/// The feeds and relays that have listeners, and how many. Inlets are left out, because only the daemon reads them.
+/// The path and listener count of each feed and relay that has listeners. Inlets are left out, because only the daemon
+/// reads them.
 pub(crate) fn paths_with_listeners(listing: &str) -> Result<Vec<(String, u32)>, String> {
     let mut paths = Vec::new();
     for mut source in records(listing, "source")? {
@@ -56,8 +57,8 @@ pub(crate) fn listeners(listing: &str) -> Result<Vec<Listener>, String> {
     Ok(records(listing, "listener")?.into_iter().filter_map(listener).collect())
 }
 
-/// For each element with this name, the texts of its children and its attribute `mount`. The keys are in lower case,
-/// because the case differs between versions of Icecast.
+/// Returns one map for each XML element named `element`. The map holds the text of each child element, and the `mount`
+/// attribute. The keys are in lower case, because the case differs between versions of Icecast.
 fn records(xml: &str, element: &str) -> Result<Vec<BTreeMap<String, String>>, String> {
     if !xml.contains("<icestats") {
         return Err("Icecast rejected the request".into());

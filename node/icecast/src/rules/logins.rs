@@ -13,9 +13,10 @@ use autoradio_machine::MountName;
 pub const LOGIN_USER: &str = "icecast";
 /// The response header that carries the result for 2.5. Icecast 2.4 has a default header.
 pub(super) const RESULT_HEADER: &str = "x-icecast-auth-result";
-/// The form's `action` for every client other than an encoder.
+/// The value of the form field `action` for every client other than an encoder.
 pub(super) const LISTENER_ACTION: &str = "listener_add";
-/// The values of the query parameter `check`, which selects the kind of [`AuthRequest`] for such a client.
+/// The values of the query parameter `check`. For a client other than an encoder, the parameter selects the kind of
+/// [`AuthRequest`].
 pub(super) const CHECK_BANS: &str = "bans";
 pub(super) const CHECK_PATH: &str = "path";
 pub(super) const CHECK_STATUS: &str = "status";
@@ -25,7 +26,7 @@ pub(super) const CHECK_STATUS: &str = "status";
 pub enum AuthRequest {
     /// An encoder connects or sends a title.
     Encoder(Login),
-    /// A listener connects while there are bans.
+    /// A listener connects. Icecast sends this request only while the cluster has bans.
     Listener {
         /// The listener's address.
         from: IpAddr,
@@ -42,7 +43,7 @@ pub enum AuthRequest {
 /// An encoder's login.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Login {
-    /// The path that the encoder wants to use. It may not be a mount.
+    /// The path that the encoder wants to use. It is not necessarily the name of a mount.
     pub path: String,
     /// Whether this is a title update rather than a source connection. `None` if unknown: 2.4 marks every source with a
     /// percent-encoded path as a title update.
@@ -78,7 +79,8 @@ impl AuthRequest {
                 _ => None,
             };
         }
-        // The URL names the mount for Icecast 2.5, whose form holds the request's target instead.
+        // Prefer the mount in the URL's query. With Icecast 2.5, the form's `mount` field holds the client's request
+        // target instead.
         let path = head.parameter("mount").map(str::to_owned).or_else(|| field("mount"))?;
         let is_plain = percent_encode(&path, b"/-._") == path;
         Some(Self::Encoder(Login {

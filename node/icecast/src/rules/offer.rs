@@ -1,7 +1,8 @@
 //! Selects the mounts that the local Icecast offers to listeners.
 //!
-//! Icecast does not offer a mount that has listener rules, because only the HTTP server enforces them all. Bans apply to
-//! every mount, so Icecast asks the daemon about each listener instead.
+//! Icecast does not offer a mount that has listener rules, because only the HTTP server can enforce every rule. Bans
+//! are the exception, because they apply to every mount. To enforce bans, Icecast asks the daemon whether to admit each
+//! listener.
 
 use std::collections::BTreeSet;
 
@@ -25,17 +26,19 @@ pub(crate) fn offered(catalog: &Catalog) -> BTreeSet<MountName> {
 }
 
 fn has_no_rules(catalog: &Catalog, name: &MountName) -> bool {
-    // A backend that is only told when listeners leave would miss the listeners of Icecast.
+    // `auth_remove_url` counts as a rule, because that backend would not be notified when a listener leaves Icecast.
     catalog.ruling_mounts(name).iter().all(|(_, mount)| !mount.has_listener_rules() && mount.auth_remove_url.is_none())
 }
 
-/// The mounts on which Icecast can enforce the bans, or `None` if bans exclude no mount.
+/// The mounts on which Icecast can enforce bans. `None` means all mounts: there are no bans, or few enough mounts to
+/// check each.
 fn ban_checked(catalog: &Catalog) -> Option<BTreeSet<MountName>> {
     let is_limited = !catalog.bans.is_empty() && catalog.mounts.len() > BAN_CHECKED_MOUNTS_MAX;
     is_limited.then(|| oldest(catalog, BAN_CHECKED_MOUNTS_MAX))
 }
 
-/// The `count` mounts that were created first. A new mount therefore never displaces one that is in use.
+/// The `count` mounts that were created first. Selecting by age ensures that a new mount never displaces a mount that
+/// is in use.
 pub(super) fn oldest(catalog: &Catalog, count: usize) -> BTreeSet<MountName> {
     let mut mounts: Vec<_> = catalog.mounts.keys().collect();
     mounts.sort_by_cached_key(|name| catalog.created(name));

@@ -2,7 +2,8 @@
 //!
 //! Icecast applies `?mount=` before it runs a stylesheet, and knows only the feed's path. With Icecast 2.4, an alias
 //! therefore sends the request to a stylesheet that prints a file. Icecast first asks the daemon to authenticate the
-//! request, and the daemon writes that file. One thread of Icecast does both steps for one request after another.
+//! request, and the daemon then writes that file. Requests cannot overwrite each other's file, because a single Icecast
+//! thread does both steps for one request at a time.
 
 use autoradio_icy::{paths::STREAM_PREFIX, target::percent_encode};
 use quick_xml::escape::partial_escape;
@@ -18,7 +19,7 @@ pub(crate) const TEXT_FILE: &str = "status.xml";
 /// The stylesheet's path, relative to Icecast's web root. The web root is read-only, and Icecast's user can reach its
 /// working directory only through `/proc`. Icecast rejects `..` in a request, but not in an alias.
 pub(super) const STYLESHEET_PATH: &str = "/../../../../../../proc/self/cwd/status.xsl";
-/// Prints the text in [`TEXT_FILE`].
+/// An XSLT stylesheet that prints the text in [`TEXT_FILE`].
 pub(crate) const STYLESHEET: &str = r#"<xsl:stylesheet version="1.0" xmlns:xsl="http://www.w3.org/1999/XSL/Transform">
 <xsl:output method="text" encoding="UTF-8" media-type="application/json"/>
 <xsl:template match="/"><xsl:value-of select="document('/proc/self/cwd/status.xml')"/></xsl:template>
@@ -32,8 +33,8 @@ pub(crate) fn original_target(mount: Option<&str>, secret: &str) -> String {
     secret_path(PATH, secret) + &query.unwrap_or_default()
 }
 
-/// The contents of [`TEXT_FILE`] for Icecast's original page. The page is edited as text, because Icecast 2.4 sometimes
-/// writes invalid JSON.
+/// Converts Icecast's original page into the contents of [`TEXT_FILE`]. The page is edited as text, because Icecast 2.4
+/// sometimes writes invalid JSON.
 pub(crate) fn text_file(original: &str) -> String {
     let mut parts = original.split(LISTEN_URL_KEY);
     let mut page = parts.next().unwrap_or_default().to_owned();

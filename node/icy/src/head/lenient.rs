@@ -1,10 +1,10 @@
-//! The relaxed rules for the requests of encoders: sources and title updates. They accept what Icecast accepts.
+//! Relaxed parsing rules for source requests and title updates. The rules accept every request that Icecast accepts.
 //!
 //! These rules cannot enable request smuggling, because the server never reads another request from such a connection.
 
 use super::{RequestHead, Version};
 
-/// The starts of the targets of title updates.
+/// The prefixes of the request targets that title updates use.
 const TITLE_TARGETS: [&[u8]; 3] = [b"/admin/metadata?", b"/admin/metadata.xsl?", b"/admin.cgi?"];
 const TITLE_MODE: &[u8] = b"mode=updinfo";
 
@@ -34,11 +34,12 @@ pub(super) fn version(text: &[u8]) -> Option<Version> {
     }
 }
 
-/// Splits the bytes after the request line into headers. Returns them with their length, including the empty line at
-/// the end, or `None` if that line has not arrived. Lines that are not headers are skipped, such as the second line of a
-/// description. `uses_crlf` tells whether the request line ended in CRLF.
+/// Splits the bytes after the request line into headers. Returns the headers and their total length, including the
+/// empty line at the end. Returns `None` if that line has not arrived. Lines that are not headers are skipped, such as
+/// the second line of a description. `uses_crlf` is true if the request line ended in CRLF.
 pub(super) fn headers(bytes: &[u8], uses_crlf: bool) -> Option<(Vec<RawHeader<'_>>, usize)> {
-    // A description may contain an empty line of bare line feeds. The head then goes on to its proper end.
+    // If the request uses CRLF, prefer an empty CRLF line as the end of the head. A stream description may contain two
+    // bare line feeds in a row.
     let proper_end = uses_crlf.then(|| crlf_end(bytes)).flatten();
     let (mut found, mut length) = (Vec::new(), 0);
     for line in bytes.split_inclusive(|byte| *byte == b'\n') {
@@ -52,7 +53,7 @@ pub(super) fn headers(bytes: &[u8], uses_crlf: bool) -> Option<(Vec<RawHeader<'_
     None
 }
 
-/// The offset after the first empty line in CRLF form, provided that only text precedes it.
+/// The offset after the first CRLF CRLF sequence, provided that only text precedes that sequence.
 fn crlf_end(bytes: &[u8]) -> Option<usize> {
     if bytes.starts_with(b"\r\n") {
         return None;
@@ -61,8 +62,8 @@ fn crlf_end(bytes: &[u8]) -> Option<usize> {
     text.windows(4).position(|part| part == b"\r\n\r\n").map(|at| at + 4)
 }
 
-/// As in Icecast, the value ends at a carriage return or NUL. A name with a space is not trimmed but skipped, because a
-/// reverse proxy would not have recognized and replaced that header either.
+/// Parses one header line. As in Icecast, the value ends at a carriage return or NUL. A header whose name contains a
+/// space is skipped instead of trimmed, because a reverse proxy would not have recognized and replaced that header.
 fn header(line: &[u8]) -> Option<RawHeader<'_>> {
     let (name, value) = line.split_at(line.iter().position(|byte| *byte == b':')?);
     if name.is_empty() || !name.iter().all(|byte| super::parse::is_token_byte(*byte)) {
@@ -72,8 +73,8 @@ fn header(line: &[u8]) -> Option<RawHeader<'_>> {
     Some((str::from_utf8(name).ok()?, value))
 }
 
-/// Makes a head unambiguous. Icecast ignores the framing headers, and keeps the last of
-/// several headers with one name.
+/// Removes invalid framing headers and ambiguous duplicates from a head, instead of rejecting the request. This follows
+/// Icecast, which ignores the framing headers and keeps the last of several headers with the same name.
 pub(super) fn normalize(head: &mut RequestHead) {
     head.method.make_ascii_uppercase();
     let is_chunked = head.has_token("transfer-encoding", "chunked");
@@ -96,8 +97,8 @@ pub(super) fn normalize(head: &mut RequestHead) {
     head.headers = kept;
 }
 
-/// The path of the source request that `bytes` starts, even if its head is invalid. `None` for any other request. The
-/// path is empty if the request line has none.
+/// The path of the source request at the start of `bytes`, even if the request's head is invalid. `None` for any other
+/// request. The path is empty if the request line has no path.
 #[must_use]
 pub fn source_path(bytes: &[u8]) -> Option<String> {
     let line = bytes.trim_ascii_start().split(|byte| matches!(byte, b'\r' | b'\n')).next()?;

@@ -15,7 +15,8 @@ impl Polynomial {
     /// RFC 9639 §9.3.
     pub(super) const FLAC: Self = Self { terms: 0x8005, bits: 16 };
 
-    /// Returns how a CRC changes if the CRC of all but the last `bytes` changes by `change`.
+    /// Returns the change (XOR) of a whole frame's CRC. `change` is the change of the header's CRC, and `bytes` is the
+    /// number of bytes after the header.
     pub(super) fn carry(self, mut change: u32, mut bytes: usize) -> u32 {
         let mut power = 1 << 8;
         while bytes > 0 {

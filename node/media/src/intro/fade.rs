@@ -55,7 +55,8 @@ pub(super) fn ogg_flac(stream: &Stream, audio: &Bytes) -> Option<Vec<Bytes>> {
     let mut packets = packets(&audio.slice(..len), stream.serial);
     let first = packets.first_mut()?;
     *first = flac_frame(first)?;
-    // The faded packet is larger, so each packet gets its own page. The counters run backwards from the last page.
+    // Give each packet its own page, because the faded packet is larger. Compute the granule positions and sequence
+    // numbers backwards from the last page.
     let (mut granule, mut sequence, mut rebuilt) = (last.granule()?, last.marks.sequence, Vec::new());
     for packet in packets.iter().rev() {
         if packet.len() >= PAGE_BODY_BYTES_MAX {

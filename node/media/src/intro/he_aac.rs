@@ -4,7 +4,8 @@
 use super::frame_header;
 use crate::Container;
 
-/// How many frames are examined. The end of about one AAC-LC frame in fifty looks like SBR data by chance.
+/// How many frames are examined. One frame is not enough, because about one AAC-LC frame in fifty looks like HE-AAC by
+/// chance.
 pub(super) const FRAMES: usize = 16;
 /// The highest sample rate of the core in HE-AAC streams of up to 48 kHz.
 const CORE_RATE_HZ_MAX: u32 = 24_000;
@@ -12,7 +13,7 @@ const CORE_RATE_HZ_MAX: u32 = 24_000;
 const FILL: usize = 6;
 const ESCAPE: usize = 15;
 const FILL_BYTES_MAX: usize = ESCAPE + 254;
-/// The extension types of SBR data, without and with a checksum, and of padding.
+/// The extension types of a fill element. `SBR` marks SBR data, without and with a checksum. `PADDING` marks padding.
 const SBR: [usize; 2] = [13, 14];
 const PADDING: [usize; 2] = [0, 1];
 /// How many fill elements are searched. Encoders with a constant bit rate put padding after the SBR data.
@@ -31,7 +32,7 @@ pub(super) fn is_he_aac(mut frames: &[u8]) -> bool {
     2 * with_sbr > count
 }
 
-/// The bit offset of the element that ends a frame. That element is three one bits, and only zeros follow it.
+/// The bit offset of the element that ends a frame. That element is the bits `111`, and only zeros follow it.
 fn end_element(frame: &[u8]) -> Option<usize> {
     let last = frame.iter().rposition(|byte| *byte != 0)?;
     (8 * (last + 1) - frame.get(last)?.trailing_zeros() as usize).checked_sub(3)

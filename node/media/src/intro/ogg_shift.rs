@@ -15,21 +15,21 @@ pub(super) struct OggShift {
     granule: i64,
 }
 
-/// The only logical stream of a chain, apart from an index.
+/// The chain's only logical stream, not counting a Skeleton index. `None` if the chain has several streams.
 pub(super) fn audio_stream(header: &Bytes) -> Option<Stream> {
     let mut streams = streams(header).into_iter().filter(|stream| stream.codec != Codec::Skeleton);
     streams.next().filter(|_| streams.next().is_none())
 }
 
 impl OggShift {
-    /// Makes the pages that follow the header `from` follow the header `to`.
+    /// Creates a shift that moves pages from the stream with the header `from` into the stream with the header `to`.
     pub(super) fn between_headers(from: &Bytes, to: &Bytes) -> Option<Self> {
         let (from, to) = (audio_stream(from)?, audio_stream(to)?);
         let sequence = to.sequence.wrapping_sub(from.sequence);
         Some(Self { serial_in: from.serial, serial_out: to.serial, sequence, granule: 0 })
     }
 
-    /// Makes `audio`, which belongs to `stream`, continue at `end`.
+    /// Creates a shift that makes `audio`, which belongs to `stream`, continue directly after `end`.
     pub(super) fn continuing(stream: &Stream, end: StreamEnd, audio: &Bytes) -> Option<Self> {
         let pages = pages(audio);
         let own: Vec<_> = pages.iter().filter(|page| page.marks.serial == stream.serial).collect();
@@ -43,7 +43,7 @@ impl OggShift {
         })
     }
 
-    /// The counters of the output, for these counters of the input.
+    /// Converts the counters `end` of the input stream into the counters of the output stream.
     pub(super) fn end(self, end: StreamEnd) -> StreamEnd {
         StreamEnd {
             time: end.time.saturating_add(self.granule),
@@ -58,7 +58,8 @@ impl OggShift {
         page.with(PageFields { eos: true, ..page.marks })
     }
 
-    /// Shifts whole pages. Also returns whether a new chain begins in them. The new chain is not shifted.
+    /// Shifts the whole pages in `audio`. Also returns whether a new chain begins in these pages. The new chain is not
+    /// shifted.
     pub(super) fn apply(self, audio: &Bytes) -> (Vec<Bytes>, bool) {
         let (mut slices, mut done, mut has_new_chain) = (Vec::new(), 0, false);
         for page in pages(audio) {
@@ -76,7 +77,7 @@ impl OggShift {
         (slices, has_new_chain)
     }
 
-    /// Returns `None` for a page of another stream.
+    /// Shifts one page, and returns its new header and its body. Returns `None` for a page of another stream.
     fn page(self, page: &Page) -> Option<[Bytes; 2]> {
         if page.marks.serial != self.serial_in {
             return None;

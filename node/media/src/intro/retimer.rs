@@ -18,7 +18,7 @@ use crate::{
     webm::cluster::{self, CLUSTER_HEAD},
 };
 
-/// The counters at the end of the audio that a listener has received.
+/// The timestamp and sequence counters at the end of the audio that a listener has received.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct StreamEnd {
     /// Ogg's granule position, WebM's time code, or the number of the next FLAC frame.
@@ -56,8 +56,8 @@ impl Retimer {
         Self(State::Joint { container, header, end })
     }
 
-    /// Whether the rest of the stream needs no rewriting. MP3 and AAC have no timestamps, and a new Ogg chain has its
-    /// own.
+    /// Whether the rest of the stream needs no rewriting. MP3 and AAC have no timestamps, and a new Ogg chain starts
+    /// its own timestamps.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.0, State::Finished)
@@ -87,7 +87,8 @@ impl Retimer {
     }
 }
 
-/// Returns the state that continues at `end`, and the first live audio with a start that does not click.
+/// Joins the first live audio to an intro that ended at `end`. Returns the retimer's next state, and the audio,
+/// adjusted so that it starts without a click.
 ///
 /// Lossy codecs overlap each packet with the previous one, so they fade in by themselves after the intro's silence.
 fn join(container: Container, header: &Bytes, end: StreamEnd, audio: &Bytes) -> Option<(State, Vec<Bytes>)> {
@@ -148,8 +149,9 @@ fn renumber(frame: &Bytes, header: FrameHeader, number: u64) -> Option<[Bytes; 3
     Some([new.into(), frame.slice_ref(body), Bytes::copy_from_slice(&checksum.to_be_bytes())])
 }
 
-/// The length of the first of these whole FLAC frames. A mount log numbers its frames consecutively, so the checksum is
-/// computed only for a header with another number.
+/// The length of the first FLAC frame in `frames`, which holds only whole frames. The frame ends at a header with the
+/// next frame number. A mount log numbers its frames consecutively, so the checksum is computed only if a header has an
+/// unexpected number.
 fn flac_frame_len(frames: &[u8], first: FrameHeader) -> usize {
     let is_next = |at: &usize| {
         let (frame, rest) = frames.split_at(*at);

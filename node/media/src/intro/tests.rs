@@ -1,4 +1,4 @@
-//! Tests of the joint between an intro and the live stream, with hand-built frames.
+//! Tests of the transition from an intro to the live stream, with synthetic frames.
 
 use proptest::prelude::*;
 
@@ -22,7 +22,7 @@ fn concat(cuts: &[Cut]) -> Bytes {
     cuts.iter().flat_map(|cut| cut.data.to_vec()).collect()
 }
 
-/// What a listener receives who starts with `first_header`, and joins `live` at frame `at` after the intro.
+/// Returns the bytes that a listener receives: `first_header`, the intro in `file`, and then `live` from frame `at`.
 fn listen(content_type: &str, file: &[u8], first_header: &Bytes, live: &[Cut], at: usize) -> Vec<u8> {
     let intro = Intro::parse(content_type, &Bytes::copy_from_slice(file)).unwrap();
     let mut cursor = intro.start(content_type, first_header, &concat(&live[at..])).unwrap();

@@ -199,8 +199,8 @@ impl Page {
     }
 
     /// Returns the page with another granule position, serial and sequence number, as a new header and the unchanged
-    /// rest. `patch` receives the XOR of the old and the new header's checksums, and the length of the rest. It
-    /// returns the XOR of the old and the new page's checksums.
+    /// rest. The callback `patch` receives the XOR of the old and new header checksums, and the length of the rest.
+    /// `patch` must return the XOR of the old and new page checksums.
     pub(crate) fn with_shared_body(&self, marks: PageFields, patch: impl Fn(u32, usize) -> u32) -> Option<[Bytes; 2]> {
         let old = self.data.get(..AT_CRC)?;
         let (granule, serial, sequence) =

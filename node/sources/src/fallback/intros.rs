@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A mount's intro, in memory.
 #[derive(Clone, Debug)]
 pub struct LoadedIntro {
-    /// Identifies this version of the intro, also in the next process.
+    /// Identifies this version of the intro. The id stays valid after a handover to a new process.
     pub id: ContentId,
     /// The audio, which all listeners share.
     pub audio: Arc<Intro>,
@@ -77,7 +77,8 @@ pub(super) async fn reconcile(ctx: &Context) {
                 Ok(intro) => drop(ctx.intros.lock().insert(mount.clone(), intro.clone())),
                 Err(_) => drop(ctx.intros.lock().remove(mount)),
             }
-            // One node reports for the cluster: the origin, if the mount has one.
+            // Only one node reports the problem, to avoid duplicates. That node is the mount's origin, if the mount has
+            // an origin.
             if turn(ctx, mount) == 0
                 && let Err(error) = loaded.and_then(|intro| check(ctx, mount, &intro.audio))
             {

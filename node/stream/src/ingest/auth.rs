@@ -11,15 +11,17 @@ use super::{
     password_rehash::Rehash,
 };
 
-/// The number of DJs against whom one title's password is checked. A check takes microseconds, but anyone can cause it.
+/// The maximum number of DJs whose hashes are checked when a title update has a password but no name. A check takes
+/// only microseconds, but any client can trigger the checks.
 const UNNAMED_DJS_MAX: usize = 400;
 
-/// What a password without a mount was sent for.
+/// The purpose of a request that has a password but names no mount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
     /// A source logs in.
     Source,
-    /// A title is set. A DJ's password then needs no name, because Liquidsoap leaves the name out.
+    /// A client updates the title. A DJ's password is then accepted without the DJ's name, because Liquidsoap omits the
+    /// name.
     Title,
 }
 
@@ -55,8 +57,8 @@ impl Ingest {
     }
 
     /// Returns the first candidate whose password belongs to an account of its mount, with the credentials of that
-    /// account. This is for protocols that do not name the mount. It grants nothing: the caller must still
-    /// authenticate, which then needs no slow hash.
+    /// account. This is for protocols that do not name the mount. The result grants no access, so the caller must still
+    /// authenticate. That second check needs no slow hash.
     ///
     /// # Errors
     /// No password is correct, or too many password checks are queued.

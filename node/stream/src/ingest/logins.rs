@@ -1,4 +1,4 @@
-//! The accounts that a login may mean. Programs without a field for the user name send `name:password` or
+//! Finds the accounts to which a login may belong. Programs without a field for the user name send `name:password` or
 //! `name,password` as the password.
 
 use autoradio_cluster::password::is_quick;
@@ -8,7 +8,8 @@ use subtle::ConstantTimeEq;
 /// The characters that may separate a name from its password.
 const SEPARATORS: [char; 2] = [':', ','];
 
-/// One way to read a login. It has no `Debug` implementation, so that no password is logged.
+/// One interpretation of a login, as an account and a password. It has no `Debug` implementation, so that no password
+/// is logged.
 pub(super) struct Reading<'a> {
     /// The DJ's name, or the empty string for the mount's own user. `None` if the login names no user.
     pub(super) account: Option<&'a str>,
@@ -19,8 +20,9 @@ pub(super) struct Reading<'a> {
     pub(super) is_user_valid: bool,
 }
 
-/// The readings of a login, in the order in which to check them. The last one takes the password as it is, so a password
-/// may contain separators. There is one more only if the password starts with the name of an account.
+/// The interpretations of a login, in the order in which to check them. If the password starts with an account's name
+/// and a separator, the first interpretation splits it there. The last interpretation uses the whole password, so a
+/// password may contain separators.
 pub(super) fn readings<'a>(mount: &'a Mount, user: Option<&'a str>, password: &'a str) -> Vec<Reading<'a>> {
     let is_account = |name: &str| name == mount.username || mount.djs.contains_key(name);
     // Prefer the longest name, because a name may contain a comma.
@@ -29,7 +31,8 @@ pub(super) fn readings<'a>(mount: &'a Mount, user: Option<&'a str>, password: &'
     named.into_iter().chain([reading(mount, user, password)]).collect()
 }
 
-/// The readings of a password as that of each DJ. A DJ with a slow hash is included only while on air.
+/// Interprets a password that came without a name as the password of each DJ in turn. A DJ whose hash is slow to verify
+/// is included only while that DJ is on air.
 pub(super) fn unnamed_djs<'a>(
     mount: &'a Mount,
     on_air: Option<&'a str>,

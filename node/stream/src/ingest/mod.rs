@@ -53,7 +53,7 @@ impl Ingest {
         }
     }
 
-    /// Like [`Ingest::report`], for a reason of the protocol's own. The reason must not contain a password.
+    /// Like [`Ingest::report`], for a protocol-specific reason. The reason must not contain a password.
     pub fn report_reason(&self, target: &str, from: IpAddr, reason: &str) {
         self.context().metrics.rejections.record(target, from, reason);
     }

@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 /// The terms on which a listener was admitted to a mount with access rules.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
-    /// The listener's number in requests to an authentication backend.
+    /// The id that identifies the listener in requests to an authentication backend.
     pub id: u32,
     /// When the listener was admitted, in milliseconds since 1970.
     pub since_ms: u64,
-    /// When the listener's time is up, in milliseconds since 1970.
+    /// When the listener's time limit expires, in milliseconds since 1970.
     pub ends_ms: Option<u64>,
     /// The key of the session that several requests share. `None` if the grant is for one connection.
     pub session: Option<u128>,

@@ -85,7 +85,8 @@ struct Entry {
     session: Arc<Session>,
     /// Sends an operator's command to the listener. `None` once a command has been sent.
     command: Option<oneshot::Sender<ListenerCommand>>,
-    /// The version of the access rules that last reviewed the listener, and the time at which that review expires.
+    /// The version of the access rules against which the listener was last checked, and the time at which that check
+    /// expires.
     reviewed: (u64, u64),
 }
 
@@ -179,9 +180,9 @@ impl Audience {
         self.command(range, &ListenerCommand::MoveTo(to), |_, entry| may_move(&entry.session))
     }
 
-    /// Applies version `version` of the access rules. `allowed_until` returns the time up to which a listener may stay,
-    /// or `None` to disconnect the listener. It is called only for listeners who have not passed this version, or whose
-    /// time has come. It must not use the registry.
+    /// Checks the listeners against version `version` of the access rules. `allowed_until` returns the time up to which
+    /// a listener may stay, or `None` to disconnect the listener. The callback runs only for listeners who have not
+    /// been checked against this version, or whose allowed time has expired. The callback must not use the registry.
     pub fn review(
         &self,
         version: u64,

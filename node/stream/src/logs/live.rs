@@ -441,7 +441,7 @@ impl LiveMount {
             seq: newest.seq,
             live: self.live(),
             listeners: self.reported_listeners(),
-            // `Shows::add_listener_peaks` sets it.
+            // `Shows::add_listener_peaks` fills in the peak later.
             listener_peak: 0,
             bitrate_bits_per_s: bitrate,
             codec: self.codec(),

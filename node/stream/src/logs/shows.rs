@@ -165,7 +165,7 @@ impl Shows {
         self.shows.lock().expect(UNPOISONED).iter().filter_map(recent).take(REFUSALS_MAX).collect()
     }
 
-    /// Adds each show's peak listener count to this node's load report, from which the other nodes adopt it.
+    /// Adds each show's peak listener count to this node's load report, so that the other nodes can adopt the peak.
     pub fn add_listener_peaks(&self, loads: &mut BTreeMap<MountName, MountLoad>) {
         for (mount, load) in loads {
             let peak = |show: &Show| (show.peak_epoch == load.epoch).then_some(show.listener_peak);

@@ -14,8 +14,8 @@ use super::error::BodyError;
 
 /// The buffer space reserved for each read from a source.
 const READ_BYTES: usize = 16 * 1024;
-/// How long a source that has reached its `Content-Length` may take to send more. Live encoders send at least once a
-/// second.
+/// How long to wait for more data after a source has sent its declared `Content-Length`. Live encoders send at least
+/// once a second.
 const OVERRUN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Removes the transfer framing from a source's body.
@@ -61,7 +61,7 @@ impl Body {
                 from.read_buf(&mut self.buffer).await?
             } else if self.may_be_unframed {
                 let deadline = *self.overrun_deadline.get_or_insert_with(|| Instant::now() + OVERRUN_TIMEOUT);
-                // The declared body is complete, so a broken connection is an ordinary end.
+                // Treat a timeout or a read error as a normal end, because the declared body is complete.
                 timeout_at(deadline, from.read_buf(&mut self.buffer)).await.ok().and_then(Result::ok).unwrap_or(0)
             } else {
                 0
@@ -76,7 +76,7 @@ impl Body {
         if self.may_be_unframed && self.framing.is_contradicted_by(raw) {
             self.framing = Framing::Unframed;
         }
-        // The first bytes settle whether a body is chunked.
+        // Check a chunked body only once, because its first bytes show whether it really is chunked.
         self.may_be_unframed &= !matches!(self.framing, Framing::Chunked(_));
         Ok(match self.framing.decode(raw)?.as_slice() {
             [piece] => raw.slice(piece.clone()),

@@ -1,4 +1,5 @@
-//! Parses environment files: `NAME=value` lines as in systemd.exec(5), and what people add to them from shell scripts.
+//! Parses environment files: `NAME=value` lines as in systemd.exec(5), plus shell syntax such as `export` and trailing
+//! comments.
 
 use super::{Line, LineError, TextFile, is_blank, trim};
 
@@ -23,8 +24,8 @@ pub struct Assignment {
     pub name: String,
     /// The value without its quotes and comment, or the reason why it is unreadable. Nothing is expanded.
     pub value: Result<String, String>,
-    /// The value as systemd and earlier releases read it: a comment and typographic quotes are part of it. `None` if
-    /// they could not read it.
+    /// The value as systemd and earlier releases read it, including a trailing comment and typographic quotes. `None`
+    /// if the value is invalid under those rules.
     pub verbatim: Option<String>,
 }
 
@@ -60,8 +61,8 @@ fn continued(text: &str, next: Option<&str>, quotes: Quotes) -> Option<usize> {
         let is_variable = |name: &str| name.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_');
         is_skipped(next) || next.split_once('=').is_some_and(|(name, _)| is_variable(bare_name(name)))
     };
-    // A backslash before trailing spaces is an escape in a shell. It continues the line only if the next line cannot
-    // stand alone.
+    // In a shell, a backslash before trailing spaces is an escape. Treat it as a line continuation only if the next
+    // line is not valid on its own.
     let is_escape = visible.len() < text.len() && next.is_none_or(is_separate);
     (!has_comment && !is_escape).then_some(body.len())
 }

@@ -1,11 +1,12 @@
-//! The readings of a password that a user saved or pasted.
+//! The possible interpretations ("readings") of a password that a user saved or pasted.
 //!
-//! A space after a password is usually an accident, but it can be part of the password. Only the server knows which, so
-//! a client tries each reading in turn.
+//! A space after a password is usually an accident, but it can be part of the password. Only the server can tell, so a
+//! client tries each reading in turn.
 
 use super::{LineError, TextFile, trim};
 
-/// The possible readings of a password, most likely first. There is at least one, and none is empty.
+/// The possible readings of a password, such as with and without trailing spaces, most likely first. There is at least
+/// one reading, and no reading is empty.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Password {
     likely: String,
@@ -44,7 +45,8 @@ impl Password {
     pub fn from_file(bytes: &[u8]) -> Result<Self, LineError> {
         let file = TextFile::decode(bytes);
         let line = file.lines().next().map_or(Ok(""), |line| line.check(line.text))?;
-        // A script may have set the password from the same file, including its byte order mark.
+        // Also try the undecoded line. A script may have set the password from the same file, including its byte order
+        // mark.
         let undecoded = std::str::from_utf8(bytes).ok().and_then(|text| text.lines().next());
         let undecoded = undecoded.filter(|text| !line.is_empty() && !text.contains('\0')).unwrap_or_default();
         Self::from_readings([trim(line), line, undecoded, unquoted(trim(line))]).ok_or_else(|| LineError {

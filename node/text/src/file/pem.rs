@@ -2,10 +2,11 @@
 
 use super::{LineError, TextFile, is_blank, trim};
 
-/// Word processors and web pages replace runs of hyphens with longer dashes.
+/// The characters that count as a dash in a PEM marker. Word processors and web pages replace hyphens with longer
+/// dashes.
 const DASHES: [char; 5] = ['-', '‐', '‑', '–', '—'];
 
-/// A marker, or the text between markers and line ends.
+/// A part of a line: a BEGIN marker, an END marker, or other text.
 #[derive(Clone, Copy)]
 enum Part<'a> {
     Begin(&'a str),
@@ -26,10 +27,10 @@ pub fn normalize(bytes: &[u8]) -> Vec<u8> {
     lines.collect::<String>().replace(|c: char| c != '\n' && is_blank(c), " ").into_bytes()
 }
 
-/// Explains why a parser rejected the [`normalize`]d file. Returns `None` if the layout has no mistake.
+/// Explains why a parser rejected the output of [`normalize`]. Returns `None` if the layout has no mistake.
 #[must_use]
 pub fn mistake(bytes: &[u8]) -> Option<LineError> {
-    // DER starts with the tag of a sequence and a long-form length.
+    // Detect the binary DER format, which starts with the tag of a sequence and a long-form length.
     if matches!(bytes, [0x30, 0x81..=0x83, ..]) {
         let reason = "the file is binary (DER or PKCS #12); convert it to PEM with openssl".into();
         return Some(LineError { line: 1, reason });
@@ -65,7 +66,8 @@ fn parts(line: &str) -> Vec<Part<'_>> {
             rest = trim(after);
             continue;
         }
-        // Only an END marker may follow text, so that a section stays commented out by any prefix.
+        // After other text, recognize only an END marker. A BEGIN marker with a prefix such as `#` then stays commented
+        // out.
         let is_end = |at: &usize| matches!(marker(&rest[*at..]), Some((Part::End(_), _)));
         let (text, after) = rest.split_at(rest.find(DASHES).filter(is_end).unwrap_or(rest.len()));
         all.push(Part::Text(text));
@@ -84,7 +86,7 @@ fn marker(text: &str) -> Option<(Part<'_>, &str)> {
         _ => return None,
     };
     let after = closing.trim_start_matches(DASHES);
-    // Leave the last dash of the run to a marker that follows without a gap.
+    // If a BEGIN marker follows without a gap, leave the last dash for that marker.
     let is_joined = after.starts_with("BEGIN") && matches!(part, Part::End(_));
     let last_dash = closing[..closing.len() - after.len()].char_indices().next_back().map_or(0, |(at, _)| at);
     Some((part, if is_joined { &closing[last_dash..] } else { after }))

@@ -12,7 +12,7 @@ pub struct Nearest<'a> {
     pub is_close: bool,
 }
 
-/// Finds the most similar of the `known` names. Case, and the difference between `-` and `_`, are ignored.
+/// Finds the name in `known` that is most similar to `given`. Ignores case, and the difference between `-` and `_`.
 pub fn nearest<'a>(given: &str, known: impl IntoIterator<Item = &'a str>) -> Option<Nearest<'a>> {
     let plain =
         |name: &str| name.chars().take(COMPARED_CHARS_MAX).collect::<String>().to_ascii_lowercase().replace('-', "_");

@@ -15,7 +15,7 @@ pub fn decode(bytes: &[u8]) -> Result<String, LineError> {
     let file = TextFile::decode(bytes);
     let (mut rest, mut clean) = (file.text(), String::with_capacity(file.text().len()));
     while let Some(first) = rest.chars().next() {
-        // The lexer takes a no-break space, and a string that follows it, for one word. So lex one token at a time.
+        // Lex one token at a time, because the lexer would read a no-break space and the string after it as one word.
         if first != '\n' && is_blank(first) {
             clean.push(' ');
             rest = &rest[first.len_utf8()..];
@@ -48,7 +48,8 @@ fn first_token(text: &str) -> (TokenKind, usize) {
 pub fn syntax_error(text: &str, span: Option<Range<usize>>, message: &str) -> LineError {
     let line = line_at(text, span.map_or(0, |span| span.start));
     let content = text.lines().nth(line - 1).unwrap_or_default().trim();
-    // The parser does not point out what is common in text from a web page, a chat or an environment file.
+    // Add a hint for mistakes that are common in text copied from a web page, a chat or an environment file. The
+    // parser's message does not explain them.
     let hint = if message.contains("duplicate") {
         "; an earlier line has the same name, so remove one of the two"
     } else if content.contains(['“', '”', '„', '‘', '’', '«', '»']) {
