@@ -1,4 +1,4 @@
-//! The check of a new listener.
+//! Checks a new listener against the access rules.
 
 use std::{
     net::IpAddr,
@@ -25,7 +25,7 @@ use crate::{
     sessions::{self, Sessions},
 };
 
-/// Listener numbers stay below this value, because backends often store them as 32-bit signed integers.
+/// Listener ids stay below this value, because backends often store them as 32-bit signed integers.
 const IDS: u32 = 1 << 31;
 
 /// Enforces the access rules on one node. Cheap to clone.
@@ -42,7 +42,8 @@ pub(crate) struct Inner {
     pub(crate) backends: Backends,
     pub(crate) sessions: Sessions,
     keys: ArcSwapOption<Keys>,
-    /// Starts at a random value, so that nodes are unlikely to use the same number at the same time.
+    /// The id of the next listener. It starts at a random value, so that nodes are unlikely to use the same id at the
+    /// same time.
     next_id: AtomicU32,
 }
 
@@ -65,7 +66,7 @@ impl Screening {
 }
 
 impl Access {
-    /// Creates the checks of a node. They are complete only after [`Self::start`].
+    /// Creates a node's access checks. Bans and the country database are not loaded until [`Self::start`] is called.
     #[must_use]
     pub fn new(ctx: Context) -> Self {
         Self(Arc::new(Inner {
@@ -103,8 +104,8 @@ impl Access {
             || (applicant.settings.transcode.is_some() && self.0.ctx.raft.with_catalog(inherits))
     }
 
-    /// Applies all rules except the decision of an authentication backend. It has no effect on the listener, so it can
-    /// precede a redirect.
+    /// Applies all rules except the decision of an authentication backend. Screening contacts no backend and starts no
+    /// session, so the caller may still redirect the listener.
     ///
     /// # Errors
     /// A rule rejects the listener.
@@ -112,7 +113,8 @@ impl Access {
         self.screen_uncounted(applicant).await.inspect_err(|denial| self.count(applicant, *denial))
     }
 
-    /// Like [`Self::screen`], for a mount that the listener has not requested yet.
+    /// Whether [`Self::screen`] would accept the listener on a mount that they have not requested yet. A rejection is
+    /// not counted in the metrics.
     pub async fn would_pass(&self, applicant: &Applicant<'_>) -> bool {
         self.screen_uncounted(applicant).await.is_ok()
     }
@@ -128,8 +130,8 @@ impl Access {
             let asked = Box::pin(self.ask_backends(applicant, screening)).await;
             Some(asked.inspect_err(|denial| self.count(applicant, *denial))?)
         };
-        // A backend may grant no time at all. Such a listener must not get the burst. Dropping the pass reports the
-        // departure.
+        // Reject a listener whose backend grants 0 seconds now, before the burst is sent. Create the pass first,
+        // because dropping it sends `listener_remove`.
         let is_over = grant.as_ref().and_then(|grant| grant.ends_ms).is_some_and(|ends_ms| ends_ms <= now_ms());
         let pass = Pass::new(self, grant.map(Arc::new));
         if is_over {
@@ -157,7 +159,7 @@ impl Access {
         tracing::debug!(mount = %applicant.mount, "listener rejected: {denial}");
     }
 
-    /// The keys of the catalog's link secret.
+    /// Returns the keys that derive from the cluster's link secret. They are cached until the secret changes.
     pub(crate) fn keys(&self, catalog: &Catalog) -> Option<Arc<Keys>> {
         let secret = catalog.link_key.as_ref()?;
         self.0.keys.load_full().filter(|keys| keys.secret == *secret).or_else(|| {
@@ -174,7 +176,7 @@ impl Access {
         if !self.is_protected(applicant) {
             return Ok(Screening::default());
         }
-        // Boxed, so that requests for open mounts need no memory for it.
+        // Box this future, so that requests for open mounts use no memory for it.
         Box::pin(self.screen_protected(applicant)).await
     }
 
@@ -234,7 +236,8 @@ impl Access {
     }
 }
 
-/// Verifies the request's link. The link may be signed for any of the ruling mounts.
+/// Verifies the request's link. The link may be signed for the requested mount, or for a mount from which that mount is
+/// derived.
 fn verify_link(
     applicant: &Applicant<'_>,
     rules: &Rules<'_>,
@@ -272,7 +275,7 @@ async fn verify_account(
     Ok(is_valid.then(|| Proof::Account { name: login.user.clone(), hash_id: hash_id(account) }))
 }
 
-/// Chooses the denial that fits the method that the listener tried.
+/// Chooses the denial for missing or wrong credentials, depending on whether the listener tried a login or a link.
 fn missing_credentials(mount: &Mount, has_login: bool, link_denial: Option<Denial>) -> Denial {
     match link_denial {
         _ if mount.require_account && has_login => Denial::WrongLogin,

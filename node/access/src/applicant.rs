@@ -14,7 +14,7 @@ use autoradio_stream::logs::AGENT_CHARS_MAX;
 use crate::keys::{Keys, Login};
 
 /// The maximum length of the query on a mount with access rules. The query is stored for each listener and repeated in
-/// playlists. Icecast limits the whole request to its backend to this length.
+/// playlists. Icecast applies the same limit to its whole request to an authentication backend.
 pub(crate) const QUERY_BYTES_MAX: usize = 4_096;
 /// The query parameter with an encrypted login.
 pub(crate) const LOGIN: &str = "_login";
@@ -30,9 +30,9 @@ const PLAIN: &[u8] = b"-._~!$'()*+,;=:@/?%[]";
 pub struct Applicant<'a> {
     /// The requested mount.
     pub mount: &'a MountName,
-    /// That mount's settings.
+    /// The requested mount's settings.
     pub settings: &'a Mount,
-    /// The request.
+    /// The HTTP request line and headers.
     pub head: &'a RequestHead,
     /// The client, after the headers of trusted proxies have been applied.
     pub client: &'a Client,
@@ -64,7 +64,7 @@ impl<'a> Applicant<'a> {
         self.query_where(|name| self.is_stable(name))
     }
 
-    /// The query without the parameters that autoradio added. An authentication backend receives it.
+    /// The query without the parameters that autoradio added. The authentication backend receives this query.
     pub(crate) fn station_query(&self) -> String {
         self.query_where(|name| self.is_stable(name) && name != PLAYER && name != INTRO)
     }

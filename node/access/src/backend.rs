@@ -30,25 +30,27 @@ use crate::{
     rules::backend::{ADD, Caller, REMOVE, Verdict, verdict},
 };
 
-/// The timeout of one attempt. For a new listener it includes the time in the queue, because players give up after
-/// about this time.
+/// The timeout of one request to a backend. For a new listener, the timeout includes the time in the queue, because
+/// players give up after about this time.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The concurrent requests of one queue. Web servers for PHP often run only a few dozen workers.
+/// The maximum number of concurrent requests per queue. Web servers for PHP often run only a few dozen workers.
 const IN_FLIGHT_MAX: usize = 32;
-/// The new listeners that may wait for one mount's backend. Each of them holds a connection.
+/// The maximum number of new listeners that wait for one mount's backend. Each of them holds a connection.
 const ADDS_MAX: usize = 512;
-/// The departures that may wait for one mount's backend. All listeners of a node can leave at once.
+/// The maximum number of `listener_remove` requests that wait for one mount's backend. The limit is high because all
+/// listeners of a node can leave at once.
 const REMOVES_MAX: usize = 20_000;
-/// The attempts to report a departure, and the delays between them. They last long enough for a backend to restart.
+/// The number of attempts to send `listener_remove`. With the delays below, a backend has time to restart.
 const REMOVE_ATTEMPTS: u32 = 4;
 const REMOVE_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(4));
 /// How long a stopping node continues to report departures.
 const STOP_GRACE: Duration = Duration::from_secs(2);
-/// How long a problem stays in the status after the last failure: if a request has succeeded since, and if none has.
+/// How long `radioctl status` shows a problem after a backend's last failure. The first value applies if a request has
+/// succeeded since that failure, and the second value applies otherwise.
 const PROBLEM_LINGERS: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(600));
 const UNPOISONED: &str = "the backend locks are not poisoned";
 
-/// A mount, an action and a URL.
+/// Identifies a request queue by its mount, its action and the backend's URL.
 type QueueKey = (MountName, &'static str, String);
 
 /// The queues that are in use or have a problem.
@@ -104,7 +106,7 @@ impl Backends {
 }
 
 impl Queue {
-    /// Waits for its turn, and makes one attempt.
+    /// Waits until the queue allows another concurrent request, and sends the request once.
     async fn post(&self, body: &str, authorization: Option<&str>) -> Result<ResponseHead, PostError> {
         let url = Url::parse(&self.key.2)?;
         let _turn = self.in_flight.acquire().await.expect("the semaphore is never closed");
@@ -197,7 +199,8 @@ impl Access {
         let duration_s = left_ms.saturating_sub(grant.since_ms) / 1_000;
         for departure in grant.departures.iter().cloned() {
             let (access, queue) = (self.clone(), self.0.backends.queue(&departure.mount, REMOVE, &departure.url));
-            // A loopback address may use every slot. No departure should be dropped for the sake of fairness.
+            // Acquire the slot as the loopback address, which may use every slot. The limit per client network must not
+            // drop a departure.
             let Ok(slot) = queue.slots.acquire(IpAddr::V4(Ipv4Addr::LOCALHOST)) else {
                 queue.record_failure(&self.0.ctx, &format!("{REMOVES_MAX} requests are waiting"));
                 continue;

@@ -29,9 +29,9 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long one check waits for the file. A slower read continues in the background.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
-/// The maximum size of the file, which is kept in memory. A database of cities has about half this size.
+/// The maximum size of the database file, which is kept in memory. A city database has about half this size.
 const FILE_BYTES_MAX: u64 = 256 << 20;
-/// The number of networks among which a new database must have a country.
+/// The number of networks that are sampled from a new database. The database is rejected if none of them has a country.
 const SAMPLE_NETWORKS: usize = 1_000;
 
 type Database = Reader<Vec<u8>>;
@@ -53,7 +53,7 @@ impl Countries {
         database.lookup(ip.to_canonical()).ok().and_then(|found| code(&found)).map_or(Country::Unknown, Country::Code)
     }
 
-    /// Changes whenever the database does.
+    /// A counter that increases whenever the database is replaced.
     pub(crate) fn version(&self) -> u64 {
         self.version.load(Ordering::Acquire)
     }
@@ -76,7 +76,7 @@ fn code(found: &LookupResult<'_, Vec<u8>>) -> Option<[u8; 2]> {
 #[derive(Default)]
 struct Loader {
     path: String,
-    /// The file that was read last, and the reason if it was not usable.
+    /// Identifies the version of the file that was read last. `error` has the reason if that version was not usable.
     stamp: Option<Stamp>,
     error: Option<String>,
     reading: Option<JoinHandle<Option<Read>>>,
@@ -128,7 +128,7 @@ impl Loader {
         let reading = self.reading.get_or_insert_with(|| spawn_blocking(move || read_if_changed(&path, known)));
         let Ok(read) = timeout(READ_TIMEOUT, reading).await else {
             self.error.get_or_insert_with(|| format!("reading it takes longer than {READ_TIMEOUT:?}"));
-            // Read the file again if this read finds no change, so that the error is cleared.
+            // Forget the stamp, so that the file is read again even if it is unchanged. That read clears the error.
             self.stamp = None;
             return;
         };
@@ -169,7 +169,7 @@ fn read_if_changed(path: &str, known: Option<Stamp>) -> Option<Read> {
         Ok(metadata) => metadata,
         Err(error) => return Some((None, Err(error.to_string()))),
     };
-    // The time of the last change also covers a change of permissions.
+    // Use ctime instead of mtime, so that a change of permissions also causes a reload.
     let stamp = Some((metadata.ino(), metadata.size(), metadata.ctime(), metadata.ctime_nsec()));
     if stamp == known {
         return None;

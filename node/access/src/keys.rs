@@ -38,7 +38,8 @@ pub(crate) struct Keys {
 
 impl Keys {
     pub(crate) fn new(secret: autoradio_machine::LinkKey) -> Self {
-        // The text that a link signs starts with a digit, so no link reveals one of these keys.
+        // Each key is the HMAC of a label. A link's signature never equals such a key, because a link's signed text
+        // starts with a digit and the labels do not.
         let root = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
         let [id, cipher, nonces] =
             ["id", "login cipher", "login nonces"].map(|name| hmac::sign(&root, name.as_bytes()));
@@ -52,8 +53,8 @@ impl Keys {
         }
     }
 
-    /// Encrypts a login for use in a URL. The nonce derives from the login, because HLS players expect a segment to have
-    /// the same URL in every playlist.
+    /// Encrypts a login for use in a URL. The nonce derives from the login, so equal logins give equal URLs. HLS
+    /// players expect a segment to have the same URL in every playlist.
     pub(crate) fn encrypt_login(&self, login: &Login) -> String {
         let mut bytes = format!("{}:{}", login.user, login.password).into_bytes();
         let nonce: [u8; NONCE_LEN] = prefix(&hmac::sign(&self.nonces, &bytes));

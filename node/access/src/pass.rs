@@ -7,12 +7,12 @@ use autoradio_stream::logs::{Grant, Session};
 
 use crate::Access;
 
-/// Guard for an admitted listener. Dropping it sends `listener_remove` to the mount's authentication backend. The pass
-/// of a session instead keeps that session alive.
+/// Guard for an admitted listener. Dropping it sends `listener_remove` to the mount's authentication backend. If the
+/// listener belongs to a session, the guard instead keeps that session alive until it is dropped.
 #[derive(Default)]
 pub struct Pass {
     grant: Option<Arc<Grant>>,
-    /// Set only if the end of the pass has an effect.
+    /// Set only if dropping the pass must release a session or send `listener_remove`.
     access: Option<Access>,
 }
 
@@ -31,7 +31,8 @@ impl Pass {
         self.grant.clone()
     }
 
-    /// Ends the pass without a report. The next process reports the listener's departure.
+    /// Drops the pass without sending `listener_remove`. After the handover, the next process reports the listener's
+    /// departure.
     pub fn hand_over(mut self) {
         self.access = None;
     }

@@ -13,15 +13,17 @@ use crate::{
     rules::{Rules, has_rules},
 };
 
-/// How often time limits and the ends of bans are checked.
+/// How often time limits and the expiry of bans are checked.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The shortest time between two reviews. An import changes the rules many times in a row.
+/// The minimum time between two reviews. It batches the changes of an import, which modifies the rules many times in a
+/// row.
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
 
-/// A listener who seems to have connected further in the future than this did so before the clock was set back.
+/// How far in the future a listener's connection time may lie. A later time means that the clock was set back after the
+/// listener connected.
 const CLOCK_STEP_MS: u64 = 1_000;
 
-/// The rules that were applied last.
+/// The state of the task that reviews connected listeners. It holds the rules that were applied last.
 struct Reviewer {
     access: Access,
     catalog: Catalog,
@@ -96,12 +98,14 @@ impl Reviewer {
         let (access, now_ms) = (&self.access, now_ms());
         let key_id = access.keys(&self.catalog).map(|keys| keys.id);
         access.0.ctx.audience.review(self.version, now_ms, |mount, session| {
-            // A listener who was admitted under newer rules waits for the next review.
+            // Skip a listener who connected after the catalog was read, because newer rules may have admitted them. The
+            // next review checks that listener.
             if (self.read_ms..=now_ms + CLOCK_STEP_MS).contains(&session.since_ms) {
                 return Some(0);
             }
             match access.check_connected(&Rules::new(&self.catalog, mount, key_id), session, now_ms) {
-                // A missing file does not disconnect anybody. The listener is checked when a database has been loaded.
+                // A missing country database disconnects no listener. The listener is checked again when a database has
+                // been loaded.
                 Ok(ends_ms) | Err((Denial::NoCountryDatabase, ends_ms)) => Some(ends_ms.unwrap_or(u64::MAX)),
                 Err((denial, _)) => {
                     access.0.ctx.metrics.count_disconnect(denial);
@@ -114,7 +118,7 @@ impl Reviewer {
 }
 
 impl Access {
-    /// Moves a mount's listeners to another mount. Listeners whom that mount's rules do not admit stay where they are.
+    /// Moves a mount's listeners to another mount. Listeners who do not satisfy the destination's rules are not moved.
     /// Returns the number of moved listeners.
     #[must_use]
     pub fn move_listeners(&self, from: &MountName, to: &MountName) -> u32 {
@@ -123,7 +127,7 @@ impl Access {
         self.0.ctx.audience.move_all(from, to.clone(), |session| self.check_connected(&rules, session, now_ms).is_ok())
     }
 
-    /// Checks a connected listener. Both results include the time at which the listener's time is up, if it is known.
+    /// Checks a connected listener. Both `Ok` and `Err` include the end of the listening time, if it is known.
     fn check_connected(
         &self,
         rules: &Rules<'_>,

@@ -55,7 +55,7 @@ impl<'a> Rules<'a> {
         Self { catalog, mounts: catalog.ruling_mounts(mount), key_id }
     }
 
-    /// Whether one of the ruling mounts has this property.
+    /// Whether the mount, or a mount from which it is derived, has this property.
     pub(crate) fn any(&self, property: impl Fn(&Mount) -> bool) -> bool {
         self.mounts.iter().any(|(_, mount)| property(mount))
     }
@@ -78,7 +78,8 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Whether the proofs satisfy the ruling mount at `index`. One of the methods that the mount accepts is enough.
+    /// Whether the proofs satisfy the rules of `self.mounts[index]`. One valid link, account or backend approval is
+    /// enough, if the mount accepts that method.
     pub(crate) fn is_satisfied(&self, index: usize, proofs: &[Proof]) -> bool {
         let (name, mount) = self.mounts[index];
         let satisfies = |proof: &Proof| match proof {
@@ -98,13 +99,15 @@ impl<'a> Rules<'a> {
         !needs_credentials(mount) || proofs.iter().any(satisfies)
     }
 
-    /// When the time is up for a listener who started at `since_ms`. `granted_ms` is an end that was set earlier.
+    /// The end of the listening time for a listener who started at `since_ms`. The result is never later than
+    /// `granted_ms`, which is the end that was set at admission.
     pub(crate) fn ends_ms(&self, since_ms: u64, granted_ms: Option<u64>) -> Option<u64> {
         let limits = self.mounts.iter().filter_map(|(_, mount)| mount.max_listen_time_ms);
         limits.map(|limit_ms| since_ms.saturating_add(limit_ms.into())).chain(granted_ms).min()
     }
 
-    /// Checks the credentials and the time of an admitted listener. Returns when the listener's time is up.
+    /// Checks an admitted listener's credentials and time limit. Returns the end of the listening time, if there is a
+    /// limit.
     pub(crate) fn check_grant(&self, grant: &Grant, now_ms: u64) -> Result<Option<u64>, Denial> {
         if !(0..self.mounts.len()).all(|index| self.is_satisfied(index, &grant.proofs)) {
             return Err(Denial::Revoked);

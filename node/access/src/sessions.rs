@@ -1,7 +1,8 @@
 //! Admits players that send many requests, possibly to different nodes: HLS players and the web player.
 //!
-//! The first request starts a session. A node that does not know a session asks its keepers (`rules/sessions.rs`). The
-//! player is therefore authenticated once, and its listening time continues on every node.
+//! The first request starts a session. A node that does not know a session requests it from the session's keepers, the
+//! two nodes that store it (`rules/sessions.rs`). The player is therefore authenticated once, and its listening time
+//! continues on every node.
 
 use std::{
     collections::BTreeMap,
@@ -38,10 +39,10 @@ use crate::{
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout of a request to a keeper. A report that times out is not retried, because the next one replaces it.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
-/// A message to a keeper is closed when it reaches this size, which keeps it far below gRPC's limit.
+/// The size at which a report to a keeper is split into another message. It is far below gRPC's message limit.
 const MESSAGE_BYTES: usize = 256 << 10;
-/// Rejected requests keep a session for this long after its time is up. Otherwise a player that retries would start a
-/// new session.
+/// How long rejected requests keep a session alive after its listening time has ended. Otherwise the session would
+/// expire, and a player that retries would start a new session.
 const RETRIES_MS: u64 = 60_000;
 
 /// This node's sessions.
@@ -79,7 +80,7 @@ impl Access {
         let joined = if self.is_banned(applicant.ip(), applicant.user_agent()) {
             Err(Denial::Banned)
         } else if self.is_protected(applicant) {
-            // Boxed, so that requests for open mounts need no memory for it.
+            // Box this future, so that requests for open mounts use no memory for it.
             Box::pin(self.join_protected(applicant)).await
         } else {
             Ok(Pass::default())
@@ -101,7 +102,7 @@ impl Access {
         sessions.iter().filter_map(differing).collect()
     }
 
-    /// The sessions, for the next process.
+    /// Serializes all sessions for the handover to the next process.
     #[must_use]
     pub fn save_sessions(&self) -> Bytes {
         let (all, now_ms) = (self.table().all(), now_ms());
@@ -248,8 +249,9 @@ impl Access {
     }
 }
 
-/// Identifies a player. The key covers the mounts that have rules, not the requested mount, so that the variants of an
-/// HLS stream share a session. It also covers the account's password hash, so that a new password starts a new session.
+/// Identifies a player. Its session key covers the mounts that have rules, not the requested mount, so that the
+/// variants of an HLS stream share a session. The key also covers the account's password hash, so that a new password
+/// starts a new session.
 fn session_key(applicant: &Applicant<'_>, rules: &Rules<'_>, keys: Option<&Keys>) -> SessionKey {
     let (mut hash, login) = (digest::Context::new(&SHA256), applicant.login(keys).unwrap_or_default());
     let mut add = |text: &str| {
@@ -277,7 +279,8 @@ fn key_of(session: &SharedSession) -> Option<SessionKey> {
     Some(SessionKey::from_be_bytes(session.key[..].try_into().ok()?))
 }
 
-/// The time of the last request travels as an age, so that it does not depend on the nodes' clocks.
+/// Encodes a session for another node or process. The time of the last request is sent as an age, so that it does not
+/// depend on the nodes' clocks.
 fn encode(record: &Record, now_ms: u64) -> Option<SharedSession> {
     let grant = rmp_serde::to_vec_named(&*record.grant);
     Some(SharedSession {

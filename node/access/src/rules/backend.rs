@@ -11,7 +11,7 @@ pub(crate) const ADD: &str = "listener_add";
 /// The action of the request for a listener who has left.
 pub(crate) const REMOVE: &str = "listener_remove";
 
-/// The data about a listener that both requests contain.
+/// The data about a listener that both `listener_add` and `listener_remove` contain.
 pub(crate) struct Caller<'a> {
     pub(crate) applicant: Applicant<'a>,
     pub(crate) login: Option<&'a Login>,
@@ -37,13 +37,14 @@ impl Caller<'_> {
         Some(Departure { mount: name.clone(), url, form: self.form(REMOVE, name), authorization: self.authorization() })
     }
 
-    /// As in Icecast, a backend whose URL has no credentials receives the listener's.
+    /// The `Authorization` header with the listener's login. As in Icecast, a backend receives this header if its own
+    /// URL has no credentials.
     pub(crate) fn authorization(&self) -> Option<String> {
         self.login.map(Login::authorization)
     }
 
-    /// The field `mount` names the mount that has the backend, because a backend does not know the paths of HLS or of
-    /// derived mounts.
+    /// Builds the form fields that both actions share. The field `mount` names the mount on which the backend is
+    /// configured, because a backend does not know the paths of HLS or of derived mounts.
     fn form(&self, action: &str, name: &MountName) -> String {
         let query = self.applicant.station_query();
         let target = if query.is_empty() { url_path(name) } else { format!("{}?{query}", url_path(name)) };
@@ -78,7 +79,7 @@ pub(crate) enum Verdict {
     Failed,
 }
 
-/// Reads the response to `listener_add`. As in Icecast, a header decides, whatever the status is.
+/// Reads the response to `listener_add`. As in Icecast, an admitting header counts regardless of the status code.
 pub(crate) fn verdict(mount: &Mount, response: &ResponseHead) -> Verdict {
     let is_admitted = match mount.auth_header.as_deref().map(split_header) {
         // Icecast compares only the start of a configured header.

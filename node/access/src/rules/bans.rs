@@ -6,7 +6,7 @@ use aho_corasick::AhoCorasick;
 use autoradio_machine::{BanTarget, Bans};
 use ipnet::IpNet;
 
-/// The bans that are active at one time.
+/// An index of the bans that were active when it was built.
 #[derive(Debug, Default)]
 pub struct BanIndex {
     ipv4: Ranges<u32>,

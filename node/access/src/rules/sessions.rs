@@ -1,7 +1,7 @@
-//! The table of sessions. A session joins the separate requests of one HLS player or web player.
+//! The table of sessions. A session groups the separate requests of one HLS player or web player.
 //!
-//! Each node has the sessions that it serves. Two nodes, the session's *keepers*, also have the session, whichever
-//! nodes serve it. The first keeper reports the end of the session to the authentication backend.
+//! Each node stores the sessions that it serves. Each session is also stored on two nodes that its key selects, called
+//! its *keepers*. The first keeper reports the end of the session to the authentication backend.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -21,7 +21,7 @@ const RENEW_INTERVAL_MS: u64 = 3_000;
 pub(crate) const OWN_SESSIONS_MAX: usize = 50_000;
 /// The maximum size of the table. It also holds the sessions that started on other nodes.
 const SESSIONS_MAX: usize = 4 * OWN_SESSIONS_MAX;
-/// With two keepers, a session survives the death of one node.
+/// The number of nodes that store a copy of each session. With two keepers, a session survives the death of one node.
 const KEEPERS: usize = 2;
 
 /// A hash of a player's address, user agent and credentials.
@@ -48,7 +48,7 @@ impl Record {
 
 struct Entry {
     record: Record,
-    /// Whether this node has served a request that the keepers do not know of.
+    /// Whether this node has served a request that it has not yet reported to the keepers.
     is_unreported: bool,
     /// Limits the sessions that one network starts on this node.
     _slot: Option<FairPermit>,
@@ -88,7 +88,7 @@ impl SessionTable {
     }
 
     /// Adds or updates a session. `slot` is set for a session that starts on this node. If the table has a different
-    /// session with the same key, one of the two ends, and is returned.
+    /// session with the same key, only one of the two sessions continues. The other session ends and is returned.
     pub(crate) fn merge(&mut self, record: Record, slot: Option<FairPermit>, now_ms: u64) -> Option<Record> {
         let is_full = self.entries.len() >= SESSIONS_MAX && slot.is_none();
         match self.entries.get_mut(&record.key).map(|entry| &mut entry.record) {
@@ -105,7 +105,7 @@ impl SessionTable {
         }
     }
 
-    /// Renews the sessions that are held, and returns the sessions to report to their keepers.
+    /// Renews the sessions that have a request in flight, and returns the sessions to report to their keepers.
     pub(crate) fn take_unreported(&mut self, now_ms: u64) -> Vec<Record> {
         let is_due = |key: &SessionKey| {
             self.entries.get(key).is_some_and(|it| it.record.last_seen_ms + RENEW_INTERVAL_MS <= now_ms)
@@ -135,8 +135,8 @@ impl SessionTable {
     }
 }
 
-/// A session's keepers among `nodes`, the first keeper first. With rendezvous hashing, the second keeper becomes the
-/// first when the first dies.
+/// Selects a session's keepers from `nodes`, in order of rank. Rendezvous hashing ensures that the second keeper moves
+/// up when the first keeper dies.
 pub(crate) fn keepers(nodes: &[NodeId], key: SessionKey) -> Vec<NodeId> {
     let seed = u64::try_from(key >> u64::BITS).unwrap_or_default();
     let mut ranked = nodes.to_vec();

@@ -12,7 +12,7 @@ fn name(path: &str) -> MountName {
     MountName::parse(path).unwrap()
 }
 
-/// `/a` with these settings, its transcoding `/low`, and `/b` with the same settings.
+/// Builds a catalog in which `/a` and `/b` have these settings, and `/low` is transcoded from `/a`.
 fn catalog(settings: Mount) -> Catalog {
     let (mut catalog, settings) = (Catalog::default(), Arc::new(settings));
     let low = Mount { transcode: Some(Transcode::new(name("/a"), Codec::Aac)), ..Mount::default() };
