@@ -18,7 +18,7 @@ use crate::{
 
 /// Maximum size of a file of bans. It is enough for the cluster's limit of 100,000 bans, each with a comment.
 const FILE_BYTES_MAX: u64 = 32 << 20;
-/// Starts a line of a file that bans a user agent.
+/// In a file of bans, the label at the start of a line that bans a user agent.
 const USER_AGENT_LABEL: &str = "user-agent";
 
 /// Subcommands of `ban`.
@@ -51,7 +51,7 @@ pub(crate) struct BanTargets {
     /// IP addresses or networks, such as 203.0.113.9 or 2001:db8::/32
     #[arg(value_name = "ADDRESS", value_parser = BanTarget::network)]
     networks: Vec<BanTarget>,
-    /// Every user agent that contains this text, in any case (can be repeated)
+    /// Every user agent that contains this text, ignoring case (can be repeated)
     #[arg(long, value_name = "TEXT", value_parser = BanTarget::user_agent)]
     user_agent: Vec<BanTarget>,
     /// A file, or - for standard input, with one address, network or "user-agent: TEXT" per line
@@ -77,7 +77,7 @@ impl BanTargets {
 }
 
 fn parse_file(bytes: &[u8]) -> Result<Vec<BanTarget>, LineError> {
-    // Published block lists also start comments with a semicolon.
+    // Also skip lines that start with a semicolon, which published block lists use for comments.
     TextFile::decode(bytes).entries().filter(|line| !line.text.starts_with(';')).map(|line| parse_line(&line)).collect()
 }
 

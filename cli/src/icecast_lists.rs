@@ -13,7 +13,7 @@ pub(crate) struct List<T> {
     pub(crate) errors: Vec<LineError>,
 }
 
-/// Reads the password hashes by name. If a name occurs twice, its first line counts.
+/// Parses an htpasswd file into password hashes by user name. If a name occurs twice, its first line is used.
 pub(crate) fn accounts(bytes: &[u8]) -> List<BTreeMap<String, String>> {
     let (mut entries, mut errors) = (BTreeMap::new(), Vec::new());
     for line in TextFile::decode(bytes).entries() {
@@ -40,7 +40,7 @@ fn account(line: Line<'_>) -> Result<(&str, String), LineError> {
     Ok((name, hash))
 }
 
-/// Reads addresses and networks. Icecast-KH also has patterns such as `203.0.113.*`.
+/// Parses a `<deny-ip>` file of addresses and networks. It also accepts Icecast-KH's patterns, such as `203.0.113.*`.
 pub(crate) fn bans(bytes: &[u8]) -> List<BTreeSet<BanTarget>> {
     let (mut entries, mut errors) = (BTreeSet::new(), Vec::new());
     for line in TextFile::decode(bytes).entries() {

@@ -20,7 +20,8 @@ use crate::{
 
 /// Maximum size of an htpasswd file. It is enough for the cluster's limit of 100,000 accounts with the longest names.
 const HTPASSWD_BYTES_MAX: u64 = 32 << 20;
-/// Passwords per request. The node hashes each one slowly, and must finish within the timeout of one call.
+/// Maximum number of passwords per request. Hashing is slow, and the node must hash them all before the request times
+/// out.
 const PASSWORDS_PER_REQUEST: usize = 20;
 
 /// Subcommands of `listener`.
@@ -54,7 +55,7 @@ pub(crate) enum ListenerCommand {
         #[arg(short, long)]
         yes: bool,
     },
-    /// Add the accounts of an htpasswd file of Icecast (MD5 or bcrypt); exits with 1 if a line is unusable
+    /// Add the accounts from an Icecast htpasswd file (MD5 or bcrypt); exits with 1 if a line is unusable
     Import {
         /// The mount's path
         mount: String,
@@ -126,7 +127,7 @@ impl Session {
         let accounts: Vec<_> = list.entries.into_iter().map(account).collect();
         if accounts.is_empty() {
             let reason = problems.first().map_or("the file has no accounts", String::as_str);
-            return Err(CliError::Usage(format!("{}: {reason}; give an htpasswd file of Icecast", file.display())));
+            return Err(CliError::Usage(format!("{}: {reason}; expected an Icecast htpasswd file", file.display())));
         }
         let reply = self.add_listeners(mount, accounts, replace).await?;
         problems.extend(reply.rejected.iter().map(|it| format!("{}: {}", it.name, it.reason)));

@@ -65,7 +65,7 @@ impl Session {
     }
 }
 
-/// The only line that is not blank or a comment.
+/// Reads the URL, which must be the only line that is neither blank nor a comment.
 fn url_in(bytes: &[u8]) -> Result<String, LineError> {
     let file = TextFile::decode(bytes);
     let mut lines = file.entries();

@@ -6,14 +6,14 @@ use autoradio_machine::Setting;
 use autoradio_proto::admin::{MountSettings, SettingInfo};
 use autoradio_settings::{ALL, Json};
 
-/// The advice for anything that such a node cannot store.
+/// The advice for a setting that a node below feature level 5 cannot store.
 pub(super) const ADVICE: &str = "the node runs an older version; upgrade all nodes, and try again";
 
 /// The mount settings that existed before feature level 5.
 const SETTINGS: &str = "burst hold max-listeners public title description genre url charset source-timeout chain sid \
     fallback fallback-after silence-after hls-aac variants relay transcode";
 
-/// Whether the node that listed these cluster settings is such a node.
+/// Whether the node that listed these cluster settings is below feature level 5.
 pub(super) fn is_old(settings: &[SettingInfo]) -> bool {
     settings.iter().all(|setting| setting.name != Setting::ExtraHttpPorts.name())
 }
@@ -22,7 +22,7 @@ pub(super) fn knows(setting: &str) -> bool {
     SETTINGS.split(' ').any(|known| known == setting)
 }
 
-/// The first setting that is given and that such a node would ignore.
+/// The first of the given settings that a node below feature level 5 would ignore.
 pub(super) fn unknown_setting(settings: &MountSettings) -> Option<&'static str> {
     let json = Json::from(settings);
     ALL.iter().find(|it| !knows(it.name) && it.value_in(json.object()).is_some()).map(|it| it.name)

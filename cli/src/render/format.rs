@@ -45,7 +45,7 @@ pub(super) fn ffmpeg_options(mount: &MountInfo) -> String {
     let (encoder, container) = match codec(mount).unwrap_or(Codec::Mp3) {
         Codec::Mp3 => ("libmp3lame -b:a 128k", "audio/mpeg -f mp3"),
         Codec::Aac => ("aac -b:a 128k", "audio/aac -f adts"),
-        // A fixed bit rate fails at low sample rates.
+        // Set a quality, because libvorbis rejects a fixed bit rate at low sample rates.
         Codec::Vorbis => ("libvorbis -q:a 4", container),
         Codec::Opus => ("libopus -b:a 96k", container),
         Codec::Flac => ("flac", container),
@@ -54,11 +54,11 @@ pub(super) fn ffmpeg_options(mount: &MountInfo) -> String {
     format!("-vn {}-c:a {encoder} -content_type {container}", layout(mount).unwrap_or_default())
 }
 
-/// The options for a description such as `mp3 44100 Hz stereo`.
+/// The ffmpeg options for the sample rate and channels in a codec description such as `mp3 44100 Hz stereo`.
 fn layout(mount: &MountInfo) -> Option<String> {
     let (before, after) = mount.codec.split_once(" Hz ")?;
     let rate_hz: u32 = before.rsplit(' ').next()?.parse().ok()?;
-    // Opus always has 48 kHz. Its header states the rate of the encoder's input.
+    // Opus always has 48 kHz. The rate in an Opus header is only that of the encoder's input.
     let rate_hz = if codec(mount) == Some(Codec::Opus) { 48_000 } else { rate_hz };
     let channels: u8 = match after.split(' ').next()? {
         "mono" => 1,

@@ -1,4 +1,4 @@
-//! How to listen to a mount: its URLs, the web player, and what listeners need besides.
+//! How to listen to a mount: its URLs, the web player, and the rules that listeners must satisfy.
 
 use autoradio_proto::admin::{MountInfo, MountSettings};
 use autoradio_text::shell;
@@ -30,7 +30,7 @@ fn aac_reason(codec: Option<Codec>, url: &str) -> Option<String> {
         Some(Codec::Aac) => return None,
         Some(Codec::Mp3) => "The web player plays MP3, but browsers need AAC to open the HLS URL.".into(),
         Some(Codec::Vorbis) => format!("Vorbis cannot be sent as HLS, so {url}.m3u8 needs AAC."),
-        Some(Codec::Opus | Codec::Flac) => "Some browsers cannot play this codec, or open its HLS URL.".into(),
+        Some(Codec::Opus | Codec::Flac) => "Some browsers cannot play this codec or cannot open the HLS URL.".into(),
         None => "Browsers can open the HLS URL only if the source sends AAC.".into(),
     })
 }
@@ -59,7 +59,7 @@ fn player(mount: &MountInfo, url: &str) -> String {
     let query = if is_private { " query=\"expires=TIME&amp;signature=HEX\"" } else { "" };
     let escape = |text: &str| sanitize::line(&text.replace('&', "&amp;").replace('"', "&quot;").replace('<', "&lt;"));
     format!(
-        "\nWeb player (on an HTTPS page, write https)\n  <script src=\"{}/player.js\"></script>\n  <autoradio-player mount=\"{}\"{query}></autoradio-player>\n",
+        "\nWeb player (on an HTTPS page, change http to https)\n  <script src=\"{}/player.js\"></script>\n  <autoradio-player mount=\"{}\"{query}></autoradio-player>\n",
         escape(server),
         escape(&mount.name)
     )

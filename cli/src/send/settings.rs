@@ -38,7 +38,8 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    /// Merges the sources. `warn` receives a message for each ignored line of the file.
+    /// Merges the command line, the environment file and the environment. `warn` receives a message for each ignored
+    /// line of the file.
     pub(super) fn read(
         args: &SendArgs,
         env: impl Fn(&str) -> Option<String>,
@@ -89,7 +90,8 @@ fn is_from_drop_in(line: &Assignment, inherited: &str) -> bool {
     !is_unit_default && line.verbatim.as_ref().is_some_and(|verbatim| verbatim != inherited)
 }
 
-/// The readings of a password. What looks like a comment or a typographic quote may be part of it.
+/// Returns the possible interpretations of a password line. Text that looks like a comment or a typographic quote may
+/// be part of the password.
 fn password(line: &Assignment) -> Result<Option<Password>, &str> {
     match (&line.value, &line.verbatim) {
         (Err(reason), None) => Err(reason),

@@ -41,7 +41,7 @@ pub(super) struct Config<'a> {
 }
 
 impl<'a> Config<'a> {
-    /// Indexes the file. `more` names further mounts.
+    /// Indexes the file. `more` lists the additional mounts from `--mount`.
     pub(super) fn new(
         root: Element<'a>,
         more: &[String],
@@ -128,7 +128,7 @@ impl<'a> Config<'a> {
         self.own_elements(name).map(Element::line).min()
     }
 
-    /// Records that one note covers all elements of a mount that is not imported.
+    /// Marks all elements of a skipped mount as reported, so that they get no notes of their own.
     pub(super) fn mark_reported(&self, name: &str) {
         self.own_elements(name).for_each(Element::mark_reported);
     }

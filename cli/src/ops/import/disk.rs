@@ -16,7 +16,7 @@ use crate::icecast_lists::{self as lists, List};
 
 /// Maximum size of an htpasswd or `<deny-ip>` file. It allows for the 100,000 entries that a cluster can store.
 const LIST_BYTES_MAX: u64 = 16 << 20;
-/// Maximum number of a list's unusable lines that get their own note. More suggest that it is the wrong file.
+/// Maximum number of notes about unusable lines in one file. A file with more such lines is probably the wrong file.
 const NOTED_LINES_MAX: usize = 100;
 /// The web root of an Icecast whose configuration has none.
 const DEFAULT_WEBROOT: &str = "/usr/local/icecast/webroot";
@@ -69,7 +69,7 @@ impl<'a> Disk<'a> {
         self.webroot.insert(webroot).join(name.trim_start_matches('/'))
     }
 
-    /// Reads an htpasswd file. Its unusable lines are noted the first time.
+    /// Reads an htpasswd file. Notes about unusable lines are added only when the file is first read.
     pub(super) fn password_file(&mut self, name: &str, notes: &mut Vec<String>) -> Result<Arc<PasswordFile>, String> {
         let read = |path: &PathBuf| {
             let list = lists::accounts(&read_list(path)?);

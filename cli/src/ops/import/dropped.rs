@@ -1,6 +1,7 @@
 //! Reports every element and attribute that the import has not used. No IO.
 //!
-//! The report comes from the marks in the tree, not from a list of known elements. The table here only adds advice.
+//! The import marks each element that it uses, and this module reports the unmarked elements. The table `ADVICE` only
+//! adds advice to the notes.
 
 use std::collections::HashMap;
 
@@ -8,14 +9,15 @@ use autoradio_text::file::trim;
 
 use super::xml::Element;
 
-/// Maximum length of a name or value that a note quotes, in characters. Icecast's longest name has 24.
+/// Maximum length of a name or value that a note quotes, in characters. Icecast's longest name has 24 characters.
 const QUOTED_CHARS_MAX: usize = 64;
 /// Attributes that identify their element and are never secret.
 const SHOWN_ATTRIBUTES: [&str; 3] = ["type", "name", "source"];
 /// Sections that have no effect if they are empty.
 const SECTIONS: [&str; 7] = ["icecast", "limits", "paths", "logging", "security", "tls-context", "http-headers"];
 
-/// Advice by the names of elements, options and attributes. An element without an entry gets its parent's advice.
+/// The advice for unused elements, options and attributes, keyed by their space-separated names. An element without an
+/// entry gets its parent's advice.
 const ADVICE: &[(&str, &str)] = &[
     (
         "burst-size burst-on-connect",
@@ -54,7 +56,7 @@ const ADVICE: &[(&str, &str)] = &[
     ("allow_duplicate_users connections-per-user", "an account can be used by several listeners at once"),
     ("stream_auth", "encoders log in with the mount's password, or as a DJ from radioctl dj create"),
     ("role", "no imported mount uses it; for more logins, see radioctl dj create, listener add and user add"),
-    ("directory yp-directory", "a cluster has one directory, which sets the interval"),
+    ("directory yp-directory", "a cluster has one directory, and that directory sets the update interval"),
     (
         "mount-name source-password username password stream-name stream-description stream-url genre charset public hidden \
          intro fallback-mount max-listeners max-listener-duration shoutcast-mount port",
@@ -96,7 +98,7 @@ fn unused_parts(element: Element<'_>) -> Vec<(String, &'static str)> {
     if !element.is_used() && is_dropped {
         return vec![(describe(element), advice(element))];
     }
-    // The notes about its children name an element that has children.
+    // Report only the unused attributes and text. Each unused child gets its own note, which names this element.
     let unused = element.attributes().iter().filter(|it| !it.is_used.get());
     let mut parts: Vec<_> = unused
         .map(|it| {
@@ -110,7 +112,7 @@ fn unused_parts(element: Element<'_>) -> Vec<(String, &'static str)> {
     parts
 }
 
-/// The start tag with all attributes, but without values that could be secret, followed by the parent.
+/// Describes an element by its start tag and its parent. Attribute values that could be secret are omitted.
 fn describe(element: Element<'_>) -> String {
     let attribute = |name: &str, value: &str| {
         format!(" {}=\"{}\"", short(name), if SHOWN_ATTRIBUTES.contains(&name) { short(value) } else { "…" })

@@ -13,7 +13,7 @@ const EXAMPLE_PASSWORD: &str = "hackme";
 
 /// The username and the password of a mount's encoder.
 pub(super) struct SourceLogin<'a> {
-    /// Empty for the default.
+    /// Empty if the encoder uses the default username.
     pub(super) username: &'a str,
     /// The password, or the reason why the mount gets a new one.
     pub(super) password: Result<&'a str, &'static str>,
@@ -42,7 +42,8 @@ fn is_named_for_sources(role: Element<'_>) -> bool {
     roles::names_source_method(role) || option(role, "stream_auth").is_some()
 }
 
-/// The login of the first role that has one. A fixed login is preferred, because only that can be imported.
+/// Finds the encoder's login in these roles. A static username and password are preferred, because other kinds of login
+/// cannot be imported.
 fn of_roles<'a>(roles: impl Iterator<Item = Element<'a>>) -> Option<SourceLogin<'a>> {
     let mut external = None;
     for role in roles {
@@ -52,7 +53,7 @@ fn of_roles<'a>(roles: impl Iterator<Item = Element<'a>>) -> Option<SourceLogin<
             return Some(SourceLogin { username: username.text, password: Ok(password.text) });
         }
         if !matches!(kind(role), "static" | "anonymous") {
-            let reason = "Icecast checked its encoders with a URL or a password file";
+            let reason = "Icecast authenticated encoders with a URL or a password file";
             external = Some(SourceLogin { username: "", password: Err(reason) });
         }
     }

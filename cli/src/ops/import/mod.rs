@@ -1,6 +1,6 @@
 //! `import`: converts an `icecast.xml` of Icecast 2.4 or 2.5, and reports everything that is not imported.
 //!
-//! [`plan`] turns the file into a plan, and [`run`] applies the plan to the cluster.
+//! The module `plan` turns the file into a plan, and the module `run` applies the plan to the cluster.
 
 mod config;
 mod disk;
@@ -25,10 +25,10 @@ mod xml;
 
 use self::xml::Element;
 
-/// Sentences for the operator.
+/// The messages that the import prints for the operator.
 #[derive(Debug, Default)]
 struct Remarks {
-    /// What is skipped or will behave differently.
+    /// Notes about settings that are skipped or will behave differently.
     notes: Vec<String>,
     /// What encoders and listeners must change.
     must_change: Vec<String>,

@@ -23,11 +23,12 @@ pub(super) struct PlannedMount {
     pub(super) name: String,
     /// The line of the mount's own element, if it has one.
     pub(super) line: Option<usize>,
-    /// Empty for the default.
+    /// The encoder's username. Empty for the default username.
     pub(super) username: String,
-    /// Empty to generate one.
+    /// The encoder's password. If it is empty, a password is generated.
     pub(super) password: String,
-    /// The settings without the files, whose names depend on what the cluster already stores.
+    /// The settings without the intro and fallback files. Those files are named later, because their names depend on
+    /// the files that the cluster already stores.
     pub(super) settings: MountSettings,
     pub(super) intro: Option<AudioFile>,
     pub(super) fallback_file: Option<AudioFile>,
@@ -89,7 +90,7 @@ impl<'a> Converter<'a> {
         self.layers.iter().find_map(|mount| take(*mount, element))
     }
 
-    /// Like Icecast, treats 0 in a mount as not set, so that a default mount's 1 applies.
+    /// Whether a boolean element is on. As in Icecast, 0 counts as not set, so a 1 in the default mount still applies.
     fn is_on(&self, element: &'a str) -> bool {
         self.layers.iter().filter_map(|mount| take(*mount, element)).any(|value| is_true(value.text))
     }
@@ -196,7 +197,7 @@ impl<'a> Converter<'a> {
         ));
     }
 
-    /// Marks a role as imported, and applies its time limit. The shortest limit of all roles counts.
+    /// Marks a role as imported, and applies its time limit. If several roles have a limit, the shortest applies.
     fn use_role(&mut self, role: Element<'a>) {
         protection::mark_used(role);
         let element = roles::acl(role);
@@ -217,7 +218,7 @@ impl<'a> Converter<'a> {
                 if file.unusable_lines > 0 {
                     let (lines, path) = (file.unusable_lines, file.path.display());
                     self.must_change(&format!(
-                        "the listeners in {lines} of the lines of {path} need new passwords from radioctl listener add"
+                        "{path} has unusable lines ({lines}); add those listeners again with radioctl listener add"
                     ));
                 } else if file.hashes.is_empty() {
                     self.note(&format!(
@@ -251,7 +252,7 @@ impl<'a> Converter<'a> {
             let charset = Encoding::for_label_no_replacement(value.text.as_bytes()).ok_or_else(unknown);
             self.mount.settings.charset = self.or_note(value, charset).map(|charset| charset.name().into());
         }
-        // -1 leaves the choice to the default mount, and then to the encoder.
+        // Skip the value -1, with which Icecast defers to the default mount and then to the encoder.
         let public = self.layers.iter().filter_map(|mount| take(*mount, "public")).find(|value| value.text != "-1");
         let is_unlisted = self.is_on("no-yp");
         self.mount.settings.public = Some(public.is_some_and(|value| is_true(value.text)) && !is_unlisted);
@@ -280,7 +281,8 @@ impl<'a> Converter<'a> {
         self.or_note(value, number).filter(|number| *number > 0)
     }
 
-    /// Icecast plays the mount of that name if it has a source, and otherwise the file of that name in its web root.
+    /// Converts `<fallback-mount>`. Icecast plays the named mount if that mount has a source, and otherwise the file of
+    /// the same name in the web root.
     fn fallback(&mut self, config: &Config<'a>, disk: &mut Disk<'a>) {
         if config.is_only_a_fallback(&self.mount.name) {
             let missing = disk.web_path(&self.mount.name);

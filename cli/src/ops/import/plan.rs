@@ -17,7 +17,7 @@ use super::{
 };
 use crate::ops::mounts_file;
 
-/// What the file asks for.
+/// The mounts and cluster settings that `icecast.xml` translates to.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     pub(super) mounts: Vec<PlannedMount>,
@@ -27,14 +27,14 @@ pub(super) struct Plan {
     pub(super) directory: Option<String>,
     pub(super) bans: BTreeSet<BanTarget>,
     pub(super) remarks: Remarks,
-    /// A note for each kind of element and attribute that nothing has used.
+    /// A note for each kind of element and attribute that the import has not used.
     pub(super) dropped: Vec<String>,
     pub(super) next_step: String,
 }
 
 impl Plan {
-    /// Plans the mounts that the file mentions and those in `more`, without those in `except`. `folder` is the file's
-    /// folder.
+    /// Plans the mounts that the file mentions and those in `more`, without those in `except`. `folder` is the folder
+    /// that contains `icecast.xml`.
     pub(super) fn read(bytes: &[u8], folder: &Path, more: &[String], except: &[String]) -> Result<Self, String> {
         let document = document::read(bytes)?;
         let root = document.root_element();

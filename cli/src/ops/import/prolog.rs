@@ -30,7 +30,7 @@ pub(super) fn check_declaration(markup: &str) -> Result<(), &'static str> {
 /// Finds the value of each internal entity in the document type declaration at `range`. If a name is declared twice,
 /// the first declaration wins. External entities are skipped, so referring to them is an error.
 ///
-/// An error has the offset of the mistake. Attribute defaults and parameter entities are errors, because libxml2
+/// An error includes the offset of the mistake. Attribute defaults and parameter entities are errors, because libxml2
 /// applies them and this parser does not.
 pub(super) fn declared_entities(
     text: &str,
@@ -78,7 +78,7 @@ fn entity(markup: &str) -> Option<(&str, Option<&str>, &str)> {
         return Some((name, None, rest));
     }
     let (value, rest) = literal(definition)?;
-    // XML resolves character references when an entity is declared, so these two would become markup.
+    // XML resolves character references when an entity is declared, so a reference to `<` or `&` would become markup.
     let is_markup = |reference: &str| {
         let number = reference.split(';').next().unwrap_or_default();
         let code = number.strip_prefix('x').map_or_else(|| number.parse(), |hex| u32::from_str_radix(hex, 16));
@@ -92,7 +92,7 @@ fn after_external_id(text: &str) -> Option<&str> {
     after_literal(text.strip_prefix("SYSTEM").or_else(|| after_literal(text.strip_prefix("PUBLIC")?))?)
 }
 
-/// The text after leading white space, of which there must be some.
+/// Strips leading white space. Returns `None` if the text does not start with white space.
 fn after_space(text: &str) -> Option<&str> {
     Some(text.trim_ascii_start()).filter(|rest| rest.len() < text.len())
 }

@@ -1,6 +1,6 @@
 //! Decides from Icecast's roles who may listen to a mount. No IO.
 //!
-//! When in doubt, the answer is never "everybody": a rule that is not understood is an error.
+//! An unknown rule is an error, so that the import never opens a protected mount by mistake.
 
 use autoradio_proto::admin::MountSettings;
 use url::Url;
@@ -12,18 +12,18 @@ use super::{
 
 /// Who may listen.
 pub(super) enum Protection<'a> {
-    /// Everybody. The role, if any, is the one that admits listeners without a login.
+    /// Everybody may listen. The value is the role, if any, that admits listeners without a login.
     Open(Option<Element<'a>>),
-    /// Only the listeners that one of `admitting` accepts.
+    /// A listener must be accepted by one of the roles in `admitting`.
     Restricted {
         admitting: Vec<Element<'a>>,
-        /// The role that rejects the others. With `None`, the roles look like a restriction, but Icecast 2.5 admits
-        /// listeners without a login.
+        /// The role that rejects all other listeners. If there is no such role, the mount looks restricted, but Icecast
+        /// 2.5 admits listeners without a login.
         rejecting: Option<Element<'a>>,
     },
 }
 
-/// Follows a listener without a login through the roles, as Icecast does.
+/// Decides who may listen, by evaluating the roles in Icecast's order for a listener who has no login.
 pub(super) fn evaluate<'a>(stack: impl Iterator<Item = Element<'a>>) -> Result<Protection<'a>, String> {
     let (mut admitting, mut anonymous) = (Vec::new(), None);
     for role in stack.filter(|role| roles::applies_to_listeners(*role)) {
@@ -93,7 +93,7 @@ fn has_unknown_url_option(role: Element<'_>) -> bool {
     super::xml::children(role, "option").any(|it| !it.attribute("name").is_some_and(is_harmless))
 }
 
-/// Marks a role as imported, with the option that only states autoradio's behaviour.
+/// Marks a role as imported. Also marks an option whose value matches what autoradio always does.
 pub(super) fn mark_used(role: Element<'_>) {
     roles::mark_used(role);
     if option(role, "allow_duplicate_users").is_some_and(|value| is_true(value.text)) {

@@ -69,7 +69,8 @@ pub(super) fn is_only_for_listeners(role: Element<'_>) -> bool {
     may_listen(role) && !may_send(role) && !allows(role, "admin", &[], false)
 }
 
-/// Whether the role lists a method of sources by name. An administrator's role allows them with a wildcard.
+/// Whether the role explicitly lists an HTTP method that sources use. An administrator's role allows those methods only
+/// through a wildcard.
 pub(super) fn names_source_method(role: Element<'_>) -> bool {
     let lists = [acl(role).attribute("allow-method"), role.attribute("match-method"), role.attribute("method")];
     lists.into_iter().flatten().any(|list| contains(list, &SOURCE_METHODS))

@@ -1,7 +1,7 @@
 //! Applies a [`Plan`] to the cluster, or previews it.
 //!
 //! The order keeps protected mounts closed at all times: bans come first, each mount is created together with its
-//! rules, and accounts follow. The ports open last, when everything behind them is ready.
+//! rules, and accounts follow. The ports are opened last, when the mounts and accounts are ready.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -86,7 +86,8 @@ impl Import<'_> {
         self.add_bans().await?;
         self.create_mounts().await?;
         if self.report.reply.failure.is_empty() {
-            // Report a later error as the failure, because the operator needs the passwords of the new mounts.
+            // Put any later error into the report instead of returning it, because the report must still show the
+            // passwords of the new mounts.
             let rest = async {
                 self.add_accounts().await?;
                 self.set_directory().await?;
@@ -128,7 +129,7 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Leaves out the mounts that the cluster would reject. A node reports one of them per dry run.
+    /// Leaves out the mounts that the cluster would reject. Each dry run reports only one such mount.
     async fn reject_unusable_mounts(&mut self) -> Result<(), CliError> {
         if self.is_node_old {
             let needs_upgrade = |it: &mut PlannedMount| {
@@ -362,7 +363,8 @@ fn rejected_mount(error: &CliError, mounts: &[PlannedMount]) -> Option<(usize, S
     Some((index, reason.trim_end_matches("; nothing was changed").to_owned()))
 }
 
-/// The reason why one item was rejected. Errors that would also affect the next item are passed on.
+/// Returns the reason why the node rejected one item. An error that would also affect the next item is returned as
+/// `Err`.
 fn rejection(error: CliError) -> Result<String, CliError> {
     const ABOUT_THE_ITEM: [Code; 3] = [Code::InvalidArgument, Code::ResourceExhausted, Code::FailedPrecondition];
     match error {

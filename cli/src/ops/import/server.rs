@@ -43,7 +43,8 @@ pub(super) fn unsupported_restriction(root: Element<'_>) -> Option<String> {
     Some(format!("the <listen-socket> in line {} restricts who may listen on its port; {advice}", socket.line()))
 }
 
-/// Tells the listeners of each alias which URL to use. The aliases themselves are reported as not imported.
+/// Adds a required change for each alias, with the URL that its listeners must use instead. The aliases themselves are
+/// reported as not imported.
 pub(super) fn aliases(root: Element<'_>, remarks: &mut Remarks) {
     for alias in
         children(root, "paths").flat_map(Element::children).filter(|it| matches!(it.name(), "alias" | "resource"))
@@ -59,7 +60,7 @@ pub(super) fn aliases(root: Element<'_>, remarks: &mut Remarks) {
     }
 }
 
-/// What the operator does after the import.
+/// The message that tells the operator what to do after the import.
 pub(super) fn next_step(root: Element<'_>) -> String {
     let name = text(root, "hostname").filter(|name| *name != "localhost").unwrap_or("the server's name");
     format!("To switch over, stop Icecast and point {name} at the nodes.")

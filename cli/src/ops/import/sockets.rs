@@ -12,7 +12,7 @@ use super::{
 const DEFAULT_PORT: u16 = 8_000;
 /// The mount of SHOUTcast sources if the file names none.
 const DEFAULT_SHOUTCAST_MOUNT: &str = "/stream";
-/// Every node serves these ports anyway.
+/// The ports that every node already serves, so they need no extra port.
 const WEB_PORTS: [u16; 2] = [80, 443];
 /// Every node uses these ports for DNS, the admin API and its peers.
 const RESERVED_PORTS: [u16; 3] = [53, 2_379, 2_380];
@@ -33,7 +33,7 @@ impl Sockets {
         if children(root, "listen-socket").next().is_none() {
             sockets.http_ports.extend(take(root, "port").and_then(|port| parse_port(port, remarks)));
         }
-        // A virtual socket only describes the address of a reverse proxy.
+        // Skip virtual sockets, because they only describe the address of a reverse proxy.
         for socket in children(root, "listen-socket").filter(|it| it.attribute("type") != Some("virtual")) {
             socket.mark_used(&["type"]);
             let Some(port) = take(socket, "port").map_or(Some(DEFAULT_PORT), |port| parse_port(port, remarks)) else {

@@ -97,7 +97,7 @@ impl<'a> Element<'a> {
             .for_each(|it| it.is_used.set(true));
     }
 
-    /// Records that a note covers the element and everything in it.
+    /// Marks the element and its descendants as reported, so that they get no further notes.
     pub(super) fn mark_reported(self) {
         for element in self.descendants() {
             element.node().is_used.set(true);

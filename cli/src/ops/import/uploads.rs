@@ -26,8 +26,8 @@ impl FileNames {
         Self { stored_bytes: stored.into_iter().map(|file| (file.name, file.bytes)).collect(), chosen: BTreeMap::new() }
     }
 
-    /// Returns the file's name in the cluster, and whether it must be uploaded. A stored file is never replaced. One
-    /// with the same name and size is taken for this file, so that a repeated import uploads nothing.
+    /// Returns the file's name in the cluster, and whether it must be uploaded. A stored file is never replaced. A
+    /// stored file with the same name and size counts as this file, so that a repeated import uploads nothing.
     pub(super) fn choose(&mut self, file: &AudioFile) -> (String, bool) {
         let mut number = 1;
         loop {
@@ -44,7 +44,8 @@ impl FileNames {
     }
 }
 
-/// The file's own name if a node accepts it, with `number` before the extension from 2 on.
+/// Derives a name that a node accepts from the file's own name. If `number` is 2 or more, it is inserted before the
+/// extension.
 fn candidate(path: &Path, number: usize) -> String {
     let clean = |part: Option<&std::ffi::OsStr>| {
         part.unwrap_or_default().to_string_lossy().replace(|c: char| c == ',' || c.is_control(), "_")

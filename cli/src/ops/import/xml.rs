@@ -1,6 +1,6 @@
 //! Elements of `icecast.xml`, read as Icecast reads them.
 //!
-//! The functions whose names start with `take` mark what they return as imported. The others only inspect.
+//! The functions whose names start with `take` mark what they return as imported. The other functions mark nothing.
 
 use autoradio_text::file::trim;
 
@@ -29,12 +29,13 @@ pub(super) fn take<'a>(parent: Element<'a>, name: &'a str) -> Option<Value<'a>> 
     Some(Value { text: trim(element.text()), element }).filter(|value| !value.text.is_empty())
 }
 
-/// Like [`take`], without the element.
+/// Like [`take`], but returns only the text.
 pub(super) fn take_text<'a>(parent: Element<'a>, name: &'a str) -> Option<&'a str> {
     take(parent, name).map(|value| value.text)
 }
 
-/// Takes a child of a section such as `<paths>`, which may occur several times. The last one wins.
+/// Takes a child of a section such as `<paths>`, which may occur several times. The last section that has the child is
+/// used.
 pub(super) fn take_in<'a>(root: Element<'a>, section: &'a str, name: &'a str) -> Option<Value<'a>> {
     take(children(root, section).filter(|it| children(*it, name).next().is_some()).last()?, name)
 }

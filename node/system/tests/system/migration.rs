@@ -8,7 +8,7 @@ use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const SERVER: &str = "radio.test:8000";
-/// Each file is a tone of its own frequency in Hz, with its length in seconds.
+/// Each audio file is a distinct tone, given as its frequency in Hz and its length in seconds.
 const LIVE: (u32, u32) = (400, 30);
 const BACKUP: (u32, u32) = (800, 30);
 const INTRO: (u32, u32) = (1_200, 2);
@@ -78,7 +78,7 @@ impl Station<'_> {
         self.ffmpeg(LIVE, "studio:live-secret", "/live.mp3")
     }
 
-    /// libshout, which adds 1 to the port.
+    /// Runs a SHOUTcast encoder that uses libshout, which adds 1 to the configured port.
     fn shoutcast_encoder(&self) -> Job {
         // The pipeline has no parser, because a parser's tags would overwrite the song title.
         let input = "fdsrc ! audio/mpeg,mpegversion=1,layer=3 ! identity datarate=16000 sync=true";
@@ -189,7 +189,7 @@ impl Station<'_> {
         assert_eq!(without_intro(tones(&file)), [LIVE.0, BACKUP.0, LIVE.0], "{stage}");
     }
 
-    /// Writes a file of the client's `/etc`, for the programs that start from now on.
+    /// Writes a file in the client's `/etc`. Only programs that start afterwards see the file.
     fn write_etc(&self, name: &str, text: &str) {
         let namespace = self.testbed.exec(Host::Client, &["ip", "netns", "identify"]).stdout;
         let namespace = String::from_utf8_lossy(&namespace);

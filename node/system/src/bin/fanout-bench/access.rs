@@ -21,7 +21,7 @@ const BANS: u32 = 10_000;
 /// The time until a mount log holds a full burst.
 const FILL: Duration = Duration::from_secs(6);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The most that a rule may multiply the cost of an admission.
+/// The maximum ratio of an admission's cost with a rule to its cost without rules.
 const RATIO_MAX: f64 = 1.1;
 
 /// Measures one node without rules, one with a private mount and one with many bans.
@@ -59,7 +59,8 @@ fn make_private(node: &ServerProcess) -> String {
     format!("{MOUNT}?{}", link["link"]["query"].as_str().expect("radioctl prints the query"))
 }
 
-/// Bans addresses that lie between those of the listeners, and user agents. Returns the target to request.
+/// Adds bans for user agents, and for addresses that lie between the listeners' addresses. Returns the target to
+/// request.
 fn add_bans(node: &ServerProcess) -> String {
     let ban = |number: u32| match number % 10 {
         0 => format!("user-agent: ripper {number}/\n"),
@@ -71,8 +72,8 @@ fn add_bans(node: &ServerProcess) -> String {
     MOUNT.to_owned()
 }
 
-/// Connects listeners one after another. Each leaves after the status line, so that the cost of sending audio hides as
-/// little as possible. Returns the server's CPU time per listener in microseconds.
+/// Connects listeners one after another. Each listener disconnects after the status line, so that sending audio adds
+/// little to the measured cost. Returns the server's CPU time per listener in microseconds.
 fn run_turn(server: &Server, target: &str) -> f64 {
     let (request, before) = (format!("GET {target} HTTP/1.0\r\nUser-Agent: {AGENT}\r\n\r\n"), server.cpu_time());
     for _ in 0..LISTENERS_PER_TURN {
