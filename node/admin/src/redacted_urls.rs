@@ -1,4 +1,4 @@
-//! Keeps the secrets in a mount's relay and auth URLs when a client sends back the redacted URLs that it was shown.
+//! Restores the secrets in a mount's relay and auth URLs when a client sends back the redacted URLs from a reply.
 
 use autoradio_machine::Mount;
 use autoradio_proto::admin::MountSettings;

@@ -113,7 +113,7 @@ impl Catalog {
         }
     }
 
-    /// `value` is `None` if the key was deleted.
+    /// Applies a change of a listener account, a ban or the link secret. `value` is `None` if the key was deleted.
     fn apply_listening_event(&mut self, key: &[u8], value: Option<&[u8]>) {
         match ListeningKey::of(key) {
             Some(ListeningKey::Account(mount, name)) => {

@@ -97,7 +97,8 @@ impl FileName {
         format!("{RENDITIONS}{self}{mount}").into()
     }
 
-    /// A mount's path never starts with two slashes, so this key differs from every [`Self::rendition_key`].
+    /// The key of this file's rendition for a mount's intro. It has an extra slash before the mount's path. A path
+    /// never starts with two slashes, so the key differs from every [`Self::rendition_key`].
     fn intro_rendition_key(&self, mount: &MountName) -> Bytes {
         format!("{RENDITIONS}{self}/{mount}").into()
     }
@@ -245,7 +246,7 @@ impl Machine {
         self.json_at(&name.intro_rendition_key(mount))
     }
 
-    /// Whether the current content of a file has been transcoded for each use that a mount makes of it.
+    /// Whether the current content of a file has been transcoded for each of its uses on a mount: fallback and intro.
     #[must_use]
     pub fn is_transcoded(&self, name: &FileName, mount: &MountName) -> bool {
         let file = self.file(name);

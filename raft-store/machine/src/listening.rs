@@ -1,7 +1,7 @@
 //! The data that decides who may listen: listener accounts, bans and the key that signs links.
 //!
-//! The keys lie below `autoradio/cluster/`, where `apply` accepts any key in every version. Writing them needs
-//! [`crate::Level::FIFTH`].
+//! The keys are below `autoradio/cluster/`, because every version's `apply` accepts any key there. Writing these keys
+//! needs [`crate::Level::FIFTH`].
 
 mod account;
 mod ban;

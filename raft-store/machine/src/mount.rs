@@ -256,7 +256,7 @@ impl Mount {
     pub const FALLBACKS_MAX: usize = 8;
     /// The maximum length of `variants`.
     pub const VARIANTS_MAX: usize = 8;
-    /// The valid values of `shoutcast_port`. Encoders send titles to the port below it.
+    /// The valid values of `shoutcast_port`. The minimum is 2, because encoders send titles to this port minus one.
     pub const SHOUTCAST_PORTS: RangeInclusive<u32> = 2..=65_535;
     /// The default of `shoutcast_port`. An encoder that is set to port 8000 sends its audio to the next port.
     pub const SHOUTCAST_PORT_DEFAULT: u16 = 8_001;

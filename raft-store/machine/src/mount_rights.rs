@@ -34,8 +34,8 @@ pub enum Right {
     AuthUrl,
     /// The right to open ports for SHOUTcast sources on every node. Only owners have this right.
     SourcePort,
-    /// The right to use fallbacks that lead to more mounts than are searched for listener rules. Requires write access
-    /// to all mounts.
+    /// The right to set fallbacks that lead to so many mounts that they cannot all be checked for listener rules.
+    /// Requires write access to all mounts.
     ManyFallbacks,
 }
 
@@ -152,7 +152,8 @@ impl Machine {
         })
     }
 
-    /// Parses the stored mount and the one that `put` writes. A missing or unreadable stored mount has no settings.
+    /// Parses the stored mount and the mount that `put` writes. A missing or unreadable stored mount yields the default
+    /// settings.
     fn before_and_after<T: Default + DeserializeOwned>(&self, put: &PutRequest) -> Result<(T, T), Refusal> {
         let after = serde_json::from_slice(&put.value)
             .map_err(|error| schema::invalid(&put.key, format!("is not a mount's JSON: {error}")))?;

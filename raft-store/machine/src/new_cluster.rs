@@ -43,7 +43,7 @@ impl Machine {
     }
 
     /// The keys that do not carry over to a new cluster: members, and leased or invalid keys below `autoradio/`.
-    /// Invalid keys can come from an import from etcd. A mount that is dropped takes its listener accounts with it.
+    /// Invalid keys can come from an import from etcd. If a mount is dropped, its listener accounts are dropped too.
     fn obsolete_keys(&self, members: &[Member]) -> BTreeSet<Bytes> {
         let span = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
         let is_obsolete = |pair: &Pair<'_>| {

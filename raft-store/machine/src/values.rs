@@ -54,7 +54,8 @@ impl Machine {
     /// Checks a put below `autoradio/cluster/`.
     fn check_setting(&self, setting: Option<Setting>, put: &PutRequest) -> Result<(), Refusal> {
         let needed = match ListeningKey::of(&put.key) {
-            // Only `Command::List` enforces the limits, and ties an account to its mount.
+            // Reject a plain put, because only `Command::List` enforces the limits and checks that an account's mount
+            // exists.
             Some(ListeningKey::Account(..) | ListeningKey::Ban(_)) => {
                 return Err(schema::invalid(
                     &put.key,

@@ -24,7 +24,7 @@ struct Prepared {
     account: ListenerAccount,
 }
 
-/// Adds accounts. Invalid entries are reported in the reply, and do not stop the others.
+/// Adds accounts. Invalid entries are reported in the reply, and the valid entries are added regardless.
 pub(crate) async fn add(
     raft: &RaftHandle,
     caller: &Requester,
@@ -71,7 +71,7 @@ pub(crate) async fn add(
     Err(conflict("listener accounts"))
 }
 
-/// Closes the mount to listeners without an account, then writes the accounts. Returns false after a conflict.
+/// Turns on the mount's `require_account`, then writes the accounts. Returns false if a concurrent change conflicted.
 async fn store(
     raft: &RaftHandle,
     caller: &Requester,
@@ -82,7 +82,7 @@ async fn store(
     let accounts = prepared.iter().map(|it| (it.added.name.as_str(), Some(&it.account)));
     let accounts = ListWrite::accounts(mount, catalog.revision, accounts);
     if catalog.mounts.get(mount).is_some_and(|settings| !settings.require_account) {
-        // Check the limits first, so that a rejected request does not close the mount.
+        // Check the limits first, so that a rejected request does not turn on `require_account`.
         let checked = raft.read(|machine| machine.check_values(&Command::List(accounts.clone())));
         checked.map_err(|refusal| from_refusal(&refusal))?;
         let closed = mounts::change(raft, caller, mount, |settings| {
@@ -94,7 +94,7 @@ async fn store(
     write(raft, caller, accounts).await
 }
 
-/// Checks an entry and hashes its password. An invalid entry has the code `InvalidArgument`.
+/// Checks an entry and hashes its password. Fails with `InvalidArgument` if the entry is invalid.
 async fn prepare(listener: NewListener) -> Result<Prepared, Status> {
     let NewListener { name, password, password_hash } = listener;
     ListenerAccount::check_name(&name).map_err(Status::invalid_argument)?;
@@ -151,7 +151,7 @@ pub(crate) async fn delete(raft: &RaftHandle, caller: &Requester, mount: &MountN
     Err(conflict("listener accounts"))
 }
 
-/// Reads the catalog linearizably. Fails if it lacks the mount.
+/// Reads the catalog linearizably. Fails if the mount does not exist.
 async fn catalog_with(raft: &RaftHandle, mount: &MountName) -> Result<Catalog, Status> {
     let catalog = mounts::current(raft).await?;
     if catalog.mounts.contains_key(mount) { Ok(catalog) } else { Err(no_mount(mount.as_str())) }

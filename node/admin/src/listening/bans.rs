@@ -63,14 +63,14 @@ pub(crate) async fn add(
     Err(conflict("bans"))
 }
 
-/// The bans in force on this node. It uses local state, so it also works without a majority.
+/// Lists the active bans. Without a majority, the node lists them from its local state.
 pub(crate) async fn list(raft: &RaftHandle) -> Result<Vec<BanInfo>, Status> {
     let catalog = if raft.has_majority() { current(raft).await? } else { raft.catalog() };
     let now_ms = now_ms(raft);
     Ok(catalog.bans.iter().filter(|(_, ban)| ban.is_active(now_ms)).map(|(target, ban)| info(target, ban)).collect())
 }
 
-/// Deletes those of the bans that exist, and returns them.
+/// Deletes the given bans, and returns the bans that existed.
 pub(crate) async fn delete(raft: &RaftHandle, caller: &Requester, bans: &[BanInfo]) -> Result<Vec<BanInfo>, Status> {
     check_count("bans", bans.len(), ListWrite::ENTRIES_MAX)?;
     let targets = bans.iter().map(target).collect::<Result<BTreeSet<_>, _>>().map_err(Status::invalid_argument)?;

@@ -20,7 +20,7 @@ use crate::{
 
 /// For how long a link may be valid: one second to ten years.
 const VALID_S: RangeInclusive<u64> = 1..=3_660 * 86_400;
-/// The randomness in a generated secret: the output size of the signature's hash function.
+/// The number of random bytes in a generated secret. It equals the output size of the signature's hash function.
 const SECRET_BYTES: usize = 32;
 
 pub(crate) async fn create(
@@ -39,7 +39,8 @@ pub(crate) async fn create(
     if ruling.is_empty() {
         return Err(no_mount(mount.as_str()));
     }
-    // The link also passes the rules of the mounts from which this one is derived.
+    // A link to a transcoding mount also satisfies the listener rules of its source mounts, so the caller needs the
+    // right to use each protected source mount.
     for (source, _) in ruling.iter().skip(1).filter(|(_, settings)| settings.has_listener_rules()) {
         let permitted = raft.permit_right(caller, mount, &Right::UseMount(source.to_string())).await;
         permitted.map_err(|refusal| from_refusal(&refusal))?;
@@ -56,7 +57,7 @@ pub(crate) async fn create(
     Ok(CreateLinkReply { expires_ms: expires_s * 1_000, private, ..signed_urls(&url, mount, query) })
 }
 
-/// `url` is the mount's stream URL.
+/// Builds the reply with the mount's signed URLs. `url` is the mount's stream URL.
 fn signed_urls(url: &str, mount: &MountName, query: String) -> CreateLinkReply {
     let server = url.strip_suffix(mount.as_str()).unwrap_or(url);
     let parameter: String = url::form_urlencoded::byte_serialize(mount.as_str().as_bytes()).collect();
@@ -78,7 +79,7 @@ pub(crate) async fn secret(
 ) -> Result<LinkKey, Status> {
     let key = match (request.replace, request.secret.as_str()) {
         (false, "") => return ensure_secret(raft).await,
-        (false, _) => return Err(Status::invalid_argument("a new secret needs replace")),
+        (false, _) => return Err(Status::invalid_argument("a new secret was given without the replace option")),
         (true, "") => generate()?,
         (true, secret) => LinkKey::parse(secret).map_err(Status::invalid_argument)?,
     };

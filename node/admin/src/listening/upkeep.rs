@@ -10,10 +10,11 @@ use futures_util::future::BoxFuture;
 use super::{links, now_ms};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long an expired ban stays stored. Nodes ignore it meanwhile. The delay collects many removals into one write.
+/// How long an expired ban stays stored, so that many removals can share one write. Nodes do not enforce an expired
+/// ban.
 const EXPIRED_BAN_GRACE_MS: u64 = 5_000;
 
-/// Keeps the link secret and the bans in order while this node is the leader. Never returns.
+/// While this node is the leader, creates the link secret when it is needed and removes expired bans. Never returns.
 #[must_use]
 pub fn maintain_listener_access(raft: RaftHandle) -> BoxFuture<'static, ()> {
     Box::pin(async move {
@@ -52,7 +53,8 @@ fn first_end(bans: &Bans) -> Option<u64> {
     bans.values().filter_map(|ban| ban.until_ms).min()
 }
 
-/// The command fails if one of the bans was renewed meanwhile. The next pass then removes the others.
+/// Builds the command that deletes the expired bans. The command fails if one of them was renewed meanwhile, and the
+/// next pass then deletes the others.
 fn delete_expired(catalog: &Catalog, now_ms: u64) -> ListWrite {
     let expired = catalog.bans.iter().filter(|(_, ban)| !ban.is_active(now_ms));
     ListWrite::bans(catalog.revision, expired.take(ListWrite::ENTRIES_MAX).map(|(target, _)| (target, None)))

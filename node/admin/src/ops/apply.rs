@@ -111,7 +111,8 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
         let old = present.map(|mount| Mount::clone(mount)).unwrap_or_default();
         let mut new = with_wanted_settings(old.clone(), wanted, &request.known_settings)
             .map_err(|reason| invalid_mount(&name, &reason))?;
-        // `listener add` turns this setting on, so a file that does not mention it must not open the mount.
+        // `radioctl listener add` turns on `require_account`. If the file omits this setting, keep the stored value, so
+        // that applying the file does not open the mount to everybody.
         if wanted.settings.as_ref().is_none_or(|settings| settings.require_account.is_none()) {
             new.require_account = old.require_account;
         }

@@ -12,7 +12,8 @@ use crate::listening::accounts;
 
 /// Applies the request's `action=`, and lists the accounts. The messages are Icecast's, because scripts match them.
 pub(super) async fn manage(call: &PanelRequest, asker: &Requester, mount: &MountName) -> Result<String, Status> {
-    // The first account closes a mount to all other listeners, which a panel must not do by accident.
+    // Adding the first account turns on `require_account`, which locks out all other listeners. Require the setting to
+    // be on already, so that a panel cannot do this by accident.
     if call.view.catalog.mounts.get(mount).is_none_or(|settings| !settings.require_account) {
         let command = format!("radioctl edit-mount {} --require-account", shell::quote(mount));
         return Err(Status::failed_precondition(format!(

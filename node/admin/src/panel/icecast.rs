@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 use super::{Page, PanelRequest, accounts, listeners, login::login, missing, no_source};
 use crate::{djs, error::from_refusal, mounts};
 
-/// The commands that change nothing by default.
+/// The commands that only read, unless a parameter such as `action=` requests a change.
 const READ_COMMANDS: [&str; 8] =
     ["stats", "listmounts", "listclients", "streamlist", "streamlist.txt", "updatemetadata", "buildm3u", "manageauth"];
 const WRITE_COMMANDS: [&str; 4] = ["killsource", "killclient", "moveclients", "fallbacks"];
@@ -47,7 +47,8 @@ pub(super) async fn serve(call: &PanelRequest, command: &str) -> Page {
     Ok((format.mime(), body))
 }
 
-/// Leaves out hidden mounts, because the Icecast that relays them would list them.
+/// Serves `streamlist.txt`. Omits hidden mounts, because an Icecast that relays the listed mounts would show them
+/// publicly.
 fn stream_list(call: &PanelRequest, mut mounts: Vec<MountName>) -> (&'static str, String) {
     mounts.retain(|mount| !is_hidden(&call.view.catalog, mount));
     ("text/plain; charset=utf-8", icecast::stream_list(&call.stations(&mounts)))
@@ -59,7 +60,7 @@ fn playlist_with_login(call: &PanelRequest, mount: &MountName) -> Page {
     Ok(("audio/x-mpegurl", icecast::playlist_with_login((call.client.scheme(), call.host()), mount, user, password)))
 }
 
-/// Lists the mounts that the request's login controls.
+/// Lists the possible destinations of `moveclients`: the mounts that the request's login controls.
 async fn destinations(call: &PanelRequest, mount: &MountName) -> Result<String, Status> {
     let mounts = match login(call, None).await {
         Ok(login) => login.mounts,

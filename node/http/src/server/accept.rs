@@ -35,7 +35,7 @@ pub(crate) enum Service {
         port: u16,
         tls: Arc<ServerConfig>,
     },
-    /// SHOUTcast sources on this port.
+    /// A port for SHOUTcast sources. Holds the port number.
     Shoutcast(u16),
 }
 

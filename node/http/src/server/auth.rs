@@ -39,19 +39,20 @@ pub(crate) fn rejection(error: IngestError) -> RefusalReason {
     }
 }
 
-/// Counts and logs a rejected source, and shows it in `radioctl status`. `target` is its path or its port.
+/// Counts and logs a rejected source, and shows it in `radioctl status`. `target` is the path or the port that the
+/// source connected to.
 pub(crate) fn report_target(ctx: &Context, target: &str, from: IpAddr, error: &IngestError) {
     ctx.metrics.sources_refused_total.inc();
     ctx.ingest.report(target, from, error);
 }
 
-/// Like [`report_target`], for any reason. The reason must not contain a password.
+/// Like [`report_target`], but takes the reason as text. The reason must not contain a password.
 pub(crate) fn report_reason(ctx: &Context, target: &str, from: IpAddr, reason: &str) {
     ctx.metrics.sources_refused_total.inc();
     ctx.ingest.report_reason(target, from, reason);
 }
 
-/// Reports an invalid request head, if it is the head of a source.
+/// Reports an invalid request head as a rejected source, if the request came from a source.
 pub(crate) fn report_bad_head(ctx: &Context, head_bytes: &[u8], from: IpAddr, reason: &str) {
     if let Some(path) = source_path(head_bytes) {
         report_reason(ctx, &path, from, reason);

@@ -93,7 +93,7 @@ pub(crate) fn start_handler(state: ServerState, request: Request, route: Route, 
         Route::Poke => Box::pin(async move { request.respond(&poke(&date::now())).await }),
         Route::Bad { status, reason } => {
             if matches!(request.head.method.as_str(), "PUT" | "SOURCE") {
-                // Report a fixed reason, because the client's reason quotes the path, which may contain a password.
+                // Report a fixed reason. The reason sent to the client quotes the path, which may contain a password.
                 let reason = "the path cannot be the name of a mount";
                 auth::report_reason(state.context(), &request.head.path, request.from.ip(), reason);
             }

@@ -25,12 +25,13 @@ use super::{
 };
 use crate::context::Context;
 
-/// How often a busy port is retried. The station is off the air from the end of its old server until the next attempt.
+/// How often the node retries binding a busy port. The interval is short, because nothing serves the port between the
+/// exit of its previous owner and the next attempt.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// A busy port is reported after this time, which is enough for the local Icecast to exit.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
 
-/// An address of the HTTP server. Each extra port is opened at all of them.
+/// An address on which the HTTP server listens. Each extra port is opened on every such address.
 #[derive(Clone, Copy)]
 pub(crate) struct Interface {
     address: SocketAddr,
@@ -53,7 +54,7 @@ impl Interface {
 /// The listening sockets of the previous process.
 pub(crate) struct SavedSockets {
     pub(crate) sockets: BTreeMap<SocketAddr, OwnedFd>,
-    /// The store's revision at the handover. An older view may not ask for the saved ports yet.
+    /// The store's revision at the handover. A cluster view with an older revision may not list the saved ports yet.
     pub(crate) revision: Revision,
 }
 
@@ -84,7 +85,7 @@ impl Reconciler {
                     task.abort();
                     return false;
                 }
-                // Removing a task that has panicked lets it restart below.
+                // Remove a task that has panicked, so that the loop below starts it again.
                 !task.is_finished()
             });
             while let Some(ended) = tasks.try_join_next() {

@@ -201,8 +201,8 @@ fn window_of(ctx: &Context, mount: &MountName) -> Arc<Window> {
     ctx.hls.window(&ctx.logs, &catalog, &segment_source(&catalog, mount))
 }
 
-/// The multivariant playlist. It omits variants that are off air, that the listener may not play, or that are hidden
-/// while the mount is not.
+/// Builds the multivariant playlist. It omits variants that have no source or that the listener may not play. It also
+/// omits hidden variants, unless the mount itself is hidden.
 async fn variants(
     ctx: &Context,
     applicant: &Applicant<'_>,

@@ -1,4 +1,4 @@
-//! Disconnects banned listeners from the local Icecast. Icecast asks `icecast_login` about new listeners.
+//! Disconnects banned listeners from the local Icecast. New listeners are checked in `icecast_login` instead.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// The first and the longest delay between checks after a ban. The checks repeat because Icecast asks about new
-/// listeners only after it has reloaded its configuration, which takes seconds.
+/// The first and the longest delay between checks for banned listeners after a new ban. The checks repeat because
+/// Icecast keeps admitting banned listeners until it has reloaded its configuration, which takes seconds.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
 
 /// Applies the bans to the listeners of Icecast until the node stops.

@@ -1,4 +1,4 @@
-//! Decides about the clients of the local Icecast, and serves the sources among them.
+//! Authenticates the clients of the local Icecast, and ingests the streams of its sources.
 //!
 //! Icecast sends each encoder's login here (its URL authentication). If the login is valid, the node reads the stream from
 //! Icecast as a listener and treats it like a direct source. When that source ends for any reason, the node makes
@@ -68,7 +68,8 @@ pub(crate) async fn serve(front: ServerState, mut request: Request) -> Result<()
         Some(AuthRequest::Encoder(login)) if inlets.is_feed(&login.password) => true,
         Some(AuthRequest::Encoder(login)) => return encoder(&front, &inlets, request, &login).await,
         Some(AuthRequest::Listener { from, agent }) => !front.context().access.is_banned(from, &agent),
-        // Only the daemon may read an inlet, and it uses a secret path.
+        // Reject a request for an inlet (an Icecast mount that receives an encoder's stream). Only the daemon may read
+        // an inlet, and it uses a secret path.
         Some(AuthRequest::Path(mount)) => mount.is_none_or(|mount| inlets.holder(&mount).is_none()),
         Some(AuthRequest::Status(mount)) => {
             let prepared = inlets.icecast().prepare_status(mount.as_deref()).await;
@@ -147,9 +148,9 @@ fn describe(head: &mut RequestHead, answered: &IcecastResponse) {
     head.headers.extend(answered.head.metaint_bytes().map(|bytes| ("icy-metaint".into(), bytes.to_string())));
 }
 
-/// Checks a login. Returns the mount and its inlet for a source, or `None` for a permitted title update. `Ingest::publish` makes the
-/// final decision later. These early checks let Icecast reject an encoder at login, instead of accepting it and then
-/// disconnecting it.
+/// Checks a login. Returns the mount and its inlet for a source, or `None` for a permitted title update.
+/// `Ingest::publish` makes the final decision later. These early checks let Icecast reject an encoder at login, instead
+/// of accepting it and then disconnecting it.
 async fn admit(
     front: &ServerState,
     inlets: &Inlets,

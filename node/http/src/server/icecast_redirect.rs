@@ -12,7 +12,7 @@ use super::{ConnectionError, listener_admission, request::Request, source, state
 use crate::redirect::rules::{Destination, for_listener, for_source};
 
 /// Whether a request should be redirected to an Icecast. HTTPS and proxied requests are not redirected, because
-/// Icecast's port has no TLS and is not behind the reverse proxy. Requests on an extra port are served here too.
+/// Icecast's port has no TLS and is not behind the reverse proxy. Requests on an extra port are not redirected either.
 pub(crate) fn applies(state: &ServerState, request: &Request) -> bool {
     let client = &request.client;
     !state.context().config.icecast_proxy && !client.is_secure && !client.is_proxied && client.extra_port.is_none()

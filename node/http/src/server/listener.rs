@@ -114,7 +114,7 @@ pub(crate) struct Listener {
     permit: Option<Permit>,
     /// The listener's permit from the connection limiter.
     pub(crate) connection_permit: Option<Arc<ConnectionPermit>>,
-    /// Set if the mount has an intro, which a listener who reconnects does not hear again.
+    /// Set if the mount has an intro. Records when the listener leaves, so that the intro is skipped if they reconnect.
     _departure: Option<Box<DepartureGuard>>,
     /// A handover waits until this token is dropped.
     _stream: TaskTrackerToken,

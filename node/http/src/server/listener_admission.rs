@@ -145,13 +145,14 @@ pub(crate) async fn admit(
         let permit = reserved?;
         return Ok(Permit { pass: access.confirm(&applicant, screening).await?, ..permit });
     }
-    // Free the reserved capacity, so that a slow backend cannot take it from other mounts.
+    // Release the reserved capacity while the authentication backend decides, so that a slow backend cannot tie up
+    // capacity that other mounts need.
     let (reserved, _busy) = (reserved.map(drop), request.permit.begin_request());
     let pass = match reserved {
         Ok(()) if request.head.parameter(REDIRECTED).is_some() => access.join(&applicant).await?,
         Ok(()) => access.confirm(&applicant, screening).await?,
-        // Ask the backend before the redirect, because many players send their login only after a 401, and only to the
-        // first host. The other node finds the session, and does not ask again.
+        // Query the authentication backend before the redirect, because many players send their login only after a 401,
+        // and only to the first host. The other node finds the session, and does not query the backend again.
         Err(Rejection::Redirected(url)) => {
             access.join(&applicant).await?;
             return Err(Rejection::Redirected(with_query(url, &format!("{REDIRECTED}=1"))));

@@ -41,12 +41,12 @@ pub(crate) async fn answer(
         return refusal(&RefusalReason::UnknownMount, &date::now(), with_body);
     };
     let (access, applicant) = (&state.context().access, applicant(request, mount, &settings));
-    // An authentication backend is not asked here, but when the player opens one of the URLs.
+    // Do not query the authentication backend yet. It is queried when the player opens one of the playlist's URLs.
     if let Err(denial) = access.screen(&applicant).await {
         return refusal(&denial.into(), &date::now(), with_body);
     }
     let (urls, credentials) = (urls_for(state.context(), &request.client, mount), access.credentials_query(&applicant));
-    // A player opens the later URLs when it fails over, and should not play the intro again.
+    // Turn off the intro in every URL but the first, because a player opens those URLs only when it fails over.
     let intro = |index| if index > 0 && settings.intro.is_some() { "intro=0" } else { "" };
     let complete = |(index, url): (usize, String)| with_query(with_query(url, intro(index)), &credentials);
     let urls: Vec<_> = urls.into_iter().enumerate().map(complete).collect();

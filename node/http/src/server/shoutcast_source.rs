@@ -1,4 +1,5 @@
-//! SHOUTcast v1's source protocol. After the handshake, such a source is like any other, also in a handover.
+//! SHOUTcast v1's source protocol. After the handshake, a SHOUTcast source is served and handed over like any other
+//! source.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -33,13 +34,13 @@ use crate::context::Context;
 const STEP_TIMEOUT: Duration = Duration::from_secs(15);
 /// The buffer space reserved for each read of the handshake.
 const READ_BYTES: usize = 1024;
-/// The number of bytes that tell an HTTP request from a password.
+/// The number of bytes needed to distinguish an HTTP request from a SHOUTcast password line.
 const PEEK_BYTES: usize = 16;
-/// The user agent of an encoder that sends none, as most do.
+/// The user agent recorded for an encoder that sends none. Most SHOUTcast encoders send none.
 const DEFAULT_USER_AGENT: &str = "SHOUTcast encoder";
 
-/// Serves a connection to the SHOUTcast source port `port` until it ends. HTTP requests are passed on, because some
-/// encoders send their titles to this port.
+/// Serves a connection to the SHOUTcast source port `port` until it ends. HTTP requests are passed to the HTTP
+/// handlers, because some encoders send their title updates to this port.
 pub(crate) async fn serve(
     state: ServerState,
     stream: Transport,
@@ -74,7 +75,7 @@ pub(crate) async fn serve(
 
 /// Why a handshake did not complete.
 enum Failure {
-    /// The encoder must be sent this reason. It has been reported, if it needed to be.
+    /// The source was rejected. Holds the reason to send to the encoder. The caller need not report the rejection.
     Rejected(String),
     /// The client closed the connection, as port scanners do.
     Closed,
@@ -103,7 +104,7 @@ struct Handshake<'a> {
     read: BytesMut,
     /// The encoder's address. Behind a trusted proxy, this is the address in the PROXY header.
     from: SocketAddr,
-    /// What a rejection is reported for: the port, or the mount once it is known.
+    /// The name under which a rejection is reported: the port, or the mount once it is known.
     target: String,
 }
 
@@ -125,7 +126,8 @@ impl Handshake<'_> {
             auth::report_target(ctx, &self.target, self.from.ip(), &error);
             Failure::from(error)
         })?;
-        // Most encoders send their headers only after this response, so it must precede the claim.
+        // Accept the password before claiming the mount. The claim needs the headers, and most encoders send them only
+        // after this response.
         write_keep_alive(&mut self.stream, shoutcast::ACCEPTED).await?;
         let charset = ctx.raft.with_catalog(|catalog| catalog.mounts.get(&mount).and_then(|it| it.charset.clone()));
         let mut head = self.receive("the headers", |bytes| shoutcast::parse_headers(bytes, charset.as_deref())).await?;

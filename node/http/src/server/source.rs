@@ -43,7 +43,7 @@ pub(crate) async fn serve(front: ServerState, request: Request, mount: MountName
         Err(error) => {
             ctx.metrics.sources_refused_total.inc();
             let refuse = match error {
-                // `radioctl send` takes any 403 to mean that the mount is in use.
+                // Respond with 401, because `radioctl send` treats every 403 as "the mount is in use".
                 IngestError::OutsideSlot(slot) if is_sender => RefusalReason::Other(401, slot.to_string()),
                 other => auth::rejection(other),
             };

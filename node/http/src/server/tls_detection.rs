@@ -1,4 +1,5 @@
-//! Serves HTTP and HTTPS on one port. An extra port replaces a socket of Icecast, which may have used either.
+//! Serves HTTP and HTTPS on one port. An extra port replaces a port of a former Icecast, which may have served either
+//! protocol.
 
 use std::{io, sync::Arc, time::Duration};
 

@@ -12,9 +12,10 @@ use crate::{
     schema::{self, KeyKind},
 };
 
-/// A [`Command::List`] with more changes gets a single entry, so that an import does not evict the rest of the log.
+/// A [`Command::List`] with more changes than this gets a single audit entry, so that an import does not evict the rest
+/// of the audit log.
 const LIST_CHANGES_MAX: usize = 10;
-/// How many accounts or bans such an entry names.
+/// How many accounts or bans are named in an audit entry that summarizes many changes.
 const LIST_NAMES_MAX: usize = 3;
 
 /// The changes that produce no events, and so must be described before the command is applied.
@@ -106,7 +107,8 @@ fn key_change(level: Level, event: &Event) -> Change {
         Ok(KeyKind::Setting(None)) if level >= Level::FIFTH => match ListeningKey::of(key) {
             Some(ListeningKey::Account(mount, name)) => ("listener account", format!("{mount} {name}")),
             Some(ListeningKey::Ban(target)) => ("ban", target.to_string()),
-            // The secret is not passed to `difference`, which would show a secret that happens to be a JSON object.
+            // Do not pass the link secret to `difference`. If the secret happened to be a JSON object, the audit entry
+            // would show it.
             Some(ListeningKey::LinkKey) => {
                 return Change { action: format!("link secret {}", verb(event)), ..Change::default() };
             }

@@ -161,7 +161,7 @@ impl Machine {
             Command::Txn(txn) => self.permit_txn(who, txn),
             Command::LeaseGrant { .. } => self.auth.check_authenticated(who),
             Command::LeaseRevoke { id } => self.permit(who, Access::LeaseChange(*id)),
-            // Whoever may change a mount may change its listener accounts.
+            // Changing a mount's listener accounts needs write access to the mount.
             Command::List(write) => match write.mount() {
                 Some(mount) => self.auth.check_range(who, &mount.key(), b"", true),
                 None => self.auth.check_root(who),

@@ -47,7 +47,8 @@ impl ListenerAccount {
         Ok(())
     }
 
-    /// Checks the format of the hash. The node checks its cost before it proposes the account.
+    /// Checks the format of the hash. The hash's cost parameters are checked separately, by the node that proposes the
+    /// account.
     ///
     /// # Errors
     /// A message that lists the supported formats.

@@ -13,13 +13,14 @@ const USER_AGENTS: &str = "user-agent/";
 
 /// Maximum number of bans. Every node keeps them in memory, and indexes them again after each change.
 pub const BANS_MAX: usize = 100_000;
-/// Maximum number of user agent bans among them. Their index takes far more memory per ban than that of networks.
+/// Maximum number of user agent bans. They count towards `BANS_MAX`, and need far more index memory per ban than
+/// network bans.
 pub const USER_AGENT_BANS_MAX: usize = 10_000;
 /// Maximum length of a banned user agent. The user agents of browsers have about 130 bytes.
 const USER_AGENT_BYTES_MAX: usize = 256;
 /// Maximum length of a ban's reason: one line of text.
 const REASON_BYTES_MAX: usize = 256;
-/// The length of the prefix `::ffff:0:0/96`, below which IPv6 represents IPv4 addresses.
+/// The prefix length of `::ffff:0:0/96`, the network of IPv4-mapped IPv6 addresses.
 const IPV4_MAPPED_BITS: u8 = 96;
 
 /// All bans. An expired ban stays here until the leader removes it, so check [`Ban::is_active`].
@@ -28,7 +29,8 @@ pub type Bans = SharedMap<BanTarget, Arc<Ban>>;
 /// The listeners to whom a ban applies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BanTarget {
-    /// A network without host bits. A single address has the longest prefix. IPv4 is never mapped into IPv6.
+    /// A network whose host bits are zero. A single address is a /32 or /128 network. IPv4-mapped addresses are stored
+    /// as IPv4.
     Network(IpNet),
     /// Every user agent that contains this text, whatever its ASCII case. The text is in ASCII lower case.
     UserAgent(Arc<str>),
@@ -40,7 +42,7 @@ pub struct Ban {
     /// When the ban was added, in milliseconds since 1970.
     #[serde(default)]
     pub added_ms: u64,
-    /// When the ban ends, in milliseconds since 1970; `None` for never.
+    /// When the ban ends, in milliseconds since 1970; `None` for a permanent ban.
     #[serde(default)]
     pub until_ms: Option<u64>,
     /// A note for operators. Listeners never see it.
@@ -80,7 +82,7 @@ impl BanTarget {
         }
     }
 
-    /// Parses a ban's key. Other spellings are rejected, so that each target has exactly one key.
+    /// Parses a ban's key. Only the canonical spelling is accepted, so that each target has exactly one key.
     pub(super) fn from_key(key: &str) -> Option<Self> {
         let name = key.strip_prefix(PREFIX)?;
         let target = match name.strip_prefix(NETWORKS) {

@@ -1,7 +1,7 @@
 //! The command that writes listener accounts or bans.
 //!
-//! A transaction would not do: it holds at most 128 operations, and an operator has no permission for the keys of their
-//! mounts' accounts.
+//! A transaction cannot replace this command. A transaction holds at most 128 operations, and an operator has no
+//! permission for the keys that store their mounts' accounts.
 
 use std::collections::BTreeMap;
 
@@ -90,8 +90,8 @@ impl Machine {
         Ok(Response::Txn { succeeded, responses: Vec::new() })
     }
 
-    /// Checks the entries and the limits before the command is proposed. Concurrent commands can therefore exceed a
-    /// limit by their own size.
+    /// Checks the entries and the limits on the number of accounts and bans. The check runs before the command is
+    /// proposed, so concurrent commands can together exceed a limit by the entries that they add.
     pub(crate) fn check_list_write(&self, write: &ListWrite) -> Result<(), Refusal> {
         self.require_level(Level::FIFTH)?;
         let (mut new, mut new_user_agents) = (0, 0);
@@ -115,7 +115,8 @@ impl Machine {
         check_room("bans", catalog.bans.len(), new, BANS_MAX)
     }
 
-    /// The keys of the accounts of each mount among `keys`. They are deleted together with their mount.
+    /// The keys of the listener accounts of every mount whose key is in `keys`. Accounts are deleted together with
+    /// their mount.
     pub(crate) fn account_keys<'a>(&self, keys: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> {
         let mut accounts = Vec::new();
         for key in keys.into_iter().filter(|_| self.level >= Level::FIFTH) {

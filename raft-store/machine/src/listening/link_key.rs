@@ -5,7 +5,7 @@ use std::{fmt, ops::RangeInclusive, sync::Arc};
 /// The store key of the secret. Its value is the secret as text. Only owners can read it.
 pub const LINK_KEY: &str = "autoradio/cluster/link-key";
 
-/// The valid lengths of a secret. A shorter one could be guessed from a signed link.
+/// The valid lengths of a secret. A shorter secret could be brute-forced from a signed link.
 const SECRET_BYTES: RangeInclusive<usize> = 32..=256;
 
 /// The secret that signs links. Its `Debug` output hides it.

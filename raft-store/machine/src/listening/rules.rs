@@ -74,7 +74,7 @@ fn check_countries(field: &str, codes: &[String]) -> Result<(), String> {
     }
     match codes.iter().find(|code| code.len() != 2 || !code.bytes().all(|byte| byte.is_ascii_uppercase())) {
         Some(code) => Err(format!("{field}: {code:?} is not a country code; give two capital letters, such as DE")),
-        // No database uses this code, so the rule would silently miss the country.
+        // Reject `UK`, because country databases use `GB` and the rule would never match.
         None if codes.iter().any(|code| code == "UK") => Err(format!("{field}: the code of the United Kingdom is GB")),
         None => Ok(()),
     }
@@ -86,7 +86,7 @@ impl Catalog {
     #[must_use]
     pub fn ruling_mounts(&self, name: &MountName) -> Vec<(&MountName, &Arc<Mount>)> {
         let (mut ruling, mut next) = (Vec::new(), self.mounts.get_key_value(name));
-        // An etcd client can store mounts that transcode each other.
+        // Stop at a repeated mount, because an etcd client can store mounts that transcode each other.
         while let Some((name, mount)) = next.filter(|(name, _)| ruling.iter().all(|(seen, _)| seen != name)) {
             ruling.push((name, mount));
             next = mount.transcode.as_ref().and_then(|transcode| self.mounts.get_key_value(&transcode.source));
@@ -94,7 +94,8 @@ impl Catalog {
         ruling
     }
 
-    /// Looks up a listener account of this very mount.
+    /// Looks up a listener account of `mount` itself. The accounts of the mounts from which it is transcoded are not
+    /// searched.
     #[must_use]
     pub fn account(&self, mount: &MountName, name: &str) -> Option<&Arc<ListenerAccount>> {
         self.accounts.get(mount)?.get(name)

@@ -1,9 +1,9 @@
-//! The rights that a change of a mount needs from [`crate::Level::FIFTH`] on. `apply` checks them, so the fields that
-//! are read here are frozen.
+//! The rights needed to change a mount at [`crate::Level::FIFTH`] and above. `apply` checks these rights and must
+//! decide the same on every node, so the set of fields read here must never change.
 //!
 //! A transcoding mount inherits the listener rules of its source, and a variant is only a link to the other mount. A
 //! fallback, however, plays under the rules of the mount that falls back to it. Using a protected mount as a fallback
-//! therefore needs read access to it, also if other mounts lie in between.
+//! therefore needs read access to the protected mount, even if it is reached only through other mounts.
 
 use std::collections::BTreeSet;
 

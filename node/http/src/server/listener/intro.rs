@@ -1,8 +1,8 @@
 //! Plays a mount's intro to a new listener.
 //!
-//! The intro takes the place of the live stream's first seconds. The listener receives as much of it at once as a burst
-//! would hold, and the rest in real time. Only then does the listener join the live stream. The intro therefore adds no
-//! delay, needs no extra bandwidth, and cannot make the listener fall behind the mount's chunks.
+//! The intro replaces the live stream's first seconds. The listener first receives one burst's worth of the intro, and
+//! then the rest in real time. The listener joins the live stream only when the intro has been sent. The intro
+//! therefore adds no delay, needs no extra bandwidth, and cannot make the listener fall behind the mount's chunks.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,8 +16,8 @@ use tokio::time::sleep;
 
 use crate::context::Context;
 
-/// The most audio that is sent ahead of time. It equals the longest `--burst`, and bounds the default burst's minimum
-/// size at very low bit rates.
+/// The maximum amount of intro audio that is sent ahead of real time. It equals the longest `--burst`. It also caps the
+/// default burst, whose minimum size in bytes lasts very long at low bit rates.
 const LEAD_MAX: Duration = Duration::from_secs(30);
 /// The longest wait for the next chunk. It takes effect only if the wall clock is set back.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -28,11 +28,11 @@ const LOAD_POLL: (Duration, usize) = (Duration::from_millis(50), 30);
 #[derive(Serialize, Deserialize)]
 pub(crate) struct IntroPlayback {
     id: ContentId,
-    /// `None` after a handover, which saves only the id.
+    /// The intro's audio. `None` after a handover, which saves only the intro's id.
     #[serde(skip)]
     audio: Option<Arc<Intro>>,
     cursor: IntroCursor,
-    /// Wall clock time, so that the next process can keep the pace.
+    /// When the intro started. This is wall clock time, so that pacing continues correctly after a handover.
     started_ms: u64,
     /// How much audio the player's buffer should hold.
     lead: Duration,
@@ -40,7 +40,7 @@ pub(crate) struct IntroPlayback {
 
 impl IntroPlayback {
     /// Starts the mount's intro for a listener that would otherwise start with `joined`. Returns `None` if the intro is
-    /// not ready in the stream's format. The status shows that problem.
+    /// not ready in the stream's format. `radioctl status` reports that problem.
     pub(crate) fn start(ctx: &Context, live: &LiveMount, joined: &ListenerStart, burst: Burst) -> Option<Box<Self>> {
         let intro = ctx.intros.get(live.name())?;
         let (content_type, mut audio) = (&joined.burst.content_type, joined.burst.bytes.clone());
@@ -87,19 +87,20 @@ async fn reload(ctx: &Context, mount: &MountName, id: ContentId) -> Option<Arc<I
     None
 }
 
-/// The play time of a burst that has at least these microseconds and bytes.
+/// The play time of a burst that lasts at least `min_us` and holds at least `min_bytes`.
 fn lead((min_us, min_bytes): (u64, usize), bitrate_bits_per_s: u64) -> Duration {
     let by_size_us = (min_bytes as u64 * 8_000_000).checked_div(bitrate_bits_per_s).unwrap_or(0);
     Duration::from_micros(min_us.max(by_size_us)).clamp(Intro::CHUNK, LEAD_MAX)
 }
 
-/// The time since the start at which the player's buffer has room for one more chunk.
+/// When the next chunk is due, measured from the intro's start. At that time the player's buffer has room for the
+/// chunk.
 fn due(sent: Duration, lead: Duration) -> Duration {
     (sent + Intro::CHUNK).saturating_sub(lead)
 }
 
-/// The live audio that refills the player's buffer after an intro of this length. It is rounded to whole seconds, so
-/// that listeners share the burst.
+/// The length of the live burst that refills the player's buffer after an intro of length `intro`. It is rounded to
+/// whole seconds, so that listeners can share the same burst.
 fn live_burst(intro: Duration, lead: Duration) -> Duration {
     let missing = lead.saturating_sub(intro).max(Intro::CHUNK);
     Duration::from_secs((missing + Duration::from_millis(500)).as_secs())

@@ -12,16 +12,19 @@ use autoradio_machine::MountName;
 use autoradio_placement::{ClusterView, eligibility::is_alive};
 use tokio::time::Instant;
 
-/// A listener who returns within this time is reconnecting. Players first play their buffer, which holds at most 30 s.
+/// A listener who returns within this time counts as reconnecting. A player may play out its buffer, which holds at
+/// most 30 s, before it reconnects.
 const RECONNECT_WINDOW: Duration = Duration::from_secs(30);
-/// A shorter connection is not remembered. VLC and many apps open a stream once to inspect it, and again to play it.
+/// A connection must last this long for its listener to be remembered. VLC and many apps open a stream once to inspect
+/// it, and again to play it.
 const LISTENED_MIN: Duration = Duration::from_secs(3);
 /// The maximum number of remembered listeners: five times the number of listeners that a node is designed for.
 const ENTRIES_MAX: usize = 100_000;
-/// How the `User-Agent` of a relay starts. A relay would pass the intro on to listeners in mid-programme.
+/// The `User-Agent` prefixes of relays. A relay gets no intro, because its listeners would hear the intro in the middle
+/// of the programme.
 const RELAY_AGENTS: [&str; 2] = ["autoradio/", "Icecast"];
 
-/// Whether the request itself shows that it should start live: it asks to, comes from a relay, or resumes a stream.
+/// Whether a request should skip the intro: it has `intro=0` or similar, comes from a relay, or resumes a stream.
 pub(crate) fn asks_for_live(head: &RequestHead) -> bool {
     let range_start = head.header("range").and_then(|range| range.strip_prefix("bytes=")?.split('-').next());
     matches!(head.parameter("intro"), Some("0" | "false" | "no" | "off"))
@@ -29,8 +32,8 @@ pub(crate) fn asks_for_live(head: &RequestHead) -> bool {
         || range_start.and_then(|start| start.parse::<u64>().ok()).is_some_and(|start| start > 0)
 }
 
-/// Whether a node that had listeners of this mount has just become unreachable. This node cannot tell those listeners
-/// from new ones.
+/// Whether a node that had listeners of this mount has just become unreachable. Its listeners are then reconnecting,
+/// and this node cannot distinguish them from new listeners.
 pub(crate) fn is_failover(view: &ClusterView, mount: &MountName) -> bool {
     view.loads.iter().any(|(node, report)| {
         Duration::from_millis(report.age_ms) < RECONNECT_WINDOW
@@ -47,14 +50,15 @@ pub(crate) struct Departures {
     swept_at: Option<Instant>,
 }
 
-/// What tells one listener from another.
+/// Identifies a listener by mount, address and `User-Agent`.
 pub(crate) type Identity<'a> = (&'a MountName, IpAddr, &'a str);
 
 impl Departures {
     /// Records that a listener left after a connection of this length.
     pub(super) fn record(&mut self, listener: Identity<'_>, connected: Duration, now: Instant) {
         self.expire(now);
-        // A short connection extends an entry, so that a listener on a bad network stays known.
+        // Even a short connection renews an existing entry, so that a listener on a bad network does not hear the intro
+        // again.
         if (connected >= LISTENED_MIN && self.left_at.len() < ENTRIES_MAX) || self.contains(listener, now) {
             self.left_at.insert(self.hasher.hash_one(listener), now);
             self.swept_at.get_or_insert(now);

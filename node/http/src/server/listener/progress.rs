@@ -62,7 +62,7 @@ impl Progress {
             visit,
         };
         if progress.intro.is_some() {
-            // Send only the burst's codec headers, which the intro's audio follows.
+            // Send only the codec headers from the burst. The intro's audio follows them.
             let (chain, header_bytes) = joined.start;
             (progress.number, progress.chain) = (joined.number, chain);
             progress.queue_slices(vec![joined.burst.bytes.slice(..header_bytes)], joined.burst.title.as_ref());

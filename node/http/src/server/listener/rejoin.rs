@@ -26,8 +26,8 @@ impl Listener {
 }
 
 impl Progress {
-    /// Continues at a frame boundary at the live position. The player's buffer is full, so there is no burst, except
-    /// the one that ends an intro.
+    /// Continues at a frame boundary at the live position. The player's buffer is normally full, so no burst is sent.
+    /// After an intro, a burst refills the buffer.
     pub(super) async fn rejoin(
         &mut self,
         ctx: &Context,
