@@ -267,7 +267,7 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: UserCommand,
     },
-    /// Turn authentication on the client port (2379) on or off
+    /// Enable or disable authentication on the client port (2379)
     Auth {
         #[command(subcommand)]
         command: AuthCommand,

@@ -24,14 +24,15 @@ const USER_AGENT_LABEL: &str = "user-agent";
 /// Subcommands of `ban`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum BanCommand {
-    /// Ban listeners from all mounts and disconnect them; an existing ban gets the new end and reason
+    /// Ban listeners from all mounts and disconnect them; if the ban already exists, its expiry time and reason are
+    /// replaced
     Add {
         #[command(flatten)]
         targets: BanTargets,
         /// When the ban ends: a time such as 2026-12-31T22:00Z, or a delay such as 2h [default: never]
         #[arg(long, value_name = "TIME", value_parser = parse_time)]
         until: Option<u64>,
-        /// A note for ban list and the audit log; listeners do not see it
+        /// A note shown by `ban list` and in the audit log; listeners do not see it
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
     },
@@ -51,7 +52,7 @@ pub(crate) struct BanTargets {
     /// IP addresses or networks, such as 203.0.113.9 or 2001:db8::/32
     #[arg(value_name = "ADDRESS", value_parser = BanTarget::network)]
     networks: Vec<BanTarget>,
-    /// Every user agent that contains this text, ignoring case (can be repeated)
+    /// Match every user agent that contains this text, ignoring case (can be repeated)
     #[arg(long, value_name = "TEXT", value_parser = BanTarget::user_agent)]
     user_agent: Vec<BanTarget>,
     /// A file, or - for standard input, with one address, network or "user-agent: TEXT" per line
@@ -60,7 +61,7 @@ pub(crate) struct BanTargets {
 }
 
 impl BanTargets {
-    /// Reads the file, if any, and returns a ban without an end or a reason for each target.
+    /// Reads the file, if any, and returns one ban per target. The bans have no end time and no reason.
     fn read(&self) -> Result<Vec<BanInfo>, CliError> {
         let mut targets = [&self.networks[..], &self.user_agent[..]].concat();
         if let Some(path) = &self.file {

@@ -289,8 +289,8 @@ pub(crate) fn rpc_error(what: String, effect: Effect, status: Status) -> CliErro
     }
 }
 
-/// Fails if the node dropped a setting. A node of an earlier release ignores unknown settings. Without this check, the
-/// command would report success for a mount that is still open to everybody.
+/// Fails if the node did not store one of the settings. A node of an earlier release ignores unknown settings. Without
+/// this check, the command could report success although an access restriction was not applied.
 fn check_stored(what: &str, sent: &MountSettings, mount: &MountInfo) -> Result<(), CliError> {
     let Some(name) = mount.settings.as_ref().and_then(|stored| mount_settings::first_missing(sent, stored)) else {
         return Ok(());

@@ -32,7 +32,8 @@ const TERMINAL_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long to wait for an answer on a pipe, which may come from a script or from a person (`ssh host radioctl …`).
 const PIPE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long to wait for an answer on an open pipe if the command may also run without confirmation. This is long enough for `echo n | ssh …`, and only briefly delays a script whose input stays open and empty.
+/// How long to wait for an answer on an open pipe when confirmation is optional. This is long enough for
+/// `echo n | ssh …`. A script whose input stays open and empty is delayed only briefly.
 const OPTIONAL_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The longest answer that is read, in bytes.
@@ -101,9 +102,11 @@ fn question(command: &Command) -> Option<Question> {
                 yes,
             )
         }
-        Command::LinkSecret { command: LinkSecretCommand::Replace { yes, .. } } => {
-            ("link-secret replace".into(), "Replace the link secret? All earlier links stop working.".into(), yes)
-        }
+        Command::LinkSecret { command: LinkSecretCommand::Replace { yes, .. } } => (
+            "link-secret replace".into(),
+            "Replace the secret that signs links? All existing links will stop working.".into(),
+            yes,
+        ),
         Command::File(FileCommand::Delete { name, yes }) => {
             (format!("delete-file {}", sanitize::line(name)), "Delete the file on all nodes?".into(), yes)
         }
@@ -154,7 +157,8 @@ fn question(command: &Command) -> Option<Question> {
     Some(Question { what, text, yes: *yes })
 }
 
-/// Whether release `ff069e2` ran this command without a terminal and without `--yes`. Do not add commands to this list.
+/// Whether the first release (`ff069e2`) allowed this command to run without a terminal and without `--yes`. Do not add
+/// commands to this list.
 fn runs_unconfirmed_in_scripts(command: &Command) -> bool {
     matches!(
         command,
@@ -189,7 +193,7 @@ pub(crate) fn confirm(command: &Command) -> Result<(), CliError> {
 }
 
 /// Lets the command run unless standard input contains a "no". No prompt is printed, because scripts may parse standard
-/// error and cron sends it by mail.
+/// error, and cron emails anything that is written there.
 fn unless_declined(what: String) -> Result<(), CliError> {
     match piped_answer::take(io::stdin().as_fd(), OPTIONAL_ANSWER_TIMEOUT) {
         Ok(Some(true) | None) => Ok(()),

@@ -56,7 +56,7 @@ pub(crate) enum DjCommand {
 /// Subcommands of `source`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SourceCommand {
-    /// Put a user on air regardless of priority; the current source stays connected and resumes when that user
+    /// Put a user on air regardless of priority. The current source stays connected, and goes back on air when the user
     /// disconnects
     #[command(after_help = "Example: radioctl source takeover /live.ogg anna")]
     Takeover {
@@ -173,7 +173,7 @@ impl Session {
         let (path, who, open) =
             (sanitize::line(mount), sanitize::line(user), duration::show(Duration::from_millis(open_ms)));
         let to_text =
-            || format!("{who} takes over {path} as soon as they are connected. They must connect within {open}.\n");
+            || format!("{who} will take over {path} as soon as they are connected. They must connect within {open}.\n");
         Ok(self.format_outcome(to_text, || serde_json::json!({"takeover": user, "open_ms": open_ms})))
     }
 

@@ -7,12 +7,13 @@ use tonic::{Code, Status};
 
 use crate::{duration, exit::Exit, sanitize};
 
-/// Whether an RPC changes state. This decides the advice and the exit code when no response arrives.
+/// Whether an RPC changes state. If no response arrives, this determines the exit code and the advice in the error
+/// message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// Safe to retry.
+    /// The RPC only reads, so it is safe to retry.
     Reads,
-    /// May have been applied even if no response arrived.
+    /// The request makes changes. It may have been applied even if no response arrived.
     Changes,
 }
 

@@ -15,7 +15,7 @@ use crate::{
 /// Subcommands of `link-secret`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LinkSecretCommand {
-    /// Print the secret, with which a website can sign links itself
+    /// Print the secret, so that a website can sign its own links
     Show,
     /// Replace the secret and print the new one; all earlier links stop working
     Replace {

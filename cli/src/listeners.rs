@@ -33,7 +33,7 @@ pub(crate) enum ListenerCommand {
         mount: String,
         /// User name that the listener logs in with
         name: String,
-        /// Read the password from the first line of this file, or - for standard input, instead of generating one
+        /// Read the password from the first line of this file (- for standard input) instead of generating one
         #[arg(long, value_name = "FILE")]
         password_from: Option<PathBuf>,
         /// If the account exists, give it the new password
@@ -61,7 +61,7 @@ pub(crate) enum ListenerCommand {
         mount: String,
         /// The htpasswd file, or - for standard input
         file: PathBuf,
-        /// Give existing accounts the passwords in the file
+        /// Replace the passwords of existing accounts with those in the file
         #[arg(long)]
         replace: bool,
     },

@@ -58,7 +58,8 @@ impl Login {
         Self::of_user(user, args.password_file.as_deref(), given).map(Some)
     }
 
-    /// Takes the password from `file`, else from `given`, else from a prompt.
+    /// Reads the password from `file`. Without a file it uses `given`, and if both are missing it prompts for the
+    /// password.
     pub(crate) fn of_user(user: String, file: Option<&Path>, given: Option<Password>) -> Result<Self, CliError> {
         let password = match (file, given) {
             (Some(path), _) => from_file(path)?,

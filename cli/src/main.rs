@@ -86,8 +86,8 @@ fn is_check() -> bool {
     Args::command().ignore_errors(true).try_get_matches().is_ok_and(|line| line.subcommand_name() == Some("check"))
 }
 
-/// Reports a failure of the `check` command itself with the Nagios state UNKNOWN. The usual exit code for a usage error
-/// is 2, which Nagios would read as CRITICAL.
+/// Reports a failure of the `check` command itself as the Nagios state UNKNOWN. The usual exit code for a usage error
+/// (2) is not used, because Nagios would read it as CRITICAL.
 fn check_failed(error: &dyn std::error::Error) -> Exit {
     let outcome = ops::unknown(&redact::urls_in(&error.to_string()));
     let _ = print(&outcome.text);

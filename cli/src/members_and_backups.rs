@@ -45,7 +45,7 @@ pub(crate) enum NodeCommand {
     /// List the nodes with their roles, states and peer URLs
     #[command(visible_alias = "ls")]
     List,
-    /// Remove a running or dead node, unless that would leave the cluster without a majority
+    /// Remove a node, whether running or dead. Refused if the cluster would lose its majority
     #[command(visible_alias = "rm")]
     Remove {
         /// The node's name or id
@@ -54,7 +54,7 @@ pub(crate) enum NodeCommand {
         #[arg(short, long)]
         yes: bool,
     },
-    /// Remove this node from its cluster, after moving its leader role and its sources to other nodes
+    /// Remove this node from its cluster, after transferring its leadership and its sources to other nodes
     Leave {
         /// Do not ask for confirmation
         #[arg(short, long)]
@@ -65,7 +65,7 @@ pub(crate) enum NodeCommand {
 /// Subcommands of `raft`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RaftCommand {
-    /// Create a new cluster from this node's data after the majority is permanently lost
+    /// Create a new cluster from this node's data, after permanently losing a majority of the voters
     Recover {
         /// Id of the cluster to abandon; without this option, the command only shows what it would do
         #[arg(long, value_name = "CLUSTER-ID")]

@@ -19,7 +19,8 @@ const VERBS: [&[&str]; 5] = [
     &["edit", "set", "update"],
 ];
 
-/// Each entry holds the synonyms, the command they stand for, and the default verb if none follows.
+/// Each entry has three parts: the synonyms, the command that they stand for, and the subcommand to use if the user
+/// gives none.
 const NOUNS: [(&[&str], &str, &str); 11] = [
     (&["mount", "mounts", "streams", "sources", "ls"], "mount", "list"),
     (&["nodes", "member", "members", "servers", "peers", "list-nodes"], "node", "list"),

@@ -32,7 +32,8 @@ pub(crate) struct TlsFiles {
     pub(crate) ca: Option<PathBuf>,
     pub(crate) cert: Option<PathBuf>,
     pub(crate) key: Option<PathBuf>,
-    /// The node's `node.json`, which replaces the other three files if no CA or certificate is configured.
+    /// The path of the node's `node.json`. If no CA or certificate is configured, this file supplies the CA, the
+    /// certificate and the key.
     pub(crate) node: Option<PathBuf>,
 }
 
@@ -150,7 +151,8 @@ fn private_key(bytes: &[u8], path: &Path) -> Result<PrivateKeyDer<'static>, CliE
     })
 }
 
-/// Names the line that has a mistake. `otherwise` is the reason if no line has one.
+/// Builds the error for an invalid PEM file, naming the faulty line. If no faulty line is found, `otherwise` is used as
+/// the reason.
 fn invalid_pem(bytes: &[u8], path: &Path, otherwise: String) -> CliError {
     CliError::TlsFile { path: path.into(), reason: pem::mistake(bytes).map_or(otherwise, |it| it.to_string()) }
 }

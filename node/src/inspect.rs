@@ -77,7 +77,7 @@ async fn certificates(context: &Context) -> Vec<Certificate> {
         let own = credentials.validity();
         let own = (own.not_before_s.cast_signed(), own.not_after_s.cast_signed());
         add(
-            "the certificate for other nodes",
+            "the peer TLS certificate",
             Some(own),
             "It is renewed automatically. Check the node's log for renewal errors.",
         );

@@ -71,7 +71,10 @@ impl LineFormat {
     }
 
     fn lost_notice(self, lost: u64) -> Vec<u8> {
-        self.line("WARN", &format!("{lost} lines were lost here, because the log's reader was too slow"))
+        self.line(
+            "WARN",
+            &format!("{lost} log lines were dropped here, because the program that reads the log was too slow"),
+        )
     }
 
     /// Truncates a long line. Truncated JSON would be invalid, so it is wrapped in a new object.
@@ -80,7 +83,7 @@ impl LineFormat {
         match self {
             Self::Text => (beginning(LINE_BYTES_MAX) + "\n").into_bytes(),
             // Keep only half of the limit, because JSON escaping can double the length.
-            Self::Json => self.line("WARN", &format!("a line was cut: {}", beginning(LINE_BYTES_MAX / 2))),
+            Self::Json => self.line("WARN", &format!("log line truncated: {}", beginning(LINE_BYTES_MAX / 2))),
         }
     }
 }
@@ -107,8 +110,8 @@ impl LineQueue {
         Ok(lines)
     }
 
-    /// Starts a writer on a duplicate of `descriptor`. A blocked write through the standard library's handles would
-    /// keep them locked.
+    /// Starts a writer on a duplicate of `descriptor`. The standard library's `Stdout` and `Stderr` are not used,
+    /// because a blocked write would hold their lock.
     fn of(name: &str, form: LineFormat, descriptor: BorrowedFd<'_>) -> io::Result<Self> {
         Self::start(name, form, File::from(descriptor.try_clone_to_owned()?))
     }
@@ -179,7 +182,7 @@ fn write(queue: &Receiver<Message>, lost: &AtomicU64, form: LineFormat, mut out:
 }
 
 impl Write for LineQueue {
-    /// The subscriber writes exactly one line per call.
+    /// Queues one log line. The `tracing` subscriber passes exactly one line per call.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         self.put(line);
         Ok(line.len())
@@ -227,7 +230,7 @@ pub fn start(options: &Options) -> io::Result<()> {
     Ok(())
 }
 
-/// Replaces the default panic hook, which writes directly and could block.
+/// The panic hook. It replaces the default hook, which writes directly to standard error and could block.
 fn panicked(panic: &PanicHookInfo<'_>) {
     let thread = std::thread::current();
     let trace = std::backtrace::Backtrace::capture();
@@ -289,7 +292,7 @@ mod tests {
             let line = reader.next().unwrap();
             match line.strip_prefix("autoradio-node: ") {
                 Some(notice) => {
-                    let count: usize = notice.split_once(" lines were lost here").unwrap().0.parse().unwrap();
+                    let count: usize = notice.split_once(" log lines were dropped here").unwrap().0.parse().unwrap();
                     (next, lost) = (next + count, lost + count);
                 }
                 None => {
@@ -351,7 +354,7 @@ mod tests {
         let message_at = |at: usize| all[at]["message"].as_str().unwrap();
         assert_eq!((all.len(), message_at(1)), (3, "the disk \"failed\"\n"));
         assert!(
-            message_at(0).starts_with("7 lines were lost") && message_at(2).starts_with("a line was cut: {"),
+            message_at(0).starts_with("7 log lines were dropped") && message_at(2).starts_with("log line truncated: {"),
             "{all:?}"
         );
     }

@@ -5,11 +5,13 @@
 
 use rustix::process::{getpriority_process, setpriority_process};
 
-/// The nice value: above interactive programs, below essential system services.
+/// The nice value. It gives the daemon a higher priority than interactive programs, but a lower one than essential
+/// system services.
 const NICE: i32 = -10;
 
-/// Raises the priority of this thread and of threads started later, so call it first. Icecast and liquidsoap carry the
-/// same audio and inherit the priority. A nice value set by the operator (`nice`, systemd's `Nice=`) is kept.
+/// Raises the priority of this thread and of all threads started later, so call it before starting any. Icecast and
+/// liquidsoap inherit the priority, which they need because they carry the same audio. A nice value set by the operator
+/// (`nice`, systemd's `Nice=`) is kept.
 pub fn raise() {
     if getpriority_process(None) == Ok(0) {
         // Without permission, the daemon runs at normal priority.

@@ -211,7 +211,7 @@ async fn serve(config: Config, shutdown: &Shutdown) -> anyhow::Result<ExitCode> 
 /// The signals that stop or restart the process.
 struct Signals {
     end: Vec<Signal>,
-    /// Taken by the task that waits for a restart.
+    /// The restart signal (SIGUSR2). `None` once the task that waits for a restart has taken it.
     restart: Option<Signal>,
 }
 
@@ -371,7 +371,8 @@ fn print_result(reply: &SetupReply, start: &Start) {
                 ));
             } else {
                 log::print_output(format_args!(
-                    "Next, for each other host, run here: radioctl token create, then on that host: autoradio-node join {}",
+                    "Next, for each other host: run radioctl token create on this host, then run this on the \
+                     other host: autoradio-node join {}",
                     shell::quote(name)
                 ));
             }

@@ -13,11 +13,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::{config::Config, daemon::socket, log};
 
-/// Delay before each line. Most starts finish before the first one.
+/// Delay before each progress line. Most starts finish before the first line is printed.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// Prints the daemon's progress until it has caught up or the handle is dropped. The daemon may be another process.
-/// Does nothing without a terminal.
+/// Prints the daemon's progress until the daemon has caught up or the returned handle is dropped. The daemon may run in
+/// another process. Does nothing without a terminal.
 pub(crate) fn show(config: &Config) -> Option<AbortOnDropHandle<()>> {
     let socket = config.admin_socket.clone().filter(|_| stderr().is_terminal())?;
     Some(AbortOnDropHandle::new(tokio::spawn(follow(socket))))
@@ -40,7 +40,8 @@ async fn follow(path: PathBuf) {
     }
 }
 
-/// Formats the progress. The time left is estimated from the entries applied since index `from` within `took`.
+/// Formats the progress. The remaining time is estimated from the rate so far: `took` is the time spent applying the
+/// entries since index `from`.
 fn catching_up(now: &CatchUp, from: u64, took: Duration) -> String {
     let (done, left) = (now.applied_index.saturating_sub(from), now.wanted_index.saturating_sub(now.applied_index));
     let left_ms = (took.as_millis() * u128::from(left)).checked_div(done.into());

@@ -20,7 +20,7 @@ pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<No
         let Ok(context) = contexts.value() else { return false };
         let mut logged = String::new();
         let waiting = |whom: &str| {
-            let status = format!("waiting for its turn to restart (needs {whom})");
+            let status = format!("waiting for its turn to restart (depends on {whom})");
             notify::extend_timeout(&status);
             if status != logged {
                 tracing::info!("{status}");

@@ -25,7 +25,7 @@ pub mod admin {
     /// radioctl's message limit of 64 MiB.
     pub const APPLY_BYTES_MAX: usize = 16 << 20;
 
-    /// Maximum number of chosen passwords in an [`AddListenersRequest`]. Hashing one takes tens of milliseconds.
+    /// Maximum number of user-chosen passwords in an [`AddListenersRequest`]. Hashing one takes tens of milliseconds.
     pub const LISTENER_PASSWORDS_MAX: usize = 100;
 }
 
@@ -34,7 +34,7 @@ pub mod keep {
     tonic::include_proto!("autoradio.keep.v1");
 }
 
-/// etcd's v3 API. Its packages refer to each other as siblings.
+/// etcd's v3 API. The generated packages refer to each other as sibling modules, so they share this parent module.
 pub mod etcd {
     /// Key-value pairs and events.
     pub mod mvccpb {
@@ -51,7 +51,7 @@ pub mod etcd {
         tonic::include_proto!("etcdserverpb");
     }
 
-    /// Locks.
+    /// etcd's lock service.
     pub mod v3lockpb {
         tonic::include_proto!("v3lockpb");
     }

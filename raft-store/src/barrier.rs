@@ -8,12 +8,13 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::{ConsensusError, critical_tasks::CriticalTask};
 
-/// The queue length for readers. It exceeds the number of connections that a node can have.
+/// Capacity of the queue of waiting readers. It is larger than the number of connections that a node can have.
 const WAITERS_MAX: usize = 65_536;
 
 type RoundResult = Result<LogIndex, Arc<ConsensusError>>;
 
-/// Handle to the task that runs the rounds. Cheap to clone. The task ends when the last clone is dropped.
+/// Handle to the task that confirms leadership for batches of reads. Cheap to clone. The task ends when the last clone
+/// is dropped.
 #[derive(Clone)]
 pub(crate) struct ReadBarrier {
     waiters: mpsc::Sender<oneshot::Sender<RoundResult>>,
@@ -48,7 +49,7 @@ impl ReadBarrier {
 
     pub(crate) async fn read_index(&self, timeout: Duration) -> Result<LogIndex, ConsensusError> {
         let (sender, receiver) = oneshot::channel();
-        let stopped = || ConsensusError::Stopped("reads are no longer served".into());
+        let stopped = || ConsensusError::Stopped("the node no longer serves reads".into());
         let wait = async {
             self.waiters.send(sender).await.map_err(|_| stopped())?;
             receiver.await.map_err(|_| stopped())?.map_err(|shared| shared.copy())

@@ -19,9 +19,9 @@ use crate::{
 /// the new data, but the new data is durable only after our fdatasync. Frequent syncs shorten the time in which a power
 /// failure could lose both copies.
 const SYNC_EVERY_BYTES: usize = 256 * 1024;
-/// The minimum size that a cell counts as in a batch, even if the cell is a removal. sled rewrites a page for each
-/// cell, and keeps the old pages in memory until the whole batch is written. A batch of 5,000 cells takes 24 MiB, which
-/// the allocator does not return to the system.
+/// The minimum size charged for each cell in a batch, including removals. sled rewrites a page for each cell, and keeps
+/// the old pages in memory until the whole batch is written. A batch of 5,000 cells takes 24 MiB, which the allocator
+/// does not return to the system.
 const CELL_BYTES_MIN: usize = 1024;
 
 /// A report from the checkpoint thread.
@@ -75,7 +75,7 @@ impl Checkpointer {
         !self.busy
     }
 
-    /// Starts a checkpoint of the frames up to `upto`, after waiting for the previous checkpoint.
+    /// Waits for the previous checkpoint, then starts a checkpoint of the journal frames up to `upto`.
     ///
     /// `contents` is the memtable as of frame `upto` or later. All of its cells must be durable in the journal.
     /// Otherwise an unsynced value could hide a synced value, which would then be lost when the journal file is reused.

@@ -98,7 +98,7 @@ pub struct Consensus {
     /// Cancelled at shutdown. Stops the background tasks and all outgoing RPCs.
     pub(crate) closing: CancellationToken,
     flusher: Arc<Mutex<Option<JoinHandle<()>>>>,
-    /// Whether the first release used this folder before.
+    /// Whether this data folder was previously used by the first release of autoradio.
     pub is_upgraded_from_first_release: bool,
 }
 
@@ -335,7 +335,7 @@ impl Consensus {
             return Ok(());
         }
         let fatal = self.with_status(|status| status.fatal.clone());
-        Err(stopped(fatal.as_deref().unwrap_or("entries are no longer applied")))
+        Err(stopped(fatal.as_deref().unwrap_or("this node no longer applies log entries")))
     }
 
     /// The last entry that this node has applied.
@@ -384,7 +384,7 @@ impl Consensus {
         self.status.with_value(f)
     }
 
-    /// Waits while this node leads and is the only member, or until the consensus stops.
+    /// Waits until this node is no longer both the leader and the only member, or until Raft stops.
     pub(crate) async fn rest_while_alone(&self) {
         if self.with_status(RaftStatus::leads_alone) {
             // An error means that the consensus has stopped, which the caller's loop notices.
@@ -413,8 +413,8 @@ impl Consensus {
         }
     }
 
-    /// Subscribes to the status, which is published with a delay of a few milliseconds. It changes at least when the
-    /// role, leader, membership, applied index or `fatal` changes.
+    /// Subscribes to the Raft status, which is published with a delay of a few milliseconds. Every change of the role,
+    /// leader, membership, applied index or `fatal` triggers an update. Other changes may also trigger one.
     #[must_use]
     pub fn watch_status(&self) -> watch::Receiver<RaftStatus> {
         self.status.clone()
@@ -492,8 +492,8 @@ impl Consensus {
     }
 }
 
-/// Runs `job` on a blocking thread. A panic counts as corruption unless it names an IO error. A corrupt folder is
-/// quarantined.
+/// Runs `job` on a blocking thread. A panic is treated as data corruption unless its message mentions an IO error. A
+/// corrupt data folder is quarantined.
 async fn blocking<T: Send + 'static>(
     dir: &Path,
     identity: &Identity,

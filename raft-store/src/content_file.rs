@@ -35,7 +35,7 @@ pub(crate) struct ContentFile(Arc<Shared>);
 
 struct Shared {
     files: Arc<dyn Files>,
-    /// Created when the first value is stored.
+    /// The content file, which is created when the first value is stored.
     file: OnceLock<File>,
     slots: Mutex<Slots>,
     /// The error of the first failed read.

@@ -22,7 +22,8 @@ use crate::{
 
 /// The folder's format version. Version 2 added record checksums, 3 the journal, and 4 [`EntryFiles`].
 pub(crate) const FORMAT: u8 = 4;
-/// A folder keeps this format until its first entry file is written, so that the previous release can still open it.
+/// The data folder's format version until its first entry file is written. Keeping this version lets the previous
+/// release still open the folder.
 const FORMAT_WITHOUT_ENTRY_FILES: u8 = 3;
 /// Key of the format version, written when the database is created. sled opens a database with a corrupt start as if it
 /// were empty. The absence of this key reveals that corruption. Without this check, a node could forget its vote and
@@ -78,7 +79,7 @@ impl Database {
         if fresh {
             // Sync sled's `conf` file and its folder, because sled never does. Without `conf`, the database would not
             // open after a power failure.
-            File::open(dir.join("conf")).and_then(|f| f.sync_all()).map_err(io_error("syncing conf in"))?;
+            File::open(dir.join("conf")).and_then(|f| f.sync_all()).map_err(io_error("syncing the file conf in"))?;
             files::sync_folder(dir).map_err(io_error("syncing"))?;
         }
         let file = File::open(dir.join("db")).map_err(io_error("opening db in"))?;
@@ -202,8 +203,8 @@ impl Database {
         Ok(None)
     }
 
-    /// Writes cells atomically. Keep batches small: sled holds on to the old cells' disk space and memory until the
-    /// whole batch is written.
+    /// Writes key-value pairs atomically. Keep batches small: sled does not free the disk space and memory of the old
+    /// values until the whole batch is written.
     pub(crate) fn write(&self, tree: Tree, cells: &[SharedCell]) -> io::Result<()> {
         let mut batch = sled::Batch::default();
         for (key, value) in cells {

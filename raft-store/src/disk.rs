@@ -65,7 +65,8 @@ pub trait Disk: Send + Sync + 'static {
     /// Any IO error.
     fn write(&self, tree: Tree, cells: Vec<Cell>) -> io::Result<()>;
 
-    /// Whether reading the marks, or the log from `start` on, may block on IO and so needs a blocking thread.
+    /// Whether a read may block on IO, and so needs a blocking thread. This applies to reads of the marks (such as the
+    /// stored vote) and of the log entries from `start` on.
     fn may_block(&self, _start: &[u8]) -> bool {
         false
     }

@@ -12,11 +12,11 @@ use tokio::sync::watch;
 
 use crate::{Options, critical_tasks::CriticalTask};
 
-/// How often the free disk space is checked. Other programs that write 300 MB/s use less than the reserve between two
-/// checks.
+/// How often the free disk space is checked. At this interval, other programs cannot use up the reserved space between
+/// two checks, even if they write 300 MB/s.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// The polling interval while the disk has at least `AMPLE_BYTES` to spare. Filling that much takes ten seconds at 300
-/// MB/s.
+/// The polling interval while the disk has at least `AMPLE_BYTES` to spare. Even at 300 MB/s, filling that space takes
+/// ten seconds.
 const AMPLE_TICK: Duration = Duration::from_secs(1);
 const AMPLE_BYTES: u64 = 3 << 30;
 /// The number of snapshots that must fit on the disk in addition to the reserve: the snapshot being written, and the
@@ -51,8 +51,8 @@ impl DiskSpace {
         }
     }
 
-    /// Whether the disk is full, not counting the `received_bytes` of a partly received snapshot. Only finishing the
-    /// transfer frees that space, so those bytes must not stop the transfer.
+    /// Whether the disk is full, not counting the `received_bytes` of a partly received snapshot. That space is freed
+    /// only when the transfer finishes, so counting it could block the transfer.
     pub(crate) fn is_full_without(self, received_bytes: u64) -> bool {
         let is_caused_by_transfer = received_bytes > 0
             && self.available_bytes.saturating_add(received_bytes) >= self.needed_bytes

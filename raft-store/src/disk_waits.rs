@@ -70,7 +70,7 @@ impl DiskWaits {
         !self.inner().since.is_empty()
     }
 
-    /// Whether the disk has been stalled for so long that another node should lead.
+    /// Whether the disk has been stalled for so long that another node should become the leader.
     pub(crate) fn is_stalled(&self) -> bool {
         let inner = self.inner();
         let oldest = inner.since.values().min().copied();

@@ -68,7 +68,7 @@ struct PreVoteRequest {
 enum PreVoteResponse {
     /// This node would vote for the candidate.
     For,
-    /// This node has a live leader, or is the better candidate.
+    /// This node rejects the candidate, because it has a live leader or is a better candidate itself.
     Against,
 }
 
@@ -254,8 +254,9 @@ impl Consensus {
         is_decided
     }
 
-    /// Waits for the end of an election that started in term `before`, and returns whether there is a leader.
-    /// Restarting the election while voters are still writing to slow disks would never produce one.
+    /// Waits for the end of an election that started in term `before`, and returns whether there is a leader. Waiting
+    /// is needed because an election that is restarted while voters are still writing to slow disks would never elect a
+    /// leader.
     pub(crate) async fn wait_for_election(&self, before: u64) -> bool {
         let over = self.wait_for_status(|now| now.term > before && (now.role == Role::Leader || now.leader.is_some()));
         let (mut over, began) = (pin!(over), self.quorum.now());

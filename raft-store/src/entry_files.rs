@@ -21,7 +21,7 @@ pub(crate) struct EntryFiles {
 }
 
 impl EntryFiles {
-    /// Opens or creates the folder inside sled's folder.
+    /// Opens or creates the folder for entry files, inside sled's folder.
     pub(crate) fn open(log_dir: &Path) -> io::Result<Self> {
         let dir = log_dir.join("entries");
         if !dir.exists() {

@@ -26,7 +26,8 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 /// not have to wait for the checkpoint.
 const JOURNAL_PAUSE: Duration = Duration::from_secs(1);
 
-/// The index of the newest entry whose deleted content is still on disk, or 0. Clones share the same value.
+/// The index of the newest log entry that deleted file content which is still on disk, or 0 if there is none. Clones
+/// share the same value.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Erasures(Arc<AtomicU64>);
 
@@ -101,13 +102,13 @@ impl Eraser {
     }
 }
 
-/// Erases the unused blocks of the content file, and stops the consensus after a read of that file failed.
+/// Erases the unused blocks of the content file. If a read of that file has failed, stops the consensus.
 async fn maintain_content_file(consensus: &Consensus) {
     let content = &consensus.snapshots.content;
     while content.check().is_ok() {
         sleep(POLL_EVERY).await;
         if let Err(error) = content.erase_released() {
-            tracing::warn!(%error, "deleted file content could not be erased; new content will overwrite it");
+            tracing::warn!(%error, "cannot erase the content of deleted files; it stays on disk until new content overwrites it");
         }
     }
     // Trigger snapshots until openraft stops, because building a snapshot reports the failed read to openraft. An idle

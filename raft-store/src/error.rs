@@ -61,7 +61,7 @@ impl ConsensusError {
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// Another process has the store open.
-    #[error("{dir} is in use: another autoradio-node is running on it")]
+    #[error("{dir} is in use by another autoradio-node process")]
     InUse {
         /// The store's folder.
         dir: PathBuf,
@@ -92,8 +92,8 @@ pub enum StoreError {
     },
     /// No readable snapshot reaches the start of the log. The log and the vote are intact.
     #[error(
-        "{dir}: {reason}; fetching a snapshot from another node failed: {asked}. Restart this node while other nodes are \
-        running; if the cluster has no other node, restore it from a backup"
+        "{dir}: {reason}; fetching a snapshot from another node failed: {asked}. Restart this node while other \
+         nodes are running. If this is the cluster's only node, restore the cluster from a backup"
     )]
     SnapshotLost {
         /// The store's folder.

@@ -27,7 +27,7 @@ use crate::{
     votes::Ballot,
 };
 
-/// Round trips that a leadership transfer takes in total. They cover the last write, the request to the successor, the
+/// The number of round trips in a leadership transfer. They cover the last write, the request to the successor, the
 /// successor's election and its first append.
 const HANDOVER_ROUND_TRIPS: u32 = 5;
 
@@ -133,8 +133,8 @@ impl Consensus {
         if self.wait_for_election(status.term).await { Ok(()) } else { Err(ConsensusError::Timeout(ELECTION_MAX)) }
     }
 
-    /// Makes openraft adopt an uncommitted vote, unless openraft has seen a later vote. The vote is passed in an append
-    /// whose `prev_log_id` cannot exist, so nothing else changes.
+    /// Makes openraft adopt an uncommitted vote, unless openraft has seen a later vote. The vote is delivered in an
+    /// append request whose `prev_log_id` cannot exist, so the request changes nothing else.
     pub(crate) async fn adopt_vote(&self, vote: Vote) -> Result<(), ConsensusError> {
         let impossible_id = LogId::new(CommittedLeaderId::new(vote.leader_id().term, 0), u64::MAX - 1);
         let empty_append = AppendEntriesRequest::<TypeConfig> {

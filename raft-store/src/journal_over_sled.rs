@@ -28,14 +28,14 @@ use crate::{
 
 pub(crate) const UNPOISONED: &str = "the memtable lock is not poisoned";
 
-/// The log and its marks, stored in a folder.
+/// Stores the Raft log and its metadata in a folder.
 pub(crate) struct SledDisk {
     memtable: Arc<Mutex<Memtable>>,
     database: Database,
     flusher: Flusher,
     /// The callback for checkpoint progress.
     progress_slot: ProgressSlot,
-    /// Whether the next sync is to erase a file of the journal.
+    /// Whether the next sync must erase one of the journal's files.
     erase: Arc<AtomicBool>,
 }
 

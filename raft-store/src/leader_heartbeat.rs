@@ -21,8 +21,8 @@ use crate::{
     votes::ballot,
 };
 
-/// Maximum number of unanswered heartbeats to one node. At the default interval, the leader reaches this limit only
-/// after several times the longest round-trip time.
+/// Maximum number of unanswered heartbeats to one node. At the default interval, sending this many takes several times
+/// as long as the slowest round trip.
 const IN_FLIGHT_MAX: usize = 64;
 
 /// A node gets at least this many heartbeats within its own election timeout, whatever the leader's configured
@@ -34,7 +34,8 @@ const HEARTBEATS_PER_TIMEOUT: u32 = 5;
 struct Heartbeat {
     leader: NodeId,
     term: u64,
-    /// The leader's applied index at its previous heartbeat. A follower that keeps up has applied this much.
+    /// The leader's applied index when it sent its previous heartbeat. A follower that is keeping up has applied the
+    /// log at least up to this index.
     applied: LogIndex,
 }
 
@@ -57,7 +58,7 @@ fn read_response(response: &[u8]) -> Option<(HeartbeatResponse, Duration)> {
 /// The heartbeat state for one node.
 #[derive(Default)]
 struct Recipient {
-    /// Each task returns the node's election timeout, if the node responded.
+    /// The heartbeats in flight. Each task returns the recipient's election timeout, if the recipient responded.
     in_flight: JoinSet<Option<Duration>>,
     election_timeout: Duration,
     ticks_since_heartbeat: u32,

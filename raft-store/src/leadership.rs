@@ -9,7 +9,8 @@ use crate::{Consensus, ConsensusError, Role};
 
 impl Consensus {
     /// Whether this node is the leader, has a working disk, and was recently acknowledged by a majority. This check is
-    /// enough before work that goes through the log. Use [`Consensus::vouch`] for responses that bypass the log.
+    /// sufficient for operations that go through the Raft log. Use [`Consensus::vouch`] for responses that bypass the
+    /// log.
     #[must_use]
     pub fn leads(&self) -> bool {
         let has_quorum = self.with_status(|status| status.role == Role::Leader && self.quorum.has_live_leader(status));

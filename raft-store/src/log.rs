@@ -1,8 +1,8 @@
-//! The Raft log and its metadata (marks), stored as cells of a [`Disk`].
+//! The Raft log and its metadata (marks), stored as key-value pairs (cells) of a [`Disk`].
 //!
-//! Entries are split into chunks, so that sled stores few of them in separate blob files. An entry with file content is
-//! a single cell with a longer key, and its value stays out of sled. Each record has its own checksum. A [`Watermark`]
-//! outside the disk reveals whether the disk has lost durable data.
+//! Entries are split into chunks, so that sled rarely needs a separate blob file. An entry with file content is the
+//! exception: it is a single cell with a longer key, and its value is stored outside sled. Each record has its own
+//! checksum. A [`Watermark`], stored separately, reveals whether the disk has lost durable data.
 
 mod check;
 mod first_release;
@@ -65,7 +65,7 @@ pub(crate) struct LogStore {
     /// The ballot of the last durable vote.
     durable_ballot: Arc<Mutex<Option<Ballot>>>,
     first_release: Arc<Mutex<Option<first_release::Boundary>>>,
-    /// The applied state, for its feature level.
+    /// The state machine, from which the log reads the cluster's feature level.
     applied: Arc<Mutex<Option<SharedMachine>>>,
 }
 
@@ -128,7 +128,8 @@ impl LogStore {
         *self.durable_ballot.lock().expect(UNPOISONED)
     }
 
-    /// The ballot that this node last voted for or followed. `None` for a new node.
+    /// The ballot of the last candidate that this node voted for, or of the last leader that it followed. `None` for a
+    /// new node.
     pub(crate) fn last_ballot(&self) -> io::Result<Option<Ballot>> {
         let vote = self.mark::<Vote>(VOTE)?;
         let is_new = vote.is_none() && self.last()?.is_none() && self.purged()?.is_none();
@@ -167,7 +168,8 @@ impl LogStore {
         receiver.await.map_err(|_| io::Error::other("the log was closed"))?
     }
 
-    /// Makes the commit mark durable, so that a restart applies the log up to it without asking a leader.
+    /// Makes the commit index durable, so that after a restart the node can apply the log up to that index without
+    /// contacting a leader.
     pub(crate) async fn sync_committed(&self) -> io::Result<()> {
         self.sync_and_update(|_| Ok(())).await
     }
@@ -178,8 +180,8 @@ impl LogStore {
         self.sync_and_update(|_| Ok(())).await
     }
 
-    /// Calls `done` when all earlier writes are durable. The watermark is updated afterwards, so that it adds no
-    /// latency.
+    /// Calls `done` when all earlier writes are durable. The watermark is updated only after that call, so the update
+    /// does not delay `done`.
     fn sync_then_update(
         &self,
         update: impl FnOnce(&mut Watermark) -> io::Result<()> + Send + 'static,
@@ -232,7 +234,7 @@ impl LogStore {
         Ok(ends)
     }
 
-    /// Removes the cells with keys in `start..end`, and reports progress to `wait`.
+    /// Removes the key-value pairs with keys in `start..end`, and reports progress to `wait`.
     fn remove(&self, start: &[u8], end: &[u8], wait: &WaitGuard) -> io::Result<()> {
         let mut cells = Vec::new();
         self.disk.scan_keys(Tree::Log, start, end, &mut |key| {
@@ -318,7 +320,8 @@ fn key(index: u64, chunk: u16) -> [u8; 10] {
     key
 }
 
-/// The key of an entry with file content. It ends in zeros, so every release reads it as the entry's first chunk.
+/// The key of a log entry that carries file content. The key ends in zeros, so every release treats it as the key of
+/// the entry's first chunk.
 fn content_key(index: u64) -> Vec<u8> {
     let mut key = index.to_be_bytes().to_vec();
     key.resize(CONTENT_KEY_BYTES, 0);
@@ -400,8 +403,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         Ok(vote.map(|vote| Vote { committed: false, ..vote }))
     }
 
-    /// Saves the commit mark: the entry up to which a restart applies the log (openraft #1511). The mark is synced only
-    /// after a configuration change, by [`LogStore::sync_committed`].
+    /// Saves the commit mark: the last log entry that the node applies when it restarts (openraft #1511). The mark is
+    /// synced only after a configuration change, by [`LogStore::sync_committed`].
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         match committed {
             Some(id) => self.set_mark(COMMITTED, &id).map_err(write_error),

@@ -151,7 +151,7 @@ impl Memtable {
         MemtableSnapshot { log: all(Tree::Log), marks: all(Tree::Marks) }
     }
 
-    /// Drops the cells of all frames up to `upto`, after they have been checkpointed.
+    /// Drops the entries written by journal frames up to `upto`. Call this after those frames have been checkpointed.
     pub(crate) fn evict_through(&mut self, upto: u64) {
         self.log.retain(|_, slot| slot.frame > upto);
         self.marks.retain(|_, slot| slot.frame > upto);

@@ -33,11 +33,11 @@ use crate::{
 const FORMAT: u8 = 1;
 /// The delay before retrying an unreachable node.
 const BACKOFF: Duration = Duration::from_millis(200);
-/// The base timeout of an RPC that needs at most one sync on a slow disk. Timing out too early costs little, because
-/// the follower has already stored the entries when the retry arrives.
+/// The base timeout of an RPC. It allows for one sync on a slow disk. Timing out too early costs little, because the
+/// follower has already stored the entries when the retry arrives.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
-/// The timeout of a vote request. It allows two syncs on a disk that is almost stalled (earlier writes, then the vote),
-/// plus a margin.
+/// The timeout of a vote request. It allows time for two syncs on a nearly stalled disk (one for earlier writes and one
+/// for the vote), plus a margin.
 pub(crate) const VOTE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The speed of the slowest supported link between nodes (0.5 Mbit/s). It determines how much the RPC timeout grows for
 /// a large entry. An entry that always timed out would be resent forever and block all changes.
@@ -63,7 +63,7 @@ pub(crate) struct Network {
     pub(crate) disk_waits: DiskWaits,
     pub(crate) quorum: Quorum,
     pub(crate) votes: Votes,
-    /// Cancels all RPCs at shutdown, which would otherwise wait for them.
+    /// Cancels all RPCs at shutdown, so that the shutdown does not wait for them.
     pub(crate) closing: CancellationToken,
 }
 
@@ -79,8 +79,8 @@ pub(crate) struct Connection {
     quorum: Quorum,
     votes: Votes,
     closing: CancellationToken,
-    /// Set while the node's disk is full. Holds the time when the node first reported that, or when replication last
-    /// paused for a log purge.
+    /// Set while the target node's disk is full. Holds the time when the node first reported the full disk, or when
+    /// replication last paused for a log purge.
     full: Option<Instant>,
 }
 
@@ -130,14 +130,14 @@ impl Connection {
     fn set_full(&mut self, full: bool) {
         if self.full.is_some() != full {
             let node = self.target;
-            tracing::warn!(full, "node {node:x} reported that its disk has become full or has free space again");
+            tracing::warn!(full, "node {node:x} reported a change in its disk-full status");
             self.full = full.then(Instant::now);
         }
         self.full_peers.set(self.target, full);
     }
 
-    /// The commit index that may be sent to a follower. Waits briefly until it is durable on this leader. If the disk
-    /// is too slow, returns `None`, and a later message carries the index.
+    /// Returns the commit index that may be sent to a follower, after waiting briefly for it to be synced to this
+    /// leader's disk. Returns `None` if the disk is too slow; a later message then carries the index.
     async fn durable_commit(&self, committed: Option<LogId>) -> Option<LogId> {
         let durable = tokio::time::timeout(COMMIT_SYNC_TIMEOUT, self.unsynced.wait_durable(committed?.index)).await;
         committed.filter(|_| matches!(durable, Ok(Ok(()))))
@@ -166,11 +166,12 @@ impl Connection {
         result.map_err(|error| RPCError::RemoteError(RemoteError::new_with_node(self.target, self.peer.clone(), error)))
     }
 
-    /// Builds openraft's response for a full follower that accepted the log only up to `matching`.
+    /// Builds the response to openraft when a follower's disk is full and it has accepted the log only up to
+    /// `matching`.
     ///
-    /// openraft would retry at once, so this function pauses first. openraft also never purges entries that are in
-    /// flight, and a full follower always has entries in flight. The follower is therefore periodically reported as
-    /// unreachable, which lets the purge run before the entries are resent.
+    /// This function pauses first, because openraft would retry at once. It also periodically reports the follower as
+    /// unreachable, so that the log can be purged before the entries are resent. This is needed because openraft never
+    /// purges entries that are in flight, and such a follower always has some.
     async fn handle_full_follower(
         &mut self,
         matching: Option<LogId>,

@@ -101,12 +101,12 @@ fn move_unused_log_aside(dir: &Path) -> Result<(), StoreError> {
     }
     let unborn = (0..).map(|n| dir.join(format!("log.unborn-{n}"))).find(|path| !path.exists());
     let unborn = unborn.unwrap_or_else(|| dir.join("log.unborn"));
-    tracing::warn!(dir = %unborn.display(), "moving aside an unused log from an interrupted initialization");
+    tracing::warn!(dir = %unborn.display(), "moving aside an unused log that an interrupted initialization left behind");
     std::fs::rename(&log, &unborn)
         .map_err(|source| StoreError::Io { what: format!("moving {} aside", log.display()), source })
 }
 
-/// Classifies a panic in sled, which panics on unforeseen corruption and on some IO errors.
+/// Converts a panic in sled to a `StoreError`. sled panics on unexpected corruption and on some IO errors.
 pub(crate) fn classify_panic(dir: &Path, panic: &str) -> StoreError {
     let is_io_error = ["os error", "Os {", "No space left", "StorageFull", "Input/output error"]
         .iter()
@@ -130,8 +130,8 @@ pub(crate) fn logs(
     Ok((log, snapshots))
 }
 
-/// Restores the state machine from the newest readable snapshot, which must reach the start of the log. May block on
-/// disk IO.
+/// Restores the state machine from the newest readable snapshot. There must be no gap between that snapshot and the
+/// first log entry. May block on disk IO.
 pub(crate) fn state(
     dir: &Path,
     log: &LogStore,
@@ -147,7 +147,7 @@ pub(crate) fn state(
     let covered = stored.as_ref().and_then(|k| k.meta.last_log_id).map_or(0, |id| id.index);
     if let Some(purged) = purged.filter(|id| id.index > covered) {
         let problems = if problems.is_empty() { "no snapshot exists".into() } else { problems.join("; ") };
-        let reason = format!("no readable snapshot reaches the start of the log ({problems})");
+        let reason = format!("no readable snapshot covers the entries that were deleted from the log ({problems})");
         let (dir, asked) = (dir.to_owned(), "not attempted".into());
         return Err(StoreError::SnapshotLost { dir, reason, at_least: purged.index, asked });
     }
@@ -198,9 +198,9 @@ pub(crate) struct StatusChannels {
 
 /// The minimum time between status updates. A single entry changes the status several times, and many tasks watch it.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(5);
-/// How often the status is recomputed without a change in openraft, so that an unreachable leader is noticed.
+/// How often the status is recomputed even if openraft reports no change, so that an unreachable leader is noticed.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
-/// How often the status is recomputed on a node that is the only member, and whose leadership therefore cannot expire.
+/// How often the status is recomputed in a single-node cluster, where leadership cannot expire.
 const ALONE_EVERY: Duration = Duration::from_secs(5);
 
 /// The fatal error to publish if openraft's task panicked or was dropped without reporting an error.

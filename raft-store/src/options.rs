@@ -14,9 +14,9 @@ pub struct Options {
     pub dir: PathBuf,
     /// The interval between a leader's heartbeats (default [`Options::HEARTBEAT`]).
     pub heartbeat: Duration,
-    /// The minimum and maximum election timeout (default [`Options::ELECTION`]). After a heartbeat, a voter refuses
-    /// other candidates for the minimum timeout. Nodes may use different values, as long as no value is below the
-    /// default.
+    /// The minimum and maximum election timeout (default [`Options::ELECTION`]). After receiving a heartbeat, a voter
+    /// rejects other candidates until the minimum timeout has passed. Nodes may use different values, as long as no
+    /// value is below the default.
     pub election: (Duration, Duration),
     /// The clock that measures leases (default [`Clock::Machine`]).
     pub clock: Clock,
@@ -24,7 +24,7 @@ pub struct Options {
     pub seed: Option<u64>,
     /// Entries between snapshots (default 5,000).
     pub snapshot_every_entries: u64,
-    /// Entries kept behind a snapshot for followers that lag (default 2,000).
+    /// How many log entries before a snapshot are kept for followers that lag (default 2,000).
     pub keep_entries: u64,
     /// Disk space that must stay free, in addition to room for two snapshots, for the node to accept changes (default
     /// [`Options::SPACE_RESERVE_BYTES`]).
@@ -38,8 +38,9 @@ pub struct Options {
 }
 
 impl Options {
-    /// The default heartbeat interval. It gives five heartbeats per lease, because an overloaded machine may send some
-    /// late. Heartbeats are answered from memory, so a slow disk or a large entry does not delay them.
+    /// The default heartbeat interval. It gives five heartbeats per lease period, because an overloaded machine may
+    /// send some of them late. Heartbeats are answered from memory, so a slow disk or a large entry does not delay
+    /// them.
     pub const HEARTBEAT: Duration = Duration::from_millis(100);
     /// The default election timeout. It can be short because of the pre-vote: one paused node or one blocked port does
     /// not cause an election.

@@ -1,5 +1,5 @@
-//! Batches proposals. All commands that arrive while an entry is in flight share the next entry, and so one fdatasync
-//! per node. This is needed because openraft 0.9 syncs each entry before it handles the next.
+//! Batches proposals. All commands that arrive while an entry is in flight share the next entry, so together they cost
+//! one fdatasync per node. Batching is needed because openraft 0.9 syncs each entry before it handles the next.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -16,8 +16,8 @@ const WAITING_MAX: usize = 4_096;
 /// noticeable pause.
 const COMMANDS_MAX: usize = 128;
 
-/// Maximum size of one log entry, unless a single command is larger. Later proposals must wait until the entry is
-/// replicated.
+/// Maximum size of one log entry, unless a single command is larger. The size is limited because later proposals must
+/// wait until the entry is replicated.
 const BYTES_MAX: usize = 256 * 1024;
 
 /// The index and term of a log entry.
@@ -38,7 +38,7 @@ struct QueuedProposal {
 #[derive(Clone)]
 pub(crate) struct ProposalBatcher {
     queue: mpsc::Sender<QueuedProposal>,
-    /// Held while an entry is in flight, and during a pause.
+    /// Held while a log entry is in flight, and while proposals are paused.
     write_lock: Arc<Mutex<()>>,
 }
 

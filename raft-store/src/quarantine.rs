@@ -45,8 +45,8 @@ pub(crate) fn move_aside(dir: &Path, identity: &Identity, reason: &str) -> Store
     }
 }
 
-/// Fails if `dir` has a quarantine marker for `identity`, or has any marker and `identity` is `None`. A node with
-/// another identity may use the folder.
+/// Fails if `dir` has a quarantine marker for `identity`. If `identity` is `None`, any marker causes a failure. A node
+/// with another identity may use the folder.
 pub(crate) fn check(dir: &Path, identity: Option<&Identity>) -> Result<(), StoreError> {
     let Some(marker) = read(dir)? else { return Ok(()) };
     let quarantined = Identity { cluster_id: marker.cluster_id, node_id: marker.node_id };
@@ -59,7 +59,7 @@ pub(crate) fn check(dir: &Path, identity: Option<&Identity>) -> Result<(), Store
     Err(marker.error(dir))
 }
 
-/// Removes the marker, once a new node owns the folder.
+/// Removes the marker file that records that the data was moved aside. Call this once a new node owns the folder.
 pub(crate) fn clear(dir: &Path) -> io::Result<()> {
     match fs::remove_file(dir.join(FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -23,8 +23,8 @@ use crate::{
     votes::Ballot,
 };
 
-/// A leader counts as lost after this many maximum election timeouts without contact. By then it could have been
-/// replaced.
+/// The leader counts as lost after no contact for this many times the maximum election timeout. By then, another leader
+/// could have been elected.
 const LEADER_LOSS_TIMEOUTS: u32 = 2;
 
 /// This node's lease state, as leader and as voter. Clones share the same state.
@@ -39,14 +39,15 @@ pub(crate) struct Quorum {
 struct LeaseState {
     /// The latest term in which this node was acknowledged as leader.
     leader_term: u64,
-    /// For each node, the send time of the latest request that it acknowledged in that term.
+    /// For each node, the send time of the latest request that the node acknowledged in `leader_term`.
     acknowledged: BTreeMap<NodeId, Moment>,
-    /// Set when no majority responds to this leader. The leader must then not keep the other nodes from holding an
+    /// Set when this leader gets no responses from a majority. The leader must then allow the other nodes to hold an
     /// election.
     isolated: bool,
     /// The nodes whose last response said that they have voted for or seen a newer leader.
     refused: BTreeSet<NodeId>,
-    /// Set during a leadership transfer, which releases the voters from their promise.
+    /// Set during a leadership transfer. During a transfer, voters are released from their promise not to vote for
+    /// another node.
     transferring: bool,
     /// The last term in which this node attempted a leadership transfer.
     transfer_term: u64,
@@ -64,9 +65,9 @@ struct LeaseState {
 }
 
 impl Quorum {
-    /// Creates the state at startup. `voted` is the persisted ballot, or `None` for a new node, which has promised
-    /// nothing. A restarted node may have made a promise just before it stopped, so it waits out one lease. It also
-    /// rejects leaders older than its vote.
+    /// Creates the state at startup. `voted` is the persisted ballot, or `None` for a new node. A restarted node may
+    /// have granted a leader lease just before it stopped, so it waits one lease period before it votes. It also
+    /// rejects leaders whose ballot is older than `voted`.
     pub(crate) fn new(options: &Options, transport: Arc<dyn Transport>, voted: Option<Ballot>) -> Self {
         let last_contact = if voted.is_some() { options.clock.now() } else { Moment::default() };
         let highest_ballot = voted.unwrap_or_default();
@@ -90,8 +91,8 @@ impl Quorum {
         self.promise_duration(&self.state())
     }
 
-    /// How long this node refuses other candidates. If the node has seen no leader since it started, this is only the
-    /// lease, so that a cluster starts quickly even with a long election timeout.
+    /// How long this node refuses to vote for other candidates. If the node has seen no leader since it started, the
+    /// duration is only the leader lease, so that a cluster starts quickly even with a long election timeout.
     fn promise_duration(&self, state: &LeaseState) -> Duration {
         if state.last_leader == Ballot::default() {
             return self.timeouts.lease();
@@ -127,7 +128,8 @@ impl Quorum {
         self.state().refused.insert(node);
     }
 
-    /// Records that `node` acknowledged a request sent at `sent_at`, and so renewed its promise.
+    /// Records that `node` acknowledged a request sent at `sent_at`. The acknowledgement renews that node's promise not
+    /// to vote for another candidate.
     pub(crate) fn record_ack(&self, term: u64, node: NodeId, sent_at: Moment) {
         let mut state = self.state();
         if term > state.leader_term {
@@ -140,9 +142,9 @@ impl Quorum {
         }
     }
 
-    /// The time since this leader sent the latest requests that a majority has acknowledged. During a membership
-    /// change, both voter sets need a majority. `None` if this node is not the leader, or no majority has responded in
-    /// this term.
+    /// The age of the most recent requests from this leader that a majority has acknowledged, measured from when they
+    /// were sent. During a membership change, both the old and the new voter set need a majority. `None` if this node
+    /// is not the leader, or if no majority has responded in this term.
     fn majority_age(&self, status: &RaftStatus) -> Option<Duration> {
         if status.role != Role::Leader {
             return None;
@@ -159,8 +161,8 @@ impl Quorum {
         oldest.min().flatten().map(|at| now.since(at))
     }
 
-    /// Whether the leader in `status` is still in contact. openraft's leader keeps its role without a majority, and its
-    /// followers keep naming a leader that has become unreachable.
+    /// Whether the leader named in `status` is still in contact. This check is needed because in openraft a leader
+    /// keeps its role after losing its majority, and followers keep reporting a leader that has become unreachable.
     pub(crate) fn has_live_leader(&self, status: &RaftStatus) -> bool {
         let age = match status.role {
             Role::Leader => self.majority_age(status).unwrap_or_else(|| self.elected_age()),
@@ -170,14 +172,14 @@ impl Quorum {
         age <= self.timeouts.configured().1 || age <= self.leader_loss_timeout(status)
     }
 
-    /// The time since this node's last vote. A newly elected leader has no acknowledgements yet, so it uses this age
-    /// instead.
+    /// The time since this node's last vote. A newly elected leader has no acknowledgements yet, so it uses this time
+    /// in place of their age.
     fn elected_age(&self) -> Duration {
         self.now().since(self.state().voted_at)
     }
 
-    /// Whether this node is the leader, and the election timeout has probably not expired yet on a majority of the
-    /// voters.
+    /// Whether this node is the leader and a majority of the voters probably still follow it, because their election
+    /// timeouts have not expired yet.
     pub(crate) fn is_followed(&self, status: &RaftStatus) -> bool {
         // Allow one extra round trip, because an acknowledgement is already that old when it arrives.
         let round_trip = self.timeouts.longest_round_trip(status);
@@ -196,17 +198,17 @@ impl Quorum {
         !is_transferring && self.majority_age(status).is_some_and(|age| age <= time * 9 / 10)
     }
 
-    /// Starts a leadership transfer, which releases the voters from their promise. The target may still win after this
-    /// node has given up on the transfer. The lease therefore stays invalid for the rest of the term, and each
-    /// confirmation of leadership needs a response from a majority.
+    /// Starts a leadership transfer, which releases the voters from their promise not to elect another leader. The
+    /// target may still win the election after this node has given up on the transfer. The leader lease therefore stays
+    /// invalid for the rest of the term, and each confirmation of leadership needs a response from a majority.
     pub(crate) fn begin_transfer(&self, term: u64) -> LeaseRelease {
         let mut state = self.state();
         (state.transferring, state.transfer_term) = (true, term);
         LeaseRelease(self.clone())
     }
 
-    /// Records a message from `leader` and renews the promise. Returns false and promises nothing if this node knows a
-    /// higher ballot or is ignoring this leader.
+    /// Records a message from `leader` and renews this node's promise not to vote for another node. Returns false and
+    /// promises nothing if this node knows a higher ballot or is ignoring this leader.
     pub(crate) fn accept_leader(&self, leader: Ballot) -> bool {
         let now = self.now();
         let mut state = self.state();
@@ -223,12 +225,13 @@ impl Quorum {
         self.state().is_ignoring(leader, self.now())
     }
 
-    /// Ignores the last leader for `limit`, or until `stop_ignoring_leader`. Called when this node grants a pre-vote to
-    /// `candidate` or is the candidate itself. Returns false if the leader has been seen in the meantime.
+    /// Ignores the last leader for the duration `limit`, or until `stop_ignoring_leader` is called. Called when this
+    /// node grants a pre-vote to `candidate` or is the candidate itself. Returns false if the leader has been seen in
+    /// the meantime.
     ///
-    /// If the old leader returned between the pre-vote and the vote, this node would otherwise renew its promise and
-    /// refuse the vote. The candidate's higher term would still depose the old leader, and the cluster would have no
-    /// leader.
+    /// This guards against an old leader that returns between the pre-vote and the vote. This node would then renew its
+    /// promise to that leader and refuse the vote. The candidate's higher term would still depose the old leader,
+    /// leaving the cluster without a leader.
     pub(crate) fn ignore_leader(&self, candidate: NodeId, limit: Duration) -> bool {
         let now = self.now();
         let mut state = self.state();
@@ -244,7 +247,8 @@ impl Quorum {
         self.state().ignore_until = Moment::default();
     }
 
-    /// Whether a promise to the leader forbids voting for `candidate` now.
+    /// Whether this node must not vote for `candidate` now, because it has promised the leader not to vote for other
+    /// nodes.
     pub(crate) fn is_promised(&self, candidate: NodeId) -> bool {
         let (now, state) = (self.now(), self.state());
         state.is_promised(candidate, now, self.promise_duration(&state))
@@ -279,8 +283,9 @@ impl Quorum {
 }
 
 impl LeaseState {
-    /// Whether this node's promise to its leader forbids a vote for `candidate`. The promise never forbids a vote for
-    /// that same leader, which can therefore be re-elected at once after a failed candidate has deposed it.
+    /// Whether this node must refuse to vote for `candidate` because it has promised to support its current leader. A
+    /// vote for that leader is always allowed. So if a failed candidate has deposed the leader, the leader can be
+    /// re-elected at once.
     fn is_promised(&self, candidate: NodeId, now: Moment, lease: Duration) -> bool {
         let is_same_leader = self.last_leader.1 == candidate && self.highest_ballot == self.last_leader;
         now.since(self.last_contact) <= lease && !is_same_leader

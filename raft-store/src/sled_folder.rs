@@ -30,7 +30,7 @@ impl Blobs {
         fs::read_dir(&self.dir)?.map(|entry| entry.map(|entry| entry.file_name())).collect()
     }
 
-    /// Syncs the new blob files. `before` lists the blobs that existed before the last flush, which are certainly
+    /// Syncs the new blob files. `before` lists the blobs that existed before the last flush, and so are known to be
     /// complete. Newer blobs may still be growing, so the next call syncs them again.
     pub(crate) fn sync(&mut self, before: BTreeSet<OsString>) -> io::Result<()> {
         let names = self.names()?;

@@ -36,7 +36,7 @@ pub(crate) struct Snapshots {
     /// Serializes access to the files, because a local snapshot and a received one may be written at the same time.
     file_lock: Arc<Mutex<()>>,
     closed: Arc<watch::Sender<bool>>,
-    /// Holds the file content of states that are loaded from snapshots.
+    /// Stores the content of audio files when the state is loaded from a snapshot.
     pub(crate) content: ContentFile,
 }
 
@@ -145,7 +145,7 @@ impl Snapshots {
     /// Creates an empty temporary file for an incoming snapshot.
     pub(crate) fn receiver(&self) -> SnapshotData {
         self.files.create_temporary().and_then(SnapshotData::new).unwrap_or_else(|error| {
-            tracing::warn!(%error, "a temporary file cannot be created; the snapshot is received in memory");
+            tracing::warn!(%error, "cannot create a temporary file; receiving the snapshot into memory instead");
             SnapshotData::in_memory(Vec::new())
         })
     }

@@ -22,7 +22,7 @@ pub(crate) struct SnapshotData {
 }
 
 impl SnapshotData {
-    /// Covers a whole file.
+    /// Creates snapshot data that spans the whole file.
     pub(crate) fn new(medium: OpenFile) -> io::Result<Self> {
         let length = match &medium {
             OpenFile::Memory(bytes) => bytes.len() as u64,

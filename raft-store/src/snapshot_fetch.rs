@@ -1,7 +1,7 @@
-//! Replaces a corrupt snapshot with one from another node, before the consensus starts.
+//! Replaces a corrupt snapshot with one from another node, before Raft starts.
 //!
-//! This is safe because the log and the vote are intact, so the node has forgotten nothing. Any snapshot that reaches
-//! the start of the log will do, since a snapshot contains only committed entries.
+//! This is safe because the log and the vote are intact, so the node has lost no Raft state. A snapshot contains only
+//! committed entries, so any snapshot can be used if it leaves no gap before the first log entry.
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +26,8 @@ use crate::{
 
 /// The chunk size. It must stay well below the message size limit between peers.
 const CHUNK_BYTES: usize = 1024 * 1024;
-/// The timeout for one chunk. Before the first chunk, the peer may have to write a snapshot.
+/// The timeout for receiving one chunk. It allows for the peer having to write a snapshot before it sends the first
+/// chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many times each peer is tried. `BETWEEN_ROUNDS` is the pause between those rounds.
 const ROUNDS: u32 = 3;
@@ -104,7 +105,8 @@ pub(crate) struct FetchedSnapshot {
     format: u8,
 }
 
-/// Tries each node in turn for a snapshot that reaches `at_least`. If all fail, returns the last error.
+/// Asks each node in turn for a snapshot that includes the log index `at_least`. If all nodes fail, returns the last
+/// error.
 pub(crate) async fn fetch(
     transport: &dyn Transport,
     snapshots: &Snapshots,

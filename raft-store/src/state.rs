@@ -84,13 +84,13 @@ impl StateMachine {
         self.applied_index.clone()
     }
 
-    /// The entries that erased file content.
+    /// Tracks the log entries that erased the content of uploaded files.
     pub(crate) fn erasures(&self) -> Erasures {
         self.erasures.clone()
     }
 
     /// Applies one command, and moves any new file content from memory to disk. Fails if file content could not be
-    /// read, because the outcome may then differ from that on other nodes and must not be published.
+    /// read. The command's result might then differ from the result on other nodes, so it must not be published.
     fn apply_command(
         &mut self,
         rules: Rules,

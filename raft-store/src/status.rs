@@ -1,4 +1,4 @@
-//! The status of the consensus, without openraft's types.
+//! The status of the Raft node, expressed without openraft's types.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,8 @@ pub struct RaftStatus {
     pub role: Role,
     /// The current Raft term.
     pub term: u64,
-    /// The leader, if it is in contact. This node names itself only while a majority responds to it.
+    /// The leader, if this node is in contact with it. If this node is the leader, the field is set only while a
+    /// majority responds.
     pub leader: Option<NodeId>,
     /// The index of the last entry in the log.
     pub last_log_index: LogIndex,

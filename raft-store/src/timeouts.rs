@@ -10,9 +10,11 @@ use autoradio_machine::NodeId;
 
 use crate::{Options, RaftStatus, Transport};
 
-/// The election timeout is the leader lease plus this many round trips. TCP needs about one round trip to resend a lost
-/// heartbeat, so two round trips also cover a lost retransmission. A higher value would be too slow: the election
-/// itself takes two more round trips, and must end within 3 s at a round-trip time of 400 ms.
+/// The number of round trips that are added to the leader lease to give the election timeout. TCP needs about one round
+/// trip to resend a lost heartbeat, so two round trips also cover a lost retransmission.
+///
+/// A higher value would make failover too slow. The election itself takes two more round trips, and must end within 3 s
+/// at a round-trip time of 400 ms.
 const ELECTION_ROUND_TRIPS: u32 = 2;
 
 /// Round trips for one step of an election: one for the request and its response, and one for jitter or a lost packet.
@@ -40,7 +42,8 @@ impl Timeouts {
         Self { election: options.election, transport }
     }
 
-    /// The minimum time for which a voter refuses other candidates after a message from its leader.
+    /// How long a voter refuses to vote for other candidates after it receives a message from its leader. This is a
+    /// minimum.
     pub(crate) fn lease(&self) -> Duration {
         self.election.0.min(Options::ELECTION.0)
     }

@@ -1,4 +1,4 @@
-//! `apply`: reads the wanted mounts from a file and sends them. The node computes the changes.
+//! `apply`: reads the desired mounts from a file and sends them to a node, which computes the changes.
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
@@ -20,10 +20,10 @@ use crate::{
 
 /// Maximum size of a mounts file or an `icecast.xml`. It allows for 10,000 mounts of 1,600 bytes each.
 pub(super) const FILE_BYTES_MAX: u64 = 16 << 20;
-/// Added to the request timeout for each mount. A slow disk takes a third of a second to commit a transaction of 64
-/// mounts.
+/// Time added to the request timeout for each mount. A slow disk takes a third of a second to commit a transaction of
+/// 64 mounts.
 const TIME_PER_MOUNT: Duration = Duration::from_millis(5);
-/// Added to the timeout for each distinct password, because password hashing is deliberately slow.
+/// Time added to the timeout for each distinct password, because password hashing is deliberately slow.
 const TIME_PER_PASSWORD: Duration = Duration::from_millis(200);
 
 impl Session {

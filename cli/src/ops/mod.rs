@@ -75,7 +75,7 @@ pub(crate) enum OpsCommand {
     },
     /// Follow live events from all nodes
     Events {
-        /// Show only these types of event
+        /// Show only events of these types
         #[arg(value_name = "EVENT", value_parser = EVENTS)]
         only: Vec<String>,
         /// Show only events of this mount

@@ -1,6 +1,7 @@
-//! What `apply` and `import` may send to a node below feature level 5. No IO.
+//! Decides what `apply` and `import` may send to a node below feature level 5. This module does no IO.
 //!
-//! Such a node ignores the fields that it does not know, so it would create a protected mount without its rule.
+//! Such a node ignores fields that it does not know, so it would create a protected mount without the rule that
+//! protects it.
 
 use autoradio_machine::Setting;
 use autoradio_proto::admin::{MountSettings, SettingInfo};

@@ -89,7 +89,7 @@ pub(crate) fn healthy() -> StatusReply {
         revision: 412,
         problems: Vec::new(),
         rejected_sources: Vec::new(),
-        without_majority: "Streams, sources and fallbacks go on; configuration changes need a majority.".into(),
+        without_majority: "Streams, sources and fallbacks keep working; configuration changes need a majority.".into(),
     }
 }
 
@@ -133,7 +133,7 @@ pub(crate) fn no_majority() -> StatusReply {
     }
     reply.nodes[0].role = "voter".into();
     reply.problems = vec![
-        "No majority: 1 of 3 voters in reach, 2 needed. Streams, sources and fallbacks go on; configuration changes \
+        "No majority: 1 of 3 voters in reach, 2 needed. Streams, sources and fallbacks keep working; configuration changes \
          need a majority. Start the missing nodes or fix the network between them."
             .into(),
     ];

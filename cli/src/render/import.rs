@@ -29,7 +29,7 @@ pub(crate) struct ImportReport {
     pub(crate) next_step: String,
 }
 
-/// Lists the changes and the notes, and ends with what encoders and listeners must change.
+/// Lists the changes and the notes, followed by the settings that must be changed in encoders and players.
 pub(crate) fn imported(report: &ImportReport, style: OutputStyle) -> String {
     let heading = |text: String| style.paint(Colour::Bold, &sanitize::line(&text)) + "\n";
     let mut out = mount_changes(&report.reply, style);

@@ -28,7 +28,9 @@ pub(super) fn listeners(mount: &MountInfo) -> String {
 fn aac_reason(codec: Option<Codec>, url: &str) -> Option<String> {
     Some(match codec {
         Some(Codec::Aac) => return None,
-        Some(Codec::Mp3) => "The web player plays MP3, but browsers need AAC to open the HLS URL.".into(),
+        Some(Codec::Mp3) => {
+            "The web player can play this MP3 stream, but browsers that open the HLS URL directly need AAC.".into()
+        }
         Some(Codec::Vorbis) => format!("Vorbis cannot be sent as HLS, so {url}.m3u8 needs AAC."),
         Some(Codec::Opus | Codec::Flac) => "Some browsers cannot play this codec or cannot open the HLS URL.".into(),
         None => "Browsers can open the HLS URL only if the source sends AAC.".into(),

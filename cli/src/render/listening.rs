@@ -11,7 +11,7 @@ use super::{
 };
 use crate::sanitize;
 
-/// Describes a new account. `generated` is its password, unless the user chose one.
+/// Describes a new listener account. `generated` is the generated password, or `None` if the user chose the password.
 pub(crate) fn new_listener(mount: &str, name: &str, generated: Option<&str>) -> String {
     let headline =
         sanitize::line(&format!("{name} can listen to {mount}, which admits only listeners with an account."));
@@ -24,7 +24,7 @@ pub(crate) fn new_listener(mount: &str, name: &str, generated: Option<&str>) -> 
 pub(crate) fn listeners(mount: &str, reply: &ListListenersReply, style: OutputStyle) -> String {
     let mount = shell::quote(mount);
     if reply.listeners.is_empty() {
-        let consequence = if reply.required { " but requires one, so no login works" } else { "" };
+        let consequence = if reply.required { " but requires a login, so every login fails" } else { "" };
         return format!(
             "This mount has no listener accounts{consequence}. To add one: radioctl listener add {mount} NAME\n"
         );

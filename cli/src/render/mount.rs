@@ -150,7 +150,10 @@ pub(super) fn shoutcast(mount: &MountInfo, password: &str) -> String {
     let Some((settings, (server, _))) = settings.zip(host_and_port(&mount.source_url)) else { return String::new() };
     let audio_port = settings.shoutcast_port.unwrap_or(Mount::SHOUTCAST_PORT_DEFAULT.into());
     let rows = [("server", server), ("port", audio_port.saturating_sub(1).to_string()), ("password", password.into())];
-    format!("\nEncoder (SHOUTcast v1)\n{}  The encoder sends its audio to the next port, {audio_port}.\n", pairs(&rows))
+    format!(
+        "\nEncoder (SHOUTcast v1)\n{}  SHOUTcast encoders add 1 to this port, so the audio goes to port {audio_port}.\n",
+        pairs(&rows)
+    )
 }
 
 /// Whether the mount gets its audio from an encoder, and not from a relay or a transcoder.
@@ -182,7 +185,7 @@ fn on_air(mount: &MountInfo) -> String {
         return "no source".into();
     }
     if mount.waiting {
-        return format!("waiting for its encoder, which was connected to {}", mount.origin);
+        return format!("waiting for the encoder to reconnect (last connected to {})", mount.origin);
     }
     if !mount.fallback.is_empty() {
         return format!("no source: the fallback {} is heard by listeners (origin {})", mount.fallback, mount.origin);
@@ -279,7 +282,7 @@ mod tests {
     fn a_mount_that_waits_for_its_encoder_is_not_on_air() {
         let mount = MountInfo { waiting: true, ..example::on_air() };
         assert!(!is_on_air(&mount) && is_on_air(&example::on_air()));
-        assert!(show(&mount).contains("waiting for its encoder, which was connected to host2"));
+        assert!(show(&mount).contains("waiting for the encoder to reconnect (last connected to host2)"));
     }
 
     #[test]

@@ -20,7 +20,7 @@ pub(crate) fn route(route: &ExplainRouteReply, style: OutputStyle) -> String {
 }
 
 fn reason(node: &RouteInfo) -> String {
-    let log = if node.has_log { "has the stream" } else { "would have to fetch the stream" };
+    let log = if node.has_log { "has the stream" } else { "would have to fetch the stream from another node" };
     let address = if node.reachable { "" } else { "; no address in the listener's IP family" };
     match node.unfit.as_str() {
         "" => format!("{log}{address}"),
@@ -44,7 +44,7 @@ mod tests {
         insta::assert_snapshot!(route(&reply, OutputStyle::default()), @r"
         NODE   SHARE  SCORE  REASON
         host1  100 %   80 %  has the stream
-        host2    0 %   90 %  would have to fetch the stream
+        host2    0 %   90 %  would have to fetch the stream from another node
         host3    0 %    0 %  it is drained; no address in the listener's IP family
         Policy: listeners_score,weighted
         ");

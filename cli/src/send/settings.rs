@@ -71,7 +71,7 @@ impl Settings {
             args.listen
         } else {
             let parsed = variable("LISTEN")?.map(|text| text.parse()).transpose();
-            parsed.map_err(|_| file.error("LISTEN", "give IP:PORT, such as LISTEN=127.0.0.1:8000"))?
+            parsed.map_err(|_| file.error("LISTEN", "expected IP:PORT, such as LISTEN=127.0.0.1:8000"))?
         };
         let password = match file.variables.get(PASSWORD) {
             Some(line) => password(line).map_err(|reason| file.error(PASSWORD, reason))?,
@@ -83,8 +83,8 @@ impl Settings {
     }
 }
 
-/// Whether a systemd drop-in file has overridden this line. systemd exports the file's own lines too, so only a different
-/// value comes from a drop-in file.
+/// Whether a systemd drop-in file has overridden this line. systemd also exports the settings file's own lines as
+/// environment variables, so the line counts as overridden only if the `inherited` value differs.
 fn is_from_drop_in(line: &Assignment, inherited: &str) -> bool {
     let is_unit_default = line.name == "LISTEN" && inherited == UNIT_LISTEN;
     !is_unit_default && line.verbatim.as_ref().is_some_and(|verbatim| verbatim != inherited)
@@ -197,7 +197,7 @@ mod tests {
             "FILE:2: AUTORADIO_PASWORD is unknown and is ignored; the nearest known name is AUTORADIO_PASSWORD";
         assert_eq!(warnings, [unknown, "FILE:3: MOUNT replaces the value on line 1"]);
         for (bytes, start) in [
-            (&b"MOUNT=/a\nLISTEN=8000"[..], "FILE:2: LISTEN: give IP:PORT"),
+            (&b"MOUNT=/a\nLISTEN=8000"[..], "FILE:2: LISTEN: expected IP:PORT"),
             (b"MOUNT=/a\nAUTORADIO_PASSWORD=p\xe4ss", "FILE:2: AUTORADIO_PASSWORD: the text is not valid UTF-8"),
             (b"MOUNT=/a\nAUTORADIO_TO=radio.test/a", "FILE:2: AUTORADIO_TO: specify a node"),
             (b"", "FILE: no mount is set"),

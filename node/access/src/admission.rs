@@ -30,8 +30,8 @@ const IDS: u32 = 1 << 31;
 
 /// Enforces the access rules on one node. Cheap to clone.
 ///
-/// A listener with one connection passes [`Access::screen`] and then [`Access::confirm`]. A player that sends many
-/// requests passes [`Access::join`] with each request.
+/// For a listener that uses a single connection, call [`Access::screen`] and then [`Access::confirm`]. For a player
+/// that sends many requests, call [`Access::join`] on each request.
 #[derive(Clone)]
 pub struct Access(pub(crate) Arc<Inner>);
 
@@ -50,7 +50,7 @@ pub(crate) struct Inner {
 /// The result of the checks that need no authentication backend.
 #[derive(Default)]
 pub struct Screening {
-    /// `None` if the mount has no access rules.
+    /// The listener's access grant; `None` if the mount has no access rules.
     grant: Option<Grant>,
     login: Option<Login>,
     /// The mounts whose backends must admit the listener, or must be notified when the listener leaves.
@@ -104,8 +104,8 @@ impl Access {
             || (applicant.settings.transcode.is_some() && self.0.ctx.raft.with_catalog(inherits))
     }
 
-    /// Applies all rules except the decision of an authentication backend. Screening contacts no backend and starts no
-    /// session, so the caller may still redirect the listener.
+    /// Applies all listener rules except those that need an authentication backend. This function contacts no backend
+    /// and starts no session, so the caller may still redirect the listener afterwards.
     ///
     /// # Errors
     /// A rule rejects the listener.
@@ -113,8 +113,8 @@ impl Access {
         self.screen_uncounted(applicant).await.inspect_err(|denial| self.count(applicant, *denial))
     }
 
-    /// Whether [`Self::screen`] would accept the listener on a mount that they have not requested yet. A rejection is
-    /// not counted in the metrics.
+    /// Whether [`Self::screen`] would accept the listener for a mount that the listener has not requested yet. A
+    /// rejection is not counted in the metrics.
     pub async fn would_pass(&self, applicant: &Applicant<'_>) -> bool {
         self.screen_uncounted(applicant).await.is_ok()
     }
@@ -236,8 +236,8 @@ impl Access {
     }
 }
 
-/// Verifies the request's link. The link may be signed for the requested mount, or for a mount from which that mount is
-/// derived.
+/// Verifies the request's signed link. The link may be signed for the requested mount, or for a mount from which the
+/// requested mount is derived.
 fn verify_link(
     applicant: &Applicant<'_>,
     rules: &Rules<'_>,
@@ -258,7 +258,7 @@ fn verify_link(
     Err(Denial::Link(LinkError::WrongSignature))
 }
 
-/// Returns `None` if the mount has no such account, or if the password is wrong.
+/// Verifies a listener's login. Returns `None` if the mount has no such account, or if the password is wrong.
 async fn verify_account(
     catalog: &Catalog,
     mount: &MountName,

@@ -22,7 +22,8 @@ pub(crate) const LOGIN: &str = "_login";
 const PLAYER: &str = "_player";
 /// The query parameter with which playlists and the web player skip the intro.
 const INTRO: &str = "intro";
-/// The punctuation that may stay unencoded in a query parameter, also inside a playlist's quotes.
+/// The punctuation characters that need no percent-encoding in a query parameter, even when the URL is quoted in a
+/// playlist.
 const PLAIN: &[u8] = b"-._~!$'()*+,;=:@/?%[]";
 
 /// A request to listen to a mount.
@@ -59,7 +60,7 @@ impl<'a> Applicant<'a> {
         self.head.query.iter().filter(|(name, _)| self.is_stable(name))
     }
 
-    /// The parameters to repeat in the URLs of redirects and playlists, as the player wrote them.
+    /// The query parameters to copy into the URLs of redirects and playlists, exactly as the player sent them.
     pub(crate) fn stable_query(&self) -> String {
         self.query_where(|name| self.is_stable(name))
     }
@@ -77,7 +78,7 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// The length of the query, without an encrypted login.
+    /// The length of the query string in bytes, not counting the value of the encrypted login parameter.
     pub(crate) fn query_bytes(&self) -> usize {
         self.raw_query().len().saturating_sub(self.head.parameter(LOGIN).map_or(0, str::len))
     }

@@ -43,7 +43,7 @@ const REMOVES_MAX: usize = 20_000;
 /// The number of attempts to send `listener_remove`. With the delays below, a backend has time to restart.
 const REMOVE_ATTEMPTS: u32 = 4;
 const REMOVE_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(4));
-/// How long a stopping node continues to report departures.
+/// How long a stopping node keeps notifying the backend of listeners who have left.
 const STOP_GRACE: Duration = Duration::from_secs(2);
 /// How long `radioctl status` shows a problem after a backend's last failure. The first value applies if a request has
 /// succeeded since that failure, and the second value applies otherwise.
@@ -53,7 +53,7 @@ const UNPOISONED: &str = "the backend locks are not poisoned";
 /// Identifies a request queue by its mount, its action and the backend's URL.
 type QueueKey = (MountName, &'static str, String);
 
-/// The queues that are in use or have a problem.
+/// The request queues for authentication backends. It holds only queues that are in use or have a problem.
 #[derive(Default)]
 pub(crate) struct Backends {
     client: HttpClient,
@@ -89,7 +89,7 @@ impl Backends {
         self.queues.lock().expect(UNPOISONED).entry(key).or_insert_with_key(create).clone()
     }
 
-    /// Clears the problems that are over, and removes unused queues.
+    /// Clears the problems that have been resolved, and removes unused queues.
     pub(crate) fn sweep(&self, catalog: &Catalog) {
         self.queues.lock().expect(UNPOISONED).retain(|(mount, action, url), queue| {
             let configured = catalog.mounts.get(mount).and_then(|mount| {
@@ -123,12 +123,13 @@ impl Queue {
         ctx.metrics.count_backend_request(action, false);
         let (effect, option) = match *action {
             ADD => ("new listeners are rejected", "--auth-url"),
-            _ => ("departures of listeners are not reported", "--auth-remove-url"),
+            _ => ("listener disconnections are not reported", "--auth-remove-url"),
         };
         // Show only the URL's origin, because its path may be a secret.
         let origin = redact::origin(url);
         let message = format!(
-            "{mount}: {effect}, because the authentication backend at {origin} fails: {cause}; check that server and the mount's {option}"
+            "{mount}: {effect}, because requests to the authentication backend at {origin} fail: {cause}; check \
+             that server and the mount's {option}"
         );
         let first = || Failure { last: Instant::now(), has_recovered: false, _problem: ctx.problems.raise(&message) };
         self.failure.lock().expect(UNPOISONED).get_or_insert_with(first).repeat();
@@ -202,7 +203,8 @@ impl Access {
             // Acquire the slot as the loopback address, which may use every slot. The limit per client network must not
             // drop a departure.
             let Ok(slot) = queue.slots.acquire(IpAddr::V4(Ipv4Addr::LOCALHOST)) else {
-                queue.record_failure(&self.0.ctx, &format!("{REMOVES_MAX} requests are waiting"));
+                queue
+                    .record_failure(&self.0.ctx, &format!("{REMOVES_MAX} requests are already waiting for a response"));
                 continue;
             };
             let report = async move {

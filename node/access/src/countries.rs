@@ -29,7 +29,7 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long one check waits for the file. A slower read continues in the background.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
-/// The maximum size of the database file, which is kept in memory. A city database has about half this size.
+/// The maximum size of the database file, which is kept in memory. A city-level database is about half this size.
 const FILE_BYTES_MAX: u64 = 256 << 20;
 /// The number of networks that are sampled from a new database. The database is rejected if none of them has a country.
 const SAMPLE_NETWORKS: usize = 1_000;
@@ -64,7 +64,8 @@ impl Countries {
     }
 }
 
-/// Reads a record's country. The first layout is that of MaxMind and DB-IP, and the others are those of IPinfo.
+/// Reads the country code from a database record. It tries the field path of MaxMind and DB-IP first, then the two
+/// paths of IPinfo.
 fn code(found: &LookupResult<'_, Vec<u8>>) -> Option<[u8; 2]> {
     [&[Key("country"), Key("iso_code")][..], &[Key("country_code")], &[Key("country")]].into_iter().find_map(|path| {
         let code = found.decode_path::<&str>(path).ok()??;
@@ -72,7 +73,7 @@ fn code(found: &LookupResult<'_, Vec<u8>>) -> Option<[u8; 2]> {
     })
 }
 
-/// Follows the setting `country-database` and its file.
+/// Reloads the country database when the setting `country-database` or the file changes.
 #[derive(Default)]
 struct Loader {
     path: String,
@@ -83,7 +84,7 @@ struct Loader {
     problem: Option<(String, Problem)>,
 }
 
-/// The result of reading a file that has changed.
+/// The result of reloading the database file after it has changed.
 type Read = (Option<Stamp>, Result<Database, String>);
 
 /// Loads the database, and starts the task that keeps it current.
@@ -127,7 +128,7 @@ impl Loader {
         let (path, known) = (self.path.clone(), self.stamp);
         let reading = self.reading.get_or_insert_with(|| spawn_blocking(move || read_if_changed(&path, known)));
         let Ok(read) = timeout(READ_TIMEOUT, reading).await else {
-            self.error.get_or_insert_with(|| format!("reading it takes longer than {READ_TIMEOUT:?}"));
+            self.error.get_or_insert_with(|| format!("reading the file took longer than {READ_TIMEOUT:?}"));
             // Forget the stamp, so that the file is read again even if it is unchanged. That read clears the error.
             self.stamp = None;
             return;

@@ -38,7 +38,7 @@ pub enum Denial {
     #[error("too many listeners are being authenticated; try again later")]
     Busy,
     /// The listener's credentials do not satisfy the mount's current rules.
-    #[error("your access to this stream has ended")]
+    #[error("you no longer have access to this stream")]
     Revoked,
     /// The listener has reached the time limit.
     #[error("the maximum listening time is over")]

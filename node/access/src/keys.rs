@@ -1,7 +1,8 @@
-//! The keys that derive from the cluster's link secret, and the logins that one of them encrypts.
+//! Derives keys from the cluster's link secret, and encrypts listener logins with one of these keys.
 //!
-//! Most players drop Basic authentication when a redirect or a playlist leads to another host. The URLs in redirects and
-//! playlists therefore carry the login in encrypted form. The node that receives such a URL verifies the login again.
+//! Most players drop Basic authentication when a redirect or a playlist leads to another host. The URLs in redirects
+//! and playlists therefore carry the login in encrypted form. The node that receives such a URL verifies the login
+//! again.
 
 use autoradio_icy::head::basic_authorization;
 use data_encoding::BASE64URL_NOPAD;
@@ -26,7 +27,7 @@ impl Login {
     }
 }
 
-/// The keys of one link secret.
+/// The keys derived from the secret that signs listener links.
 pub(crate) struct Keys {
     pub(crate) secret: autoradio_machine::LinkKey,
     pub(crate) link: LinkKey,

@@ -18,7 +18,7 @@ pub enum LinkError {
     /// The link was changed, or was made for another mount or with another key.
     #[error("the link's signature is wrong")]
     WrongSignature,
-    /// The signature is right, but the link's time has passed.
+    /// The signature is valid, but the link has expired.
     #[error("the link has expired")]
     Expired,
 }

@@ -8,7 +8,7 @@ use autoradio_stream::logs::{Grant, Session};
 use crate::Access;
 
 /// Guard for an admitted listener. Dropping it sends `listener_remove` to the mount's authentication backend. If the
-/// listener belongs to a session, the guard instead keeps that session alive until it is dropped.
+/// listener belongs to a session, the guard sends nothing, and keeps the session alive for as long as the guard exists.
 #[derive(Default)]
 pub struct Pass {
     grant: Option<Arc<Grant>>,
@@ -49,7 +49,7 @@ impl Drop for Pass {
 }
 
 impl Access {
-    /// The pass of a listener whom the previous process has handed over.
+    /// Restores the access pass of a listener that the previous process handed over.
     #[must_use]
     pub fn resume(&self, session: &Session) -> Pass {
         Pass::new(self, session.grant.clone())

@@ -19,8 +19,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// row.
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
 
-/// How far in the future a listener's connection time may lie. A later time means that the clock was set back after the
-/// listener connected.
+/// How far a listener's connection time may be ahead of the current time. A larger difference means that the clock was
+/// set back after the listener connected.
 const CLOCK_STEP_MS: u64 = 1_000;
 
 /// The state of the task that reviews connected listeners. It holds the rules that were applied last.
@@ -127,7 +127,8 @@ impl Access {
         self.0.ctx.audience.move_all(from, to.clone(), |session| self.check_connected(&rules, session, now_ms).is_ok())
     }
 
-    /// Checks a connected listener. Both `Ok` and `Err` include the end of the listening time, if it is known.
+    /// Checks whether a connected listener may keep listening. Both `Ok` and `Err` include the time at which the
+    /// listener's time limit expires, if it is known.
     fn check_connected(
         &self,
         rules: &Rules<'_>,

@@ -1,4 +1,4 @@
-//! The decisions about listeners, without IO.
+//! Decides which listeners may listen. This module does no IO.
 
 pub(crate) mod backend;
 pub(crate) mod bans;
@@ -28,7 +28,7 @@ pub(crate) enum Country {
     NoDatabase,
 }
 
-/// Whether the mount's own settings need a check or a record for each listener.
+/// Whether the mount's own settings require each listener to be checked or recorded.
 pub(crate) fn has_rules(mount: &Mount) -> bool {
     mount.has_listener_rules() || mount.auth_remove_url.is_some()
 }
@@ -44,7 +44,7 @@ pub(crate) fn has_country_rules(mount: &Mount) -> bool {
 /// The rules that apply to one mount: its own, and those of the mounts from which it is derived.
 pub(crate) struct Rules<'a> {
     pub(crate) catalog: &'a Catalog,
-    /// The mount itself comes first.
+    /// The mounts whose rules apply: first the mount itself, then the mounts from which it is derived.
     pub(crate) mounts: Vec<(&'a MountName, &'a Arc<Mount>)>,
     /// Identifies the current link secret.
     key_id: Option<u64>,
@@ -119,7 +119,8 @@ impl<'a> Rules<'a> {
     }
 }
 
-/// Identifies an account's password hash, so that a new password disconnects the account's listeners.
+/// Returns an id for the account's password hash. A new password changes the id, which disconnects the account's
+/// listeners.
 pub(crate) fn hash_id(account: &ListenerAccount) -> u64 {
     hash(&account.password_hash)
 }

@@ -35,11 +35,12 @@ use crate::{
     },
 };
 
-/// How often served sessions are reported to their keepers.
+/// How often this node reports the sessions that it serves to the nodes that store them.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// The timeout of a request to a keeper. A report that times out is not retried, because the next one replaces it.
+/// The timeout of a request to a node that stores sessions. A report that times out is not retried, because the next
+/// report replaces it.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
-/// The size at which a report to a keeper is split into another message. It is far below gRPC's message limit.
+/// The size at which a session report is split into several messages. It is far below gRPC's message size limit.
 const MESSAGE_BYTES: usize = 256 << 10;
 /// How long rejected requests keep a session alive after its listening time has ended. Otherwise the session would
 /// expire, and a player that retries would start a new session.
@@ -72,7 +73,7 @@ pub(crate) fn start(access: &Access) {
 }
 
 impl Access {
-    /// Admits a request of an HLS player or of the web player, or of a listener who is redirected.
+    /// Checks the access rules for a request from an HLS player, the web player or a redirected listener.
     ///
     /// # Errors
     /// A rule rejects the listener.
@@ -88,8 +89,8 @@ impl Access {
         joined.inspect_err(|denial| self.count(applicant, *denial))
     }
 
-    /// Handles another node's message: stores the sessions that have a grant, and looks up the others. Returns the
-    /// sessions that differ from the sender's.
+    /// Handles a list of sessions from another node. Sessions that come with a grant are stored, and the others are
+    /// looked up locally. Returns this node's version of each session that differs from the version received.
     #[must_use]
     pub fn exchange_sessions(&self, sessions: &[SharedSession]) -> Vec<SharedSession> {
         let now_ms = now_ms();
@@ -114,7 +115,7 @@ impl Access {
         match SharedSessions::decode(saved) {
             Ok(saved) => self.merge_all(&saved.sessions),
             Err(error) => {
-                tracing::warn!(%error, "cannot read the saved listener sessions; HLS players are authenticated again")
+                tracing::warn!(%error, "cannot read the saved listener sessions; HLS players will be authenticated again")
             }
         }
     }
@@ -162,7 +163,7 @@ impl Access {
         Ok(winner.map_or(grant, |record| record.grant))
     }
 
-    /// Asks the keepers for a session, and returns as soon as one of them has it.
+    /// Requests a session from the nodes that store it, and returns as soon as one of them has it.
     async fn find(&self, key: SessionKey) -> Option<Record> {
         let wanted = SharedSession { key: key.to_be_bytes().to_vec().into(), ..SharedSession::default() };
         let others = keepers(&self.live_nodes(), key).into_iter().filter(|node| *node != self.0.ctx.raft.node_id());
@@ -198,7 +199,8 @@ impl Access {
         join_all(messages.into_iter().map(|(node, sessions)| self.exchange(node, sessions))).await;
     }
 
-    /// Sends one message to a keeper, and adopts the sessions in its response.
+    /// Sends one message to a node that stores these sessions (a keeper), and merges the sessions in its response into
+    /// the local table.
     async fn exchange(&self, node: NodeId, sessions: Vec<SharedSession>) {
         let (peers, action) = (&self.0.ctx.peers, Action::Sessions(SharedSessions { sessions }));
         let call = async {
@@ -208,8 +210,10 @@ impl Access {
         };
         match timeout(peers.request_timeout(node, REQUEST_TIMEOUT), call).await {
             Ok(Ok(response)) => self.merge_all(&response.into_inner().sessions),
-            Ok(Err(error)) => tracing::debug!(node, error, "request to the keeper of listener sessions failed"),
-            Err(_) => tracing::debug!(node, "request to the keeper of listener sessions timed out"),
+            Ok(Err(error)) => {
+                tracing::debug!(node, error, "request to the node that stores the listener sessions failed")
+            }
+            Err(_) => tracing::debug!(node, "request to the node that tracks listener sessions timed out"),
         }
     }
 
@@ -225,7 +229,8 @@ impl Access {
         self.end_sessions(ended.into_iter().collect());
     }
 
-    /// Reports the departures of those sessions whose first keeper is this node.
+    /// Reports that the listeners of the `ended` sessions have left. Several nodes store each session, and only the
+    /// first of those nodes sends the report.
     fn end_sessions(&self, mut ended: Vec<Record>) {
         ended.retain(|record| !record.grant.departures.is_empty());
         if ended.is_empty() {
@@ -249,9 +254,11 @@ impl Access {
     }
 }
 
-/// Identifies a player. Its session key covers the mounts that have rules, not the requested mount, so that the
-/// variants of an HLS stream share a session. The key also covers the account's password hash, so that a new password
-/// starts a new session.
+/// Computes the key that identifies a player's session.
+///
+/// The key is derived from the mounts that have access rules, not from the requested mount, so that the variants of an
+/// HLS stream share a session. It also includes the account's password hash, so that a new password starts a new
+/// session.
 fn session_key(applicant: &Applicant<'_>, rules: &Rules<'_>, keys: Option<&Keys>) -> SessionKey {
     let (mut hash, login) = (digest::Context::new(&SHA256), applicant.login(keys).unwrap_or_default());
     let mut add = |text: &str| {
@@ -290,7 +297,8 @@ fn encode(record: &Record, now_ms: u64) -> Option<SharedSession> {
     })
 }
 
-/// Returns `None` for a lookup, which has no grant, and for a grant that this version cannot read.
+/// Decodes a session received from another node. Returns `None` if the message is only a lookup (it has no grant), or
+/// if this version cannot read the grant.
 fn decode(session: &SharedSession, now_ms: u64) -> Option<Record> {
     let grant = Arc::new(rmp_serde::from_slice(&session.grant).ok()?);
     Some(Record { key: key_of(session)?, grant, last_seen_ms: now_ms.saturating_sub(session.idle_ms) })

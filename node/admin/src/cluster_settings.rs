@@ -12,7 +12,7 @@ use tonic::Status;
 
 use super::{context::Context, error::from_raft, service::view_now};
 
-/// Describes a setting. The stored value takes precedence over this node's options, and those over the default.
+/// Describes a setting. The stored value overrides this node's options, which override the default.
 fn info(setting: Setting, stored: &Settings, options: &Settings) -> SettingInfo {
     let configured = stored.get(&setting).or_else(|| options.get(&setting));
     SettingInfo {

@@ -30,8 +30,8 @@ pub struct Context {
     pub tasks: TaskTracker,
 }
 
-/// Why the daemon has no running node. The cases are distinct so that, after a reboot, users are not advised to create
-/// a new cluster.
+/// Why the daemon has no running node. The reasons are kept apart so that a user whose machine has just rebooted is not
+/// advised to create a new cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoNode {
     /// The daemon is not a member of any cluster.

@@ -70,7 +70,7 @@ pub(super) async fn kick(raft: &RaftHandle, asker: &Requester, name: &MountName)
     Ok(format!("{who}{} ({})", claim.origin.source, claim.origin.user_agent))
 }
 
-/// Gives the mount to a DJ or to the mount's own user, immediately or as soon as that user's source connects.
+/// Puts a DJ or the mount's own user on air, either immediately or as soon as their source connects.
 pub(super) async fn take_over(
     raft: &RaftHandle,
     asker: &Requester,

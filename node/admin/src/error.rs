@@ -45,7 +45,9 @@ fn from_auth(refusal: &AuthRefusal) -> Status {
         AuthRefusal::InvalidToken | AuthRefusal::OldRevision => {
             Status::unauthenticated("users or roles were changed a moment ago; try again")
         }
-        AuthRefusal::Denied => Status::permission_denied("your role does not permit this; an owner can change that"),
+        AuthRefusal::Denied => {
+            Status::permission_denied("your role does not permit this; ask a user with the owner role for access")
+        }
         AuthRefusal::UserNotFound => Status::not_found("no such user; list users with: radioctl user list"),
         AuthRefusal::UserExists => Status::already_exists("a user with that name already exists"),
         AuthRefusal::RoleExists => Status::aborted("another client created the role at the same time; try again"),

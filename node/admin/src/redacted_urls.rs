@@ -40,7 +40,7 @@ fn restore_relay_urls(stored: &Mount, settings: &mut MountSettings) -> Result<()
         let matches: Vec<&String> = stored.iter().filter(|url| redact::url(url) == *given).collect();
         let [url] = matches[..] else {
             return Err(format!(
-                "the relay URL {} is redacted and does not identify one of this mount's URLs: give the complete URL",
+                "the relay URL {} is redacted and does not match exactly one of this mount's stored URLs: give the complete URL",
                 redact::url(given)
             ));
         };

@@ -54,14 +54,14 @@ impl Role {
         match (role, prefix) {
             ("owner", "") => Ok(Self::Owner),
             ("viewer", "") => Ok(Self::Viewer),
-            ("operator", "") => Err("an operator needs --prefix, such as /dj/; / is for all mounts".into()),
+            ("operator", "") => Err("an operator needs --prefix, such as /dj/ (use / for all mounts)".into()),
             ("operator", prefix) => check_prefix(prefix).map(|()| Self::Operator(prefix.to_owned())),
             ("owner" | "viewer", _) => Err(format!("--prefix applies only to operators, not to {role}s")),
             _ => Err(format!("unknown role {role:?}; use owner, operator or viewer")),
         }
     }
 
-    /// The name of etcd's role.
+    /// The name of the corresponding etcd role.
     pub(super) fn name(&self) -> String {
         match self {
             Self::Owner => ROOT.into(),

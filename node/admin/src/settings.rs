@@ -12,7 +12,8 @@ const USERNAME_MAX: usize = 64;
 /// The default username, which is also the default in most encoders.
 pub(super) const DEFAULT_USERNAME: &str = "source";
 
-/// Stores the settings that are present, after restoring redacted URLs and normalizing the charset name.
+/// Applies the given settings to the mount. First replaces redacted URLs with the stored ones, and normalizes the
+/// charset name.
 pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<(), String> {
     super::redacted_urls::restore(mount, &mut settings)?;
     settings.charset = settings.charset.as_deref().map(autoradio_icy::charset::canonical).transpose()?;

@@ -117,7 +117,8 @@ fn advice(catalog: &Catalog, member: &Member, is_unreachable: bool) -> Option<St
     let (who, id) = (membership::label(catalog, member.id), hex_id(member.id));
     if member.client_urls.is_empty() {
         return Some(format!(
-            "{who} was added and has never started: start autoradio-node there, or remove it: radioctl node remove {id}"
+            "{who} was added but has never started. Start autoradio-node on that machine, or remove the member: \
+             radioctl node remove {id}"
         ));
     }
     is_unreachable.then(|| {

@@ -1,4 +1,5 @@
-//! The calls of the People service: users with roles, and the audit log. Owners only.
+//! The RPCs of the `People` service, which manages users and their roles and reads the audit log. Only owners may call
+//! them.
 
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_machine::{Access, AuthCommand, AuthRefusal, Command, Machine, ROOT, Refusal, User};
@@ -16,7 +17,7 @@ use super::{
 };
 use crate::context::Context;
 
-/// Attempts at a change that conflicts with concurrent changes.
+/// The maximum number of attempts to apply a change when it conflicts with concurrent changes.
 const TRIES: usize = 5;
 
 /// The longest user name, in bytes. Names are shown in tables.

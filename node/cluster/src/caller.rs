@@ -16,7 +16,7 @@ use crate::tls::{PeerAddress, PeerCommonName};
 const TOKEN: HeaderName = HeaderName::from_static("token");
 /// Marks requests forwarded by the JSON gateway, as in etcd. A client certificate does not authenticate such a request.
 const GATEWAY: HeaderName = HeaderName::from_static("grpcgateway-accept");
-/// Longer tokens are truncated. The tokens that nodes issue are far shorter.
+/// Maximum length of an auth token. Longer tokens are truncated. The tokens that nodes issue are far shorter.
 const TOKEN_BYTES_MAX: usize = 256;
 
 /// Request extension that names the system user connected to the admin socket, as reported by the kernel. Any user who
@@ -114,8 +114,9 @@ impl Requester {
         Self { scope: Some(mounts), ..self }
     }
 
-    /// Rejects a caller who logged in with a mount's password and needs a right beyond that login's mounts. While auth
-    /// is disabled, mounts have no separate owners, so such a caller may refer to any other mount, as in Icecast.
+    /// If the caller logged in with a mount's password, rejects any right that goes beyond the mounts of that login.
+    /// While auth is disabled, such a caller may still refer to any other mount, as in Icecast, because mounts then
+    /// have no separate owners.
     pub(crate) fn permit_in_scope(&self, machine: &Machine, mount: &MountName, right: &Right) -> Result<(), Refusal> {
         match (&self.scope, right) {
             (None, _) => Ok(()),

@@ -58,7 +58,7 @@ const REFRESH_INTERVAL_MAX: Duration = Duration::from_millis(500);
 /// The shortest time between two views. With a thousand mounts, building a view is expensive.
 const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(20);
 
-/// Logs each change in the cluster's state once, until `stop`.
+/// Logs each change in the cluster's state once. Runs until `stop` is cancelled.
 pub fn log_cluster_changes(
     view: ViewHandle,
     raft: RaftHandle,

@@ -38,7 +38,7 @@ enum WritePhase {
     Idle,
     /// A write is pending, and the task has yielded to the other ready tasks.
     Yielded,
-    /// Writes go through until the connection next polls for a read.
+    /// Writes proceed without yielding, until the connection next polls for a read.
     Writing,
 }
 

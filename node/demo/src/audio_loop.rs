@@ -104,7 +104,8 @@ impl AudioLoop {
         (0..).zip(&self.headers).map(place).collect()
     }
 
-    /// The chunk at `index`, numbered for a stream that has already sent `sent` chunks.
+    /// Returns the chunk at `index`. For Ogg, its sequence number and granule position continue a stream that has
+    /// already sent `sent` chunks.
     #[must_use]
     pub fn chunk(&self, index: usize, sent: u64, serial: u32) -> Bytes {
         let chunk = self.chunks.get(index % self.len().max(1)).cloned().unwrap_or_default();

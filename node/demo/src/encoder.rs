@@ -29,7 +29,7 @@ const RECONNECT: Duration = Duration::from_millis(200);
 /// Duration of the audio sent per write. It is short enough that listeners do not notice the batching.
 const BATCH: Duration = Duration::from_millis(100);
 
-/// A source client that sends the loop to one mount.
+/// A source client that sends the demo's audio loop to one mount.
 #[derive(Clone, Debug)]
 pub struct Encoder {
     /// The audio to send.

@@ -11,7 +11,7 @@ pub struct Kill {
     pub node: String,
     /// How long the MP3 mount had no running origin. `None` while it still has none.
     pub gap: Option<Duration>,
-    /// Each listener's mount, and its counts when the node was killed.
+    /// For each listener: its mount, and its playback counters at the moment when the node was killed.
     pub before: Vec<(String, Counts)>,
 }
 

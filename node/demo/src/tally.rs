@@ -12,13 +12,14 @@ const MAX_PENDING: usize = 256 * 1024;
 /// One listener's totals, as durations of audio.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Audio received for the first time.
+    /// The duration of the audio received, not counting repeats.
     pub heard: Duration,
     /// Audio that was skipped.
     pub lost: Duration,
     /// Audio received a second time.
     pub repeated: Duration,
-    /// Bytes that match no chunk of the loop. The two Ogg header pages are not counted.
+    /// The number of received bytes that match no chunk of the demo's audio loop. The two Ogg header pages are not
+    /// counted.
     pub foreign: u64,
 }
 
@@ -33,7 +34,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// An empty tally for this loop.
+    /// Creates an empty tally for a listener of this audio loop.
     #[must_use]
     pub fn new(sound: AudioLoop) -> Self {
         let indices_by_key = (0..sound.len()).map(|index| (sound.key(index), index)).collect();

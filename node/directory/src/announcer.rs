@@ -125,7 +125,7 @@ impl Announcer<'_> {
         if let Err(error) = store::create(&self.ctx.raft, mount, &session).await {
             // The session id was not stored, so a later attempt would add a duplicate. Remove the new entry.
             self.remove(mount, &session).await;
-            return Err(Failure::Transient(format!("the cluster cannot store the entry: {error}")));
+            return Err(Failure::Transient(format!("the cluster cannot store the directory entry: {error}")));
         }
         tracing::info!(%mount, directory = redact::origin(directory), "added the mount to the directory");
         Ok(accepted)
@@ -138,7 +138,7 @@ impl Announcer<'_> {
         match self.post(&session.directory, &protocol::remove(&session.id)).await {
             Ok(_) => tracing::info!(%mount, directory, "removed the mount from the directory"),
             Err(error) => {
-                tracing::info!(%mount, directory, %error, "cannot remove the directory's entry; it will expire")
+                tracing::info!(%mount, directory, %error, "cannot remove the mount from the stream directory; its entry will expire")
             }
         }
     }

@@ -80,7 +80,8 @@ fn base_url(view: &ClusterView) -> Option<String> {
     })
 }
 
-/// Returns `None` if the mount's origin is unreachable, or has received no audio from its source yet.
+/// Describes the mount's stream for its directory entry. Returns `None` if the mount's origin is unreachable, or has
+/// received no audio from its source yet.
 fn broadcast(
     view: &ClusterView,
     logs: &LogHolders<'_>,

@@ -21,8 +21,8 @@ const CACHED_TYPES: [RecordType; 9] = {
     use RecordType::{A, AAAA, CAA, CNAME, HTTPS, MX, NS, SOA, TXT};
     [A, AAAA, HTTPS, NS, SOA, TXT, MX, CAA, CNAME]
 };
-/// Number of differently ordered address responses that are cached for the zone apex. New orders are drawn with the
-/// next view, at most 500 ms later.
+/// The number of address responses that are cached for the zone apex, each in a different random order. They are
+/// regenerated with the next cluster view, at most 500 ms later.
 const ADDRESS_ORDERS: usize = 16;
 
 /// A response that is encoded on first use. Holds `None` if the response cannot be encoded.
@@ -34,7 +34,7 @@ pub(super) struct AnswerCache<Z> {
     pub(super) zone: Arc<Z>,
     /// The zone's apex name, in lower case and in wire format like the keys of `names`.
     apex: Vec<u8>,
-    /// The apex's A responses, then its AAAA responses.
+    /// The cached responses for the zone apex: first for A queries, then for AAAA queries.
     addresses: [[Slot; ADDRESS_ORDERS]; 2],
     names: BTreeMap<Vec<u8>, [Slot; CACHED_TYPES.len()]>,
     no_such_name: Slot,

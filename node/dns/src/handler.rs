@@ -16,9 +16,9 @@ pub(super) const MAX_UDP_PAYLOAD: u16 = 1_232;
 /// TCP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SizeLimit {
-    /// No records, because the client is over the rate limit.
+    /// The response must contain no records, because the client is over the rate limit.
     None,
-    /// The UDP payload size that the client advertises.
+    /// The limit is the UDP payload size that the client advertises.
     Datagram,
     /// No limit (TCP).
     Stream,

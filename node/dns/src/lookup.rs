@@ -32,7 +32,7 @@ pub async fn probe(server: SocketAddr, domain: &str) -> io::Result<()> {
     if answer.metadata.authoritative {
         Ok(())
     } else {
-        Err(io::Error::other("another name server answers at that address"))
+        Err(io::Error::other("the name server at that address is not authoritative for the domain"))
     }
 }
 

@@ -14,7 +14,7 @@ const OPT: u8 = 41;
 const NON_QUERY_BITS: u16 = 0xf800;
 /// The RD and CD bits, which a response copies from the query.
 const ECHOED_BITS: u16 = 0x0110;
-/// The QR and TC bits.
+/// The QR and TC bits, which mark a truncated response.
 const TRUNCATED: u16 = 0x8200;
 /// The DO bit, in the first byte of the OPT record's flags.
 const DNSSEC_OK: u8 = 0x80;

@@ -18,7 +18,8 @@ use autoradio_placement::{
     settings::ClusterSettings,
 };
 
-/// The maximum number of addresses in a response. It keeps the response well under 512 bytes, and no client tries more.
+/// The maximum number of addresses in a response. It keeps the response well under 512 bytes, and no client tries more
+/// addresses than this.
 pub const MAX_ADDRESSES: usize = 8;
 /// TTL of ACME challenge records. It is short, because the next order has different challenges and may follow within
 /// seconds.
@@ -99,7 +100,7 @@ pub enum RecordData {
     Hinfo {
         /// Always `RFC8482`.
         cpu: String,
-        /// Always empty.
+        /// The OS field of the HINFO record, which is always empty.
         os: String,
     },
 }

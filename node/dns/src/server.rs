@@ -37,7 +37,7 @@ pub(super) struct Server<Z> {
 }
 
 impl<Z: Zone> Server<Z> {
-    /// `connections` is the maximum number of concurrent TCP connections.
+    /// Creates the server. `connections` is the maximum number of concurrent TCP connections.
     pub(super) fn new(
         zones: watch::Receiver<Arc<Z>>,
         limit: Option<RateLimit>,
@@ -63,7 +63,7 @@ impl<Z: Zone> Server<Z> {
         cache.clone()
     }
 
-    /// Starts the loops of one address.
+    /// Starts the tasks that serve DNS on one address.
     pub(super) fn serve(self: &Arc<Self>, sockets: Sockets) {
         let address = sockets.address;
         for socket in sockets.udp {

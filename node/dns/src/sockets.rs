@@ -16,7 +16,8 @@ use tokio::net::TcpListener;
 const UDP_SOCKETS_MAX: usize = 8;
 /// Maximum number of connections waiting to be accepted.
 const TCP_BACKLOG: i32 = 128;
-/// For port 0: how many ports to try, because the chosen TCP port may be in use for UDP.
+/// How many ports to try when the configured port is 0. The TCP port that the kernel picks may already be in use for
+/// UDP.
 const PORT_ATTEMPTS: usize = 16;
 
 /// The sockets of one address.

@@ -1,5 +1,5 @@
-//! DNS over TCP, with one task per connection. The responses to all queries of one read are sent in one write (RFC 7766
-//! §6.2.1).
+//! DNS over TCP, with one task per connection. If one read returns several queries, all their responses are sent in one
+//! write (RFC 7766 §6.2.1).
 
 use std::{io, pin::pin, sync::Arc, time::Duration};
 

@@ -10,7 +10,7 @@ use autoradio_proto::etcd::etcdserverpb::{
 
 use super::{error::EtcdError, limits::TXN_DEPTH_MAX};
 
-/// Rejects unknown sort targets, on which a real etcd crashes.
+/// Converts a range request. Rejects unknown sort targets, which would crash a real etcd.
 pub(super) fn range(request: pb::RangeRequest) -> Result<RangeRequest, EtcdError> {
     use range_request::{SortOrder as Order, SortTarget as Target};
     let sort_order = match Order::try_from(request.sort_order) {
@@ -115,7 +115,8 @@ fn comparison(request: pb::Compare) -> Result<Compare, EtcdError> {
     Ok(Compare { key: request.key, range_end: request.range_end, result, target })
 }
 
-/// `Some` if neither branch of the transaction can write. The value says whether all its reads are serializable.
+/// Returns `Some` if the transaction is read-only in both branches. The value indicates whether all its reads are
+/// serializable.
 pub(super) fn reads_only(request: &pb::TxnRequest) -> Option<Serializable> {
     let mut serializable = true;
     for op in request.success.iter().chain(&request.failure) {

@@ -39,8 +39,8 @@ fn required_leader_key(leader: Option<LeaderKey>) -> Result<LeaderKey, EtcdError
 impl Election for ElectionService {
     type ObserveStream = RevocableStream<ReceiverStream<Result<LeaderResponse, Status>>>;
 
-    /// Responds once the candidate is the leader. As in etcd, the header has the revision at which it entered the
-    /// queue.
+    /// Responds once the candidate is the leader. As in etcd, the response header has the revision at which the
+    /// candidate entered the queue.
     async fn campaign(&self, request: Request<CampaignRequest>) -> Result<Response<CampaignResponse>, Status> {
         let (requester, request) = (Requester::of(&request), request.into_inner());
         check_size(&request)?;

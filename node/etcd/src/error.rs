@@ -90,7 +90,7 @@ pub(super) fn from_raft(error: &RaftError) -> Status {
     }
 }
 
-/// The status for a state machine rejection. The message is the rejection's own text.
+/// Converts a state machine rejection to a gRPC status with the same message.
 pub(super) fn from_refusal(refusal: &Refusal) -> Status {
     let code = match refusal {
         Refusal::EmptyKey

@@ -135,7 +135,7 @@ fn txn(machine: &Machine, who: &CallerIdentity, request: &Txn, budget: Budget) -
     Ok((machine.revision(), machine.read_txn(request, budget)?))
 }
 
-/// Builds a response that holds its memory reservation until the client has read it.
+/// Builds a response that holds its memory reservation until the client has read the response.
 fn reserved_response<T>(result: T, reservation: Option<Reservation>) -> Response<T> {
     let mut response = Response::new(result);
     reservation.map(|place| response.extensions_mut().insert(place.into_extension()));

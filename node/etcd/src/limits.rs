@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// The etcd version reported to clients, which is the one whose behaviour was recorded. Clients reject versions below
-/// 3.0 and select features by version.
+/// The etcd version reported to clients. It is the version whose behaviour was recorded as the reference for this
+/// implementation. Clients reject versions below 3.0, and choose features by version.
 pub const SERVER_VERSION: &str = "3.5.16";
 
 /// The etcd cluster version reported to clients.
@@ -38,7 +38,7 @@ pub(super) const LONG_READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of watches per stream. Each costs a few hundred bytes. etcd has no limit.
 pub(super) const WATCHES_MAX: usize = 10_000;
 
-/// Maximum number of watches per node, which cost a few tens of megabytes. etcd has no limit.
+/// Maximum number of watches per node. That many watches use a few tens of megabytes. etcd has no limit.
 pub(super) const WATCHES_NODE_MAX: usize = 100_000;
 
 /// Maximum total size of the watched keys on a node. Most keys are under 100 bytes, but one key may have a megabyte.
@@ -53,16 +53,16 @@ pub(super) const SMALL_MESSAGE_MAX_BYTES: usize = 64 << 10;
 /// milliseconds. After a larger batch, every subscriber reads the store's history instead.
 pub(super) const HUB_KEYS_MAX: usize = 10_000;
 
-/// Maximum number of batches queued in the hub or for one subscriber. A subscriber that is further behind reads the
-/// history.
+/// Maximum number of event batches queued in the watch hub or for one subscriber. A subscriber that falls further
+/// behind reads the events from the store's history instead.
 pub(super) const HUB_BATCHES: usize = 256;
 
 /// Number of change notices that the watch hub prepares before it yields, which takes a few milliseconds. Each matching
 /// watch counts as one notice.
 pub(super) const NOTICES_PER_YIELD: usize = 10_000;
 
-/// Maximum number of queued notices per node, which cost a few tens of megabytes. Beyond it, subscribers read the
-/// history.
+/// Maximum number of queued change notices per node. That many notices use a few tens of megabytes. Beyond this limit,
+/// subscribers read the store's history instead.
 pub(super) const NOTICES_MAX: usize = 262_144;
 
 /// Maximum number of responses per stream that are queued for a slow client.
@@ -72,7 +72,8 @@ pub(super) const RESPONSES_QUEUED: usize = 16;
 /// a whole request.
 pub(super) const LEADERS_QUEUED: usize = 1;
 
-/// Revisions of history scanned per read of the state machine, which takes a few hundred microseconds.
+/// The number of history revisions scanned in one read of the state machine. Such a read takes a few hundred
+/// microseconds.
 pub(super) const HISTORY_WINDOW: i64 = 1_000;
 
 /// Approximate maximum size of a watch response. Only a single larger revision can exceed it. The value is below 4 MiB,
@@ -88,12 +89,12 @@ pub(super) const SNAPSHOTS_MAX: usize = 4;
 /// How long a client may take to accept a keep-alive response.
 pub(super) const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Maximum size of a batch whose events the watch hub keeps. Streams read the events of a larger batch from the store's
-/// history.
+/// Maximum size of an event batch that the watch hub keeps in memory. If a batch is larger, streams read its events
+/// from the store's history.
 pub(super) const HUB_BATCH_BYTES: usize = 1 << 20;
 
-/// Total size of the events that the watch hub keeps for lagging streams. It fits a few thousand ordinary changes, plus
-/// the largest batch during its delivery.
+/// Maximum total size of the events that the watch hub keeps for lagging streams. This is enough for a few thousand
+/// ordinary changes, plus the largest possible batch while that batch is being delivered.
 pub(super) const HUB_BYTES_MAX: usize = 16 << 20;
 
 /// Approximate amount of history buffered for a watch stream at a time. It stays in memory if the client stops reading.

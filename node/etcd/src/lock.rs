@@ -19,8 +19,8 @@ pub(super) struct LockService {
 
 #[tonic::async_trait]
 impl Lock for LockService {
-    /// Responds once the lock is acquired. A request without a lease is granted one, whose id is part of the returned
-    /// key.
+    /// Responds once the lock is acquired. If the request has no lease, a new lease is granted, and its id is part of
+    /// the returned key.
     async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
         let (requester, request) = (Requester::of(&request), request.into_inner());
         check_size(&request)?;

@@ -94,8 +94,8 @@ impl Maintenance for MaintenanceService {
         }))
     }
 
-    /// Does nothing, because the log store reclaims space by itself. Unlike etcd's, the response has a header, because
-    /// release `ff069e2` sent one.
+    /// Does nothing, because the log store reclaims space by itself. The response has a header. etcd omits the header,
+    /// but release `ff069e2` sent one.
     async fn defragment(&self, request: Request<DefragmentRequest>) -> Result<Response<DefragmentResponse>, Status> {
         self.permit(&request, Access::Root).await?;
         Ok(Response::new(DefragmentResponse { header: Some(header_now(&self.context.raft)) }))
@@ -119,7 +119,8 @@ impl Maintenance for MaintenanceService {
         Ok(Response::new(RevocableStream::new(self.snapshots.stream(&self.context).await?, revoked)))
     }
 
-    /// Transfers leadership. etcd's response has no header, but this one keeps the header that release `ff069e2` sent.
+    /// Transfers leadership. Unlike etcd's response, this response has a header, because autoradio release `ff069e2`
+    /// sent one.
     async fn move_leader(&self, request: Request<MoveLeaderRequest>) -> Result<Response<MoveLeaderResponse>, Status> {
         self.permit(&request, Access::Root).await?;
         let raft = &self.context.raft;

@@ -19,7 +19,7 @@ const SHARED_BYTES: usize = 1_024;
 #[derive(Clone, Debug, Default)]
 pub(super) struct MessageBytes {
     closed: VecDeque<Bytes>,
-    /// The short data appended since the last closed buffer.
+    /// The open buffer, which collects the small pieces of data appended since the last buffer was closed.
     open: BytesMut,
 }
 

@@ -37,7 +37,7 @@ impl Observer {
         Self { queues, prefix: prefix(&name), name, out, leader: None, next: 0 }
     }
 
-    /// Observes until an error occurs, and returns it.
+    /// Runs the election observer until an error occurs, and returns that error.
     pub(super) async fn run(mut self) -> Status {
         // Subscribe before reading the state, so that no later event is missed.
         let mut subscriber = self.queues.context.watch_hub.subscribe(None);
@@ -61,7 +61,7 @@ impl Observer {
         }
     }
 
-    /// Processes the history up to `through`, one window at a time.
+    /// Processes the store's history up to revision `through`, in batches.
     async fn follow(&mut self, through: Revision) -> Result<(), Status> {
         while self.next <= through {
             let window = through.min(self.next.saturating_add(HISTORY_WINDOW - 1));
@@ -75,7 +75,7 @@ impl Observer {
         Ok(())
     }
 
-    /// Processes the events up to `through`, but stops early if the leader changes.
+    /// Processes the events up to revision `through`, but stops early if the observed election gets a different leader.
     async fn step(&mut self, through: Revision) -> Result<Result<(), Refusal>, Status> {
         let (key, end) = match &self.leader {
             Some(key) => (key.clone(), Bytes::new()),

@@ -65,8 +65,8 @@ fn one_op(revision: Revision, response: Response) -> Result<pb::ResponseOp, Stat
     Ok(pb::ResponseOp { response: Some(response) })
 }
 
-/// `is_learner` is set only for learners that the administrator added as such, not for those that await automatic
-/// promotion.
+/// Converts a member to etcd's form. `is_learner` is set only if the administrator added the member as a learner, not
+/// if the member is awaiting automatic promotion.
 pub(super) fn member(member: &Member) -> pb::Member {
     pb::Member {
         id: member.id,

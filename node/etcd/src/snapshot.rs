@@ -30,8 +30,8 @@ impl Default for Snapshots {
 }
 
 impl Snapshots {
-    /// Streams the current state in chunks. Unlike those of etcd 3.5, the responses have a header and a version,
-    /// because release `ff069e2` sent both.
+    /// Streams the current state in chunks. Each response has a header and a version. etcd 3.5 omits both, but release
+    /// `ff069e2` sent them.
     pub(super) async fn stream(
         &self,
         context: &Context,

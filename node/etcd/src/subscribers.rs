@@ -28,7 +28,7 @@ use super::{
 /// Raft's replication of the same changes.
 const WAKEUPS_PER_YIELD: usize = 16;
 
-/// A subscriber's connection and serial number. Subscribers are woken in this order.
+/// A subscriber's connection and serial number. Subscribers are woken in the sort order of this key.
 type SubscriberKey = (Option<SocketAddr>, u64);
 
 /// All subscribers of a node.
@@ -80,7 +80,8 @@ pub(super) struct Notice {
 #[derive(Debug, Default)]
 pub(super) struct Updates {
     pub(super) notices: VecDeque<Notice>,
-    /// If set, notices were dropped, and the history must be read from this revision after `notices` are handled.
+    /// Set if change notices were dropped. After handling `notices`, the subscriber must read the store's history from
+    /// this revision.
     pub(super) missed: Option<Revision>,
     /// Up to this revision, no other change affected the subscriber's ranges.
     pub(super) through: Revision,
@@ -147,8 +148,9 @@ impl Subscribers {
         }
     }
 
-    /// Builds the notices for the first batches, in wake-up order, and returns the remaining batches.
-    /// Stopping early lets other tasks run when many subscribers watch keys that change often.
+    /// Processes batches from the start of `batches`. Returns their notices, in the order in which subscribers are
+    /// woken, and the unprocessed batches. It may stop before the last batch, so that other tasks can run when many
+    /// subscribers watch keys that change often.
     fn deliveries<'a>(&self, mut batches: &'a [Arc<Batch>]) -> (Deliveries, &'a [Arc<Batch>]) {
         let registry = self.registry();
         let mut deliveries: BTreeMap<SubscriberKey, Vec<Notice>> = BTreeMap::new();

@@ -52,11 +52,11 @@ pub(super) struct QueueEntry {
 #[derive(Debug)]
 pub(super) struct Ownership {
     pub(super) entry: QueueEntry,
-    /// A revision at which the entry was first.
+    /// A revision at which the entry was at the front of its queue.
     pub(super) revision: Revision,
 }
 
-/// The subscription ids for a contender's own key and the key ahead of it.
+/// The id of the subscription to a contender's own key. A second id is used for the preceding key in the queue.
 const OWN: i64 = 0;
 const BEFORE: i64 = 1;
 
@@ -79,7 +79,8 @@ impl Queues {
         Self { context, waits: Arc::new(Semaphore::new(QUEUE_WAITS_MAX)) }
     }
 
-    /// Enters the queue and waits until the contender is first. If the call is cancelled, the key is deleted.
+    /// Adds the contender to the queue and waits until it reaches the front. If the call is cancelled, the contender's
+    /// key is deleted.
     pub(super) async fn acquire(&self, contender: Contender) -> Result<Ownership, Status> {
         let permit = self.waits.clone().try_acquire_owned().map_err(|_| Status::from(EtcdError::TooManyRequests))?;
         let (sender, receiver) = oneshot::channel();
@@ -275,7 +276,7 @@ impl Queues {
         OpenCall::new(&self.context.raft, requester, self.context.watch_hub.watch_auth())
     }
 
-    /// Waits until the caller may no longer read the queue, and returns the error.
+    /// Waits until the caller loses permission to read the queue, and returns the resulting error.
     pub(super) fn read_revoked(
         &self,
         requester: Requester,
@@ -296,7 +297,8 @@ impl Queues {
         checked.map_err(|refusal| Status::new(Code::Unknown, refusal.to_string()))
     }
 
-    /// The first key of a queue in the local state at `revision`, or at the current revision for 0.
+    /// The first key of a queue at `revision`, read from this node's local state. Revision 0 means the current
+    /// revision.
     pub(super) fn first(&self, name: &[u8], revision: Revision) -> Result<(Option<KeyValue>, Revision), Refusal> {
         let request = RangeRequest { revision, ..by_creation(name) };
         self.context.raft.read(|machine| Ok((machine.range(&request)?.kvs.into_iter().next(), machine.revision())))
@@ -308,7 +310,7 @@ pub(super) fn prefix(name: &[u8]) -> Bytes {
     [name, b"/"].concat().into()
 }
 
-/// The end of a queue's key range: `0` is the byte after `/`.
+/// The end of a queue's key range: the name followed by `0`, the ASCII character after `/`.
 pub(super) fn prefix_end(name: &[u8]) -> Bytes {
     [name, b"0"].concat().into()
 }

@@ -1,10 +1,11 @@
 //! etcd's Watch service.
 //!
-//! The watch hub notifies a stream only of keys that one of the stream's watches covers. A watch is behind if it starts
-//! at a past revision, if its client is slow, or if a snapshot replaced the state. Such a watch reads the store's
-//! history up to the current revision, and then continues with the hub's events.
+//! The watch hub notifies a stream only about keys that one of the stream's watches covers. A watch is behind if it
+//! starts at a past revision, if its client is slow, or if a snapshot replaced the state. Such a watch reads the
+//! store's history up to the current revision, and then continues with the hub's events.
 //!
-//! Each watch tracks the next revision that it needs, so every event is sent once and in order, whatever its source.
+//! Each watch tracks the next revision that it needs. Every event is therefore sent once and in order, whether it comes
+//! from the history or from the hub.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -34,10 +35,12 @@ use super::{
 };
 use crate::context::Context;
 
-/// Watches rechecked per read of the state machine after users or roles change. That takes a few hundred microseconds.
+/// How many watches have their permissions rechecked in one read of the state machine, after users or roles change. One
+/// such batch takes a few hundred microseconds.
 const RECHECKS_PER_READ: usize = 1_000;
 
-/// Events matched against a stream's watches between two yields. That takes a few milliseconds.
+/// How many events are matched against a stream's watches before the task yields. Matching this many takes a few
+/// milliseconds.
 const EVENTS_PER_YIELD: usize = 50_000;
 
 /// The watch id that etcd uses in responses that belong to no watch.
@@ -243,7 +246,7 @@ impl Watches {
         Ok((self.free_id(wanted)?, permit))
     }
 
-    /// The requested id, or the next free one if it is 0.
+    /// Returns the requested watch id, or the next free id if `wanted` is 0.
     fn free_id(&mut self, wanted: i64) -> Result<i64, &'static str> {
         if self.watchers.len() >= WATCHES_MAX {
             return Err("etcdserver: too many watches on one stream");
@@ -284,7 +287,8 @@ impl Watches {
         }
     }
 
-    /// Brings one watch up to `target`. It must have no undelivered events before `from`.
+    /// Delivers one watch's events up to the revision `target`. All of the watch's events before `from` must already
+    /// have been delivered.
     async fn catch_up_from(&mut self, id: i64, from: Revision, target: Revision) {
         if let Some(watcher) = self.watchers.get_mut(&id) {
             watcher.next = watcher.next.max(from);
@@ -378,8 +382,8 @@ fn first_chunk(events: Vec<Event>, through: Revision) -> (Vec<SharedEvent>, Revi
     (chunk, through)
 }
 
-/// Sends a watch its events up to `through`. `base_header` is the header for that revision, and supplies the term for
-/// all responses.
+/// Sends a watch's events up to the revision `through`. `base_header` is the response header for that revision. All
+/// responses take their Raft term from it.
 fn send_events(
     watcher: &mut Watcher,
     events: &[SharedEvent],

@@ -48,7 +48,8 @@ struct Registry {
 struct BufferState {
     parts: MessageBytes,
     bytes: usize,
-    /// Whether the buffer was emptied to make room. Any further response would leave a gap in the stream.
+    /// Whether the buffer's contents were discarded to free memory. No further response may be sent, because the client
+    /// would miss the discarded ones.
     is_evicted: bool,
 }
 

@@ -21,8 +21,8 @@ use super::{
 /// Whether auth is enabled, and the auth revision. Every change of permissions changes this value.
 pub(super) type AuthState = (bool, u64);
 
-/// Delivers applied events to watches, lock waiters and election observers. It never waits for a subscriber: one that
-/// falls too far behind reads the history.
+/// Delivers applied events to watches, lock waiters and election observers. The hub never waits for a subscriber. A
+/// subscriber that falls too far behind reads the store's history instead.
 #[derive(Debug)]
 pub struct WatchHub {
     batches: Mutex<Batches>,

@@ -16,7 +16,7 @@ pub struct WatchLimits {
     bytes: AtomicUsize,
 }
 
-/// Counts one stream or watch until it is dropped.
+/// Permit for one stream or watch. It counts against the limit until it is dropped.
 #[derive(Debug)]
 pub(super) struct WatchPermit {
     limits: Arc<WatchLimits>,

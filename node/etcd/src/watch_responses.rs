@@ -26,7 +26,7 @@ pub(super) struct WatchResponses {
 }
 
 impl WatchResponses {
-    /// Dropping the body cancels `work`.
+    /// Creates the response body. Dropping the body cancels `work`.
     pub(super) fn new(buffer: WatchBuffer, work: impl Future<Output = Status> + Send + 'static) -> Self {
         Self { buffer, work: Some(Box::pin(work)), final_status: None }
     }

@@ -95,7 +95,7 @@ impl<T: Copy + Ord> WatchIndex<T> {
         found.extend(ranges.flat_map(|(_, all)| all));
     }
 
-    /// Adds the watched prefixes of `key` to `found`.
+    /// Adds to `found` each watched prefix that `key` starts with.
     fn find_prefixes<'a>(&'a self, key: &[u8], found: &mut BTreeMap<&'a Bytes, &'a BTreeSet<T>>) {
         // Find the last entry that sorts at or before the key. If the entry is a prefix of the key, it is the longest
         // watched prefix. Any other watched prefix lies within the bytes that the entry and the key have in common.

@@ -25,8 +25,8 @@ use crate::{
 
 /// The number of events that one lane (a delivery queue of a webhook) holds. Further events are dropped and counted.
 const LANE_CAPACITY: usize = 4_096;
-/// The number of lanes per webhook for listener events. These events arrive by the hundred, and separate lanes keep
-/// them from delaying other events.
+/// The number of delivery queues (lanes) per webhook for listener events. Listener events arrive in large numbers, so
+/// they get their own queues and do not delay other events.
 const LISTENER_LANES: u8 = 4;
 /// The maximum number of delivery attempts per event. With the delays of `BACK_OFF`, the attempts last long enough for
 /// a receiver to restart.

@@ -15,8 +15,8 @@ use autoradio_placement::{
 use autoradio_stream::logs::{Burst, MountLogs};
 use tokio::time::Instant;
 
-/// The shortened burst that listeners get when many join at once. It only bridges the time until the listener's next
-/// regular write, so it needs no extra bandwidth.
+/// The shortened initial burst that listeners get when many connect at once. It holds only enough audio to last until
+/// the next regular write to the listener, so it needs no extra bandwidth.
 pub(crate) const SHORT_BURST: Duration = Duration::from_secs(1);
 
 /// This node's `--bwlimit`, and how much of it is in use. Cheap to clone.
@@ -58,7 +58,7 @@ impl Bandwidth {
         (Reservation { bandwidth: self.clone(), mount: mount.clone(), bytes_per_s: more_bytes_per_s }, room)
     }
 
-    /// Whether so little bandwidth remains that it is reserved for client addresses with few listeners.
+    /// Whether bandwidth is so low that the remainder is reserved for client addresses that have few listeners.
     pub(crate) fn is_scarce(&self) -> bool {
         self.0.limit.is_scarce(self.ledger().needed_bytes_per_s())
     }

@@ -53,7 +53,7 @@ pub(crate) struct Connection {
 /// The state that is handed over: listeners, sources, and the logs of their mounts.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct HandoverState {
-    /// The store's revision at the handover. An older catalog may lack the saved mounts.
+    /// The store's revision at the handover. A catalog from an earlier revision may not contain the saved mounts.
     pub revision: Revision,
     pub(crate) mounts: BTreeMap<MountName, Bytes>,
     pub(crate) connections: Vec<Connection>,
@@ -61,7 +61,8 @@ pub struct HandoverState {
     #[serde(skip)]
     pub sockets: Vec<OwnedFd>,
     /// The listening sockets. New clients wait in the sockets' backlog until the next process accepts them. The next
-    /// process takes out the sockets of its configured addresses, which leaves only those of extra ports.
+    /// process removes the sockets for its configured addresses from this list, so only the sockets of extra ports
+    /// remain.
     #[serde(skip)]
     pub listening: Vec<(SocketAddr, OwnedFd)>,
 }
@@ -102,7 +103,8 @@ impl Handover {
         self.requests.token()
     }
 
-    /// Returns a token that a listener or source holds until it has ended or has parked for the handover.
+    /// Returns a token for a listener or source. The connection holds the token until it ends or pauses for the
+    /// handover.
     pub(crate) fn stream(&self) -> TaskTrackerToken {
         self.streams.token()
     }
@@ -126,7 +128,7 @@ impl Handover {
         self.parked.lock().expect(UNPOISONED).push(parked);
     }
 
-    /// Parks and saves all listeners and sources. The node must stop afterwards.
+    /// Pauses all listeners and sources, and saves their state for the next process. The node must stop afterwards.
     ///
     /// # Errors
     /// A mount's state could not be serialized.

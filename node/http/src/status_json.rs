@@ -125,7 +125,7 @@ pub struct MountStatus {
 }
 
 impl MountStatus {
-    /// Removes the name of a hidden mount that plays as this mount's fallback.
+    /// Removes the fallback's name if the fallback is a hidden mount.
     pub(crate) fn into_public(mut self, catalog: &Catalog) -> Self {
         self.playing.name.take_if(|name| MountName::parse(name).is_ok_and(|name| is_hidden(catalog, &name)));
         self

@@ -15,8 +15,8 @@ use crate::{
 
 /// How often to check the store, which is in memory.
 const STORE_POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// How often to read the certificate files, and to retry after an error. Modification times are unreliable, because
-/// tools preserve them or swap symlinks.
+/// How often to read the certificate files, and to retry after an error. The files are read each time because
+/// modification times are unreliable: some tools preserve them or swap symlinks.
 const FILE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Keeps `ctx.certificate` up to date. Never returns.
@@ -48,7 +48,7 @@ async fn reload(ctx: &Context, seen: &mut Option<Bytes>) -> Result<(), Error> {
     };
     let days_left = certified.info.not_after_s.saturating_sub(ctx.now_s()) / 86_400;
     if ctx.certificate.set(certified) {
-        tracing::info!(days_left, "a new certificate for HTTPS is in use");
+        tracing::info!(days_left, "loaded a new HTTPS certificate");
     }
     Ok(())
 }

@@ -48,7 +48,8 @@ impl<'a> Secrets<'a> {
         Ok(Self { raft, key: membership::sealing_key(raft).await? })
     }
 
-    /// Returns `None` if the value is missing or was encrypted by another cluster, as happens after a restore.
+    /// Reads and decrypts a stored value. Returns `None` if the value is missing or was encrypted by another cluster,
+    /// as happens after a restore.
     pub(crate) fn get<T: DeserializeOwned>(&self, name: &'static str) -> Option<T> {
         serde_json::from_slice(&self.key.open(name, &STANDARD.decode(get(self.raft, name)?).ok()?)?).ok()
     }

@@ -33,7 +33,7 @@ const BACK_OFF: (Duration, Duration) = (Duration::from_millis(2_500), Duration::
 const STABLE_AFTER: Duration = Duration::from_secs(60);
 /// How often to retry a port that another program is using.
 const PORT_RETRY: Duration = Duration::from_secs(15);
-/// How long to wait for the node's HTTP server to close Icecast's port before Icecast is started on that port again.
+/// How long to wait for the node's HTTP server to release Icecast's port before restarting Icecast on it.
 const PORT_RETURN_DELAY: Duration = Duration::from_millis(500);
 /// How long Icecast may take after its start to accept connections. The timeout allows for a heavily loaded machine.
 const READY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -57,7 +57,7 @@ pub(super) struct ChildSupervisor {
     pub(super) program: Program,
     /// The address that Icecast is configured to listen on.
     pub(super) listen: SocketAddr,
-    /// Whether the node's own server needs Icecast's port.
+    /// Whether Icecast must release its port because the node's own HTTP server needs it.
     pub(super) is_port_released: watch::Receiver<bool>,
     /// The contents of `icecast.xml`.
     pub(super) config: watch::Receiver<String>,
@@ -72,7 +72,7 @@ pub(super) struct ChildSupervisor {
 enum RunOutcome {
     /// The node is stopping.
     Stopped,
-    /// Icecast was stopped because the node's own server needs its port.
+    /// Icecast was stopped because the node's own HTTP server needs Icecast's port.
     PortReleased,
     /// Icecast was stopped because it had leaked too many threads.
     LeakedThreads,
@@ -119,7 +119,10 @@ impl ChildSupervisor {
     /// Waits until the node's own server no longer needs Icecast's port.
     async fn wait_for_port(&mut self) {
         if self.is_port_released.latest() {
-            tracing::info!(port = self.listen.port(), "the local Icecast is off while the node itself serves its port");
+            tracing::info!(
+                port = self.listen.port(),
+                "the local Icecast is off because the node is using Icecast's port"
+            );
             self.state.set(State::Off);
             until_is(&mut self.is_port_released, false).await;
             sleep(PORT_RETURN_DELAY).await;

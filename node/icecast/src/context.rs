@@ -24,7 +24,7 @@ pub struct Config {
     pub http_listen: Vec<SocketAddr>,
     /// The node's name.
     pub name: String,
-    /// The connection limit of each kind.
+    /// The connection limit for each kind of connection.
     pub places: ConnectionLimits,
 }
 

@@ -38,7 +38,7 @@ pub(crate) enum FeedItem {
     Title(Title),
     /// The content type or format changes. Icecast needs a new connection for that.
     NewType,
-    /// The mount was deleted, or had no frames for longer than its hold.
+    /// The mount was deleted, or had no frames for longer than its hold time.
     End,
 }
 

@@ -13,11 +13,11 @@ use tokio_util::sync::CancellationToken;
 use super::feed::{Tap, Target, feed};
 use crate::rules::layout::feed_path;
 
-/// How often to check for a feed that has ended although its mount is live again.
+/// How often to check whether a feed to Icecast has ended and must be restarted because its mount is live again.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Keeps one feed running for each mount in `live`, up to `places` feeds, until `stop` is cancelled. `tap` opens a
-/// mount's log. If it returns `None`, the mount is retried later.
+/// Keeps one feed running for each mount in `live` until `stop` is cancelled. At most `places` feeds run at once. `tap`
+/// opens a mount's log; if `tap` returns `None`, the mount is retried later.
 pub(super) async fn run<T: Tap + 'static>(
     target: &Target,
     places: usize,
@@ -44,7 +44,7 @@ pub(super) async fn run<T: Tap + 'static>(
         if full && !was_full {
             tracing::warn!(
                 places,
-                "more mounts are live than the feed limit allows; some are not fed to the local Icecast"
+                "more mounts are live than can be forwarded to the local Icecast; some are not available there"
             );
         }
         for name in wanted {
@@ -64,7 +64,7 @@ pub(super) async fn run<T: Tap + 'static>(
     for (stop, task) in feeds.into_values() {
         stop.cancel();
         if let Err(error) = task.await {
-            tracing::error!(%error, "a feed of the local Icecast panicked; this is a bug");
+            tracing::error!(%error, "a task that forwards a mount to the local Icecast panicked; this is a bug");
         }
     }
 }

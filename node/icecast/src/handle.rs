@@ -65,7 +65,7 @@ impl Icecast {
         Ok(listeners.len())
     }
 
-    /// Writes the file from which Icecast serves the pending request for `/status-json.xsl`.
+    /// Writes the file that Icecast will serve in response to the pending request for `/status-json.xsl`.
     ///
     /// # Errors
     /// Icecast does not respond, or the file cannot be written.

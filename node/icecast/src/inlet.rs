@@ -30,7 +30,7 @@ pub struct Inlets {
     holders: Arc<Mutex<BTreeMap<MountName, Holder>>>,
 }
 
-/// The encoder that holds an inlet.
+/// The encoder that is sending to a mount through the local Icecast.
 #[derive(Clone)]
 pub struct Holder {
     /// The account that the encoder logged in with.
@@ -40,8 +40,9 @@ pub struct Holder {
     pub socket: Option<Arc<Socket>>,
 }
 
-/// Guard that reserves a mount's inlet for one encoder. The reservation must be exclusive, because the daemon cannot
-/// tell from Icecast's responses which encoder it is reading or kicking.
+/// Guard that reserves a mount's inlet (the hidden Icecast mount that receives its audio) for one encoder. The
+/// reservation must be exclusive, because Icecast's responses do not show which encoder the daemon is reading from or
+/// disconnecting.
 pub struct Inlet {
     all: Inlets,
     mount: MountName,
@@ -60,7 +61,8 @@ impl Inlets {
         &self.icecast
     }
 
-    /// Waits briefly until Icecast has loaded the mount that was created at revision `created`. Returns whether it has.
+    /// Waits briefly for Icecast to load the mount that was created at revision `created`. Returns whether Icecast has
+    /// loaded the mount.
     pub async fn knows_mount(&self, created: u64) -> bool {
         self.icecast.has_loaded(created).await
     }
@@ -91,7 +93,8 @@ impl Inlets {
 }
 
 impl Inlet {
-    /// Connects to the inlet as a listener. Icecast's burst supplies the encoder's audio from its start.
+    /// Connects to Icecast as a listener, to read the encoder's audio. Icecast's initial burst includes the audio that
+    /// the encoder has sent since it connected.
     pub async fn listen(&self) -> io::Result<IcecastResponse> {
         let target = &self.all.icecast.target;
         let request = request::listen(&secret_path(self.mount.as_str(), target.secrets.login.reveal()), target.address);
@@ -109,7 +112,7 @@ impl Inlet {
         Ok(response)
     }
 
-    /// Kicks the inlet's encoder, and waits until the path is free.
+    /// Disconnects the encoder from this Icecast mount, and waits until the mount's path is free.
     pub async fn clear(&self) -> io::Result<()> {
         let query = [("mount", self.mount.as_str())];
         let kill = || self.all.icecast.target.admin("killsource", &query);

@@ -62,8 +62,8 @@ const SHARE_DIRS: [&str; 3] = ["/usr/share/icecast2", "/usr/share/icecast", "/us
 /// Connections allowed beyond the listener limit, for title updates, status pages and clients about to be rejected.
 /// Icecast's accept thread sleeps 0.4 s for each connection over its limit, which delays all clients.
 const SPARE_CLIENTS: u32 = 500;
-/// Seconds added to the longest hold time to get Icecast's source timeout, so that the feed ends an idle mount before
-/// Icecast does.
+/// Icecast's source timeout is the longest hold time plus this many seconds. The margin lets the daemon end the feed of
+/// an idle mount before Icecast times it out.
 const HOLD_MARGIN_S: u64 = 15;
 
 /// Why the local Icecast could not be set up.

@@ -12,7 +12,7 @@ use crate::state::SharedState;
 pub struct Metrics {
     /// The current number of listeners on the local Icecast.
     pub icecast_listeners: Gauge,
-    /// Starts of the local Icecast.
+    /// How many times the local Icecast has been started.
     pub icecast_starts_total: Counter,
     /// Source connections that this node has opened to its local Icecast.
     pub icecast_feeds_total: Counter,

@@ -35,7 +35,7 @@ impl Reloads {
         self.wanted.send_replace(revision);
     }
 
-    /// Repeats each reload until Icecast's statistics show the configuration's checksum.
+    /// Repeats each reload until Icecast's statistics show the checksum of the new configuration.
     pub(super) async fn confirm(&self, ctx: &Context, target: &Target) {
         let (mut wanted, mut backoff) = (self.wanted.subscribe(), Backoff::new(BACK_OFF.0, BACK_OFF.1));
         wanted.mark_changed();

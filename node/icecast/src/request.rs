@@ -11,8 +11,8 @@ use super::feed::StreamStart;
 /// The maximum length of a header value, in bytes. Icecast's own listings truncate much earlier.
 const MAX_VALUE: usize = 255;
 
-/// The head of a source connection. It uses `SOURCE` rather than `PUT`, because the body is then raw and the response
-/// is one line.
+/// Builds the request line and headers of a source connection. It uses `SOURCE` rather than `PUT`, because with
+/// `SOURCE` the body is raw audio and the response is one line.
 pub(super) fn source(mount: &str, address: SocketAddr, password: &Password, start: &StreamStart) -> String {
     let mut head = format!(
         "SOURCE {} HTTP/1.0\r\nHost: {address}\r\nAuthorization: {}\r\nUser-Agent: autoradio/{}\r\nContent-Type: {}\r\n",
@@ -47,7 +47,7 @@ pub(super) fn page(target: &str, address: SocketAddr) -> String {
     format!("GET {target} HTTP/1.0\r\nHost: {address}\r\nConnection: close\r\n\r\n")
 }
 
-/// The head of a request for a page below `/admin/`.
+/// Builds the request line and headers for a page below `/admin/`.
 pub(super) fn admin(page: &str, query: &[(&str, &str)], address: SocketAddr, password: &Password) -> String {
     let pairs: Vec<_> = query.iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
     let query = if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) };

@@ -49,10 +49,11 @@ const QUEUE_BYTES: u64 = 512 * 1024;
 const CLIENTS_MAX: u32 = 32_768;
 /// The highest source timeout that Icecast 2.5 accepts, in seconds.
 const SOURCE_TIMEOUT_MAX_S: u32 = 600;
-/// Sources allowed beyond the number of mounts. A new feed may connect before Icecast notices that the old one ended.
+/// The number of source slots that Icecast gets in addition to one per mount. They are needed because a new feed may
+/// connect before Icecast notices that the old feed has ended.
 const SPARE_SOURCES: usize = 8;
 /// Seconds before Icecast retries a relay whose mount had no source. Listeners get 404 meanwhile. The first value is
-/// for 2.4; the second is the minimum that 2.5 accepts.
+/// for Icecast 2.4. The second is for Icecast 2.5, which accepts nothing lower.
 const RELAY_RETRY_S: (u32, u32) = (2, 15);
 /// The prefix of `<location>`. The configuration's checksum follows it.
 const LOCATION: &str = "autoradio, configuration";
@@ -62,10 +63,10 @@ const MAX_TEXT_BYTES: usize = 1024;
 /// The configuration syntax of an Icecast version. Each version complains about the other's elements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Dialect {
-    /// 2.4, and icecast-kh.
+    /// Icecast 2.4 or icecast-kh.
     #[default]
     V24,
-    /// 2.5 with its betas (2.4.99), and later.
+    /// Icecast 2.5 and later, including the 2.5 betas (version 2.4.99).
     V25,
 }
 
@@ -95,7 +96,8 @@ pub struct IcecastConfig {
     /// Whether the cluster announces public mounts to a directory. This affects only Icecast's statistics. Icecast
     /// itself announces nothing, because its configuration names no directory.
     pub has_directory: bool,
-    /// The password of Icecast's authentication requests to the daemon. It is also the secret in inlet paths.
+    /// The password that Icecast uses for its authentication requests to the daemon. It also forms the secret part of
+    /// the paths at which Icecast receives encoders' audio.
     pub login_password: String,
     /// The address to listen on; `None` for all.
     pub bind: Option<IpAddr>,
@@ -111,7 +113,8 @@ pub struct IcecastConfig {
     pub max_clients: u32,
     /// How long a source may send nothing, in seconds. It must exceed the longest hold.
     pub source_timeout_s: u32,
-    /// The local address of this node's HTTP server. If `None`, Icecast serves only the mounts that it is fed.
+    /// The local address of this node's HTTP server. If `None`, Icecast serves only the mounts that the node pushes to
+    /// it.
     pub http_address: Option<SocketAddr>,
     /// The directory of Icecast's installed files.
     pub base_dir: String,
@@ -181,8 +184,8 @@ pub fn icecast_xml(
     text.replacen(LOCATION, &format!("{LOCATION} {:08x}", hash(&text) >> 32), 1)
 }
 
-/// Extracts `<location>` from a configuration or from Icecast's statistics. It contains the configuration's checksum,
-/// so it shows whether a reload has happened.
+/// Extracts `<location>` from a configuration or from Icecast's statistics. That element contains the configuration's
+/// checksum, which shows whether Icecast has reloaded.
 #[must_use]
 pub fn config_marker(xml: &str) -> Option<&str> {
     Some(xml.split_once("<location>")?.1.split_once("</location>")?.0)
@@ -272,7 +275,8 @@ fn mount_name(config: &IcecastConfig, path: &str) -> String {
     config.dialect.pick((path.replace('*', "\\*").replace('[', "\\["), path.to_owned()))
 }
 
-/// Writes every value explicitly. For a running source, Icecast 2.4 keeps the old value of anything that a reload omits.
+/// Writes a feed's settings, giving every value explicitly. If a reloaded configuration omits a value, Icecast 2.4
+/// keeps the old value for a running source.
 fn feed_settings(doc: &mut Doc, config: &IcecastConfig, mount: &Mount, bitrate_bits_per_s: Option<u64>) {
     let burst = burst_bytes(mount.burst_ms, bitrate_bits_per_s);
     // Set the charset. By default Icecast sends titles in Latin-1, with entities such as `&#8211;` for other characters.
@@ -300,7 +304,8 @@ fn max_listeners(config: &IcecastConfig, mount: &Mount) -> String {
     mount.max_listeners.unwrap_or(config.max_clients).min(CLIENTS_MAX / 2).to_string()
 }
 
-/// Writes the on-demand relay that a mount falls back to. Its path cannot collide with a mount's.
+/// Writes the configuration of the on-demand relay that a mount falls back to. The relay's path cannot collide with the
+/// path of any mount.
 fn relay(doc: &mut Doc, config: &IcecastConfig, http_address: SocketAddr, name: &MountName, mount: &Mount) {
     let at = &relay_path(name);
     doc.element("mount", &[("type", "normal")], |doc| {

@@ -10,19 +10,21 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{context::Context, rules::offered, state::State};
 
-/// The current decisions about Icecast's port and feeds. The method `run` keeps them up to date.
+/// Decides whether the local Icecast may use its port and which mounts are sent to it. The method `run` keeps these
+/// decisions up to date.
 #[derive(Default)]
 pub(super) struct Selection {
-    /// Whether the node's own server needs Icecast's port. While this is true, Icecast is stopped, because it has no
-    /// other port.
+    /// Whether the node's own HTTP server needs Icecast's port. While this is true, Icecast is stopped, because Icecast
+    /// has no other port to use.
     pub(super) is_port_released: watch::Sender<bool>,
-    /// The mounts to feed. Ending a feed disconnects its listeners, so a new listener rule takes effect without a
-    /// reload of Icecast.
+    /// The mounts whose audio is sent to the local Icecast. Removing a mount disconnects its listeners on Icecast, so a
+    /// new listener rule takes effect without a reload of Icecast.
     pub(super) fed: watch::Sender<BTreeSet<MountName>>,
     ports: WantedPorts,
 }
 
-/// The state that determines which mounts are fed, apart from the node's mount logs.
+/// The inputs that determine which mounts are fed to Icecast. The node's mount logs are a further input, and are not
+/// included here.
 #[derive(Default)]
 struct FeedInputs {
     mounts: SharedMap<MountName, Arc<Mount>>,

@@ -10,7 +10,7 @@ use std::{
 /// The state of the local Icecast.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum State {
-    /// Disabled, not installed, or stopped because the node's own server has its port.
+    /// Icecast is disabled, is not installed, or was stopped because the node's own server uses Icecast's port.
     #[default]
     Off,
     /// Started, but not accepting connections yet.

@@ -29,11 +29,11 @@ const BATCH_DELAY: Duration = Duration::from_millis(250);
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How often to check whether to end a feed that receives no frames.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the feed of a mount without listeners continues after its last frame. This is enough for Icecast's listener
-/// count to include everyone who connected before the source left.
+/// How long a mount without listeners is still fed to Icecast after its last frame. This gives Icecast's listener count
+/// time to include everyone who connected before the source left.
 const NO_LISTENER_HOLD: Duration = Duration::from_secs(3);
-/// A connected source may pause this long between frames, even if the hold is shorter. It is Icecast's default source
-/// timeout.
+/// The longest gap between frames that is allowed for a connected source, even if the mount's hold time is shorter. The
+/// value equals Icecast's default source timeout.
 const SOURCE_PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// A reader with a weak reference to a mount's log. If nothing else uses the log, the log is dropped and the reader

@@ -9,8 +9,9 @@ use std::{fs, io};
 /// The maximum number of threads that one `<mount>` section needs: one each for its source, its inlet and its
 /// authentication.
 const THREADS_PER_SECTION: usize = 3;
-/// The number of threads that Icecast may have beyond those that its mounts need. The number is high, because a restart
-/// disconnects Icecast's clients. It is still far below systemd's usual limit of 4,915 tasks.
+/// How many threads Icecast may have in addition to those that its mounts need, before it is restarted. The limit is
+/// high because a restart disconnects Icecast's clients, but it is still far below systemd's usual limit of 4,915
+/// tasks.
 const SPARE_THREADS_MAX: usize = 500;
 
 /// The most threads that an Icecast with this configuration may have.

@@ -80,8 +80,9 @@ pub fn selected_mount(catalog: &Catalog, head: &RequestHead) -> Option<MountName
     }
 }
 
-/// Returns the mount with this SHOUTcast stream id. If no mount has id 1, then id 1 selects the only mount that exists,
-/// or else the only mount that is on air. That default ignores hidden mounts, unless `needs_login` is true.
+/// Returns the mount with this SHOUTcast stream id. Id 1 has a default if no mount is assigned to it: the cluster's
+/// only mount, or else the only mount that is on air. Hidden mounts are ignored for this default, unless `needs_login`
+/// is true.
 fn mount_with_sid(catalog: &Catalog, sid: u32, needs_login: bool) -> Option<MountName> {
     let set = catalog.mounts.iter().find(|(_, mount)| mount.sid == Some(sid)).map(|(name, _)| name);
     if set.is_some() || sid != 1 {
@@ -103,7 +104,7 @@ pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(
     let Some(sid) = mount.sid else { return Ok(()) };
     match catalog.mounts.iter().find(|(other, its)| *other != name && its.sid == Some(sid)) {
         Some((other, _)) => Err(format!(
-            "{other} has sid {sid} already; to free the id, run radioctl edit-mount {} --clear sid",
+            "{other} already uses sid {sid}; to free this id, run radioctl edit-mount {} --clear sid",
             shell::quote(other)
         )),
         None => Ok(()),

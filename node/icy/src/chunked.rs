@@ -67,7 +67,8 @@ enum State {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChunkedDecoder {
     state: State,
-    /// Bytes left in the chunk, or the size read so far.
+    /// The number of bytes left in the current chunk. While the size line is being parsed, this is the size parsed so
+    /// far.
     left: u64,
     /// Length of the size line or of the trailers so far.
     length: usize,

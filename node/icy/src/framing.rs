@@ -38,8 +38,8 @@ impl Framing {
         matches!(self, Self::Ended)
     }
 
-    /// Whether `raw`, the connection's next bytes, shows that the body does not have this framing. For a chunked body,
-    /// `raw` must be the start of the body.
+    /// Whether `raw` proves that the body does not use this framing. `raw` holds the connection's next bytes. For a
+    /// chunked body, it must begin at the start of the body.
     #[must_use]
     pub fn is_contradicted_by(&self, raw: &[u8]) -> bool {
         match self {

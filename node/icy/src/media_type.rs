@@ -1,11 +1,11 @@
-//! The media types and headers that keep a browser from running a stream as a web page.
+//! The media types and headers that stop a browser from interpreting a stream as a web page.
 
 /// The media type served for a stream whose announced type is not in [`ALLOWED`]. Browsers download such a response
 /// instead of rendering it.
 const OPAQUE: &str = "application/octet-stream";
 
-/// Types that browsers play or download, and never render as a document. Playlist types are absent on purpose: a player
-/// would open the URLs in such a stream.
+/// The MIME types that browsers play or download, and never render as a document. Playlist types are omitted on
+/// purpose, because a player would open the URLs in such a stream.
 const ALLOWED: &[&str] = &[
     "application/ogg",
     "application/x-ogg",
@@ -40,13 +40,13 @@ const ALLOWED: &[&str] = &[
     "video/x-matroska",
 ];
 
-/// Headers for every response that carries bytes from a source. The sandbox disables scripts and gives the response an
-/// origin of its own.
+/// Headers for every response that contains data from a source. They make browsers sandbox the response, which disables
+/// scripts and assigns it a unique web origin.
 pub(crate) const SANDBOX_HEADERS: [(&str, &str); 2] =
     [("X-Content-Type-Options", "nosniff"), ("Content-Security-Policy", "sandbox")];
 
-/// The sandbox headers for the local Icecast. They also apply to its status page, whose playlist links need
-/// `allow-downloads`.
+/// The security headers that make browsers sandbox the local Icecast's responses. They include `allow-downloads`,
+/// because the playlist links on Icecast's status page need it.
 pub const ICECAST_SANDBOX_HEADERS: [(&str, &str); 2] =
     [("X-Content-Type-Options", "nosniff"), ("Content-Security-Policy", "sandbox allow-downloads")];
 

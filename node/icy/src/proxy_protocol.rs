@@ -10,7 +10,8 @@ use crate::forwarded::Client;
 const V1_PREFIX: &[u8] = b"PROXY ";
 /// Maximum header size. Version 1 needs up to 107 bytes, and version 2 a few hundred with all TLS fields.
 const HEADER_BYTES_MAX: usize = 4 * 1024;
-/// Clients that connected to this port of the proxy are assumed to use TLS, because version 1 has no TLS flag.
+/// A client that connected to the proxy on this port is assumed to use TLS, because version 1 of the PROXY protocol has
+/// no TLS flag.
 const HTTPS_PORT: u16 = 443;
 
 /// The result of looking for a PROXY header at the start of a connection.

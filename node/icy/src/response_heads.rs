@@ -215,7 +215,7 @@ pub fn redirect(location: &str, date: &str, with_body: bool) -> Response {
 /// Redirects a source with 307, which preserves the request method (RFC 9110 §15.4.8).
 #[must_use]
 pub fn redirect_source(location: &str, date: &str) -> Response {
-    let body = "Sources must connect to Icecast's port. If your encoder does not follow redirects, use that port, or put /_stream before the mount name.\n";
+    let body = "Sources must connect to Icecast's port. If your encoder does not follow redirects, configure it with that port, or put /_stream before the mount name.\n";
     let mut out = start(307, "Temporary Redirect", "Close", date);
     out.add_header("Location", clean(location).into_owned());
     finish(out, PLAIN_TEXT, body, true)
@@ -232,15 +232,15 @@ pub fn document(date: &str, content_type: &str, body: &str, with_body: bool) -> 
 pub enum Caching {
     /// The response must not be cached.
     Never,
-    /// For one second. Used for live playlists.
+    /// The response may be cached for one second. Used for live playlists.
     Briefly,
-    /// For a day, without revalidation. Used where the URL contains a checksum of the content.
+    /// May be cached for a day without revalidation. Used where the URL contains a checksum of the content.
     Immutable,
 }
 
 /// Builds the head of a 200 response that closes the connection. Without `length_bytes`, the body is streamed.
-/// `is_private` keeps the response to a request with credentials out of shared caches, because a proxy in front of the
-/// node may be checking those credentials.
+/// `is_private` forbids shared caches to store the response. Set it if the request has credentials, because a proxy in
+/// front of the node may be checking them.
 #[must_use]
 pub fn file_head(
     date: &str,

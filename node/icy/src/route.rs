@@ -13,12 +13,13 @@ use table::Handler;
 /// The maximum length of a mount name, in bytes. The store enforces the same limit.
 const MAX_MOUNT_BYTES: usize = 255;
 
-/// The query parameter that a node adds when it redirects a request for HLS or for the web player's numbered stream,
-/// or a listener whom an authentication backend has admitted. Earlier versions ignore the parameter.
+/// The query parameter that marks a request as already redirected. A node adds it when it redirects an HLS request, a
+/// request for the web player's numbered stream, or a listener that an authentication backend has admitted. Earlier
+/// versions ignore the parameter.
 pub const REDIRECTED: &str = "redirected";
 
-/// Returns the path and query to use when a node at capacity redirects a request for HLS or for the web player's
-/// numbered stream.
+/// Returns the path and query for the redirect that a full node sends in response to an HLS request or to the web
+/// player's stream request.
 #[must_use]
 pub fn redirected_target(head: &RequestHead) -> String {
     let kept = ["v", "after", "packed"].into_iter().filter_map(|name| Some((name, head.parameter(name)?)));
@@ -74,7 +75,7 @@ pub enum Route {
         /// The method is `HEAD`.
         head_only: bool,
     },
-    /// The web player requests the numbered stream (`GET` with `after=`).
+    /// A `GET` with `after=`, by which the web player requests a stream with numbered frames.
     Numbered(MountName),
     /// An HLS playlist or segment.
     Hls(MountName, paths::Resource),

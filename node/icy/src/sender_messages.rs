@@ -21,11 +21,11 @@ pub const OUTSIDE_SLOT: &str = "outside the DJ's time slot";
 pub const REPORT_INTERVAL_MS: u64 = 100;
 /// Maximum length of a report line.
 pub const REPORT_BYTES_MAX: usize = 16 * 1024;
-/// The response to an accepted sender.
+/// The HTTP response that accepts a connection from `radioctl send`.
 pub const SWITCHING_PROTOCOLS: &[u8] =
     b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: autoradio-send/1\r\n\r\n";
-/// Maximum number of node addresses in a report. Even with an IPv4 and an IPv6 address per node, the list covers more
-/// nodes than a cluster can lose while keeping its majority.
+/// Maximum number of node addresses in a report. Even if each node has both an IPv4 and an IPv6 address, the list has
+/// more nodes than can fail without the cluster losing its majority.
 pub const ADDRESSES_MAX: usize = 16;
 const PROTOCOL: &str = "autoradio-send/1";
 
@@ -33,12 +33,13 @@ const PROTOCOL: &str = "autoradio-send/1";
 /// treated as a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SenderOptions {
-    /// The input is live, so the node drops the audio for any period in which a fallback or another source was playing.
+    /// Whether the input is live. If so, the node drops the audio for any period in which a fallback or another source
+    /// was playing.
     pub is_live: bool,
-    /// The stream has been on air through an earlier connection.
+    /// Whether the stream was already on air through an earlier connection.
     pub is_resumed: bool,
-    /// The sender is still connected to a node that has lost contact with the majority. It wants to move only to a node
-    /// that is part of the majority.
+    /// Whether the sender wants this connection only if the node is part of the majority. The sender sets this while it
+    /// is still connected to another node, which has lost contact with the majority.
     pub needs_majority: bool,
 }
 
@@ -124,8 +125,8 @@ pub fn sender_of(head: &RequestHead) -> Option<SenderTurn> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
-    /// The sequence number of the first chunk that the node lacks. In the first report, the value comes from the mount
-    /// log, and is `None` if the log holds nothing from this sender.
+    /// The sequence number of the first chunk that the node does not have. The first report takes this number from the
+    /// mount log; it is `None` if the log has no audio from this sender.
     #[serde(skip_serializing_if = "is_default")]
     pub next: Option<u64>,
     /// Chunks below this number arrived while another source was on air, and must not be sent again.
@@ -137,7 +138,7 @@ pub struct Report {
     /// Whether the node may be cut off from the majority, so that the sender should move to another node.
     #[serde(skip_serializing_if = "is_default")]
     pub alone: bool,
-    /// The node's name, in the first report.
+    /// The node's name. It is sent in the first report.
     #[serde(skip_serializing_if = "is_default")]
     pub node: String,
     /// The nodes that the sender can fail over to, best first. Only some reports include them.
@@ -168,7 +169,7 @@ impl Report {
     }
 }
 
-/// Where a node accepts sources. Includes the IP address, because the nodes that serve DNS may be the ones that are
+/// The address at which a node accepts sources. It includes the IP address, because the nodes that serve DNS may be
 /// down.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Address {

@@ -34,7 +34,8 @@ pub fn source_ports(catalog: &Catalog) -> BTreeSet<u16> {
     catalog.mounts.values().filter_map(|mount| mount.shoutcast_source_port()).collect()
 }
 
-/// The HTTP ports to which SHOUTcast encoders send titles. Source ports are left out, because they serve HTTP too.
+/// The HTTP ports to which SHOUTcast encoders send titles. Ports that are also source ports are omitted, because they
+/// already serve HTTP.
 #[must_use]
 pub fn title_ports(catalog: &Catalog) -> BTreeSet<u16> {
     let sources = source_ports(catalog);
@@ -49,8 +50,8 @@ pub fn source_candidates<'a>(catalog: &Catalog, port: u16, password: &'a str) ->
     with_passwords(catalog, &mounts_on(catalog, |own| own == port), password)
 }
 
-/// The mounts to which a title update without `mount=` may belong, in the order in which to check them. The update
-/// arrived on `port`. `selected` is the mount that `sid=` selects, or the default mount.
+/// Lists the candidate mounts for a title update that has no `mount=`, in the order in which to check them. `port` is
+/// the port on which the update arrived. `selected` is the mount that `sid=` selects, or the default mount.
 #[must_use]
 pub fn title_candidates<'a>(
     catalog: &Catalog,

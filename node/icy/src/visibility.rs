@@ -6,7 +6,7 @@ use autoradio_machine::{Catalog, MountName};
 /// The text that public pages show instead of the problems that name a hidden mount.
 const PROBLEMS_WITHHELD: &str = "Some problems are shown only by radioctl status.";
 
-/// Whether pages without a login must not name the mount.
+/// Whether the mount must be omitted from pages that need no login.
 #[must_use]
 pub fn is_hidden(catalog: &Catalog, name: &MountName) -> bool {
     catalog.ruling_mounts(name).iter().any(|(_, mount)| mount.hidden)

@@ -10,14 +10,14 @@ use crate::{Cut, FrameKind, NumberedItem, StreamItem};
 #[cfg(test)]
 mod tests;
 
-/// Maximum duration of the buffered audio, in microseconds. It is less than a mount log retains, because a node may
-/// receive the whole backlog at once and must keep it until the other nodes have fetched it.
+/// Maximum duration of the buffered audio, in microseconds. It is shorter than a mount log's retention time, because a
+/// node may receive the whole backlog at once and must keep it until the other nodes have fetched it.
 const BACKLOG_US_MAX: u64 = 30_000_000;
 const BACKLOG_BYTES_MAX: u64 = 12 * 1024 * 1024;
 /// Bytes counted for each item in addition to its data, so that the size limit also bounds the number of empty items.
 const OVERHEAD_BYTES: u64 = size_of::<(Totals, StreamItem)>() as u64;
 
-/// The stream's total duration and size up to some item.
+/// The stream's cumulative duration and size, up to a given item.
 #[derive(Clone, Copy, Debug, Default)]
 struct Totals {
     us: u64,
@@ -32,7 +32,7 @@ pub struct Backlog {
     /// The number of the oldest item.
     first: u64,
     totals: Totals,
-    /// The title and headers in effect before the oldest item.
+    /// The title in effect before the oldest item. `header` holds the headers in effect at the same point.
     title: Option<StreamItem>,
     header: Option<StreamItem>,
     /// All items below this number have been acknowledged or dropped.

@@ -86,7 +86,7 @@ impl Candidate {
         self.cuts.extend(cuts);
     }
 
-    /// Whether this candidate has parsed enough to override the announced type.
+    /// Whether this candidate parser has recognized enough data to override the content type that the source announced.
     fn is_confirmed(&self) -> bool {
         self.cuts.len() >= CONFIRMING_FRAMES || self.cuts.first().is_some_and(|cut| cut.kind == FrameKind::Header)
     }

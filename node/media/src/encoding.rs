@@ -115,7 +115,7 @@ fn opus(kbit_per_s: u64) -> Vec<String> {
     [-1, 1, 255].map(|family| format!("libopus -b:a {}k -mapping_family {family}", kbit_per_s.clamp(64, 256))).into()
 }
 
-/// A Speex encoder with the stream's number of frames per packet, up to ffmpeg's limit.
+/// The ffmpeg options for a Speex encoder that uses as many frames per packet as the stream does, up to ffmpeg's limit.
 fn speex(header: &[u8]) -> String {
     let frames = field(header, b"Speex   ", 64).map_or(1, u32::from_le_bytes);
     format!("libspeex -frames_per_packet {}", frames.clamp(1, 8))
@@ -127,8 +127,9 @@ fn field<const N: usize>(header: &[u8], magic: &[u8], at: usize) -> Option<[u8; 
     header.get(start + at..)?.first_chunk().copied()
 }
 
-/// Returns the Vorbis encoder options to try, in order. The header's nominal bit rate (Vorbis I §4.2.2) comes first,
-/// without and with bit rate management. Every quality level follows, starting with the default.
+/// Returns the Vorbis encoder options to try, in order. The first two use the header's nominal bit rate (Vorbis I
+/// §4.2.2), first without bit rate management and then with it. The rest are the quality levels, starting with the
+/// default level.
 fn vorbis(header: &[u8]) -> Vec<String> {
     let nominal = field(header, b"\x01vorbis", 20).map(i32::from_le_bytes).filter(|bits| *bits > 0);
     let rates = nominal
@@ -138,7 +139,8 @@ fn vorbis(header: &[u8]) -> Vec<String> {
     rates.chain(qualities).map(|how| format!("libvorbis {how}")).collect()
 }
 
-/// FLAC encoders with the stream's block size (RFC 9639 §8.2), for 16 and 24 bits.
+/// Returns ffmpeg's FLAC encoder options for 16-bit and for 24-bit audio, both with the stream's block size (RFC 9639
+/// §8.2).
 fn flac(header: &[u8]) -> Vec<String> {
     let block = flac_block(header);
     ["s16", "s32"].map(|samples| format!("flac -frame_size {block} -sample_fmt {samples}")).into()

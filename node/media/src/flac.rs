@@ -35,10 +35,10 @@ pub(crate) struct FlacParser {
     buffer: BytesMut,
     /// Sample rate and channels, once the stream has begun.
     format: Option<(u32, u8)>,
-    /// Whether another metadata block follows, and the remaining bytes of the current block.
+    /// Whether another metadata block follows.
     in_metadata: bool,
     block_left: usize,
-    /// How far the current frame has been searched for its end, and its checksum up to that offset.
+    /// The offset that the search for the current frame's end has reached, and the frame's checksum up to that offset.
     searched: (usize, u16),
     title: Option<Title>,
     skipped: u64,

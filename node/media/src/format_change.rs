@@ -20,9 +20,10 @@ pub enum Change {
     Setup,
     /// A different sample rate or channel count in Ogg.
     Format,
-    /// A different sample rate in MP3 or AAC, or channel count in AAC. The frame headers signal the change.
+    /// The sample rate of MP3 or AAC changed, or the channel count of AAC changed. The frame headers signal the change.
     Frames,
-    /// A different codec in Ogg, or any change in WebM or FLAC, which allow only one header per stream.
+    /// The codec changes in an Ogg stream, or anything changes in a WebM or FLAC stream. WebM and FLAC allow only one
+    /// header per stream.
     Stream,
 }
 
@@ -66,12 +67,13 @@ fn frame_format(container: Container, frame: &[u8]) -> Option<(u32, u8)> {
     Some((header.rate_hz, if is_aac { header.channels } else { 0 }))
 }
 
-/// A fingerprint of a decoder's setup. It reveals format changes within a part of the stream that a listener skips.
+/// A fingerprint of a stream's decoder setup. Comparing fingerprints shows whether the format changed in a part of the
+/// stream that a listener skipped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chain {
-    /// The position of the chain's headers, if the codec has any.
+    /// The position of the codec headers, if the codec has any.
     pub header: Option<Position>,
-    /// A hash of the codec setup. A decoder can continue as long as it stays the same.
+    /// A hash of the codec parameters. A decoder needs no reset while this hash is unchanged.
     pub setup: u32,
     /// For Ogg, a hash of the codec, sample rate and channel count.
     #[serde(default)]
@@ -79,7 +81,8 @@ pub struct Chain {
 }
 
 impl Chain {
-    /// Returns the fingerprint at `position`. Reuses the hashes of `self` if the header is the same.
+    /// Returns the fingerprint of the decoder setup at `position`. Reuses the hashes in `self` if the stream header is
+    /// unchanged.
     #[must_use]
     pub fn at(self, log: &MountLog, position: Position) -> Self {
         static CRC: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);

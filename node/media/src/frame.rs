@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// (`docs/architecture.md`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Position {
-    /// The source lease's fencing number.
+    /// The epoch of the source's claim. It serves as a fencing number.
     pub epoch: u64,
     /// The frame's sequence number within the epoch, starting at 0.
     pub seq: u64,
@@ -27,12 +27,13 @@ impl Position {
 /// The role of a frame in the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FrameKind {
-    /// All codec headers of a new chain (Ogg BOS and header pages, or WebM from EBML to Tracks). Connected listeners
-    /// receive it in sequence. Listeners who join later receive it first.
+    /// All codec headers of a new logical stream (Ogg BOS and header pages, or WebM from EBML to Tracks). Connected
+    /// listeners receive this frame at its position in the stream. Listeners who join later receive it before any
+    /// audio.
     Header,
     /// Audio at which a listener can start.
     Join,
-    /// Audio at which no listener can start.
+    /// Audio that is not a valid starting point for a new listener.
     Continue,
     /// No audio: `data` is a new title for ICY listeners and status pages. Read it with `Title::decode`.
     Title,

@@ -35,7 +35,7 @@ use crate::{
 /// Why an intro cannot precede a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IntroMismatch {
-    /// The codec, its setup, the sample rate or the channels differ.
+    /// The formats differ in codec, codec parameters, sample rate or channels.
     #[error("the file has not been transcoded to the mount's format yet")]
     Format,
     /// The stream is HE-AAC. A decoder that starts with a plain AAC intro ignores the upper half of HE-AAC's spectrum,
@@ -57,7 +57,7 @@ pub struct Intro {
 
 #[derive(Debug)]
 struct IntroChunk {
-    /// Whole frames.
+    /// The chunk's audio, which consists of complete frames.
     bytes: Bytes,
     duration: Duration,
     end: StreamEnd,
@@ -76,7 +76,8 @@ pub struct IntroCursor {
 
 impl Intro {
     /// The maximum length of an intro. The limit exists because every node keeps every intro in memory. A longer file
-    /// is cut one chunk after this length, so that a file of exactly this length is not reported as too long.
+    /// is cut at this length plus one chunk. The extra chunk distinguishes a file that is too long from a file of
+    /// exactly this length.
     pub const LENGTH_MAX: Duration = Duration::from_secs(60);
     /// The minimum play time of every chunk but the last. It matches the interval between writes to a listener.
     pub const CHUNK: Duration = Duration::from_secs(1);
@@ -143,7 +144,7 @@ impl Intro {
         self.chunks.iter().map(|chunk| chunk.duration).sum()
     }
 
-    /// Whether the intro is so long that the end of its file may have been cut off.
+    /// Whether the intro is so long that the end of its file may have been truncated.
     #[must_use]
     pub fn may_be_cut(&self) -> bool {
         self.length() >= Self::LENGTH_MAX + Self::CHUNK
@@ -229,7 +230,7 @@ impl IntroCursor {
 }
 
 impl StreamEnd {
-    /// The granule position, page sequence number and block size after the pages of `stream` in `frame`.
+    /// Returns where `stream` stands at the end of `frame`: its granule position, page sequence number and block size.
     fn of_ogg(stream: &Stream, frame: &Bytes) -> Option<Self> {
         let pages = pages(frame);
         let last = pages.last()?;

@@ -1,4 +1,4 @@
-//! The mount log: the last seconds of a mount as numbered frames.
+//! The mount log: the last few seconds of a mount's audio, stored as numbered frames.
 
 use std::collections::VecDeque;
 
@@ -29,8 +29,8 @@ pub use progress::Progress;
 /// such an epoch. Beyond the limit, the oldest empty epochs are dropped. If frames of a dropped epoch arrive later, the
 /// replica begins that epoch again.
 const EMPTY_EPOCHS_MAX: usize = 64;
-/// Bytes counted for each frame in addition to its data, so that the size limit also bounds the number of empty frames
-/// (titles).
+/// Bytes counted for each frame in addition to its data. This makes the size limit also bound the number of frames
+/// without audio, such as titles.
 const FRAME_OVERHEAD_BYTES: usize = size_of::<Frame>();
 
 /// Limits on how much a mount log retains.
@@ -70,7 +70,7 @@ pub struct JoinPoint {
     pub header: Option<Frame>,
 }
 
-/// The last seconds of a mount as numbered frames, in order of position.
+/// The last few seconds of a mount's audio, stored as numbered frames in order of position.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MountLog {
     limits: LogLimits,
@@ -85,12 +85,12 @@ pub struct MountLog {
     /// The current title.
     title: Option<Title>,
     newest: Option<Position>,
-    /// Frames of older epochs are refused.
+    /// The lowest accepted epoch. Frames of older epochs are refused.
     fence: u64,
     /// New listeners never start in an epoch older than this.
     pub(crate) joins_from: u64,
     bytes: usize,
-    /// The starts of HLS segments among the retained frames.
+    /// The positions at which HLS segments start in the retained frames.
     #[serde(default)]
     marks: VecDeque<SegmentMark>,
 }
@@ -148,13 +148,13 @@ impl MountLog {
         });
     }
 
-    /// Rejects frames of older epochs from now on. Called once the origin has begun `epoch` and announced the frame
-    /// that it continues.
+    /// Rejects frames of older epochs from now on. Call this once the origin has begun `epoch` and has announced which
+    /// frame the new epoch follows.
     pub fn fence(&mut self, epoch: u64) {
         self.fence = self.fence.max(epoch);
     }
 
-    /// Frames of epochs below this one are refused.
+    /// The fencing epoch. The log rejects frames with a lower epoch.
     #[must_use]
     pub fn fenced_below(&self) -> u64 {
         self.fence
@@ -286,8 +286,8 @@ impl MountLog {
         self.epochs.get_mut(at).filter(|known| known.start.epoch == epoch)
     }
 
-    /// Total duration of the epochs whose frames have durations. Other epochs are limited only by size: with a guessed
-    /// duration, a high-bitrate stream could be evicted before it was sent.
+    /// Total duration of the epochs whose frames have known durations. The other epochs are limited only by size,
+    /// because guessing their duration could evict a high-bitrate stream before it is sent.
     fn timed_us(&self) -> u64 {
         self.epochs.iter().filter_map(Epoch::timed).map(|(_, us)| us).sum()
     }

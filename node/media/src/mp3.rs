@@ -83,7 +83,7 @@ fn version(header: u32) -> Version {
     }
 }
 
-/// Returns the layer in a header or key, or 4 for the reserved value.
+/// Returns the MPEG audio layer (1 to 3) that a header or key specifies, or 4 for the reserved value.
 fn layer(header: u32) -> u32 {
     4 - (header >> 17 & 3)
 }

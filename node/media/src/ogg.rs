@@ -53,7 +53,7 @@ enum State {
     /// Waits for a BOS page.
     #[default]
     Idle,
-    /// Gathers a chain's headers.
+    /// The parser is collecting the headers of an Ogg chain.
     Headers {
         streams: Vec<Stream>,
         data: BytesMut,
@@ -62,7 +62,7 @@ enum State {
     Audio(Audio),
 }
 
-/// A chain whose headers are complete.
+/// The state of an Ogg chain (codec headers and the audio that follows) once all its headers have arrived.
 #[derive(Debug, Serialize, Deserialize)]
 struct Audio {
     streams: Vec<Stream>,

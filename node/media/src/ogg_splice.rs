@@ -1,12 +1,12 @@
-//! Rewrites an epoch's Ogg pages so that they continue those of the previous epoch.
+//! Rewrites an epoch's Ogg pages so that they continue the pages of the previous epoch.
 //!
-//! If the codec setup is unchanged, the new headers are dropped. Serial, page sequence and granule position continue,
-//! so decoders see one stream. Within an epoch, a chain that changes only the comments is passed on, because that is
-//! how players learn the title.
+//! If the codec parameters are unchanged, the new headers are dropped. The serial number, page sequence and granule
+//! position continue, so decoders see one stream. Within an epoch, a new chain that changes only the comments is passed
+//! on, because players read the title from it.
 //!
 //! The end-of-stream (EOS) flag of a source's last page is cleared, since another source may continue the stream. When
-//! a new title starts a chain, an empty EOS page ends the previous chain. Without that page, VLC shows no title. With
-//! that page, VLC goes silent unless the new chain's time starts at 0.
+//! a new title starts a chain, an empty EOS page ends the previous chain, because VLC otherwise shows no title. The new
+//! chain's time must then start at 0, or VLC goes silent.
 
 mod logical_stream;
 #[cfg(test)]
@@ -38,16 +38,18 @@ pub(crate) struct OggSplice {
     /// The logical streams of the current chain. Empty if there is no chain.
     lanes: Vec<LogicalStream>,
     used: VecDeque<u32>,
-    /// Whether to pass on a chain that changes only the comments within the epoch.
+    /// Whether to forward a new link of a chained Ogg stream if only its comments have changed within the epoch.
     titles: bool,
     /// Whether the log ends with an EOS page, because its origin died before writing the next headers.
     #[serde(default)]
     has_ended: bool,
     /// The title of the chain that listeners are receiving.
     title: Title,
-    /// An external title, waiting for the next point at which a chain can begin.
+    /// A title that was set from outside the stream. It is held until the next point at which a new Ogg chain can
+    /// begin.
     next_title: Option<Title>,
-    /// Whether to begin a chain at the next join point even if the title is unchanged.
+    /// Whether to begin a new chained Ogg stream at the next point where a decoder can join, even if the title is
+    /// unchanged.
     #[serde(default)]
     needs_chain: bool,
 }
@@ -92,7 +94,8 @@ impl OggSplice {
         }
     }
 
-    /// Schedules a new chain with this title, unless the current chain has the title by then.
+    /// Schedules a new Ogg chain that carries this title. The new chain is skipped if the current chain already has the
+    /// title when the change is due.
     pub(crate) fn set_title(&mut self, title: &Title) {
         self.next_title = Some(title.without_url());
     }
@@ -101,14 +104,14 @@ impl OggSplice {
         self.needs_chain = true;
     }
 
-    /// If a new chain is due, returns the end of the current chain and the new headers.
+    /// If a new logical stream must begin, returns the last page of the current stream and the headers of the new one.
     fn retitle(&mut self) -> Option<Vec<Cut>> {
         let forced = std::mem::take(&mut self.needs_chain).then(|| self.title.clone());
         let title = self.next_title.take().filter(|title| *title != self.title).or(forced)?;
         self.begin_chain(title)
     }
 
-    /// Ends the current chain and begins one whose only comment is this title.
+    /// Ends the current logical stream and begins a new one whose only comment is this title.
     fn begin_chain(&mut self, title: Title) -> Option<Vec<Cut>> {
         let audio_streams: Vec<usize> = (0..self.lanes.len()).filter(|at| !self.lanes[*at].is_index()).collect();
         let [only] = audio_streams[..] else { return None };
@@ -136,12 +139,13 @@ impl OggSplice {
         }
     }
 
-    /// How the epoch joins the previous one. `None` until its first frame or header has arrived.
+    /// How this epoch is spliced onto the previous one. `None` until this epoch's first frame or header has arrived.
     pub(crate) fn joint(&self) -> Option<SpliceKind> {
         self.joint
     }
 
-    /// Rewrites a frame. Returns nothing for dropped headers, and extra frames if a title begins a chain.
+    /// Rewrites a frame. Returns no frames if it is a header that is dropped. Returns extra frames if a title change
+    /// begins a new logical stream.
     pub(crate) fn push(&mut self, cut: Cut) -> Vec<Cut> {
         match cut.kind {
             FrameKind::Header => self.header(cut),

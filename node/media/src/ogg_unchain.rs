@@ -7,7 +7,8 @@ use crate::{
     Container, Cut, EpochStart, Frame, FrameKind, LogError, LogLimits, MountLog, Position, ogg_splice::OggSplice,
 };
 
-/// A copy of a mount log that stays one chain while the codec setup is unchanged. Frames keep their original positions.
+/// A copy of a mount log, rewritten so that it remains a single logical Ogg stream while the codec parameters are
+/// unchanged. Frames keep their original positions.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UnchainedLog {
     log: MountLog,
@@ -48,7 +49,8 @@ impl UnchainedLog {
         }
     }
 
-    /// Begins the frame's epoch. After a container change or a start in mid-chain, also copies the headers.
+    /// Begins the epoch that `frame` belongs to. Also copies the headers if the container has changed or if copying
+    /// starts in the middle of an Ogg chain.
     fn begin(&mut self, start: &EpochStart, log: &MountLog, frame: &Frame) {
         if self.log.epoch_start(start.epoch).is_none() {
             // Any gap before this epoch is also a gap in the original log.

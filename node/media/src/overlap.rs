@@ -16,7 +16,8 @@ use crate::{Container, Cut, FrameKind, MountLog, ogg, webm};
 #[cfg(test)]
 mod tests;
 
-/// How long unmatched audio is buffered in case a match follows. The burst arrives at line speed, so this can be short.
+/// How long to buffer audio while waiting for it to match audio already in the log. The wait can be short, because the
+/// initial burst arrives at full network speed.
 const MATCH_WAIT: Duration = Duration::from_millis(500);
 /// Maximum time spent dropping duplicate audio. The new upstream server may lag far behind the previous server, and
 /// repeating audio is better than silence.
@@ -38,7 +39,7 @@ pub struct Overlap {
     last: Option<Bytes>,
     /// The log's packets after `last`.
     rest: VecDeque<Bytes>,
-    /// Frames buffered until the end of the log is found among them.
+    /// Incoming frames that are held back until the log's last packet is found among them.
     buffered: Vec<Cut>,
     buffered_bytes: usize,
     /// The number of buffered frames that are known to be in the log.
@@ -119,7 +120,7 @@ impl Overlap {
         self.is_search_done && self.rest.is_empty()
     }
 
-    /// Buffers a frame. Returns whether it ends with the log's last unique packet.
+    /// Buffers a frame. Returns whether the frame ends with the last of the packets that occur only once in the log.
     fn find_last(&mut self, cut: Cut, at: Duration) -> bool {
         let packet = is_audio(cut.kind).then(|| packets(self.container, &cut.data).pop()).flatten();
         self.buffered_bytes += cut.data.len();
@@ -129,7 +130,8 @@ impl Overlap {
         self.last.as_ref() == Some(&packet)
     }
 
-    /// Drops frames that repeat the log's tail after its last unique packet, which is usually silence.
+    /// Drops incoming frames that duplicate the end of the log, after the last packet that occurs only once. That part
+    /// of the log is usually silence.
     fn after_last(&mut self, cut: Cut) -> Option<Cut> {
         if !is_audio(cut.kind) {
             return Some(cut);

@@ -1,6 +1,6 @@
-//! Estimates the play time of frames, including MPEG-TS and AC-3, whose frames are split anywhere and have no duration.
-//! Files in those formats must also be read in real time. When in doubt the estimate is too short, so that a live
-//! source is never throttled.
+//! Estimates the play time of frames. This includes MPEG-TS and AC-3 streams, which are split into frames at arbitrary
+//! points and carry no frame durations. Files in those formats must also be read in real time. When in doubt, the play
+//! time is underestimated, so that a live source is never throttled.
 
 use crate::{Cut, ts};
 

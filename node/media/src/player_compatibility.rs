@@ -1,4 +1,4 @@
-//! Decides whether players can switch from one stream to another within a connection. The rules come from measurements
+//! Decides whether players can switch from one stream to another without reconnecting. The rules come from measurements
 //! (`docs/architecture.md`).
 
 use bytes::Bytes;
@@ -16,7 +16,7 @@ pub struct Format {
     content_type: String,
     /// The current chain's headers, for containers that have them.
     header: Option<Bytes>,
-    /// Codec, sample rate and channels, for formats that state them in every frame.
+    /// The codec, sample rate and channels, for formats that repeat these in every frame header.
     frames: String,
 }
 

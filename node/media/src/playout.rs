@@ -1,7 +1,8 @@
-//! Keeps a mount at one second of audio per second: invariant 13 (`docs/architecture.md`).
+//! Ensures that a mount plays in real time, one second of audio per second (invariant 13 in `docs/architecture.md`).
 //!
-//! Each mount log has a [`PlayoutClock`], which compares the audio in the log with the time that has passed. Each source has a
-//! [`Regulator`], which decides from that clock which frames to play, hold or drop, and which gaps to fill.
+//! Each mount log has a [`PlayoutClock`], which compares the audio in the log with the time that has passed. Each
+//! source has a [`Regulator`], which uses that clock to decide which frames to play, hold or drop, and which gaps to
+//! fill.
 
 mod fork_offset;
 mod queue;
@@ -17,12 +18,13 @@ pub use regulator::{Regulator, SourceKind, Step};
 pub use trend::LeadTrend;
 
 /// The playout tolerance, in microseconds. The log may run this far ahead of the clock, and gaps shorter than this are
-/// not filled. Even with both deviations and some jitter, a listener's buffer stays within 1.5 s of the burst length.
+/// not filled. Even if both happen and there is some jitter, a listener's buffer stays within 1.5 s of the burst
+/// length.
 pub const TOLERANCE_US: i64 = 500_000;
 /// The part of a player's buffer that is reserved for starting a fallback and delivering its first frames.
 const SWITCH_TIME: Duration = Duration::from_millis(1_500);
-/// Threshold for detecting a forked log, in microseconds. If a subscribing node would be sent this much more audio than
-/// it lacks, it has played different audio in the meantime.
+/// Threshold for detecting that two nodes' logs have diverged, in microseconds. If the audio to send to a subscribing
+/// node exceeds the play time that it missed by this much, that node must have played different audio in the meantime.
 const FORK_US: i64 = TOLERANCE_US;
 /// The longest expected round-trip time between two nodes, in microseconds. The value is typical between continents.
 const ROUND_TRIP_US_MAX: i64 = 300_000;
@@ -48,8 +50,9 @@ pub fn is_timed(codec: &str) -> bool {
 
 /// The playout clock of one mount log.
 ///
-/// The *lead* is the audio in the log minus the time that has passed. A connected listener's buffer is its burst plus the lead,
-/// and a negative lead is a *deficit*. Nodes send each other the lead, not a time, so their clocks need not agree.
+/// The *lead* is the duration of the audio written to the log minus the elapsed time. A negative lead is a *deficit*. A
+/// connected listener has buffered its initial burst plus the lead. Nodes send each other the lead instead of a
+/// timestamp, so their clocks need not agree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PlayoutClock {
     /// The time at which the lead is zero, on the caller's monotonic clock. `None` before the first audio.
@@ -57,7 +60,7 @@ pub struct PlayoutClock {
 }
 
 impl PlayoutClock {
-    /// The lead in microseconds; `None` before the first audio.
+    /// How far the audio is ahead of real time, in microseconds; `None` before the first audio.
     #[must_use]
     pub fn lead_us(self, now: Duration) -> Option<i64> {
         self.end_us.map(|end| end.saturating_sub(micros(now)))
@@ -69,14 +72,15 @@ impl PlayoutClock {
         self.lead_us(now).map(|lead| duration(lead.saturating_neg()))
     }
 
-    /// Sets the lead. Callers use this to copy another node's clock, or to write off a deficit.
+    /// Sets the lead, which is how far the audio is ahead of real time. Callers use this to copy another node's clock,
+    /// or to stop making up for missing audio.
     pub fn set_lead(&mut self, now: Duration, lead_us: i64) {
         self.end_us = Some(micros(now).saturating_add(lead_us));
     }
 
-    /// Adopts the lead that the upstream node reported. The reported value is too high by the message's transit time,
-    /// and that error would accumulate over many takeovers. This clock therefore keeps its own lead if its own is only
-    /// slightly lower.
+    /// Adopts the lead (how far the log is ahead of the clock) that the upstream node reported. The reported value is
+    /// too high by the message's transit time, and that error would accumulate over many takeovers. So if this clock's
+    /// own lead is only slightly lower, it is left unchanged.
     pub fn follow(&mut self, now: Duration, lead_us: i64) {
         let own_us = self.lead_us(now).unwrap_or(lead_us);
         self.set_lead(now, own_us.clamp(lead_us.saturating_sub(ROUND_TRIP_US_MAX), lead_us));
@@ -89,20 +93,20 @@ impl PlayoutClock {
         }
     }
 
-    /// Caps the deficit at `max`. A player whose buffer ran empty has paused, so sending it all the missed audio would
-    /// only add latency.
+    /// Caps the amount of audio that listeners are behind (the deficit) at `max`. A player pauses when its buffer runs
+    /// empty, so sending it all the missed audio would only add latency.
     pub fn limit_deficit(&mut self, now: Duration, max: Duration) {
         self.end_us = self.end_us.map(|end| end.max(micros(now).saturating_sub(micros(max))));
     }
 }
 
-/// The audio that the players of a mount have buffered while the lead is zero.
+/// How much audio a mount's players have buffered when the stream is neither ahead of nor behind real time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlayerBuffer {
     /// The play time of the initial burst. Every player has buffered at least this much.
     pub min: Duration,
-    /// The play time of the largest initial burst. It exceeds `min` at low bit rates, where the burst is measured in
-    /// bytes. At most this much of a gap is filled.
+    /// The play time of the largest initial burst. It exceeds `min` at low bit rates, where the burst size is set in
+    /// bytes. It is also the maximum amount of filler audio for one gap.
     pub max: Duration,
     /// The duration of the newest frame. Players receive no audio for this long while the encoder fills its next Ogg
     /// page.
@@ -110,8 +114,8 @@ pub struct PlayerBuffer {
 }
 
 impl PlayerBuffer {
-    /// The deficit at which a fallback or another source must replace a stalled source, before any player's buffer runs
-    /// empty.
+    /// How far the audio may fall behind real time before a fallback or another source must replace a stalled source.
+    /// The limit is reached before any player's buffer runs empty.
     #[must_use]
     pub fn stall_limit(self) -> Duration {
         self.min.saturating_sub(SWITCH_TIME).max(SWITCH_TIME + self.frame)
@@ -121,9 +125,9 @@ impl PlayerBuffer {
 /// Returns how much audio to send to a subscriber whose newest frame is not in this log, or `None` to send all of
 /// `backlog_us`.
 ///
-/// During a network partition, the subscribing node has played different audio for the same period. It therefore lacks
-/// only the difference between the two leads. If the subscriber has the higher lead, it must receive no audio until
-/// this log has caught up.
+/// During a network partition, the subscriber has played different audio for the same period. It therefore lacks only
+/// the difference between the two nodes' leads (how far each node's audio is ahead of real time). If the subscriber is
+/// further ahead, it must receive no audio until this log has caught up.
 #[must_use]
 pub fn missing_after_fork(backlog_us: i64, own_lead_us: i64, subscriber_lead_us: i64) -> Option<Duration> {
     let missing_us = own_lead_us.saturating_sub(subscriber_lead_us);

@@ -9,8 +9,8 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crate::{Cut, FrameKind};
 
 const HEAD_BYTES: usize = 17;
-/// Maximum payload size of a message. This is twice the largest frame that a parser produces, an Ogg header with cover
-/// art.
+/// Maximum payload size of a message. This is twice the size of the largest frame that a parser can produce (an Ogg
+/// header with cover art).
 const DATA_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// One item of a sender's stream. Items are numbered consecutively.
@@ -27,7 +27,8 @@ pub enum StreamItem {
 /// A stream item with its number, as sent on the wire.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NumberedItem {
-    /// The number of the following item. A title or header that is repeated on resume does not advance the number.
+    /// The sequence number of the next item. A title or header that is resent after a reconnect does not advance the
+    /// number.
     pub next: u64,
     /// The message's payload.
     pub item: StreamItem,

@@ -17,14 +17,14 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// How an epoch joins the previous one.
+/// How an epoch's audio is joined to the audio of the previous epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SpliceKind {
     /// The log was empty.
     First,
     /// The epoch continues the same logical stream.
     Continued,
-    /// A new chain begins: another codec, or another setup.
+    /// A new logical stream begins because the codec or its parameters changed.
     NewChain,
 }
 
@@ -74,8 +74,8 @@ impl Splicer {
         (self.epoch, self.next_seq) = (epoch, 0);
     }
 
-    /// Starts a new splice within the epoch, after frames were dropped or other audio, such as a fallback, was
-    /// inserted. As in a new epoch, the next frames must start with their headers and a join point. `title` is the
+    /// Starts a new splice within the epoch. Use this after dropping frames or inserting other audio, such as a
+    /// fallback. As in a new epoch, the next frames must start with their headers and a join point. `title` is the
     /// current title.
     pub fn restart(&mut self, content_type: &str, log: &MountLog, title: Option<&Title>) {
         self.codec = Self::new(self.epoch, content_type, log).codec;
@@ -92,7 +92,8 @@ impl Splicer {
         }
     }
 
-    /// Rewrites and numbers a parsed frame. Usually returns one frame, and none for a dropped header.
+    /// Rewrites and numbers a parsed frame. Usually returns one frame; returns no frame if the input is a header that
+    /// is dropped.
     pub fn push(&mut self, cut: Cut) -> Vec<Frame> {
         let (joint, cuts) = match &mut self.codec {
             Codec::Plain { joint } => (Some(*joint), vec![cut]),
@@ -113,8 +114,8 @@ impl Splicer {
         cuts.into_iter().map(|cut| self.number(cut.kind, cut.duration_us, cut.data)).collect()
     }
 
-    /// Returns a title frame. In Ogg this also schedules a new chain, because Ogg players read titles only from chain
-    /// headers.
+    /// Returns a title frame. In Ogg this also schedules a new logical stream, because Ogg players read titles only
+    /// from a stream's headers.
     pub fn title(&mut self, title: &Title) -> Frame {
         if let Codec::Ogg(splice) = &mut self.codec {
             splice.set_title(title);
@@ -127,7 +128,8 @@ impl Splicer {
         self.number(FrameKind::Title, 0, Bytes::copy_from_slice(title.encoded().as_bytes()))
     }
 
-    /// How the epoch joins the previous one. `None` until its first frame or header has arrived.
+    /// How this epoch's audio is spliced onto the previous epoch's. `None` until this epoch's first frame or header has
+    /// arrived.
     #[must_use]
     pub fn joint(&self) -> Option<SpliceKind> {
         self.joint

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind};
 
-/// Buffer limit: the largest frame (ADTS has a 13-bit length) plus a header. Only a bug could exceed it, and the buffer
-/// is then discarded.
+/// Buffer limit: the largest frame (ADTS has a 13-bit length) plus a header. The buffer can exceed this limit only
+/// through a bug, and is discarded if it does.
 const HELD_BYTES_MAX: usize = 8191 + 16;
 /// Maximum size of an ID3v2 tag, with room for cover art. A tag header that claims more is treated as a chance match,
 /// and its bytes are searched for frames. Each MiB skipped by mistake would lose about a minute of audio.
@@ -146,7 +146,7 @@ impl<C: Codec> FrameScanner<C> {
         cuts
     }
 
-    /// Skips as much of the pending tag as is available, and returns the number of bytes skipped.
+    /// Skips the rest of a partly skipped metadata tag, up to `available` bytes. Returns the number of bytes skipped.
     fn skip_pending(&mut self, available: usize) -> usize {
         let count = self.tag_left.min(available);
         self.tag_left -= count;

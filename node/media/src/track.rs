@@ -60,7 +60,7 @@ impl Track {
         }
     }
 
-    /// Returns a packet's play time in flicks.
+    /// Returns a packet's play time in flicks (1/705,600,000 s).
     pub(crate) fn flicks(&self, packet: &Packet) -> u64 {
         u64::from(packet.samples) * FLICKS_PER_S / u64::from(self.rate_hz)
     }

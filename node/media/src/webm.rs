@@ -34,7 +34,8 @@ const BLOCK_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// Limit on a block in an audio-only stream: over a second of eight-channel PCM. A corrupt size stalls the stream for
 /// at most this many bytes.
 const AUDIO_BLOCK_BYTES_MAX: u64 = 1024 * 1024;
-/// Limit on a skipped element (Tags with a picture, Attachments, Cues of a long file). A larger size counts as corrupt.
+/// Maximum size of an element that is skipped, such as `Tags` with a picture, `Attachments`, or the `Cues` of a long
+/// file. A larger element is treated as corrupt.
 const SKIPPED_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Larger time codes are rejected, so that adding to a time code cannot overflow.
 const TIME_MAX: u64 = i64::MAX as u64 / 4;

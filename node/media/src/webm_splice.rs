@@ -14,19 +14,20 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Drops headers whose tracks are unchanged, and continues time codes from the last cluster.
+/// Splices WebM streams: drops a new header if its tracks are unchanged, and continues the time codes from the last
+/// cluster.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct WebmSplice {
     /// Whether the log was empty when the epoch began.
     first: bool,
     joint: Option<SpliceKind>,
-    /// The setup from the current header.
+    /// The stream parameters from the current header.
     chain: Option<Setup>,
     /// The end time of the last cluster, in ticks.
     end: Option<i64>,
     /// Added to each time code.
     offset: i64,
-    /// Whether a header has arrived but none of its clusters yet.
+    /// Whether a header has arrived and its first cluster is still to come.
     begins: bool,
 }
 

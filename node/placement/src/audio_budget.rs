@@ -5,10 +5,12 @@
 
 use std::time::Duration;
 
-/// The maximum number of audio connections from one peer. At 150 ms and 1 % loss they carry about 25 Mbit/s.
+/// The maximum number of audio connections from one peer. With a 150 ms round trip and 1 % packet loss, they carry
+/// about 25 Mbit/s in total.
 pub const CONNECTIONS_MAX: usize = 32;
 
-/// The numerator of the throughput formula above (`1.22 × segment size`) for TCP segments of 1,400 bytes, in bits.
+/// The numerator of the TCP throughput formula in the module comment (`1.22 × segment size`), in bits, for segments of
+/// 1,400 bytes.
 const WINDOW_BITS: u64 = 1_400 * 8 * 122 / 100;
 /// The minimum packet loss that a budget assumes, in parts per million. It applies even if no loss was measured,
 /// because loss starts without warning.

@@ -18,11 +18,12 @@ use crate::{
 pub struct WeightedNode {
     /// The node.
     pub node: NodeId,
-    /// The number of further listeners that the node has capacity for.
+    /// The number of additional listeners that the node has capacity for.
     pub weight: u64,
 }
 
-/// How many more listeners a node can take, by the scarcest resource that the policy considers; `None` if unlimited.
+/// How many more listeners a node can accept, based on the scarcest resource that the policy considers; `None` if
+/// unlimited.
 fn free_capacity(policy: &LbPolicy, member: &Member, load: &Load, listener_bytes_per_s: u64) -> Option<u64> {
     let max_clients = member.public.max_clients;
     let by_clients = (max_clients > 0).then(|| u64::from(max_clients.saturating_sub(load.listeners)));
@@ -40,8 +41,8 @@ fn free_capacity(policy: &LbPolicy, member: &Member, load: &Load, listener_bytes
 
 /// Computes each node's weight for listeners of the given bit rate (0 if unknown).
 ///
-/// A node without limits gets the largest weight of any node that has limits. If all nodes are full, they get equal
-/// weights, because a full node can still redirect a listener or tell it to retry.
+/// A node without limits gets the same weight as the highest-weighted node that has limits. If all nodes are full, they
+/// get equal weights, because a full node can still redirect a listener or tell it to retry.
 pub fn weigh(view: &ClusterView, policy: &LbPolicy, nodes: &[NodeId], bits_per_s: u64) -> Vec<WeightedNode> {
     const UNLIMITED: u64 = u64::MAX;
     let (unreported, each) = (Load::default(), listener_bytes_per_s(bits_per_s));
@@ -127,8 +128,8 @@ fn best_among(
     best
 }
 
-/// The node to redirect a listener to, given this node's `room`; `None` if no other node has more room.
-/// `is_reachable` returns whether the listener can connect to a node.
+/// Returns the node to redirect a listener to, or `None` if no other node has more spare capacity than this node's
+/// `room`. `is_reachable` returns whether the listener can connect to a node.
 #[must_use]
 pub fn redirect_target(
     view: &ClusterView,
@@ -162,7 +163,7 @@ pub struct NodeRating {
     pub has_log: bool,
     /// The node's weight, as a percentage of the largest weight.
     pub score_percent: u64,
-    /// The percentage of listeners that are sent to this node first.
+    /// The percentage of listeners for which this node is the first choice.
     pub share_percent: u32,
 }
 

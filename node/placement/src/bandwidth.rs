@@ -21,8 +21,8 @@ const OVERHEAD_PERCENT: u64 = 10;
 /// Once this percentage of the bandwidth limit is in use, the node refuses new listeners from addresses that already
 /// have many listeners. `--max-clients` has the same rule.
 const SCARCE_PERCENT: u64 = 75;
-/// Players that are already listening are served up to this percentage of the bandwidth limit. Exceeding 100 % is safe,
-/// because part of the overhead allowance is rarely needed.
+/// The percentage of the bandwidth limit up to which the node keeps serving existing listeners. Exceeding 100 % is
+/// safe, because the allowance for network overhead is rarely used in full.
 const OVERDRAFT_PERCENT: u64 = 105;
 
 /// Adds the network overhead to a payload rate.
@@ -54,14 +54,15 @@ pub struct Limit {
     pub is_guess: bool,
 }
 
-/// Whether a node has room for one more listener, from best to worst.
+/// How much bandwidth a node has left for one more listener. The variants are ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Room {
     /// The node has room for any listener.
     Free,
-    /// Only the node's reserve bandwidth is left. The reserve is for listeners that cannot go to a node with free room.
+    /// Only the node's reserve bandwidth is left. The reserve is for listeners that cannot be redirected to a node with
+    /// spare bandwidth.
     Reserve,
-    /// The node accepts only a player that is already listening and comes from another node.
+    /// The node accepts only listeners who are already playing the stream and are moving here from another node.
     Overdraft,
     /// The node accepts no listener.
     Exhausted,
@@ -101,15 +102,15 @@ impl Limit {
         }
     }
 
-    /// Whether the remaining bandwidth is kept for addresses that have few listeners.
+    /// Whether bandwidth is so low that the remainder is reserved for client addresses with few listeners.
     #[must_use]
     pub fn is_scarce(self, needed_bytes_per_s: u64) -> bool {
         !self.is_guess && needed_bytes_per_s >= self.share(SCARCE_PERCENT)
     }
 }
 
-/// The larger of a node's computed demand and its measured rate. The measured rate includes the traffic of other
-/// programs.
+/// The bandwidth that a node uses: its computed demand or its measured traffic, whichever is larger. The measured
+/// traffic includes that of other programs.
 #[must_use]
 pub fn used_bytes_per_s(load: &Load) -> u64 {
     load.sent_bytes_per_s.max(load.needed_bytes_per_s.unwrap_or(0))

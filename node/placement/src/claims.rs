@@ -1,7 +1,7 @@
-//! Decides which claims are in force, from the store and from what each node reports (invariant 5).
+//! Decides which claims are in force, based on the store and on each node's reports (invariant 5).
 //!
-//! A node reports its claims whether or not a majority has stored them. Of the claims on a mount, the one with the highest
-//! epoch is in force. So nodes that reach each other agree, with or without a majority.
+//! A node reports its claims even if a majority has not stored them. If a mount has several claims, the claim with the
+//! highest epoch is in force. Nodes that can reach each other therefore agree, even without a majority.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,8 +19,8 @@ pub const EXPIRY_MS: u64 = 10_000;
 /// One node's reports, by mount.
 pub type ClaimReports = BTreeMap<MountName, ClaimReport>;
 
-/// A node's report on the claims on one mount. Nodes of different releases exchange it, so a missing field has its
-/// default.
+/// A node's report about the claims on one mount. Missing fields get their default values, because nodes of different
+/// releases exchange these reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClaimReport {
@@ -30,13 +30,13 @@ pub struct ClaimReport {
     /// The claim that the node holds. Its [`Origin::epoch`] is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<Arc<Origin>>,
-    /// The node has released its claims up to this epoch, even if the store still has one.
+    /// The node has released all its claims up to this epoch, even if one of them is still in the store.
     pub released: u64,
     /// The store's revision when the node began to transcode this mount. Set only while the node transcodes without a
     /// stored lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transcoding: Option<Revision>,
-    /// Another node's claim, which this node forwards because some third node cannot reach the claim's holder.
+    /// Another node's claim. This node forwards it because a third node cannot reach the claim's holder.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub relayed: Option<Arc<Origin>>,
 }
@@ -65,12 +65,14 @@ pub struct ClaimInputs {
     pub unreachable: Vec<NodeId>,
     /// The nodes that have been unreachable for [`EXPIRY_MS`].
     pub expired: Vec<NodeId>,
-    /// Whether this node has had no majority for [`EXPIRY_MS`], so that no leader has deleted the expired nodes' keys.
+    /// Whether this node has been without a majority for [`EXPIRY_MS`]. In that case the store is stale, because there
+    /// was no leader to delete the keys of expired nodes.
     pub is_store_stale: bool,
 }
 
 impl ClaimInputs {
-    /// The stored catalog with the claims and transcoding leases that are in force.
+    /// Returns a copy of the stored catalog, updated with the claims and transcoding leases that are currently in
+    /// force.
     #[must_use]
     pub fn apply(&self, stored: &Catalog) -> Catalog {
         Catalog { origins: self.origins(stored), transcoders: self.transcoders(stored), ..stored.clone() }
@@ -131,9 +133,9 @@ impl ClaimInputs {
     }
 }
 
-/// The claims that this node forwards in its reports, given the loads of the nodes that it reaches. A claim is
-/// forwarded if its holder has a broken link to one of those nodes. Without forwarding, the nodes at the two ends of
-/// that link would play different audio.
+/// The claims that this node forwards in its reports, based on the load reports of the nodes that it can reach. A claim
+/// is forwarded if the link between its holder and another of those nodes is broken. Without forwarding, the nodes at
+/// the two ends of that link would play different audio.
 #[must_use]
 pub fn to_relay(reachable: &BTreeMap<NodeId, Arc<Load>>) -> BTreeMap<MountName, Arc<Origin>> {
     let links = reachable.iter().flat_map(|(node, load)| load.unreached.keys().map(|other| [*node, *other]));
@@ -145,11 +147,11 @@ pub fn to_relay(reachable: &BTreeMap<NodeId, Arc<Load>>) -> BTreeMap<MountName, 
     held.into_iter().collect()
 }
 
-/// Whether a mount's holder should claim the mount again after it finds a rival claim with a higher epoch.
+/// Whether a mount's holder should claim the mount again after it finds a rival claim with a higher epoch, for example
+/// from the other side of a partition.
 ///
-/// The rival claim may come from the other side of a partition. `is_fenced` means that the rival's node contacted this
-/// node first, so the takeover was orderly. The new attempt follows the usual rules: it wins by priority, or if the
-/// rival has no working source.
+/// `is_fenced` means that the rival's node contacted this node first, so the takeover was orderly and is not contested.
+/// A new claim follows the usual rules: it wins if it has a higher priority, or if the rival has no working source.
 #[must_use]
 pub fn may_contest(own: &Origin, rival: &Origin, is_fenced: bool, is_sending: bool) -> bool {
     !is_fenced && is_sending && !own.is_fallback() && rival.node != own.node && rival.priority <= own.priority

@@ -23,8 +23,8 @@ pub fn agreed_ms(readings_ms: &[u64], voters: usize) -> Option<u64> {
     (apart <= SKEW_MAX_MS).then_some(first + apart / 2)
 }
 
-/// A clock's offset from the median of the other clocks, positive if it is ahead. With an even number of other clocks,
-/// the middle reading nearer to `own_ms` serves as the median.
+/// A clock's offset from the median of the other clocks, positive if it is ahead. With an even number of other clocks
+/// there are two middle readings, and the one nearer to `own_ms` is used.
 #[must_use]
 pub fn offset_ms(own_ms: u64, others_ms: &[u64]) -> i64 {
     let mut others = others_ms.to_vec();

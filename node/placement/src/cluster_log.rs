@@ -82,8 +82,9 @@ impl ClusterLog {
         if view.quorum || view.voters.is_empty() {
             let (since, is_logged) = self.minority.take()?;
             let elapsed_s = seconds(now_ms, since);
-            return is_logged
-                .then(|| Line::Info(format!("the majority is back after {elapsed_s} s; changes are accepted again")));
+            return is_logged.then(|| {
+                Line::Info(format!("a majority is reachable again after {elapsed_s} s; changes are accepted again"))
+            });
         }
         let (since, is_logged) = self.minority.get_or_insert((now_ms, false));
         if *is_logged || now_ms < *since + LEADERLESS_TIMEOUT_MS {
@@ -163,6 +164,6 @@ mod tests {
         );
         cluster.view.quorum = true;
         let lines = watch(&mut log, &cluster, &mut now, 60_000);
-        assert_eq!(lines, [Line::Info("the majority is back after 63 s; changes are accepted again".into())]);
+        assert_eq!(lines, [Line::Info("a majority is reachable again after 63 s; changes are accepted again".into())]);
     }
 }

@@ -124,8 +124,8 @@ pub fn diagnose(
     });
     for (id, why) in nodes.iter().filter_map(|(id, it)| Some((id, it.response.as_ref().err()?))) {
         let text = format!("{} could not be checked: {why}.", node_label(view, *id));
-        let fix =
-            "Check that autoradio-node runs there in the same version, and that this node can reach its port 2380.";
+        let fix = "Check that autoradio-node is running on that node, that its version matches this node's, and that \
+             its port 2380 is reachable from this node.";
         findings.push(Finding::problem("cluster", text, fix));
     }
     findings.extend(delegation::check(view, delegation));

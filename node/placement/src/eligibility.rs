@@ -7,10 +7,11 @@ use crate::{ClusterView, Load, bandwidth::used_bytes_per_s, own_address::is_behi
 /// A node counts as dead after this long without a report. Reports are sent every second, so two may be lost. The value
 /// is for a LAN; other links add [`crate::link::Link::grace_ms`].
 pub const LIVENESS_TIMEOUT_MS: u64 = 3_000;
-/// A node's report counts as late after this long, plus the link's grace time. A view may be half a second old, so a
-/// dead node is noticed within two seconds.
+/// A node's load report counts as late after this time plus the link's grace time. Since the cluster view may be half a
+/// second old, a dead node is noticed within two seconds.
 const FRESH_REPORT_TIMEOUT_MS: u64 = 1_400;
-/// A node counts as full at this percentage of its limits, because listeners can arrive faster than reports.
+/// A node counts as full at this percentage of its limits. The margin is needed because many listeners can arrive
+/// between two load reports.
 pub const FULL_PERCENT: u64 = 90;
 
 /// Why a node gets no new listeners.
@@ -35,10 +36,10 @@ pub enum IneligibleReason {
     #[error("it has only a private address, while other nodes have public addresses")]
     BehindNat,
     /// The node has reached its listener limit.
-    #[error("it has as many listeners as --max-clients allows")]
+    #[error("it has reached its --max-clients limit")]
     ClientsFull,
     /// The node has reached its bandwidth limit.
-    #[error("its listeners need as much bandwidth as --bwlimit allows")]
+    #[error("its listeners use all the bandwidth that --bwlimit allows")]
     BandwidthFull,
 }
 
@@ -108,10 +109,10 @@ fn percent(part: u64, whole: u64) -> u64 {
     part.saturating_mul(100).checked_div(whole).unwrap_or(0)
 }
 
-/// The members to send listeners to, in id order, among those that `wanted` accepts.
+/// The members to send listeners to, in id order. Only members that `wanted` accepts are considered.
 ///
-/// Returns the first group that is not empty: eligible nodes, full nodes, reachable nodes, all nodes. The last group
-/// exists because a wrong view must not take the station off the air.
+/// Returns the first of these groups that is not empty: eligible nodes, full nodes, reachable nodes, all nodes. The
+/// last group ensures that an incorrect cluster view cannot take the station off the air.
 #[must_use]
 pub fn usable(view: &ClusterView, wanted: impl Fn(&Member) -> bool) -> Vec<NodeId> {
     let eligible = |id| eligibility(view, id).is_ok();

@@ -1,4 +1,5 @@
-//! Epochs that a node chooses without a majority: a hybrid logical clock with a tag that is unique to the node.
+//! Epochs that a node can choose without a majority. Each combines a tick of a hybrid logical clock with a tag that is
+//! unique to the node.
 //!
 //! An epoch is `tick << 16 | tag`. It stays below 2^53 until the year 2162, so JavaScript and jq read it exactly.
 
@@ -9,7 +10,7 @@ use autoradio_machine::{MountName, NodeId};
 use crate::{ClusterView, seeded_hash::mix};
 
 const TAG_BITS: u32 = 16;
-/// Ticks count from 2026-01-01.
+/// The time of tick 0, which is 2026-01-01, in milliseconds since 1970.
 const FIRST_MS: u64 = 1_767_225_600_000;
 const TICKS_PER_S: u64 = 32;
 
@@ -27,15 +28,16 @@ pub fn tag(members: impl IntoIterator<Item = NodeId>, me: NodeId) -> u16 {
     lower.into_iter().chain([me]).fold(0, |_, id| take(id))
 }
 
-/// The highest epoch that any node can choose at this time from its clock alone.
+/// The highest epoch that any node could derive from the time `now_ms` alone.
 #[must_use]
 pub fn by_clock(now_ms: u64) -> u64 {
     let tick = now_ms.saturating_sub(FIRST_MS).saturating_mul(TICKS_PER_S) / 1_000;
     tick.saturating_mul(1 << TAG_BITS) | u64::from(u16::MAX)
 }
 
-/// The node's next epoch. It is above `highest`, and leaves one tick free for [`between`]. Its tick is never earlier
-/// than the current time, so that the new claim sorts after earlier claims that this node does not know of.
+/// Returns the epoch for this node's next claim. The epoch is greater than `highest`, and skips one tick so that
+/// [`between`] can use it. The epoch's time part (its tick) is never earlier than the current time, so the new claim
+/// also sorts after earlier claims that this node has not seen.
 #[must_use]
 pub fn next(highest: u64, now_ms: u64, tag: u16) -> u64 {
     let tick = (by_clock(now_ms) >> TAG_BITS).max((highest >> TAG_BITS) + 2);

@@ -10,7 +10,8 @@ use url::Url;
 use crate::{ClusterView, balance::base_url, settings::ClusterSettings};
 
 const DNS_PORT: u16 = 53;
-/// A node opens its HTTPS port only once it has a certificate, so the default port is reserved even while it is closed.
+/// The default HTTPS port. It is reserved even while it is closed, because a node opens it only once it has a
+/// certificate.
 const HTTPS_PORT: u16 = 443;
 
 /// What a node serves on an extra port.

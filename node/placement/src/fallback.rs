@@ -59,8 +59,8 @@ pub fn turn(view: &ClusterView, mount: &MountName) -> Option<u32> {
     task_assignment::turn(view, |node| is_alive(view, node), rank)
 }
 
-/// Whether any reachable node receives frames of this epoch or a newer one. A holder that is unreachable from this node
-/// may still reach other nodes, which pass its frames on.
+/// Whether any reachable node receives frames of this epoch or a newer one. Even if this node cannot reach the node
+/// that holds the claim, other nodes may still receive its frames and forward them.
 #[must_use]
 pub fn is_received(view: &ClusterView, mount: &MountName, epoch: u64) -> bool {
     let mut logs = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
@@ -83,14 +83,15 @@ pub fn has_waiting_source(view: &ClusterView, mount: &MountName) -> bool {
     loads.any(|(_, report)| report.load.mounts.get(mount).is_some_and(|log| log.has_waiting_source))
 }
 
-/// Whether a claim is for audio that other mounts can use as their fallback: anything but silence.
+/// Whether other mounts can use this claim's audio as their fallback. They can use any audio except a silence fallback.
 #[must_use]
 pub fn is_programme(claim: &Claim) -> bool {
     !claim.origin.is_fallback() || claim.origin.user_agent.parse() != Ok(Fallback::Silence)
 }
 
-/// Whether `other` has audio that `mount` can play as its fallback. `other` may itself be playing a fallback, unless
-/// its fallbacks could lead back to `mount`. In that case the two mounts would repeat each other's audio forever.
+/// Whether `other` has audio that `mount` can play as its fallback. Audio from a fallback of `other` counts too, unless
+/// the fallbacks of `other` could lead back to `mount`. Such a loop would make the two mounts repeat each other's audio
+/// forever.
 #[must_use]
 pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
     let Some(claim) = catalog.origins.get(other).filter(|claim| is_programme(claim)) else { return false };

@@ -54,8 +54,9 @@ impl FollowerPool {
         pool
     }
 
-    /// The nodes besides `origin` that must hold the mount's log, even without listeners. Eligible nodes come first.
-    /// Rendezvous hashing (Thaler and Ravishankar 1998) moves few logs when a node joins or leaves.
+    /// The nodes besides `origin` that must hold the mount's log, even if they have no listeners. Eligible nodes come
+    /// first. The nodes are chosen by rendezvous hashing (Thaler and Ravishankar 1998), so few logs move when a node
+    /// joins or leaves.
     #[must_use]
     pub fn followers(&self, mount: &MountName, origin: NodeId) -> Vec<NodeId> {
         let seed = hash(mount.as_str());
@@ -82,7 +83,7 @@ pub struct FollowedMounts {
 }
 
 impl FollowedMounts {
-    /// Recomputes the mounts if the nodes or the origins have changed.
+    /// Recomputes which mounts this node follows, if the nodes or the origins have changed.
     pub fn update(&mut self, view: &ClusterView) {
         let pool = FollowerPool::once_ready(view);
         if pool == self.pool && self.origins.ptr_eq(&view.catalog.origins) && self.me == view.me {
@@ -138,8 +139,9 @@ pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeI
 
 /// Whether the other nodes have a mount's log up to `upto` (epoch and sequence number).
 ///
-/// An HLS segment that ends there then survives the loss of this node, and a player whose next request goes to another
-/// node does not have to wait. If `is_overdue` is set, one other node is enough, so that a slow node delays no player.
+/// If they do, an HLS segment that ends at `upto` survives the loss of this node, and a player whose next request goes
+/// to another node does not have to wait. If `is_overdue` is set, one other node is enough, so that a slow node does
+/// not delay players.
 #[must_use]
 pub fn is_replicated(view: &ClusterView, mount: &MountName, upto: (u64, u64), is_overdue: bool) -> bool {
     let others = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(view, **id));

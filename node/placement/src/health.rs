@@ -23,7 +23,7 @@ const JUST_STARTED_S: u64 = 10;
 
 /// [`crate::Load::dns`] of a node that serves DNS.
 pub const DNS_SERVING: &str = "serving";
-/// [`crate::Load::dns`] of a node that has no domain to serve.
+/// The value of [`crate::Load::dns`] for a node that has no domain to serve.
 pub const DNS_IDLE: &str = "idle";
 /// [`crate::Load::dns`] of a node whose DNS server is turned off.
 pub const DNS_OFF: &str = "off";
@@ -127,15 +127,15 @@ pub fn public_health(view: &ClusterView) -> Health {
     Health { status, problems, fault_tolerance }
 }
 
-/// A sentence on what works, and what does not, while there is no majority (invariant 5).
+/// A sentence that describes what still works and what does not while the cluster has no majority (invariant 5).
 #[must_use]
 pub fn without_majority(view: &ClusterView) -> String {
     let audio = if view.loads.get(&view.me).is_some_and(|own| own.load.claims_need_majority) {
-        "Running streams go on, but no source or fallback can start until every node is upgraded"
+        "Running streams continue, but no source or fallback can start until every node is upgraded"
     } else if view.settings.sources_need_majority {
-        "Streams and fallbacks go on, but new sources are rejected (sources-need-majority)"
+        "Streams and fallbacks keep playing, but new sources are rejected because sources-need-majority is set"
     } else {
-        "Streams, sources and fallbacks go on"
+        "Streams, sources and fallbacks keep working"
     };
     let needed = match (view.voters.len(), view.catalog.members.len()) {
         (2, 2) => "both nodes",
@@ -151,8 +151,8 @@ fn unfinished_change(view: &ClusterView) -> Option<String> {
     let sets: Vec<String> = view.voter_sets.iter().map(|voters| node_labels(view, voters)).collect();
     (sets.len() > 1).then(|| {
         format!(
-            "A change of voters is in progress: until it completes, changes need a majority of {}. The leader completes it \
-            automatically once these nodes respond.",
+            "A change of voters is in progress: until it completes, writes need a majority of {}. The leader \
+             completes the change automatically once these nodes respond.",
             sets.join(", and a majority of ")
         )
     })
@@ -193,7 +193,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
     let Some(report) = view.loads.get(&id).filter(|_| is_alive(view, id)) else { return };
     if report.load.disk_full {
         problems.push(format!(
-            "{name}'s disk is full: it refuses changes until its data folder has free space. Its streams continue."
+            "{name}'s disk is full: the node refuses changes until its data folder has free space. Its streams continue."
         ));
     }
     if !report.load.complaint.is_empty() {
@@ -225,8 +225,8 @@ fn dns_problem(view: &ClusterView, id: NodeId, state: &str) -> Option<String> {
         // DNS may be off on a node that is not a name server.
         DNS_OFF if host().is_none_or(|host| !crate::host::nameservers(view).contains(&host)) => None,
         DNS_OFF => Some(format!(
-            "is a name server of {domain}, but its DNS server is off: remove --dns-listen there, or choose other name servers with \
-            radioctl cluster set nameservers."
+            "is a name server of {domain}, but its DNS server is off: remove --dns-listen from that node's \
+             options, or choose other name servers with radioctl cluster set nameservers."
         )),
         reason => Some(format!("does not answer DNS for {domain}: {reason}.")),
     }
@@ -264,8 +264,8 @@ mod tests {
         let found = health(&cluster.view);
         assert_eq!((found.status, found.fault_tolerance.can_lose), (HealthStatus::Degraded, 0));
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
-        host1 gets no new listeners: it has as many listeners as --max-clients allows. Raise the limit there or add a node.
-        host1's disk is full: it refuses changes until its data folder has free space. Its streams continue.
+        host1 gets no new listeners: it has reached its --max-clients limit. Raise the limit there or add a node.
+        host1's disk is full: the node refuses changes until its data folder has free space. Its streams continue.
         host1: it may open 1024 files.
         host2 has been unreachable for 38 s. Start autoradio-node there, or remove the node if it is gone for good.
         Icecast on host3 is not running: crashed, again in 8 s. The node's own port is not affected.
@@ -309,8 +309,8 @@ mod tests {
         assert_eq!(
             found.problems,
             [
-                "A change of voters is in progress: until it completes, changes need a majority of host1, host2 and host3, and a majority of \
-                host1 and host4. The leader completes it automatically once these nodes respond."
+                "A change of voters is in progress: until it completes, writes need a majority of host1, host2 and host3, and a majority of \
+                host1 and host4. The leader completes the change automatically once these nodes respond."
             ]
         );
         cluster.view.voter_sets.truncate(1);
@@ -328,7 +328,7 @@ mod tests {
         cluster.view.settings = Arc::new(ClusterSettings { domain: "radio.test".into(), ..ClusterSettings::default() });
         insta::assert_snapshot!(health(&cluster.view).problems.join("\n"), @r"
         host1 does not answer DNS for radio.test: cannot listen on 192.0.2.1:53: in use.
-        host2 is a name server of radio.test, but its DNS server is off: remove --dns-listen there, or choose other name servers with radioctl cluster set nameservers.
+        host2 is a name server of radio.test, but its DNS server is off: remove --dns-listen from that node's options, or choose other name servers with radioctl cluster set nameservers.
         ");
     }
 
@@ -353,7 +353,7 @@ mod tests {
         let found = health(&cluster.view);
         assert_eq!(found.status, HealthStatus::Unavailable);
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
-        No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority. Start the missing nodes or fix the network between them.
+        No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks keep working; configuration changes need a majority. Start the missing nodes or fix the network between them.
         host2 has been unreachable for 9 s. Start autoradio-node there, or remove the node if it is gone for good.
         3 has been unreachable for 9 s. Start autoradio-node there, or remove the node if it is gone for good.
         "##);
@@ -364,7 +364,7 @@ mod tests {
         let mut cluster = Example::nodes(2);
         assert_eq!(
             without_majority(&cluster.view),
-            "Streams, sources and fallbacks go on; configuration changes need both nodes."
+            "Streams, sources and fallbacks keep working; configuration changes need both nodes."
         );
         Arc::make_mut(&mut cluster.view.settings).sources_need_majority = true;
         assert!(without_majority(&cluster.view).contains("new sources are rejected"));

@@ -20,7 +20,7 @@ pub struct HttpsLoad {
 pub struct Lifetime {
     /// The start of the period.
     pub not_before_s: i64,
-    /// The end of the period.
+    /// The end of the certificate's validity period, in seconds since 1970.
     pub not_after_s: i64,
 }
 
@@ -39,7 +39,8 @@ impl Lifetime {
         self.not_after_s.saturating_sub(now_s) <= self.length_s() / 3
     }
 
-    /// The expiry warning for the last quarter of the period, when renewal is overdue.
+    /// Returns an expiry warning if the certificate is near the end of its validity period (at most the last quarter),
+    /// when renewal is overdue.
     #[must_use]
     pub fn warning(self, now_s: i64) -> Option<String> {
         let when = match self.not_after_s.saturating_sub(now_s) {

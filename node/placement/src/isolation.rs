@@ -1,8 +1,8 @@
 //! Decides which mounts an isolated node cannot serve.
 //!
 //! A node without a majority cannot tell whether a mount has gone off air, or is still playing on nodes that it cannot
-//! reach. If the node has no audio for such a mount, the mount is *starved* there, and listeners should move to another
-//! node (invariant 4).
+//! reach. If the node has no audio for such a mount, listeners should move to another node (invariant 4). The code
+//! calls such a mount "starved".
 
 use std::time::Duration;
 
@@ -17,10 +17,11 @@ use crate::{
 /// A node counts as isolated after this long without a leader. The value is for a LAN, where an election takes less
 /// than a second.
 pub const ISOLATED_AFTER: Duration = Duration::from_secs(3);
-/// A mount on an isolated node counts as starved after this long without audio. That leaves time for an encoder to
-/// reconnect or a fallback to start. Players' buffers are empty by then.
+/// A mount on an isolated node counts as starved after this long without audio. The delay gives an encoder time to
+/// reconnect, or a fallback time to start. By the end of it, players' buffers are empty.
 pub const STARVED_AFTER: Duration = Duration::from_secs(6);
-/// A load report names at most this many starved mounts, because it goes to every node each second.
+/// The maximum number of mounts without audio that an isolated node names in its load report. The limit is low because
+/// the report goes to every node each second.
 pub const REPORTED_MAX: usize = 3;
 
 /// The state of a mount on this node.
@@ -34,8 +35,8 @@ pub struct LocalMountState {
     pub wanted_for: Duration,
 }
 
-/// Whether a mount is starved on an isolated node. `stored` holds the claims that were stored before the node lost its
-/// majority.
+/// Whether an isolated node has no audio for a mount, so that its listeners should move to another node. `stored` holds
+/// the claims that were stored before the node lost contact with the majority.
 #[must_use]
 pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local: LocalMountState) -> bool {
     let (Some(settings), Some(hold)) = (view.catalog.mounts.get(mount), crate::fallback::hold(view, mount)) else {
@@ -57,9 +58,9 @@ pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local
     may_play_elsewhere || local.idle_for.is_some_and(|silent| silent < hold)
 }
 
-/// Whether a load balancer should remove this node because it has a starved mount. In a cluster of two, the node passes
-/// the check as long as it plays any other mount, because the second node also lacks a majority and is most likely
-/// dead.
+/// Whether a load balancer should stop using this node, because the node is isolated and has no audio for a mount. In a
+/// cluster of two, the node stays in use as long as it plays any other mount, because the second node also lacks a
+/// majority and is most likely dead.
 #[must_use]
 pub fn fails_health_check(view: &ClusterView) -> bool {
     let Some(own) = view.loads.get(&view.me).map(|own| &own.load) else { return false };
@@ -76,7 +77,7 @@ pub fn nodes_with_audio(view: &ClusterView, mount: &MountName) -> Vec<NodeId> {
     nodes
 }
 
-/// Why a node that reports these starved mounts gets no listeners.
+/// The message that explains why a node gets no listeners. `starved` lists the mounts for which the node has no audio.
 #[must_use]
 pub fn reason(starved: &[MountName]) -> String {
     let names: Vec<&str> = starved.iter().map(MountName::as_str).collect();

@@ -6,7 +6,7 @@ use autoradio_machine::{NodeId, hex_id};
 
 use crate::ClusterView;
 
-/// The maximum number of nodes that a sentence names. The rest are only counted.
+/// The maximum number of nodes that a message lists by name. The rest are only counted.
 const NAMES_MAX: usize = 4;
 
 /// A node's display name: its name, or its id if it has no name yet.
@@ -39,7 +39,7 @@ pub fn sorted_labels(view: &ClusterView, nodes: impl IntoIterator<Item = NodeId>
     names
 }
 
-/// Nodes by name, for a sentence: `host1, host2 and host3`.
+/// Formats the nodes' names as a list for use in a sentence: `host1, host2 and host3`.
 #[must_use]
 pub(crate) fn node_labels(view: &ClusterView, nodes: &[NodeId]) -> String {
     let mut names = sorted_labels(view, nodes.iter().copied());

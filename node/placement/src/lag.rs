@@ -1,5 +1,5 @@
-//! Detects when this node's copy of a log falls behind other nodes' copies because its upstream sends slower than real
-//! time.
+//! Detects when this node's copy of a mount log falls behind the copies on other nodes. This happens when the upstream
+//! node sends audio slower than real time.
 
 use autoradio_machine::{MountName, NodeId};
 
@@ -8,11 +8,12 @@ use crate::{ClusterView, LoadReport, eligibility::is_alive};
 /// Epoch and sequence of a frame.
 pub type LogPosition = (u64, u64);
 
-/// A copy switches its upstream after it was late in this many consecutive checks. A single check may hit a brief
-/// stall.
+/// A node switches to another upstream after its copy of a log was behind in this many consecutive checks. One check is
+/// not enough, because it may coincide with a brief stall.
 const LATE_CHECKS_MIN: u32 = 3;
-/// The maximum number of late checks required for a switch of upstream. The required number doubles after each switch,
-/// because switching does not help if this node's own link is slow.
+/// Upper limit on the number of consecutive checks in which a copy must lag before it switches to another upstream
+/// node. The required number doubles after each switch, because switching does not help if this node's own link is
+/// slow.
 const LATE_CHECKS_MAX: u32 = 60;
 
 /// The reachable node that reported the newest frame of the mount, excluding this node and `except`.
@@ -27,7 +28,7 @@ pub fn furthest(view: &ClusterView, mount: &MountName, except: Option<NodeId>) -
 /// Compares this node's copy of a log with the copies on other nodes, every few seconds.
 #[derive(Clone, Debug)]
 pub struct LagDetector {
-    /// The position of the most advanced other node at the previous check.
+    /// The log position of whichever other node was furthest ahead at the previous check.
     mark: Option<LogPosition>,
     late_checks: u32,
     threshold: u32,
@@ -40,8 +41,8 @@ impl Default for LagDetector {
 }
 
 impl LagDetector {
-    /// Compares this copy's position with that of the most advanced alternative upstream. Returns that node when it is
-    /// time to switch.
+    /// Compares this copy's position with that of the alternative upstream node that is furthest ahead. Returns that
+    /// node when it is time to switch to it.
     pub fn check(&mut self, mine: LogPosition, furthest: Option<(NodeId, LogPosition)>) -> Option<NodeId> {
         let Some((node, position)) = furthest else {
             (self.mark, self.late_checks) = (None, 0);

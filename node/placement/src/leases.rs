@@ -10,7 +10,7 @@ use autoradio_machine::{LeaseId, LeaseInfo};
 /// The deadline of each lease, kept on the leader.
 #[derive(Debug, Default)]
 pub struct LeaseTracker {
-    /// The term in which this node leads.
+    /// The Raft term in which this node is the leader.
     term: Option<u64>,
     deadlines: BTreeMap<LeaseId, Deadline>,
 }
@@ -29,7 +29,8 @@ impl Deadline {
 }
 
 impl LeaseTracker {
-    /// Sets the term in which this node leads, or `None` if it does not. Each new term resets all leases.
+    /// Sets the Raft term in which this node is the leader, or `None` if it is not the leader. Each new term resets all
+    /// leases.
     pub fn set_leader_term(&mut self, term: Option<u64>) {
         if self.term != term {
             *self = Self { term, deadlines: BTreeMap::new() };
@@ -46,7 +47,7 @@ impl LeaseTracker {
             .collect();
     }
 
-    /// A lease's deadline. An unknown lease gets its full TTL.
+    /// Returns a lease's deadline. A lease that is not tracked yet starts with its full TTL.
     fn deadline(&mut self, now_ms: u64, lease: LeaseInfo) -> Option<&mut Deadline> {
         self.term?;
         let deadline = self.deadlines.entry(lease.id).or_insert_with(|| Deadline::full_ttl(lease.ttl_s, now_ms));

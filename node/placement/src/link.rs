@@ -35,7 +35,7 @@ const REPORT_ROUND_TRIPS: u32 = 4;
 /// second.
 const RETRANSMISSION_FLOOR_MS: u64 = 600;
 
-/// What a node has measured of its path to a peer. It changes only when the path changes materially.
+/// A node's measurements of the network path to a peer. The values are updated only when they change significantly.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Link {
@@ -43,7 +43,7 @@ pub struct Link {
     pub rtt_ms: u32,
     /// The loss of packets from the node to the peer, in parts per million.
     pub loss_ppm: u32,
-    /// Whether the node sends with the congestion control BBR, which does not slow down on random loss.
+    /// Whether the node uses BBR congestion control, which does not slow down on random packet loss.
     pub uses_bbr: bool,
 }
 
@@ -54,7 +54,7 @@ impl Link {
         Duration::from_millis(self.rtt_ms.into())
     }
 
-    /// How much later than on a LAN a load report may arrive over this link before it counts as missing.
+    /// The extra time that a load report may take over this link, compared with a LAN, before it counts as missing.
     #[must_use]
     pub fn grace_ms(&self) -> u64 {
         timeout_ms(if self.loss_ppm > 0 { RETRANSMISSION_FLOOR_MS } else { 0 }, self.round_trip(), REPORT_ROUND_TRIPS)

@@ -43,8 +43,8 @@ pub struct RaftMembership {
     pub addresses: BTreeMap<NodeId, String>,
     /// Whether dead voters are replaced, and the number of voters is kept odd.
     pub autopilot: bool,
-    /// How long this node has been receiving reports, in milliseconds. The value also serves as the downtime of a node
-    /// that has never reported.
+    /// How long this node has been receiving reports, in milliseconds. A node that has never reported is assumed to
+    /// have been down for this long.
     pub observed_for_ms: u64,
 }
 
@@ -122,7 +122,7 @@ impl Plan<'_> {
         (!gone.is_empty()).then_some(Step::RemoveLearners(gone))
     }
 
-    /// Removes one voter that is no longer a member: dead nodes first, this node last.
+    /// Removes one voter that is no longer a member. Dead nodes are removed first, and this node is removed last.
     fn remove_voters(&self) -> Option<Step> {
         let mut gone: Vec<NodeId> =
             self.raft.voters.iter().copied().filter(|id| !self.members.contains_key(id)).collect();
@@ -133,7 +133,8 @@ impl Plan<'_> {
         })
     }
 
-    /// Adds a member only once it has started, so that a member that was merely registered cannot cost the quorum.
+    /// Returns the step that adds a member to Raft as a learner. Only members that have started are added, so that a
+    /// registered member that never starts cannot cause a loss of quorum.
     fn add_learner(&self) -> Option<Step> {
         self.members
             .values()
@@ -161,7 +162,8 @@ impl Plan<'_> {
         self.candidates().filter(caught_up)
     }
 
-    /// The step that sets these voters; `None` unless a majority of both the old and the new voters is reachable.
+    /// Returns the step that changes the voters to `voters`, or `None` unless a majority of the old voters and a
+    /// majority of the new voters are reachable.
     fn voters_if_safe(&self, voters: BTreeSet<NodeId>) -> Option<Step> {
         (self.is_safe(&self.voters()) && self.is_safe(&voters)).then(|| Step::SetVoters(voters.into_iter().collect()))
     }

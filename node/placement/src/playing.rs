@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use crate::{ClusterView, eligibility::is_alive, fallback::DEAD_AIR, label::sorted_labels, log_holders::LogHolders};
 
-/// The longest time that a node needs to notice a change in what a mount plays. A change that is noticed within this
-/// time after the claim gets the claim's timestamp, so that all nodes show the same time.
+/// The longest time that a node needs to notice a change in what a mount plays. If a node notices a change within this
+/// time after the mount was claimed, it dates the change to the claim, so that all nodes show the same time.
 const NOTICED_WITHIN_MS: u64 = 5_000;
 const RELAY_FAILED: &str = "all relay URLs failed";
 
@@ -59,14 +59,14 @@ pub struct Playing {
     pub since_ms: Option<u64>,
     /// Seconds since `since_ms`.
     pub for_s: Option<u64>,
-    /// Why the mount plays this, as a phrase without addresses.
+    /// The reason for what the mount is playing, as a phrase that contains no addresses.
     pub reason: String,
     /// The error behind the reason, with secrets redacted.
     #[serde(skip)]
     pub detail: Option<String>,
-    /// Whether a fallback plays, the relay fails, or the mount is claimed and has no audio.
+    /// Whether the mount is impaired: a fallback is playing, its relay is failing, or it is claimed but has no audio.
     pub impaired: bool,
-    /// The nodes at which a source waits for the mount.
+    /// The nodes that have a source waiting to go on air on this mount.
     pub waiting_sources: Vec<String>,
 }
 
@@ -91,7 +91,7 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         (Kind::Dj, _) => "a DJ is connected".into(),
         (Kind::Relay, _) => "the relay is connected".into(),
         (Kind::Transcoder, _) if input_kind(view, logs, mount) == Some(Kind::Fallback) => {
-            format!("the mount is transcoded from {label}, which plays its fallback")
+            format!("the mount is transcoded from {label}, and that mount is playing its fallback")
         }
         (Kind::Transcoder, _) => format!("the mount is transcoded from {label}"),
     };
@@ -118,7 +118,8 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
     }
 }
 
-/// The mounts that are claimed or whose relay has failed, in order, with what they play. Idle mounts cost nothing.
+/// Returns what each active mount plays, sorted by name. A mount is active if it is claimed or its relay has failed.
+/// Idle mounts are not visited.
 #[must_use]
 pub fn of_active_mounts<'a>(view: &'a ClusterView, logs: &LogHolders<'_>) -> BTreeMap<&'a MountName, Playing> {
     let failed = view.loads.values().flat_map(|report| report.load.relay_failures.keys());
@@ -126,7 +127,7 @@ pub fn of_active_mounts<'a>(view: &'a ClusterView, logs: &LogHolders<'_>) -> BTr
     names.filter_map(|name| Some((name, playing(view, logs, name, view.catalog.mounts.get(name)?)))).collect()
 }
 
-/// Why a reachable node last failed to fetch a relayed mount.
+/// The error from the last failed attempt by a reachable node to fetch this relay's stream.
 fn relay_failure<'a>(view: &'a ClusterView, name: &MountName) -> Option<&'a String> {
     let mut reachable = view.loads.iter().filter(|(id, _)| is_alive(view, **id));
     reachable.find_map(|(_, report)| report.load.relay_failures.get(name))
@@ -140,7 +141,8 @@ impl Playing {
     }
 }
 
-/// The kind of the audio that arrives, and the name of its DJ, fallback or input.
+/// Returns what kind of audio the mount is receiving, and the name of the DJ, fallback or transcoder input that
+/// supplies it.
 fn programme<'a>(view: &'a ClusterView, logs: &LogHolders<'_>, name: &MountName) -> (Kind, &'a str) {
     let has_frames = |epoch| logs.of_mount(name).iter().any(|(_, log)| log.live && log.epoch >= epoch);
     match (view.catalog.origins.get(name), view.catalog.mounts.get(name)) {
@@ -163,7 +165,7 @@ fn kind_of<'a>(mount: &Mount, origin: &'a Origin) -> (Kind, &'a str) {
     }
 }
 
-/// What the input of a transcoded mount plays.
+/// The kind of source that is playing on a transcoded mount's input mount.
 fn input_kind(view: &ClusterView, logs: &LogHolders<'_>, mount: &Mount) -> Option<Kind> {
     mount.transcode.as_ref().map(|transcode| programme(view, logs, &transcode.source).0)
 }
@@ -191,11 +193,11 @@ fn why_unclaimed(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mo
     if mount.fallback.is_empty() { why.into() } else { format!("{why}, and no fallback has started") }
 }
 
-/// When each mount last changed what it plays, in milliseconds since 1970.
+/// For each mount, when it last switched what it is playing, in milliseconds since 1970.
 pub type ChangeTimes = Arc<BTreeMap<MountName, u64>>;
 
-/// Records when mounts change what they play. Claims do not record when a mount went off air, or when a waiting source
-/// took over.
+/// Records the times at which mounts change what they play. The claims alone do not show when a mount went off air, or
+/// when a waiting source took over.
 #[derive(Debug, Default)]
 pub struct ChangeTracker {
     on_air: BTreeMap<MountName, (Kind, String)>,
@@ -203,8 +205,8 @@ pub struct ChangeTracker {
 }
 
 impl ChangeTracker {
-    /// Compares a view with the previous view. The first audio seen on a mount does not count as a change, because it
-    /// may have started before this process did.
+    /// Compares a view with the previous view, and records when each mount changed what it plays. The first audio seen
+    /// on a mount does not count as a change, because that audio may have started before this process did.
     pub fn observe(&mut self, view: &ClusterView, logs: &LogHolders<'_>, now_ms: u64) -> ChangeTimes {
         let Self { on_air, times } = self;
         on_air.retain(|name, (kind, label)| {

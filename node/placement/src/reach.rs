@@ -19,9 +19,9 @@ mod blocked_ports;
 pub use blocked_ports::{BlockedPort, find_blocked};
 pub(crate) use blocked_ports::{describe_blocked, is_up};
 
-/// A peer counts as unable to reach this node if it responds to this node's reports, but sends no report itself for
-/// this long. Reports are sent every second. A busy machine may delay one report, but not two in a row while its
-/// responses arrive on time. An election takes no longer than this.
+/// If a peer responds to this node's reports but sends no report of its own for this long, it is assumed to be unable
+/// to reach this node. Reports are sent every second. A busy peer that still responds on time may delay one report, but
+/// not two in a row. A leader election also finishes within this time.
 pub const REPORTS_MISSED_MS: u64 = 2_500;
 
 /// Why a port cannot be reached.
@@ -54,7 +54,8 @@ pub struct ConnectFailure {
 /// A node's latest list of the peers that it cannot reach.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReachabilityReport {
-    /// The age of the list in milliseconds, whether it came in a report or in a response.
+    /// The time since the list of unreachable peers arrived, in milliseconds. The list may arrive in a report or in a
+    /// response.
     pub age_ms: u64,
     /// The time since the node's last request arrived at this node, in milliseconds.
     pub since_request_ms: u64,
@@ -109,7 +110,8 @@ pub fn can_lead(view: &ClusterView, node: NodeId) -> bool {
     view.voters_by_set().all(has_majority)
 }
 
-/// The best next leader among the other voters that could lead: the voter with the longest log according to `matched`.
+/// Chooses the next leader. Among the other voters that are able to lead, returns the one with the longest log
+/// according to `matched`.
 #[must_use]
 pub fn successor(view: &ClusterView, matched: &BTreeMap<NodeId, LogIndex>) -> Option<NodeId> {
     let has_room = |id: &NodeId| view.loads.get(id).is_none_or(|report| !report.load.disk_full);
@@ -117,7 +119,8 @@ pub fn successor(view: &ClusterView, matched: &BTreeMap<NodeId, LogIndex>) -> Op
     others.filter(|id| has_room(id) && can_lead(view, *id)).max_by_key(|id| matched.get(id).copied())
 }
 
-/// The node to transfer leadership to; `None` if this node can lead, or if no other voter can.
+/// The node to transfer leadership to. Returns `None` if this node is suitable as the leader, or if no other voter is
+/// suitable.
 #[must_use]
 pub fn better_leader(view: &ClusterView, matched: &BTreeMap<NodeId, LogIndex>) -> Option<NodeId> {
     if can_lead(view, view.me) { None } else { successor(view, matched) }

@@ -1,29 +1,31 @@
-//! Whether a node that has started, or is back from a partition, has the audio that it needs to serve listeners.
+//! Decides whether a node has received enough audio to serve listeners after a start or a partition.
 
 use autoradio_machine::{Catalog, MountName};
 
 use crate::{ClusterView, eligibility::is_alive, followers::FollowerPool};
 
-/// After this long a node counts as ready even if it lacks audio, so that one bad link does not keep it from serving
-/// its other mounts.
+/// After this long, a node counts as ready even if it still lacks some mounts' audio. Otherwise one bad link could keep
+/// the node from serving any mount.
 pub const CATCH_UP_MS_MAX: u64 = 60_000;
-/// How long a node waits for the report of an origin that may be dead. Other nodes retry their reports every two
-/// seconds.
+/// How long a node that is catching up waits for a load report from an origin that may be dead. Other nodes retry their
+/// reports every two seconds.
 const REPORT_TIMEOUT_MS: u64 = 3_000;
 
 /// The progress of a node that is catching up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CatchUp {
-    /// The node lacks the live edge of a mount that it follows.
+    /// The node has not yet received the newest audio of a mount that it replicates.
     Behind,
-    /// The node has the audio of all mounts that it knows of, but some nodes' reports may still be missing.
+    /// The node has the audio of all mounts that it knows of, but it may not have received every other node's load
+    /// report yet.
     Provisional,
     /// The node can serve listeners.
     Done,
 }
 
-/// The progress of a node that has been catching up for `for_ms`. `is_current` returns whether its log of a mount is at
-/// the live edge. The catalog is passed separately because the view's catalog may predate the node's return.
+/// The progress of a node that has been catching up for `for_ms`. `is_current` returns whether the node's log of a
+/// mount has the newest audio. `catalog` is passed separately because the one in `view` may date from before the node
+/// came back.
 #[must_use]
 pub fn catch_up(
     view: &ClusterView,

@@ -17,7 +17,7 @@ impl Rng {
         mix(self.0)
     }
 
-    /// A number below `bound` (0 for a bound of 0). The bias is below `bound` / 2^64.
+    /// Returns a number below `bound`, or 0 if `bound` is 0. The statistical bias is less than `bound` / 2^64.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.next_u64().checked_rem(bound).unwrap_or(0)
     }

@@ -1,4 +1,4 @@
-//! Tells `radioctl send` which nodes to use, and when to leave its current node.
+//! Decides which nodes `radioctl send` should use, and when it should leave its current node.
 
 use std::net::SocketAddr;
 
@@ -11,26 +11,28 @@ use crate::{
     eligibility::{eligibility, has_fresh_report},
 };
 
-/// Whether this node lacks a majority while the other voters could still form one. That is never the case with two
-/// voters.
+/// Whether this node cannot reach a majority, although the other voters could form a majority without it. Always false
+/// in a cluster with two voters.
 #[must_use]
 pub fn may_be_cut_off(view: &ClusterView) -> bool {
     let others = view.voters.iter().filter(|voter| **voter != view.me).count();
     !view.quorum && others > view.voters.len() / 2
 }
 
-/// Whether a sender should leave this node for a node with a majority. An election is no reason to leave: the node has
-/// no majority then, but it still receives most voters' reports, and those voters receive its frames.
+/// Whether a sender should switch from this node to a node that has a majority. A leader election is no reason to
+/// switch. The node has no majority during an election, but it still receives reports from most voters, and those
+/// voters receive its frames.
 #[must_use]
 pub fn should_sender_leave(view: &ClusterView) -> bool {
     let reached = view.voters.iter().filter(|voter| **voter == view.me || has_fresh_report(view, **voter)).count();
     may_be_cut_off(view) && reached <= view.voters.len() / 2
 }
 
-/// The addresses at which nodes accept sources, with or without TLS, best first for a sender of `mount`.
+/// The addresses at which nodes accept sources, ordered best first for a sender of `mount`. `is_secure` selects the
+/// addresses with TLS.
 ///
-/// Healthy nodes come first. Among them, nodes whose log has reached `recent` (an epoch and a sequence number) come
-/// first, and then nodes that have any log, because they have the least to fetch.
+/// Healthy nodes come first. Among them, the order favours nodes that have the least audio to fetch: first nodes whose
+/// log has reached `recent` (an epoch and a sequence number), then nodes that have any log of the mount.
 #[must_use]
 pub fn addresses(view: &ClusterView, is_secure: bool, mount: &MountName, recent: Option<(u64, u64)>) -> Vec<Address> {
     let mut members: Vec<_> = view.catalog.members.values().collect();

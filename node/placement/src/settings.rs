@@ -11,9 +11,10 @@ use autoradio_text::{redact, shell};
 pub struct ClusterSettings {
     /// The domain, in lower case without the trailing dot; empty for none.
     pub domain: String,
-    /// The zone's name servers, as member names or full host names; empty to use the first members by name.
+    /// The zone's name servers, as member names or full host names. If the list is empty, the members whose names sort
+    /// first are used.
     pub nameservers: Vec<String>,
-    /// The TTL of address records, in seconds. A dead node leaves every cache within this time.
+    /// The TTL of address records, in seconds. A dead node's address expires from every DNS cache within this time.
     pub dns_ttl_s: u32,
     /// The TTL of NS records, in seconds. It can be long, because the delegation cannot change quickly anyway.
     pub dns_ns_ttl_s: u32,
@@ -109,8 +110,8 @@ pub fn in_force(setting: Setting, value: Option<&String>) -> &str {
 }
 
 /// The settings that a new cluster stores. Every setting that is also a daemon option is stored, so that the options of
-/// nodes that join later have no effect. The other settings need a feature level that a new cluster has not reached
-/// yet.
+/// nodes that join later have no effect. The other settings are not stored, because they need a feature level that a
+/// new cluster has not reached yet.
 #[must_use]
 pub fn initial_settings(options: &Settings) -> Settings {
     Setting::ALL

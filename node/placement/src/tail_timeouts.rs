@@ -4,30 +4,31 @@ use std::time::Duration;
 
 /// The time that a busy machine may need to respond.
 const RESPONSE_TIME: Duration = Duration::from_millis(300);
-/// The minimum timeout for a query to a mount's holder. It is generous because a holder that misses it may lose its
-/// mount.
+/// The minimum timeout for a query to the node that holds a mount's claim. The timeout is generous because that node
+/// may lose the mount if it responds too late.
 const HOLDER_MIN: Duration = Duration::from_millis(500);
-/// The longest wait for a busy node on a LAN. The source waits meanwhile.
+/// The longest wait for a busy node's response on a LAN. The connecting source is kept waiting during this time.
 const BUSY_MAX: Duration = Duration::from_secs(2);
 /// The round trips that a request needs if a packet is lost: the request and its response, the wait for the
 /// retransmission, and the retransmission itself.
 const ROUND_TRIPS_WITH_LOSS: u32 = 4;
 
-/// The timeout for a node that is probably dead: the previous holder, or a node whose reports have stopped. Every
-/// failover takes this long.
+/// The timeout for a request to a node that is probably dead: the previous holder of the claim, or a node whose reports
+/// have stopped. Every failover takes this long.
 #[must_use]
 pub fn suspect(round_trip: Duration) -> Duration {
     RESPONSE_TIME + round_trip * 3 / 2
 }
 
-/// The timeout for one request to the holder about its source.
+/// The timeout for asking the node that holds a mount's claim about the state of its source.
 #[must_use]
 pub fn holder(round_trip: Duration) -> Duration {
     suspect(round_trip).max(HOLDER_MIN)
 }
 
-/// The timeout for a node that is still sending reports. That node may have frames that no other node has. So the wait
-/// is as long as the listeners' `buffered` audio allows, and always long enough to retransmit a lost packet.
+/// How long to wait for a node that is still sending load reports. That node may have frames that no other node has, so
+/// the timeout is as long as the listeners' `buffered` audio allows. It is always long enough to retransmit a lost
+/// packet.
 #[must_use]
 pub fn reachable(round_trip: Duration, buffered: Duration) -> Duration {
     buffered.min(BUSY_MAX).max(RESPONSE_TIME + round_trip * ROUND_TRIPS_WITH_LOSS)

@@ -8,18 +8,19 @@ use autoradio_machine::{
 
 use crate::{ClusterView, eligibility::is_alive, fallback::is_received, link};
 
-/// A holder loses its mount after this long without a response. A brief stall of its machine must not cost a working
-/// source the mount.
+/// A node loses its claim on a mount after this long without responding. The delay ensures that a working source does
+/// not lose the mount when the node's machine stalls briefly.
 pub const HOLDER_TIMEOUT_MS: u64 = 3_000;
-/// The timeout for a holder whose reports had already been missing for [`HOLDER_TIMEOUT_MS`]. It is not zero, because
-/// the requesting node may be the one that was suspended.
+/// The timeout for querying a claim's holder whose load reports had already been missing for [`HOLDER_TIMEOUT_MS`]. It
+/// is not zero, because the reports may be missing only because the querying node was suspended.
 pub const SUSPECT_HOLDER_TIMEOUT_MS: u64 = 1_000;
 /// A source has stalled after this long without data. Encoders send several times a second.
 pub const SOURCE_STALLED_MS: u64 = 3_000;
-/// A source counts as stalled after this long without data when listeners' buffers are running out. It replaces
-/// [`SOURCE_STALLED_MS`] then.
+/// When listeners' buffers are running out, a source counts as stalled after this long without data, instead of after
+/// [`SOURCE_STALLED_MS`].
 pub const URGENT_IDLE_MS: u64 = 1_000;
-/// How long a holder has to respond when listeners' buffers are running out: one request and its timeout.
+/// How long the node that holds a claim has to respond when listeners' buffers are running out. This is enough for one
+/// request to time out.
 const URGENT_TIMEOUT_MS: u64 = 450;
 /// A lossless source counts as stalled after this long without data. Lossless silence compresses so well that an Ogg
 /// page takes 27 s to fill.
@@ -28,12 +29,12 @@ const LOSSLESS_STALLED_MS: u64 = 30_000;
 /// The store key that holds the name of the node whose turn it is to restart.
 pub const RESTART_KEY: &[u8] = b"autoradio/jobs/restart";
 
-/// Whether the holder keeps its claim while its node restarts. Applies if the newcomer's priority is not higher than
-/// the holder's.
+/// Whether the current source keeps its claim while its node restarts. Applies if the new source's priority is not
+/// higher than the current source's.
 ///
-/// An encoder keeps its claim, because its connection is handed to the next process. The encoder still loses the claim
-/// to a fallback, or to a newcomer that may be the same encoder. Those two must not wait for a process that may never
-/// start.
+/// An encoder keeps its claim, because its connection is handed to the next process. There are two exceptions: a
+/// fallback, and a new source that may be the same encoder reconnecting. These take the claim, because they must not
+/// wait for a process that may never start.
 #[must_use]
 pub fn outlives_restart(holder: &Origin, newcomer: &Origin) -> bool {
     let is_encoder = ![FALLBACK_PRIORITY, RELAY_PRIORITY, TRANSCODER_PRIORITY].contains(&holder.priority);
@@ -62,8 +63,7 @@ pub enum HolderResponse {
 }
 
 impl HolderResponse {
-    /// Subtracts the time that the network may need for a request, so that the result can be compared with LAN
-    /// timeouts.
+    /// Subtracts the expected network delay from the time waited, so that the result can be compared with LAN timeouts.
     #[must_use]
     pub fn net_of(self, round_trip: Duration) -> Self {
         let Self::NoResponse { waited_ms } = self else { return self };
@@ -73,9 +73,9 @@ impl HolderResponse {
     }
 }
 
-/// Whether a newcomer may be the holder's own encoder, reconnecting after a network failure. The encoder's dead
-/// connection would then still hold the mount. Encoders do not retry after "mount in use", so such a newcomer waits
-/// until the state of the old connection is known.
+/// Whether a new source may be the current encoder reconnecting after a network failure, while its dead connection
+/// still holds the mount. Encoders do not retry after "mount in use", so such a source is kept waiting until the state
+/// of the old connection is known.
 #[must_use]
 pub fn may_be_reconnect(holder: &Origin, newcomer: &Origin) -> bool {
     (&holder.dj, &holder.source, &holder.user_agent) == (&newcomer.dj, &newcomer.source, &newcomer.user_agent)
@@ -87,15 +87,15 @@ pub fn is_same_sender(holder: &Origin, newcomer: &Origin) -> bool {
     holder.dj == newcomer.dj && holder.sender.zip(newcomer.sender).is_some_and(|(one, other)| one.id == other.id)
 }
 
-/// Whether a newcomer is a later connection of the same sender. The sender has then left the old connection, so the
-/// holder need not be queried.
+/// Whether the new source is a later connection from the sender that holds the claim. If so, the sender has abandoned
+/// its old connection, and the holder's node need not be queried.
 #[must_use]
 pub fn has_moved(holder: &Origin, newcomer: &Origin) -> bool {
     is_same_sender(holder, newcomer) && holder.sender.map(|it| it.turn) < newcomer.sender.map(|it| it.turn)
 }
 
-/// Decides between two connections of the same sender (`radioctl send`): the later connection wins. An abandoned
-/// connection may be processed late, and must not take the mount from its successor.
+/// Decides between two connections of the same sender (`radioctl send`): the one opened later wins. A node may process
+/// an abandoned connection late, and that connection must not take the mount from the newer one.
 #[must_use]
 pub fn by_turn(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     if has_moved(newcomer, &present.origin) {
@@ -106,7 +106,7 @@ pub fn by_turn(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     has_moved(&present.origin, newcomer).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
 
-/// How long a source of this codec must be idle before a newcomer gets its mount, in milliseconds.
+/// How long a source with this codec must be idle before a new source may take over its mount, in milliseconds.
 #[must_use]
 pub fn stalled_ms(codec: &str, may_be_reconnect: bool) -> u64 {
     if codec.contains("flac") && !may_be_reconnect { LOSSLESS_STALLED_MS } else { SOURCE_STALLED_MS }
@@ -118,29 +118,29 @@ pub(crate) fn response_timeout_ms(report_age_ms: Option<u64>) -> u64 {
     if report_age_ms.is_none_or(|age| age >= HOLDER_TIMEOUT_MS) { SUSPECT_HOLDER_TIMEOUT_MS } else { HOLDER_TIMEOUT_MS }
 }
 
-/// Whether the holder's source has sent nothing since a newcomer arrived, `waited_ms` ago.
+/// Whether the mount's current source has sent nothing since a new source connected, which was `waited_ms` ago.
 #[must_use]
 pub fn is_idle_since(answer: HolderResponse, waited_ms: u64) -> bool {
     matches!(answer, HolderResponse::Responded { has_source: true, source_idle_ms, .. } if source_idle_ms >= waited_ms)
 }
 
-/// Decides a takeover if the newcomer has a higher priority than the holder.
+/// Decides whether a new source takes over the mount because its priority is higher than the current source's.
 #[must_use]
 pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     let expected_mod_revision = Revision::try_from(present.epoch).ok()?;
     let why = || match present.origin.is_fallback() || present.origin.is_relay() {
         true => "a source has connected".to_owned(),
         false => format!(
-            "a source of priority {} is replaced by one of priority {}",
+            "a source with priority {} is replaced by a source with priority {}",
             present.origin.priority, newcomer.priority
         ),
     };
     (newcomer.priority > present.origin.priority).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
 
-/// Whether a claim's holder works, and only this node's link to the holder is broken. Two conditions must hold: other
-/// nodes still report receiving the holder's frames, and the holder has been unreachable for too long for those reports
-/// to be outdated.
+/// Whether the node that holds a claim still works, and only this node's link to it is broken. Two conditions must
+/// hold. First, other nodes still report receiving the holder's frames. Second, the holder has been unreachable for so
+/// long that those reports must have been sent after the outage began.
 #[must_use]
 pub fn is_only_link_broken(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
     let is_long_gone =
@@ -179,11 +179,11 @@ pub enum Decision {
     Retry,
 }
 
-/// Decides whether a new source gets the mount. `report_age_ms` is the age of the holder's last report; `None` if it
-/// has never reported.
+/// Decides whether a new source gets the mount. `report_age_ms` is the age of the last report from the node that holds
+/// the claim; `None` if that node has never reported.
 ///
-/// A relay keeps its claim as long as its node responds, because that node reconnects the relay by itself. An
-/// unresponsive node gets a shorter timeout for a relay than for an encoder, because the next node resumes the relay
+/// A relay keeps its claim as long as its node responds, because that node reconnects the relay by itself. If the node
+/// does not respond, a relay's claim times out sooner than an encoder's, because the next node can resume the relay
 /// where it stopped.
 #[must_use]
 pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, answer: HolderResponse) -> Decision {
@@ -215,9 +215,9 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, ans
     Decision::TakeOver { expected_mod_revision, why }
 }
 
-/// Decides a takeover by a fallback or a waiting source when listeners' buffers are running out. The timeouts are
-/// shorter than in [`decide`]. That is safe because a holder that was only slow keeps its connection, and regains the
-/// mount by its priority.
+/// Decides whether a fallback or a waiting source takes over when listeners' buffers are running out. The timeouts are
+/// shorter than in [`decide`]. That is safe because a source that was merely slow stays connected, and its priority
+/// lets it take the mount back.
 #[must_use]
 pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderResponse) -> Option<Decision> {
     let why = match answer {

@@ -1,8 +1,9 @@
-//! The distribution tree of a mount: which node copies it from which.
+//! The distribution tree of a mount, which determines the node from which each node copies the mount's audio.
 //!
-//! Every node computes the same tree from the load reports, so there is no protocol for it. The nodes are put in an order that
-//! depends only on the mount and their ids, and each takes the nearest earlier node that has room as its parent. Because a parent is
-//! always earlier, nodes that disagree on distances or on who holds the mount still form no cycle.
+//! Every node computes the same tree from the load reports, so no coordination protocol is needed. The nodes are sorted
+//! in an order that depends only on the mount and the node ids. Each node's parent is the nearest earlier node that has
+//! room for another child. A parent always comes before its children, so no cycle can form even if nodes disagree on
+//! distances or on which node holds the mount.
 
 use autoradio_machine::{MountName, NodeId};
 
@@ -13,21 +14,23 @@ use crate::{
     seeded_hash::{hash, mix},
 };
 
-/// The maximum number of children of one node. A node may send six copies of a mount, so it has room to adopt one child
-/// of a failed node.
+/// The maximum number of children of one node in a mount's distribution tree. A node may send six copies of a mount, so
+/// this limit leaves room for one more child when another node fails.
 pub const CHILDREN_MAX: usize = 5;
 
 /// Round trips are compared in steps of this size, so that measurement noise does not rearrange a tree.
 const DISTANCE_STEP_MS: u32 = 10;
-/// The distance that is assumed between two nodes whose round trip has not been measured, in steps.
+/// The distance that is assumed between two nodes whose round trip has not been measured, in units of
+/// `DISTANCE_STEP_MS`.
 const UNMEASURED: u32 = 10;
 /// The distance to an unreachable node. It is larger than the distance to any reachable node.
 const UNREACHABLE: u32 = 10_000;
-/// What a hop adds to the length of a path, in steps. It keeps a tree flat where all distances are equal.
+/// The cost of one hop, which is added to the length of a path. It keeps the tree shallow when all nodes are equally
+/// far apart.
 const HOP: u32 = 2;
-/// The weight of the link to a candidate parent when parents are compared. The candidate's own path from the origin has
-/// weight 1. Links weigh more because short links save long-distance traffic and lose fewer packets, whereas short
-/// paths only save delay.
+/// When candidate parents are compared, the link to a candidate has this weight, and the candidate's own path from the
+/// origin has weight 1. The link weighs more because a short link saves long-distance traffic and loses fewer packets.
+/// A short path only reduces delay.
 const LINK_WEIGHT: u32 = 4;
 
 /// The reachable nodes and the distances between them, computed once for the trees of all mounts.
@@ -36,7 +39,7 @@ pub struct Topology<'a> {
     view: &'a ClusterView,
     spread: FollowerPool,
     nodes: Vec<(NodeId, &'a Load)>,
-    /// The distance between each pair of nodes, in steps.
+    /// The round-trip time between each pair of nodes, in units of `DISTANCE_STEP_MS`.
     distances: Vec<Vec<u32>>,
 }
 
@@ -55,9 +58,9 @@ struct Member {
     /// The parent's index among the members.
     parent: Option<usize>,
     children: usize,
-    /// The length of the path from the origin, in steps.
+    /// The length of the path from the origin, in units of `DISTANCE_STEP_MS`.
     path: u32,
-    /// Whether the node can be a parent. False until the node has a frame.
+    /// Whether other nodes can copy the mount from this node. False until the node has received a frame.
     can_feed: bool,
 }
 
@@ -84,8 +87,8 @@ impl<'a> Topology<'a> {
         Self { view, spread: FollowerPool::of(view), nodes, distances }
     }
 
-    /// Builds a mount's tree. It contains the origin, the followers, the nodes that report a copy, and `joining`, a
-    /// node that is about to start copying.
+    /// Builds a mount's distribution tree. The tree contains the origin, the followers and the nodes that report having
+    /// a copy. It also contains `joining`, which is a node that is about to start copying.
     #[must_use]
     pub fn tree(&self, mount: &MountName, joining: Option<NodeId>) -> Tree {
         let origin = self.view.catalog.origins.get(mount).map(|claim| claim.origin.node);
@@ -115,7 +118,8 @@ impl<'a> Topology<'a> {
         Tree { members }
     }
 
-    /// The nodes that `node` may copy from without risking a cycle: its parent first, then the nearest that have room.
+    /// The nodes that `node` may copy from without risking a cycle. Its parent comes first, followed by the nearest
+    /// nodes that can take another child.
     #[must_use]
     pub fn upstreams(&self, tree: &Tree, node: NodeId) -> Vec<NodeId> {
         let Some(at) = tree.position(node) else { return Vec::new() };

@@ -18,18 +18,19 @@ use crate::{
 /// An upstream counts as stalled if it sends nothing for this long, plus some round trips, while another node has newer
 /// frames.
 pub const STALL_MS: u64 = 1_500;
-/// Round trips added to [`STALL_MS`]. A new connection takes three, and TCP needs about as many to repair a packet
-/// loss.
+/// The number of round-trip times that are added to [`STALL_MS`]. Opening a connection takes three round trips, and TCP
+/// needs about as many to recover from a lost packet.
 const STALL_ROUND_TRIPS: u32 = 4;
 /// The stall timeout doubles after this many stalls without a frame, up to [`DOUBLINGS_MAX`] times.
 const STALLS_PER_DOUBLING: u32 = 4;
 const DOUBLINGS_MAX: u32 = 4;
-/// How long a reported frame may take to arrive. A report can overtake the frame, and Ogg pages may be seconds apart.
+/// How long a frame may take to arrive after a load report has announced it. A report can overtake the frame, and Ogg
+/// pages may be seconds apart.
 const IN_FLIGHT_MS: u64 = 500;
 /// The initial and the maximum backoff before a failed upstream is tried again, if there is no other upstream.
 const RETRY_MS: (u64, u64) = (50, 2_000);
-/// The initial and the maximum backoff before a copy leaves a working upstream to return to a parent that failed
-/// earlier.
+/// The initial and the maximum backoff before replication switches from a working upstream back to a parent node that
+/// failed earlier.
 const RETURN_MS: (u64, u64) = (500, 300_000);
 /// A stall or a timeout counts as this many failures, because detecting it uses up seconds of the listeners' buffers.
 const STALL_STRIKES: u32 = 5;
@@ -43,7 +44,7 @@ pub enum Failure {
     Ended,
     /// The upstream did not respond in time.
     TimedOut,
-    /// The upstream sends nothing, or slower than real time, while other nodes have newer frames.
+    /// The upstream sends nothing or sends more slowly than real time, while other nodes have newer frames.
     Stalled,
 }
 
@@ -78,17 +79,17 @@ impl CopyState<'_> {
     }
 }
 
-/// Chooses the upstream of one copy, and remembers which upstreams have failed.
+/// Chooses the node from which this node replicates one mount's log, and remembers which upstream nodes have failed.
 #[derive(Clone, Debug, Default)]
 pub struct UpstreamChoice {
     failed: BTreeMap<NodeId, FailureRecord>,
-    /// Set when another node is first seen to have newer frames. Holds this copy's newest frame at that moment, and the
-    /// time.
+    /// This copy's newest position and the time, both recorded when another node was first seen to have newer frames.
     behind: Option<(LogPosition, u64)>,
-    /// The number of stalls since `behind` was set. If no node supplies the frames, attempts become less frequent.
+    /// The number of stalls since `behind` was set. It slows down the retries when no node can supply the frames.
     stalls: u32,
     lag: LagDetector,
-    /// Whether the last upstream stalled. If so, the next upstream should have newer frames than this copy.
+    /// Whether the last upstream node stalled. If so, the next upstream node should be one that has newer frames than
+    /// this node.
     needs_more: bool,
 }
 
@@ -124,7 +125,7 @@ impl UpstreamChoice {
         self.failed.get(&node).is_none_or(|failed| now_ms >= failed.at_ms + wait_ms(failed))
     }
 
-    /// Whether the copy may switch from a working upstream to `node`.
+    /// Whether this node may switch its copy of the log to `node`, although the current upstream node still works.
     #[must_use]
     pub fn may_return_to(&self, copy: &CopyState<'_>, node: NodeId) -> bool {
         copy.is_reached(node)

@@ -67,8 +67,8 @@ pub struct LoadReport {
 }
 
 impl LoadReport {
-    /// The report's age at the node `me`, minus the delay that the link may add. The result can be compared with LAN
-    /// timeouts.
+    /// The report's age as seen from the node `me`, minus the delay that the network link may add. The result can be
+    /// compared with LAN timeouts.
     #[must_use]
     pub fn net_age_ms(&self, me: NodeId) -> u64 {
         self.age_ms.saturating_sub(self.load.links.get(&me).map_or(0, Link::grace_ms))
@@ -107,7 +107,7 @@ pub struct Load {
     /// report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needed_bytes_per_s: Option<u64>,
-    /// Whether the node's `--bwlimit` is a guess.
+    /// Whether the node's `--bwlimit` is an estimate.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub bwlimit_is_guess: bool,
     /// Applied log index.
@@ -122,8 +122,8 @@ pub struct Load {
     pub ready: bool,
     /// Whether the node refuses changes because its disk is full.
     pub disk_full: bool,
-    /// A problem of the node itself and its fix, such as a resource limit or an outdated version; empty if there is
-    /// none.
+    /// A message that describes a problem with the node itself (such as a resource limit or an outdated version) and
+    /// how to fix it. Empty if there is no problem.
     pub complaint: String,
     /// The node's clock at the time of the report, in milliseconds since 1970. Earlier releases report 0.
     pub clock_ms: u64,
@@ -132,7 +132,8 @@ pub struct Load {
     /// The node's link to each peer that has responded to it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub links: BTreeMap<NodeId, Link>,
-    /// For each upstream, the lag of the slowest copy from it. Lags below 500 ms are omitted.
+    /// For each upstream node, the largest lag among the logs that are copied from that node. Lags below 500 ms are
+    /// omitted.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub replication_lag_ms: BTreeMap<NodeId, u32>,
     /// Problems of mounts on the node, one sentence each, such as dead air or a fallback file that cannot be prepared.
@@ -149,7 +150,7 @@ pub struct Load {
     pub extra_ports: Vec<u16>,
     /// Whether the node counts HLS listeners. Earlier releases do not.
     pub counts_hls: bool,
-    /// Why the node recently refused the data from these mounts' sources.
+    /// For each mount whose source sent data that the node recently rejected, the reason for the rejection.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub refused: BTreeMap<MountName, String>,
     /// The sources that the node has recently rejected, newest first. Not for public pages.
@@ -161,10 +162,11 @@ pub struct Load {
     /// The first few mounts for which the node has no audio while it is isolated. See [`crate::isolation`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub starved: Vec<MountName>,
-    /// Whether the cluster's feature level is too low for claims without a majority. Not sent to other nodes.
+    /// Whether claiming a mount requires a majority, because the cluster's feature level is too low for provisional
+    /// claims. This field is not sent to other nodes.
     #[serde(skip)]
     pub claims_need_majority: bool,
-    /// When this node last saw each mount change what it plays. Not sent to other nodes.
+    /// For each mount, when this node last saw a change in what the mount is playing. Not sent to other nodes.
     #[serde(skip)]
     pub playing_changed_ms: ChangeTimes,
     /// The node's transcoding capabilities.
@@ -189,8 +191,8 @@ pub struct MountLoad {
     pub live: bool,
     /// The mount's listeners on this node.
     pub listeners: u32,
-    /// The most listeners that the mount has had on all nodes together, since the encoder of this epoch first
-    /// connected. Earlier releases report 0.
+    /// The mount's peak listener count, summed over all nodes, since the encoder of this epoch first connected. Earlier
+    /// releases report 0.
     pub listener_peak: u32,
     /// Bit rate measured over the log, in bits a second.
     pub bitrate_bits_per_s: u64,
@@ -203,8 +205,8 @@ pub struct MountLoad {
     pub title: Title,
     /// Whether a source is connected to this node and waits for the mount.
     pub has_waiting_source: bool,
-    /// Whether the node no longer needs the log, and is about to stop copying it. Such a node is not chosen as a parent
-    /// in the mount's tree.
+    /// Whether the node no longer needs the log, and is about to stop copying it. Other nodes do not choose such a node
+    /// as their upstream for this mount.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_leftover: bool,
 }

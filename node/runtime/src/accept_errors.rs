@@ -1,5 +1,5 @@
-//! Handles errors from `accept`, above all running out of descriptors (EMFILE, ENFILE). The client then stays in the
-//! accept queue, so an immediate retry would spin the CPU.
+//! Handles errors from `accept`, mainly running out of descriptors (EMFILE, ENFILE). After such an error the client
+//! stays in the accept queue, so an immediate retry would spin the CPU.
 
 use std::{
     io,

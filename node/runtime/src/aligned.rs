@@ -10,7 +10,8 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, Sleep, interval_at, sle
 /// The instant from which all periods are counted.
 static BASE: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// The first instant after `now` that is a whole number of periods from `base`. A paused clock may be behind `base`.
+/// The first instant after `now` that is a whole number of periods from `base`. If the clock is paused, `now` may be
+/// earlier than `base`.
 fn next_after(base: Instant, now: Instant, period: Duration) -> Instant {
     let remainder = |time: Duration| {
         let nanos = time.as_nanos().checked_rem(period.as_nanos()).unwrap_or(0);

@@ -4,8 +4,8 @@ use std::{sync::Mutex, time::Duration};
 
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 
-/// The maximum number of durations buffered for statsd. If more are recorded, the exporter sends the buffered durations
-/// with a sample rate.
+/// The maximum number of durations buffered for statsd. If more are recorded, the exporter sends only the buffered ones
+/// and reports the sample rate to statsd.
 const SAMPLES_MAX: usize = 256;
 const UNPOISONED: &str = "no code panics while holding the lock";
 

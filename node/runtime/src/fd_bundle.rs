@@ -25,8 +25,8 @@ use rustix::{
 
 /// Maximum number of descriptors per message: the kernel's `SCM_MAX_FD`.
 const BATCH: usize = 253;
-/// Requested send buffer size. By default the kernel grants about 400 KiB. Each message uses less than 1 KiB, so that
-/// is enough for over 100,000 descriptors.
+/// The send buffer size to request. With default settings, the kernel grants only about 400 KiB. That still holds over
+/// 100,000 descriptors, because each message uses less than 1 KiB.
 const BUFFER_BYTES: usize = 4 << 20;
 
 /// State and descriptors to hand over to the next process.

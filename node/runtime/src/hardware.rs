@@ -17,7 +17,7 @@ pub fn memory_bytes() -> Option<u64> {
     own.ancestors().filter_map(limit).chain(machine).min()
 }
 
-/// The device that carries the default route: IPv4's, else IPv6's.
+/// The network device of the IPv4 default route, or of the IPv6 default route if there is no IPv4 one.
 #[must_use]
 pub fn default_device() -> Option<String> {
     parse_default_device(&read_or_empty("/proc/net/route"), &read_or_empty("/proc/net/ipv6_route"))

@@ -9,9 +9,10 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// Default for `--max-clients` when the open-file limit is low.
 pub const DEFAULT_MAX_CLIENTS: u32 = 1_000;
 
-/// Descriptors reserved for the node itself: log, database and snapshots (about 30); listening sockets, the runtime and
-/// Icecast's pipes (about 50); two connections to each of 50 nodes and as many reconnects (200); DNS lookups; and
-/// connections that are being closed because a port is full (2 times 64).
+/// File descriptors reserved for the node itself. The log, database and snapshots need about 30. Listening sockets, the
+/// runtime and Icecast's pipes need about 50. Peers need 200: two connections to each of 50 nodes, and the same number
+/// of reconnects. The rest is for DNS lookups, and for connections that are being closed because a port is full (2
+/// times 64).
 const RESERVED: u64 = 512;
 
 /// The connection limit for one kind of connection: its minimum, and its usual value when descriptors are plentiful.
@@ -34,9 +35,9 @@ const ADMIN: Quota = Quota { min: 16, usual: 128 };
 /// Quota for connections to the local Icecast. Each mount needs one.
 const FEEDS: Quota = Quota { min: 32, usual: 1_024 };
 
-/// Extra descriptors for audio connections between nodes. A large cluster with lossy links uses 32 to and from each of
-/// 50 nodes. These connections get the descriptors granted beyond [`ConnectionLimits::files_wanted`], half for each
-/// direction. A shortage causes no warning.
+/// Extra file descriptors for audio connections between nodes. In a large cluster with lossy links, a node has 32
+/// connections to and 32 from each of 50 nodes. These connections may use the descriptors granted beyond
+/// [`ConnectionLimits::files_wanted`], half for each direction. No warning is logged if fewer are available.
 const AUDIO: u64 = 2 * 1_600;
 
 const QUOTAS: [Quota; 6] = [HTTP, CLIENTS, PEERS, DNS, ADMIN, FEEDS];
@@ -44,7 +45,7 @@ const QUOTAS: [Quota; 6] = [HTTP, CLIENTS, PEERS, DNS, ADMIN, FEEDS];
 /// The maximum number of concurrent connections of each kind, across all of a node's addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionLimits {
-    /// Listeners: `--max-clients`, or fewer if descriptors are short.
+    /// The maximum number of listeners: `--max-clients`, or fewer if there are not enough file descriptors.
     pub listeners: u32,
     /// Other HTTP connections: sources, pages and incomplete requests.
     pub http: usize,
@@ -83,8 +84,9 @@ impl ConnectionLimits {
         RESERVED + QUOTAS.iter().map(|quota| quota.min).sum::<u64>() + 1
     }
 
-    /// Divides `granted` descriptors. Each kind gets its minimum, then listeners get their share, and the rest is split
-    /// proportionally. Returns `None` if no descriptor is left for a listener.
+    /// Divides the `granted` file descriptors among the kinds of connection. Each kind first gets its minimum.
+    /// Listeners then get up to `max_clients`, and the rest is split proportionally among the other kinds. Returns
+    /// `None` if no descriptor is left for a listener.
     #[must_use]
     pub fn new(max_clients: u32, granted: u64) -> Option<Self> {
         let free = (granted + 1).checked_sub(Self::files_needed()).filter(|free| *free > 0)?;
@@ -121,10 +123,15 @@ impl ConnectionLimits {
         let (Self { listeners, requested_listeners, granted, .. }, wanted) =
             (self, Self::files_wanted(self.requested_listeners));
         (*granted < wanted).then(|| {
-            let taken = if listeners < requested_listeners { format!("only {listeners} listeners") } else { "fewer clients".to_owned() };
+            let taken = if listeners < requested_listeners {
+                format!("only {listeners} listeners")
+            } else {
+                "fewer clients".to_owned()
+            };
             format!(
-                "the open-file limit is {granted}, but --max-clients {requested_listeners} needs {wanted}, so the node accepts {taken}; set \
-                 LimitNOFILE={wanted} in its systemd unit, or use ulimit -n or docker run --ulimit nofile={wanted}"
+                "the open-file limit is {granted}, but --max-clients {requested_listeners} needs {wanted} files, \
+                 so the node accepts {taken}; set LimitNOFILE={wanted} in its systemd unit, or use ulimit -n or \
+                 docker run --ulimit nofile={wanted}"
             )
         })
     }

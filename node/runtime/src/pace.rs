@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-/// How far a source may run ahead of real time, to allow for audio buffered while connecting or for an HLS segment.
-/// Listeners receive this audio at once.
+/// How far a source may run ahead of real time, in microseconds. The allowance covers an HLS segment, or audio that the
+/// source buffered while connecting. Listeners receive this audio at once.
 const AHEAD_US_MAX: i64 = 10_000_000;
 /// How much audio a source may send at once to catch up after a network stall, in microseconds. It equals the duration
 /// that a mount log retains.
@@ -14,7 +14,7 @@ const FRAME_US_MAX: i64 = 2_000_000;
 /// Maximum delay between two reads from a source, in microseconds. At the lowest bit rate, one read returns about this
 /// much audio.
 const WAIT_US_MAX: i64 = 4_000_000;
-/// Tolerated drift of a sound card's clock, as one part in this many. A source that runs up to 0.5% fast is never
+/// The tolerated drift of a sound card's clock is `1 / DRIFT`. A source that runs up to 0.5% fast is therefore never
 /// throttled.
 const DRIFT: i64 = 200;
 
@@ -22,9 +22,9 @@ const DRIFT: i64 = 200;
 #[derive(Clone, Copy, Debug)]
 pub struct Pacer {
     ahead_us: i64,
-    /// The lead at which throttling starts.
+    /// How far the source may run ahead of real time before it is throttled, in microseconds.
     ahead_us_max: i64,
-    /// The source may run fast by one part in this many.
+    /// The allowed clock drift: the source may run faster than real time by a fraction of `1 / drift`.
     drift: i64,
     at: Instant,
 }
@@ -36,7 +36,8 @@ impl Pacer {
         Self { ahead_us: 0, ahead_us_max: AHEAD_US_MAX, drift: DRIFT, at: now }
     }
 
-    /// Creates a pacer that allows a lead of only `ahead`, so that input arriving in large segments is read evenly.
+    /// Creates a pacer that lets the source run at most `ahead` ahead of real time, so that input arriving in large
+    /// segments is read evenly.
     #[must_use]
     pub fn even(now: Instant, ahead: Duration) -> Self {
         let ahead_us_max = i64::try_from(ahead.as_micros()).unwrap_or(i64::MAX).min(AHEAD_US_MAX);

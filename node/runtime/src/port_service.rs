@@ -27,7 +27,10 @@ pub fn socket_unit_failure() -> String {
             "systemctl status autoradio-node.socket shows why, and ss -tulpn shows which ports are in use".into(),
         );
     }
-    format!("autoradio-node.socket did not start: {}; then: systemctl restart autoradio-node", reasons.join("; "))
+    format!(
+        "autoradio-node.socket did not start: {}; after fixing the cause, run: systemctl restart autoradio-node",
+        reasons.join("; ")
+    )
 }
 
 fn service(listed: &str) -> Option<&str> {

@@ -10,7 +10,7 @@ pub struct ResponseGuard {
 }
 
 impl ResponseGuard {
-    /// Wraps the value to keep alive.
+    /// Creates a guard that keeps `held` alive.
     pub fn new(held: impl Any + Send + Sync) -> Self {
         Self { _held: Arc::new(held) }
     }

@@ -1,9 +1,11 @@
 //! Restarts background tasks that panic or return early. A node that lost such a task would look healthy but do only
 //! part of its work.
 //!
-//! A failed task does not terminate the process. The cause of a panic would probably recur after a restart, and on
-//! other nodes too, while audio can keep playing without most tasks for a moment. Tasks that Raft depends on are the
-//! exception: their failure stops Raft and the process (`raft-store/src/critical_tasks.rs`).
+//! A failed task does not terminate the process, for two reasons. The cause of a panic would probably recur after a
+//! restart, and on other nodes too. Also, audio keeps playing through a brief outage of most tasks.
+//!
+//! Tasks that Raft depends on are the exception: their failure stops Raft and the process
+//! (`raft-store/src/critical_tasks.rs`).
 
 use std::{
     panic::AssertUnwindSafe,
@@ -23,8 +25,8 @@ const RESTART_DELAY: (Duration, Duration) = (Duration::from_millis(100), Duratio
 /// One run of a task, which borrows the task's state.
 pub type TaskFuture<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
-/// A type-erased task with its state, so that the restart loop and tokio's task code are compiled once instead of about
-/// 50 times.
+/// A type-erased task with its state. Type erasure lets the restart loop and tokio's task code be compiled once instead
+/// of about 50 times.
 trait Task: Send {
     fn start(&mut self, stop: CancellationToken) -> TaskFuture<'_>;
 }
@@ -57,8 +59,8 @@ impl Supervisor {
         Self { stop, ..self.clone() }
     }
 
-    /// Keeps a task running until shutdown. Each run receives `state`, as the previous run left it, and the shutdown
-    /// token.
+    /// Keeps a task running until shutdown, restarting it if it ends. Each run receives the shutdown token and `state`,
+    /// including any changes made by the previous run.
     pub fn supervise<T: Send + 'static>(
         &self,
         name: &'static str,
@@ -95,7 +97,7 @@ impl Supervisor {
             }
             self.restarts.inc();
             let how = if ended.is_ok() { "ended" } else { "panicked" };
-            tracing::error!("{name} has {how}, which is a bug; restarting it");
+            tracing::error!("{name} {how} unexpectedly, which is a bug; restarting it");
             if began.elapsed() > RESTART_DELAY.1 {
                 backoff.reset();
             }

@@ -61,7 +61,8 @@ pub(crate) struct Dialer {
     pub(crate) options: Arc<Options>,
     id: u64,
     turn: Arc<AtomicU64>,
-    /// Set when the current dial is no longer needed. The dial then ends after the request that is in flight.
+    /// Set when the current connection attempt is no longer needed. The attempt then ends after the request that is in
+    /// flight.
     is_outdated: Arc<AtomicBool>,
     /// The options that are sent with each source request.
     pub(crate) sender_options: SenderOptions,

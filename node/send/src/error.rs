@@ -18,7 +18,7 @@ pub enum SendError {
     Unplayable(#[from] UnplayableError),
     /// The node rejected the credentials.
     #[error(
-        "{0} rejected the user name or password; reset the password with radioctl reset-password, or name a DJ with --user"
+        "{0} rejected the user name or password; reset the password with radioctl reset-password, or log in as a DJ with --user"
     )]
     Unauthorized(String),
     /// The DJ may not send now. The text is the node's message, which names the time slot.

@@ -42,8 +42,8 @@ const CONNECTIONS_MAX: usize = 32;
 const IO_TIMEOUT: Duration = Duration::from_secs(5);
 /// An encoder that sends nothing for this long is disconnected if another encoder is waiting.
 const STALL_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS);
-/// How long a new encoder waits for the current encoder to stall before it is rejected. Waiting matters because
-/// encoders do not retry after a rejection.
+/// How long a new encoder waits for the current encoder to stall. After this time the new encoder is rejected. The wait
+/// is needed because encoders do not retry after a rejection.
 const SLOT_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 500);
 /// Delay after `accept` fails, usually because file descriptors have run out.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -53,7 +53,7 @@ struct Inlet<'a> {
     events: &'a mpsc::Sender<Event>,
     /// Held by the encoder that is sending.
     slot: Semaphore,
-    /// Held by the one encoder that may wait for the slot.
+    /// Held by the encoder that is waiting for `slot`. Only one encoder may wait at a time.
     waiter: Semaphore,
 }
 

@@ -26,11 +26,12 @@ pub enum Input {
 /// How an input behaves while the cluster is not accepting audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum InputKind {
-    /// Reading can pause until a node accepts the stream.
+    /// The input is a file, so reading can pause until a node accepts the stream.
     File,
     /// Live audio, which cannot pause.
     Pipe,
-    /// Live and unattended. If the mount is in use, the sender waits instead of failing.
+    /// Live audio from encoders that connect to the sender, which runs unattended. If the mount is in use, the sender
+    /// waits instead of failing.
     Encoders,
 }
 

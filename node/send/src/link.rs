@@ -14,7 +14,7 @@ use crate::timeouts::RoundTrip;
 
 /// If a connection breaks this soon after a stall, the stall is taken to be the cause.
 const STALL_WINDOW: Duration = Duration::from_secs(2);
-/// How many bytes are encoded ahead of the socket.
+/// How many bytes are encoded in advance and buffered until the socket accepts them.
 const OUT_BYTES: usize = 64 * 1024;
 
 /// A TCP or TLS stream.
@@ -34,7 +34,7 @@ pub(crate) struct Link {
     next: u64,
     last_report: Instant,
     has_reported: bool,
-    /// When reports last resumed after a stall.
+    /// When the node's reports last resumed after a stall.
     recovered: Option<Instant>,
     isolated_since: Option<Instant>,
     /// When the end marker was queued.
@@ -42,7 +42,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// `read` holds the bytes that followed the response head.
+    /// Creates a link on an open connection. `read` holds the bytes that followed the response head.
     pub(crate) fn new(
         address: Address,
         connection: Box<dyn Connection>,
@@ -68,7 +68,7 @@ impl Link {
         }
     }
 
-    /// Resumes sending at the first item that the node's log lacks.
+    /// Resumes sending at the first item that is missing from the node's log.
     pub(crate) fn resume(&mut self, backlog: &mut Backlog, first_missing: Option<u64>) {
         let (resent, next) = backlog.resume(first_missing);
         resent.iter().for_each(|piece| piece.encode(&mut self.out));

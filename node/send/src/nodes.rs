@@ -11,14 +11,14 @@ use crate::Options;
 /// The candidate addresses for a connection.
 #[derive(Debug, Default)]
 pub(crate) struct Nodes {
-    /// Addresses from the last node's report.
+    /// The node addresses that the most recently used node reported.
     pub(crate) reported: Vec<Address>,
     /// Addresses from DNS.
     pub(crate) resolved: Vec<Address>,
     /// The address of the previous connection.
     pub(crate) previous: Option<SocketAddr>,
-    /// The address of a stalled connection. It is tried first, because the fault may be in the sender's own uplink and
-    /// not in the node.
+    /// The address of a connection that stalled. This address is tried first, because the fault may lie in the sender's
+    /// own uplink rather than in the node.
     pub(crate) preferred: Option<Address>,
 }
 

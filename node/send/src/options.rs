@@ -19,7 +19,8 @@ pub struct Options {
     pub(crate) servers: Vec<(String, u16)>,
     pub(crate) tls: Option<TlsConnector>,
     pub(crate) user: String,
-    /// The candidate passwords: the given password, then the other ways to interpret its text. Never empty.
+    /// The passwords to try: first the password as given, then alternative interpretations of the same text. Never
+    /// empty.
     passwords: Vec<String>,
     /// The index of the password that a node accepted last.
     accepted: AtomicUsize,

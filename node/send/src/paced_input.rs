@@ -17,7 +17,7 @@ const FILE_AHEAD: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StreamInfo {
     pub(crate) content_type: String,
-    /// Name, genre and the like.
+    /// The stream's description, such as its name and genre.
     pub(crate) ice: BTreeMap<String, String>,
 }
 
@@ -50,7 +50,8 @@ impl Feed {
         Self { station, detector, parser: None, pace, play_time: PlayTime::default(), events }
     }
 
-    /// Creates a feed for a file. Its lead is kept small, because the leads of consecutive files add up.
+    /// Creates a feed for a file. The feed runs only slightly ahead of real time, because that lead accumulates over
+    /// consecutive files.
     pub(crate) fn of_file(events: mpsc::Sender<Event>) -> Self {
         Self { pace: Pacer::even(Instant::now().into_std(), FILE_AHEAD), ..Self::new(StreamInfo::default(), events) }
     }

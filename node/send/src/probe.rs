@@ -16,10 +16,10 @@ use crate::{
 /// How many addresses each round probes in addition to the first address. This covers two nodes with two addresses
 /// each.
 const PER_ROUND: usize = 4;
-/// How many probes are sent to an address that has not responded. Only the first address may get more. A new probe is
-/// faster than TCP, which retransmits a lost first packet only after a second.
+/// How many probes are sent to an address that has not responded. Only the first address may get more. Sending a new
+/// probe is faster than waiting for TCP, which retransmits a lost first packet only after a second.
 const ATTEMPTS: u32 = 3;
-/// The shortest time between two rounds.
+/// The shortest time between two rounds of probes.
 const ROUND_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A node that has responded, with a connection on which nothing has been sent.
@@ -67,8 +67,8 @@ impl Probes {
     /// Returns the most preferred address that responds. Each address is returned at most once. Returns `None` when all
     /// addresses have failed or been returned.
     ///
-    /// An address is skipped only if it does not respond while a less preferred address does. After a stall of the
-    /// sender's own uplink, all addresses respond together, so the first address is returned.
+    /// An address is skipped only if it does not respond while a less preferred address does. If the sender's own
+    /// uplink stalls, all addresses respond together once it recovers, so the first address is still chosen.
     pub(crate) async fn next(&mut self) -> Option<(Address, ProbeResult)> {
         loop {
             let preferred = self.candidates.iter().position(|it| !matches!(it.state, State::Done))?;
@@ -105,7 +105,7 @@ impl Probes {
         }
     }
 
-    /// Waits for one result, or starts one round.
+    /// Waits for one probe result or starts the next round of probes, whichever comes first.
     async fn advance(&mut self) {
         tokio::select! {
             biased;
@@ -130,8 +130,8 @@ impl Probes {
         }
     }
 
-    /// Starts a round of probes. Every round includes the first address, so that it sees the same network conditions as
-    /// the others.
+    /// Starts a round of probes. Every round includes the first address, so that this address is probed under the same
+    /// network conditions as the others.
     fn start_round(&mut self) {
         self.next_round = Instant::now() + ROUND_INTERVAL.max(self.round_trip.0);
         let is_open = |candidate: &Candidate| matches!(candidate.state, State::Unknown);

@@ -30,9 +30,11 @@ const DIAL_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration:
 const STABLE_AFTER: Duration = Duration::from_secs(1);
 /// How often host names are resolved while no node accepts the stream.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(2);
-/// If the encoder has sent nothing for this long, the sender does not reconnect, so that the fallback keeps the mount.
+/// If the encoder has sent nothing for this long, the sender does not reconnect, so that the mount's fallback keeps
+/// playing.
 const STALL_TIMEOUT: Duration = Duration::from_secs(2);
-/// A mount that stays in use for this long is held by another source, not by this sender's previous connection.
+/// If the mount is still in use after this long, the sender assumes that another source holds it, rather than the
+/// sender's own previous connection.
 const IN_USE_AFTER: Duration = Duration::from_secs(3);
 /// How long to keep trying to deliver the rest of a stream that has ended.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);

@@ -27,13 +27,14 @@ pub(crate) struct Stream {
 #[derive(Default)]
 pub(crate) struct Streams {
     all: VecDeque<Stream>,
-    /// A title that arrived before its stream.
+    /// A title that arrived before its stream began.
     title: Option<StreamItem>,
     /// The last encoder's error.
     pub(crate) problem: String,
     /// The sequence number after the last closed stream.
     next: u64,
-    /// Total acknowledged audio of the closed streams. `left_out_us` is their total dropped audio.
+    /// The total duration of acknowledged audio in the closed streams. `left_out_us` is the total duration of audio
+    /// dropped from those streams.
     sent_us: u64,
     left_out_us: u64,
 }

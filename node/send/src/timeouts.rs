@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use autoradio_icy::sender_messages::REPORT_INTERVAL_MS;
 
-/// Base time without a report after which a node counts as stalled: three and a half report intervals.
+/// The base timeout after which a node that sends no reports counts as stalled. It is 3.5 report intervals.
 const SILENT: Duration = Duration::from_millis(REPORT_INTERVAL_MS * 7 / 2);
-/// Base time for which a node may report that it has no majority before the sender leaves it. Such reports occur
-/// briefly during an election.
+/// The base value of how long a node may report that it has no majority before the sender switches to another node.
+/// Such reports occur briefly during an election.
 const ISOLATION: Duration = Duration::from_millis(300);
-/// How long to wait for a preferred node. It covers jitter and a busy machine.
+/// How long to wait for a preferred node to respond. The value allows for network jitter and a busy machine.
 const PREFERENCE: Duration = Duration::from_millis(150);
 /// Base timeout for a probe. It allows for a lost first packet, its retransmission after a second, and a short request.
 const PROBE: Duration = Duration::from_millis(2_500);
@@ -50,13 +50,13 @@ impl RoundTrip {
         PROBE + self.0 * 4
     }
 
-    /// The timeout from the source request to the first report.
+    /// The timeout between sending the source request and receiving the node's first report.
     pub(crate) fn admission_timeout(self) -> Duration {
         ADMISSION + self.0 * 8
     }
 
-    /// How long the node must keep reporting after a stream's last frame before the sender assumes that the frame is
-    /// replicated.
+    /// How long the sender waits after a stream's last frame before it assumes that the frame is replicated. The node
+    /// must keep sending reports during this time.
     pub(crate) fn settle_time(self) -> Duration {
         SETTLE + self.0 * 2
     }

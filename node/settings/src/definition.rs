@@ -19,7 +19,7 @@ pub enum Kind {
     Integer,
     /// A boolean that is false by default: `--NAME` or `--NAME=false`.
     Switch,
-    /// A boolean whose default is neither true nor false: `--NAME true` or `--NAME false`.
+    /// A boolean that can also be left unset: `--NAME true` or `--NAME false`.
     OptionalBool,
     /// A boolean member of a group: `--NAME`, without a value.
     Flag,
@@ -32,7 +32,8 @@ pub enum Kind {
     /// Settings that are set and cleared together. Each member is an option of `create-mount`, and can be given only
     /// together with the first member.
     Group(&'static [Setting]),
-    /// A group that has its own radioctl commands and its own table in a mounts file. `--clear` does not accept it.
+    /// A group of settings that has its own radioctl commands and its own table in a mounts file. It cannot be reset
+    /// with `--clear`.
     Section(&'static [Setting]),
 }
 

@@ -15,7 +15,7 @@ use crate::{
 };
 
 const TEXT_LIMITS: &str = "1024 bytes, no control characters";
-const AUTH_URL_LIMITS: &str = "http or https, 1024 bytes; only an owner may set it";
+const AUTH_URL_LIMITS: &str = "an http or https URL of at most 1024 bytes; only an owner may set it";
 const HEADER_LIMITS: &str = "256 bytes";
 
 mount_settings! {
@@ -28,11 +28,11 @@ mount_settings! {
     max_listeners: Setting::new("max-listeners", Count(1..=u32::MAX), "Maximum number of listeners in the cluster")
         .default("no limit")
         .shown_when_unset("no limit"),
-    public: Setting::new("public", Switch, "List the mount in the directory that the cluster setting directory names").shown_when_unset("no"),
+    public: Setting::new("public", Switch, "List the mount in the stream directory (see the cluster setting `directory`)").shown_when_unset("no"),
     title: Setting::new("title", Text("TEXT"), "Name of the stream. Overrides the encoder's").limits(TEXT_LIMITS),
     description: Setting::new("description", Text("TEXT"), "Description of the stream. Overrides the encoder's").limits(TEXT_LIMITS),
     genre: Setting::new("genre", Text("TEXT"), "Genre of the stream. Overrides the encoder's").limits(TEXT_LIMITS),
-    url: Setting::new("url", Text("URL"), "Website of the stream. Overrides the encoder's").limits(TEXT_LIMITS),
+    url: Setting::new("url", Text("URL"), "Website of the stream. Overrides the URL that the encoder sends").limits(TEXT_LIMITS),
     charset: Setting::new(
         "charset",
         Text("NAME"),
@@ -49,16 +49,16 @@ mount_settings! {
     chain: Setting::new(
         "chain",
         OptionalBool,
-        "Send Ogg as a chained stream with song titles (true) or as one continuous stream (false)",
+        "Whether to send Ogg as a chained stream with song titles (true) or as one continuous stream (false)",
     )
-    .default("chained, except to browsers"),
+    .default("chained, but continuous for browsers"),
     sid: Setting::new("sid", Number(1..=u32::MAX), "Stream id in SHOUTcast URLs. The mount with id 1 also plays at the path \"/;\"")
         .limits("unique in the cluster"),
     fallback: Setting::new(
         "fallback",
         List("MOUNT|file:NAME|silence", Mount::FALLBACKS_MAX),
-        "What plays while the mount has no source, in order of preference: a mount of the same format, a file \
-         uploaded with put-file, or silence",
+        "What to play while the mount has no source, in order of preference. Each entry is a mount of the same \
+         format, a file uploaded with put-file, or silence",
     ),
     fallback_after_ms: Setting::new(
         "fallback-after",
@@ -75,7 +75,7 @@ mount_settings! {
     hls_aac: Setting::new(
         "hls-aac",
         Switch,
-        "Transcode HLS to AAC, which every browser plays. Needs liquidsoap, and creates the mount PATH.aac",
+        "Transcode the HLS stream to AAC, which all browsers can play. Needs liquidsoap, and creates the mount PATH.aac",
     ),
     variants: Setting::new(
         "variants",
@@ -83,12 +83,12 @@ mount_settings! {
         "Mounts that carry the same audio at other bit rates, listed in PATH.hls/variants.m3u8",
     ),
     hidden: Setting::new("hidden", Switch, "Keep the mount off all public pages and status documents. Its URLs still play"),
-    intro: Setting::new("intro", Text("file:NAME"), "File, uploaded with put-file, that each new listener hears first. At most 60 s of it plays"),
+    intro: Setting::new("intro", Text("file:NAME"), "Audio file that each new listener hears first, for at most 60 s. Upload it with put-file"),
     shoutcast: Setting::new("shoutcast", Switch, "Accept SHOUTcast v1 sources").limits("only an owner may set it"),
     shoutcast_port: Setting::new(
         "shoutcast-port",
         Number(Mount::SHOUTCAST_PORTS),
-        "Port for SHOUTcast v1 sources. It is one higher than the port that is entered in the encoder",
+        "Port for SHOUTcast v1 sources. In the encoder, enter this port number minus 1",
     )
     .default("8001"),
     private: Setting::new("private", Switch, "Require a signed link to listen: see radioctl link"),
@@ -105,20 +105,20 @@ mount_settings! {
         "URL that is notified when a listener leaves, like Icecast's listener_remove",
     )
     .limits(AUTH_URL_LIMITS),
-    auth_header: Setting::new("auth-header", Text("HEADER"), "Response header with which the auth URL admits a listener")
+    auth_header: Setting::new("auth-header", Text("HEADER"), "Header that the auth URL must return to admit a listener")
         .default("icecast-auth-user: 1")
         .limits(HEADER_LIMITS),
     auth_timelimit_header: Setting::new(
         "auth-timelimit-header",
         Text("HEADER"),
-        "Response header in which the auth URL limits the listening time, in seconds",
+        "Name of the header in the auth URL's response that limits the listening time, in seconds",
     )
     .default("icecast-auth-timelimit")
     .limits(HEADER_LIMITS),
     auth_forward_headers: Setting::new(
         "auth-forward-headers",
         List("HEADER", Mount::AUTH_FORWARD_HEADERS_MAX),
-        "Request headers of the listener that are sent to the auth URL",
+        "Which of the listener's request headers are forwarded to the auth URL",
     ),
     auth_header_prefix: Setting::new("auth-header-prefix", Text("TEXT"), "Prefix of the form fields that carry the forwarded headers")
         .limits(HEADER_LIMITS),
@@ -162,7 +162,7 @@ const RELAY: &[Setting] = &[
         "Pull the stream from these URLs, in order of preference, instead of waiting for an encoder",
     )
     .field("urls")
-    .limits("http or https, 1024 bytes each"),
+    .limits("http or https URLs of up to 1024 bytes each"),
     Setting::new("relay-on-demand", Flag, "Pull the stream only while the mount has listeners")
         .field("on_demand")
         .template("on demand"),
@@ -195,7 +195,7 @@ const TRANSCODE: &[Setting] = &[
     Setting::new("bitrate", Number(Transcode::KBIT_PER_S), "Bit rate in kbit/s")
         .field("bitrate_kbit_per_s")
         .default("the encoder's default")
-        .limits("MP3 up to 320; Vorbis 45 to 500 (mono 32 to 240) at 44100 Hz or more; not for FLAC")
+        .limits("MP3: up to 320; Vorbis: 45 to 500 (mono: 32 to 240) at sample rates of 44100 Hz or more; not for FLAC")
         .template("{} kbit/s"),
     Setting::new("samplerate", Number(8_000..=96_000), "Sample rate in Hz")
         .field("samplerate_hz")

@@ -1,7 +1,7 @@
 //! The sources that a node runs itself: relays, fallbacks and transcoders.
 //!
-//! Each has a reconciler that decides whether this node should feed a mount, and then claims the mount as an encoder
-//! would. Start with [`start`] and the `reconciler` module of the kind that interests you.
+//! Each kind has a reconciler that decides whether this node should feed a mount, and then claims the mount as an
+//! encoder would. Start with [`start`], then read the `reconciler` module of one of the three kinds.
 
 mod context;
 mod fallback;

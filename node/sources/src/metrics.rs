@@ -5,9 +5,9 @@ use prometheus_client::{metrics::counter::Counter, registry::Registry};
 /// The Prometheus metrics of this crate.
 #[derive(Debug, Default)]
 pub struct Metrics {
-    /// Starts of liquidsoap for transcoding.
+    /// How many times liquidsoap has been started for transcoding.
     pub transcoder_starts_total: Counter,
-    /// Times that liquidsoap exited unexpectedly or failed to start.
+    /// How many times liquidsoap exited unexpectedly or failed to start.
     pub transcoder_failures_total: Counter,
 }
 

@@ -33,7 +33,8 @@ pub enum CliCommand {
         /// prompt].
         #[arg(long, value_name = "FILE")]
         token_file: Option<PathBuf>,
-        /// Always rejected, because other users of the machine can read command lines.
+        /// This option is always rejected, because other users of the machine could read the token from the command
+        /// line.
         #[arg(long, hide = true)]
         token: Option<String>,
         /// Catches a token passed as a positional argument, which is also rejected.
@@ -74,7 +75,7 @@ pub enum LogFormat {
     /// Human-readable text.
     #[default]
     Text,
-    /// Text without timestamps, which the journal adds itself.
+    /// Text without timestamps, because the systemd journal adds its own.
     Journal,
     /// One JSON object per line, for log collectors.
     Json,
@@ -96,7 +97,8 @@ pub struct Options {
     /// ADDR:PORT for sources and listeners; may be repeated [default: port 80 on all addresses].
     #[arg(long, value_delimiter = ',')]
     pub http_listen: Vec<String>,
-    /// Contact email for ACME. Setting it orders HTTPS certificates and accepts the CA's terms. Cluster-wide.
+    /// Contact email for ACME. Setting this option accepts the CA's terms and makes the cluster request HTTPS
+    /// certificates. Cluster-wide.
     #[arg(long)]
     pub acme_email: Option<String>,
     /// URL of the ACME directory. Cluster-wide [default: Let's Encrypt].
@@ -137,12 +139,12 @@ pub struct Options {
     /// Where to listen for peers [default: port 2380 on all addresses, or on --peer-ip].
     #[arg(long, value_delimiter = ',')]
     pub listen_peer_urls: Vec<String>,
-    /// Where to listen for etcd's clients and radioctl --server: http://ADDR:PORT or https://ADDR:PORT; may be repeated
-    /// [default: http://127.0.0.1:2379].
+    /// Address on which to accept etcd clients and radioctl --server: http://ADDR:PORT or https://ADDR:PORT; may be
+    /// repeated [default: http://127.0.0.1:2379].
     #[arg(long, value_delimiter = ',')]
     pub listen_client_urls: Vec<String>,
-    /// Peer URLs advertised to the other nodes. The default uses plain HTTP if --initial-cluster does [default:
-    /// https://PEER-IP:2380].
+    /// Peer URLs advertised to the other nodes. The default URL uses http:// instead if the URLs in --initial-cluster
+    /// use http:// [default: https://PEER-IP:2380].
     #[arg(long, value_delimiter = ',')]
     pub initial_advertise_peer_urls: Vec<String>,
     /// Client URLs advertised to clients [default: --listen-client-urls].
@@ -167,13 +169,15 @@ pub struct Options {
     /// Whether --initial-cluster describes a new or an existing cluster.
     #[arg(long, value_enum, default_value = "new")]
     pub initial_cluster_state: Option<StateArg>,
-    /// Text that gives different ids to clusters that have the same --initial-cluster.
+    /// Token from which the cluster id is derived. Use different tokens for clusters that have the same
+    /// --initial-cluster.
     #[arg(long, default_value = "etcd-cluster")]
     pub initial_cluster_token: String,
     /// Milliseconds between the leader's heartbeats [default: 100].
     #[arg(long, value_name = "MILLISECONDS")]
     pub heartbeat_interval: Option<u32>,
-    /// Minimum milliseconds without a heartbeat before an election, 500 to 50000 [default: 500 plus two round trips].
+    /// Minimum time without a heartbeat before an election starts, in milliseconds (500 to 50000) [default: 500 plus
+    /// two round trips].
     #[arg(long, value_name = "MILLISECONDS")]
     pub election_timeout: Option<u32>,
     /// Seconds after which an unused etcd auth token expires.
@@ -186,11 +190,12 @@ pub struct Options {
     /// Address that other nodes connect to [default: the first public address].
     #[arg(long)]
     pub peer_ip: Option<IpAddr>,
-    /// Network interface that provides the public addresses and whose bandwidth is measured [default: the interface of
-    /// the default route].
+    /// Network interface from which the node takes its public addresses and measures its bandwidth [default: the
+    /// interface of the default route].
     #[arg(long)]
     pub interface: Option<String>,
-    /// Names for the zone's NS records. Cluster-wide [default: the first three members].
+    /// Host names for the NS records of the cluster's DNS zone. Applies to the whole cluster [default: the first three
+    /// members].
     #[arg(long, value_delimiter = ',')]
     pub nameservers: Vec<String>,
     /// Maximum listeners on this node [default: derived from open files, memory and bandwidth].
@@ -210,8 +215,8 @@ pub struct Options {
     /// [default: 30s].
     #[arg(long)]
     pub hold: Option<String>,
-    /// If false, listeners and sources of /PATH are redirected to Icecast's port. /_stream/PATH is still served
-    /// directly.
+    /// If false, listeners and sources that request /PATH are redirected to Icecast's port. Requests for /_stream/PATH
+    /// are still served directly.
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub enable_icecast_proxy: bool,
     /// Storage and membership options.

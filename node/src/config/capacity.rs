@@ -27,7 +27,7 @@ pub struct Capacity {
     files: u64,
 }
 
-/// A limit, with a log note that explains it if no option set it.
+/// A limit. If it was not set by an option, it comes with a log message that explains the value.
 pub(super) struct Limit {
     pub(super) value: u32,
     pub(super) note: Option<String>,
@@ -65,21 +65,24 @@ impl Capacity {
         options.bwlimit.or(self.speed_mbit_per_s).is_none()
     }
 
-    /// The effective `--max-clients`. The scarcest resource sets the default.
+    /// The effective value of `--max-clients`. Its default is derived from the scarcest resource: open files, memory or
+    /// bandwidth.
     pub(super) fn clients(&self, options: &Options) -> Limit {
         let mbit_per_s = u64::from(self.bandwidth(options).value);
         // Never go below `DEFAULT_MAX_CLIENTS` for lack of file descriptors. In that case `ConnectionLimits` reduces
         // the limits of the other ports and logs a warning.
         let by_files = self.files.saturating_sub(ConnectionLimits::files_wanted(0)).max(DEFAULT_MAX_CLIENTS.into());
-        let by_memory =
-            |bytes| (bytes / 2 / LISTENER_BYTES, format!("limited by half of {} MiB of memory", bytes >> 20));
+        let by_memory = |bytes| {
+            (bytes / 2 / LISTENER_BYTES, format!("limited by memory: listeners may use half of {} MiB", bytes >> 20))
+        };
         let by_speed = format!("limited by {mbit_per_s} Mbit/s, at {LISTENER_KBIT_PER_S} kbit/s per listener");
         let bounds = [
             Some((by_files, format!("limited by {} open files", self.files))),
             self.memory_bytes.map(by_memory),
             (mbit_per_s > 0).then_some((mbit_per_s * 1_000 / LISTENER_KBIT_PER_S, by_speed)),
         ];
-        let (most, why) = bounds.into_iter().flatten().fold((CLIENTS_MAX, "the largest default".into()), Ord::min);
+        let (most, why) =
+            bounds.into_iter().flatten().fold((CLIENTS_MAX, "upper limit of the default value".into()), Ord::min);
         // Round down, so that the default stays the same when a kernel reserves a few more pages.
         let round = if most >= 1_000 { most / 100 * 100 } else { most.max(1) };
         Limit::of("max-clients", options.max_clients, (u32::try_from(round).unwrap_or(u32::MAX), why))
@@ -98,9 +101,9 @@ mod tests {
     fn scarcest_resource_sets_the_limit_and_is_named() {
         for (machine, note) in [
             (machine(Some(100), 8, 1 << 20), "3100: limited by 100 Mbit/s"),
-            (machine(None, 1, 1 << 20), "4000: limited by half of 1024 MiB"),
+            (machine(None, 1, 1 << 20), "4000: limited by memory: listeners may use half of 1024 MiB"),
             (machine(None, 8, 4_096), "1000: limited by 4096 open files"),
-            (machine(Some(40_000), 64, u64::MAX), "100000: the largest default"),
+            (machine(Some(40_000), 64, u64::MAX), "100000: upper limit of the default value"),
         ] {
             let message = machine.clients(&Options::default()).note.unwrap();
             assert!(message.starts_with(&format!("using --max-clients {note}")), "{message}");

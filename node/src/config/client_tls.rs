@@ -20,7 +20,8 @@ const BOTH: [Scheme; 2] = [Scheme::Http, Scheme::Https];
 /// etcd's port.
 const PORT: u16 = 2379;
 
-/// Used automatically if present: the operator's CA certificate, this node's certificate, and its key.
+/// The TLS files that are used automatically if they exist: the operator's CA certificate, this node's certificate, and
+/// this node's key.
 const OWN_FILES: [&str; 3] =
     ["/etc/autoradio/etcd_ca.pem", "/etc/autoradio/etcd_client.pem", "/etc/autoradio/etcd_client.key"];
 

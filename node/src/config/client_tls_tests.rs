@@ -95,6 +95,6 @@ fn inconsistent_options_are_rejected() {
     );
     insta::assert_snapshot!(
         error(&|options| listen(options, &["https://host:2379"])),
-        @r#"--listen-client-urls "https://host:2379": give https://ADDR:PORT with an address of this machine"#
+        @r#"--listen-client-urls "https://host:2379": expected https://ADDR:PORT with one of this machine's IP addresses"#
     );
 }

@@ -33,7 +33,8 @@ pub(super) const ETCD: [&str; 19] = [
 /// Subcommands that take options.
 const WITH_OPTIONS: [&str; 3] = ["run", "init", "join"];
 
-/// Whether to add options to this command line. `--help` is left alone, so that it works even with invalid files.
+/// Whether options from the environment and the configuration files should be added to this command line. They are not
+/// added if it contains `--help`, so that help works even when the files are invalid.
 pub(super) fn takes_options(arguments: &[String]) -> bool {
     arguments.get(1).is_some_and(|word| WITH_OPTIONS.contains(&word.as_str()))
         && !arguments.iter().any(|word| word == "--help" || word == "-h")
@@ -76,7 +77,8 @@ pub(super) fn variables_of(option: &str) -> Vec<String> {
     std::iter::once(format!("AUTORADIO_{name}")).chain(etcd).chain(bare).collect()
 }
 
-/// The original autoradio writes `DOMAIN="--domain=example.com"` in `/etc/default/autoradio`.
+/// Strips `--domain=` from the value, because the original autoradio writes `DOMAIN="--domain=example.com"` in
+/// `/etc/default/autoradio`.
 fn bare_domain(value: &str) -> String {
     value.trim().trim_start_matches("--domain").trim_start_matches(['=', ' ']).to_owned()
 }

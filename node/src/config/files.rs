@@ -28,14 +28,14 @@ pub(super) struct Entry {
     /// The variable or key, as the file spells it.
     pub(super) name: String,
     pub(super) value: String,
-    /// Whether releases `ff069e2` and `5b3473c` ignored this line because they could not read it.
+    /// Whether the earlier releases `ff069e2` and `5b3473c` could not parse this line, and so ignored it.
     pub(super) was_unreadable: bool,
 }
 
 /// The variables set in the environment files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EnvironmentFiles {
-    /// In order of precedence.
+    /// The entries, in order of precedence.
     pub(super) entries: Vec<Entry>,
     /// Warnings about unreadable files and ignored lines.
     pub(super) warnings: Vec<Warning>,
@@ -102,8 +102,10 @@ impl EnvironmentFiles {
         let existing = verbatim.map(|text| text.trim().to_owned());
         let value = match existing.filter(|text| value.as_ref() != Ok(text) && Path::new(text).exists()) {
             Some(existing) => {
-                let text =
-                    format!("{location}: {name} is read as {existing:?}, because that path exists; put it in quotes");
+                let text = format!(
+                    "{location}: {name} is read as {existing:?}, including the comment, because that path \
+                     exists; put the path in quotes"
+                );
                 self.warnings.push(Warning::note(text));
                 existing
             }

@@ -27,8 +27,9 @@ pub(super) fn look_up(name: &str) -> Vec<IpAddr> {
     })
 }
 
-/// The machine's public addresses according to DNS. `/etc/hosts` is bypassed, because Debian puts 127.0.1.1 there and
-/// clouds put the private address. If DNS returns nothing, as can happen during boot, the cached addresses are used.
+/// Looks up the machine's public addresses in DNS. `/etc/hosts` is bypassed, because it maps the host name to 127.0.1.1
+/// on Debian and to the private address on cloud machines. If DNS returns nothing, as can happen during boot, the
+/// cached addresses are used.
 pub(super) fn public_addresses(name: &str, known: &[IpAddr], data_dir: &Path) -> Vec<IpAddr> {
     let public = |ips: &[IpAddr]| ips.iter().copied().filter(|ip| !is_private(*ip)).collect::<Vec<_>>();
     let found = if public(known).is_empty() { resolve_with_timeout(name, in_dns) } else { known.to_vec() };

@@ -26,8 +26,9 @@ pub(super) fn initial_cluster(text: &str) -> Result<Vec<(String, String)>, Confi
     Ok(list)
 }
 
-/// Determines this node's name and peer URLs from the options, else from `--initial-cluster`, else from the host name
-/// and the default URL. etcd environment files often lack `ETCD_NAME`, so the peer URL identifies the entry.
+/// Determines this node's name and peer URLs. It tries the options first, then `--initial-cluster`, then the host name
+/// and the default URL. The node's entry in `--initial-cluster` is found by peer URL, because etcd environment files
+/// often lack `ETCD_NAME`.
 pub(super) fn find_self(
     options: &Options,
     facts: &HostFacts,

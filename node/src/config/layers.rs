@@ -25,10 +25,10 @@ use super::{
 const OVERRIDE: &str = "AUTORADIO_CONFIG_FILE";
 const FILE: &str = "/etc/autoradio/autoradio.toml";
 
-/// The command line, extended by the options from the environment and the files.
+/// The options from the command line, combined with those from the environment and the configuration files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layers {
-    /// All options as command-line arguments.
+    /// All options, in the form of command-line arguments.
     pub words: Vec<String>,
     /// Warnings about ignored variables and lines.
     pub warnings: Vec<Warning>,
@@ -76,16 +76,18 @@ impl Layers {
         Ok(Sources { typed, environment: Environment(environment), files, toml }.merge())
     }
 
-    /// The value of an option that came from the environment or a file.
+    /// Returns an option's value if it was set in the environment or in a file.
     #[must_use]
     pub fn added(&self, option: &str) -> Option<&str> {
         let flag = format!("--{option}=");
         self.words.iter().skip(self.sources.typed.len()).find_map(|word| word.strip_prefix(&flag))
     }
 
-    /// Drops, with a warning, each line that earlier releases could not read and that would now prevent the node from
-    /// starting. An upgrade must not break a configuration that worked. If there are such lines, this may block on a
-    /// DNS lookup.
+    /// Ignores each configuration line that would prevent the node from starting, if earlier releases could not read
+    /// that line. Each ignored line produces a warning. This keeps an upgrade from breaking a configuration that
+    /// worked.
+    ///
+    /// If there are such lines, this may block on a DNS lookup.
     #[must_use]
     pub fn without_new_errors(self) -> Self {
         let mut current = self.clone();
@@ -271,7 +273,7 @@ mod tests {
         for (defaults, toml, expected) in [
             ("\nETCD_NAME=node 1", "", "/default:2: ETCD_NAME sets --name \"node 1\": use 1 to 63 letters"),
             ("AUTORADIO_BWLIMIT=fast", "", "/default:1: invalid value 'fast' for 'AUTORADIO_BWLIMIT'"),
-            ("", "\n\nhttp_listen = '80'", "/toml: line 3: http_listen sets --http-listen \"80\": give ADDR:PORT"),
+            ("", "\n\nhttp_listen = '80'", "/toml: line 3: http_listen sets --http-listen \"80\": expected ADDR:PORT"),
         ] {
             let layers = layers(RUN, defaults.as_bytes(), toml, &[]).unwrap().without_new_errors();
             let message = layers.first_error().unwrap().1;

@@ -59,7 +59,7 @@ pub enum ClusterState {
 pub struct DetectedValues {
     /// The network device whose bandwidth is measured.
     pub device: Option<String>,
-    /// Whether neither `--bwlimit` nor the device gave the bandwidth.
+    /// Whether the bandwidth limit is a guess, because `--bwlimit` is not set and the network device reports no speed.
     pub bwlimit_is_guess: bool,
     /// Log notes that explain the detected defaults.
     pub notes: Vec<String>,

@@ -39,8 +39,9 @@ pub(super) fn resolve(heartbeat_ms: Option<u32>, election_ms: Option<u32>) -> Re
     let election = election_ms.map_or(needed, millis);
     if election < needed || election > ELECTION_MAX {
         let (needed, most) = (needed.as_millis(), ELECTION_MAX.as_millis());
-        let reason =
-            format!("give {needed} to {most} ms: at least {HEARTBEATS_PER_TIMEOUT} times --heartbeat-interval");
+        let reason = format!(
+            "expected {needed} to {most} ms; the value must be at least {HEARTBEATS_PER_TIMEOUT} times --heartbeat-interval"
+        );
         return Err(invalid_option("election-timeout", &election.as_millis().to_string(), reason));
     }
     // Never go below the shortest election timeout: leaders of every release rely on voters waiting that long.
@@ -48,8 +49,8 @@ pub(super) fn resolve(heartbeat_ms: Option<u32>, election_ms: Option<u32>) -> Re
     let spread = (longest - shortest).max(election * 3 / 10);
     let note = heartbeat_ms.or(election_ms).map(|_| {
         format!(
-            "using --heartbeat-interval {} and --election-timeout {}; without these options the timeout is {} ms, the \
-             minimum, and grows with the round trip",
+            "using --heartbeat-interval {} and --election-timeout {}; without these options, the election \
+             timeout starts at its minimum of {} ms and grows with the round-trip time",
             heartbeat.as_millis(),
             election.as_millis(),
             shortest.as_millis()

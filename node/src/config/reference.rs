@@ -36,13 +36,14 @@ const OPTIONS_HEAD: &str = "\
 |---|---|---|---|---|
 ";
 
-/// Escapes prose for a table cell, and ends it with a full stop, which clap strips.
+/// Escapes text for a table cell, and restores the final full stop that clap strips from help texts.
 fn sentence(text: &str) -> String {
     let text = text.trim().trim_end_matches('.');
     format!("{}.", text.replace('|', "\\|").replace('*', "\\*").replace('<', "&lt;"))
 }
 
-/// The default and the description. The help text states a computed default as a trailing `[default: …]`.
+/// Returns an option's default value and its description. A computed default is taken from the `[default: …]` at the
+/// end of the help text.
 fn default_and_help(arg: &Arg) -> (String, String) {
     let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
     let (help, default) = match (help.split_once(" [default: "), arg.get_default_values().first()) {

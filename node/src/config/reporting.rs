@@ -34,7 +34,7 @@ pub enum Addresses {
     /// Hashed, so that clients can be distinguished but not identified.
     #[default]
     Hashed,
-    /// Unchanged.
+    /// Client addresses are logged in full.
     Plain,
 }
 

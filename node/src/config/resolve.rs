@@ -108,7 +108,7 @@ fn program(option: &'static str, value: &str) -> Result<ProgramMode, ConfigError
         "auto" => Ok(ProgramMode::Auto),
         "off" => Ok(ProgramMode::Off),
         path if path.starts_with('/') => Ok(ProgramMode::Path(path.into())),
-        other => Err(invalid_option(option, other, "give auto, off, or the program's absolute path")),
+        other => Err(invalid_option(option, other, "expected auto, off, or the program's absolute path")),
     }
 }
 
@@ -131,7 +131,7 @@ fn places(asked: u32, granted: u64) -> Result<ConnectionLimits, ConfigError> {
     })
 }
 
-/// The addresses to publish, with a log note if they were detected.
+/// The addresses to publish. If they were detected automatically, also returns a note for the log.
 fn public_ips(options: &Options, facts: &HostFacts) -> (Vec<IpAddr>, Option<String>) {
     if !options.public_ip.is_empty() {
         return (options.public_ip.clone(), None);
@@ -155,7 +155,8 @@ fn public_ips(options: &Options, facts: &HostFacts) -> (Vec<IpAddr>, Option<Stri
     (ips, Some(format!("using --public-ip {list}: the address of {source}{remark}")))
 }
 
-/// For each socket-activated port, uses systemd's addresses instead of `wanted`. The service could not bind others.
+/// Replaces each address in `wanted` with systemd's addresses for the same port, if that port is socket-activated. The
+/// service would be unable to bind any other address on such a port.
 pub(super) fn activated(facts: &HostFacts, wanted: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut all = Vec::new();
     for address in wanted {
@@ -213,7 +214,7 @@ fn dns_listen(options: &Options, facts: &HostFacts, public_ips: &[IpAddr]) -> Re
 
 pub(super) fn addresses(option: &'static str, given: &[String]) -> Result<Vec<SocketAddr>, ConfigError> {
     let parse = |text: &String| {
-        text.parse().map_err(|_| invalid_option(option, text, "give ADDR:PORT, such as 0.0.0.0:80 or [::]:80"))
+        text.parse().map_err(|_| invalid_option(option, text, "expected ADDR:PORT, such as 0.0.0.0:80 or [::]:80"))
     };
     given.iter().filter(|text| !text.is_empty()).map(parse).collect()
 }

@@ -8,7 +8,7 @@ use super::{
     resolve::{ConfigError, invalid_option},
 };
 
-/// One week of nightly snapshots.
+/// The default number of nightly snapshots to keep: one week's worth.
 pub(super) const NIGHTLY_DEFAULT: u32 = 7;
 
 /// Storage quota, compaction and nightly snapshots.
@@ -56,11 +56,15 @@ fn retention(mode: &str, kept: Option<&str>) -> Result<Retention, ConfigError> {
         },
         ("periodic", Some(kept)) => {
             let keep_ms = age_ms(kept).ok_or_else(|| {
-                invalid_option(OPTION, kept, "give hours or a duration, such as 24, 24h or 30m; 0 keeps all")
+                invalid_option(
+                    OPTION,
+                    kept,
+                    "give a number of hours or a duration, such as 24, 24h or 30m; 0 keeps the whole history",
+                )
             })?;
             Ok(if keep_ms == 0 { Retention::Forever } else { Retention::Periodic { keep_ms } })
         }
-        (other, _) => Err(invalid_option("auto-compaction-mode", other, "give periodic or revision")),
+        (other, _) => Err(invalid_option("auto-compaction-mode", other, "expected `periodic` or `revision`")),
     }
 }
 

@@ -27,7 +27,7 @@ const PREFACE: &str = "\
 /// The file's settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct TomlFile {
-    /// Keyed by the equivalent environment variable.
+    /// The file's settings, keyed by the name of the equivalent environment variable.
     pub(super) entries: BTreeMap<String, Entry>,
     pub(super) warnings: Vec<Warning>,
 }
@@ -85,7 +85,7 @@ fn word(value: &Value) -> Result<String, String> {
     }
 }
 
-/// Validates one value early. After the merge with the command line, an error could not name the TOML file.
+/// Validates one value before it is merged with the command line, so that an error can still name the TOML file.
 fn check(name: &str, word: String) -> Result<String, String> {
     if Setting::from_name(name).is_ok() {
         return Err(format!(

@@ -30,7 +30,11 @@ pub(super) fn listen_urls(
         let (scheme, rest) = split(option, url, schemes)?;
         let rest = rest.strip_prefix("localhost").map_or(rest.to_owned(), |port| format!("127.0.0.1{port}"));
         let at = rest.parse().map_err(|_| {
-            invalid_option(option, url, format!("give {} with an address of this machine", scheme.of("ADDR:PORT")))
+            invalid_option(
+                option,
+                url,
+                format!("expected {} with one of this machine's IP addresses", scheme.of("ADDR:PORT")),
+            )
         })?;
         Ok((scheme, at))
     };

@@ -1,4 +1,4 @@
-//! Decides what to report about a variable that sets no option. No IO.
+//! Decides which warning to give for an environment variable that matches no option. This module does no IO.
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
@@ -20,7 +20,8 @@ const ENVIRONMENT_ONLY: [&str; 3] = ["AUTORADIO_CONFIG_FILE", "AUTORADIO_ENVIRON
 /// radioctl's variables, without `AUTORADIO_`.
 const RADIOCTL: &str = "CACERT CERT KEY PASSWORD SERVER TO USER";
 
-/// Variables of etcd 3.3 to 3.6 and of the original autoradio that have no equivalent here, without `ETCD_`.
+/// The environment variables of etcd 3.3 to 3.6 and of the original autoradio that have no equivalent here. The names
+/// are listed without the `ETCD_` prefix.
 const UNSUPPORTED_ETCD: &str = "\
     AUTH_TOKEN AUTO_TLS BACKEND_BATCH_INTERVAL BACKEND_BATCH_LIMIT BACKEND_BBOLT_FREELIST_TYPE BCRYPT_COST CA_FILE \
     CIPHER_SUITES CLIENT_CERT_ALLOWED_HOSTNAME CLIENT_CERT_FILE CLIENT_CRL_FILE CLIENT_KEY_FILE CONFIG_FILE CORS DEBUG \
@@ -41,8 +42,8 @@ const UNSUPPORTED_ETCD: &str = "\
 pub struct Warning {
     /// The message, without a final full stop.
     pub text: String,
-    /// Whether an intended setting probably has no effect. `radioctl status` shows such warnings. Other warnings are
-    /// only logged.
+    /// Whether a setting that the user tried to make probably has no effect. `radioctl status` shows such warnings.
+    /// Other warnings are only logged.
     pub is_mistake: bool,
 }
 
@@ -64,13 +65,15 @@ pub(super) fn is_known(name: &str) -> bool {
 pub(super) fn in_file(location: &str, name: &str) -> Warning {
     let ignored = |reason: &str| format!("{location}: {name} is ignored, because {reason}");
     if ENVIRONMENT_ONLY.contains(&name) {
-        return Warning::mistake(ignored("it works only in the environment; set it in a systemd drop-in file"));
+        return Warning::mistake(ignored(
+            "it is read only from the process environment; set it in a systemd drop-in file",
+        ));
     }
     if let Some(reason) = other_reader(name) {
         return Warning::note(ignored(reason));
     }
     let (nearest, is_close) = nearest(name);
-    let text = ignored(&format!("there is no such option; the nearest name is {nearest}"));
+    let text = ignored(&format!("there is no such option; the closest match is {nearest}"));
     // Other names may belong to an init script that shares the file.
     if is_close || has_prefix(name) { Warning::mistake(text) } else { Warning::note(text) }
 }
@@ -82,7 +85,7 @@ pub(super) fn in_environment(name: &str) -> Option<Warning> {
         return None;
     }
     let (nearest, is_close) = nearest(name);
-    let reason = format!("there is no such option; the nearest name is {nearest}");
+    let reason = format!("there is no such option; the closest match is {nearest}");
     is_close.then(|| Warning::mistake(format!("the environment variable {name} is ignored, because {reason}")))
 }
 
@@ -90,9 +93,11 @@ pub(super) fn in_environment(name: &str) -> Option<Warning> {
 fn other_reader(name: &str) -> Option<&'static str> {
     let is_in = |list: &str, rest: &str| list.split(' ').any(|known| known == rest);
     match name.split_once('_')? {
-        ("AUTORADIO", rest) if is_in(RADIOCTL, rest) => Some("only radioctl reads it, from its own environment"),
+        ("AUTORADIO", rest) if is_in(RADIOCTL, rest) => {
+            Some("this variable is for radioctl, which reads it only from its own environment")
+        }
         ("ETCD", rest) if is_in(UNSUPPORTED_ETCD, rest) || rest.starts_with("EXPERIMENTAL_") => {
-            Some("autoradio does not have this option of etcd")
+            Some("autoradio does not support this etcd option")
         }
         _ => None,
     }
@@ -106,7 +111,8 @@ fn without_prefix(name: &str) -> &str {
     name.strip_prefix("AUTORADIO_").or_else(|| name.strip_prefix("ETCD_")).unwrap_or(name)
 }
 
-/// The real variable that is most like `name`, and whether `name` is a misspelling of it.
+/// Returns the known variable whose name is most similar to `name`, and whether `name` is a misspelling of that
+/// variable.
 fn nearest(name: &str) -> (String, bool) {
     let whole = spelling::nearest(name, KNOWN.iter().map(String::as_str));
     if let Some(close) = whole.filter(|nearest| nearest.is_close) {

@@ -36,7 +36,7 @@ impl Upload {
         Ok(Self { chunks, file, declared_bytes })
     }
 
-    /// Receives the rest, and returns the whole file.
+    /// Receives the rest of the upload, and returns the whole file.
     pub(super) async fn finish(mut self) -> Result<Vec<u8>, Status> {
         let no_memory = |_| {
             Status::resource_exhausted(

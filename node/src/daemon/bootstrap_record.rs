@@ -1,5 +1,5 @@
-//! A new node's bootstrap record. The record is stored before the first start and deleted once the Raft log holds the
-//! same data. It lets a node that crashed in between resume its bootstrap.
+//! A new node's bootstrap record. The record is stored before the first start, and deleted once the Raft log holds the
+//! same data. If the node crashes between these two steps, the record lets it resume the bootstrap.
 
 use std::{
     collections::BTreeMap,
@@ -45,8 +45,8 @@ impl Bootstrap {
             .expect("the list has the node's own name")
     }
 
-    /// A new cluster from a list that every member was given (etcd's static bootstrap). Each member computes the same
-    /// ids. Returns `None` if `name` is not in the list.
+    /// Creates the record of a new cluster from a member list that is configured on every node (etcd's static
+    /// bootstrap). Each member computes the same ids. Returns `None` if `name` is not in the list.
     #[must_use]
     pub fn listed(token: &str, list: &[(String, String)], name: &str) -> Option<Self> {
         let mut sorted = list.to_vec();
@@ -68,7 +68,7 @@ impl Bootstrap {
         Some(Self { identity: Identity { cluster_id, node_id: me.id }, founder: true, members })
     }
 
-    /// The voters of a new cluster.
+    /// The peer URLs of a new cluster's voters, by node id.
     #[must_use]
     pub fn urls(&self) -> BTreeMap<NodeId, String> {
         self.members.iter().map(|member| (member.id, member.peer_url.clone())).collect()
@@ -111,7 +111,7 @@ impl Bootstrap {
         std::fs::File::open(data_dir)?.sync_all()
     }
 
-    /// Deletes the file once the Raft log holds the same facts.
+    /// Deletes the bootstrap record. Call this once the Raft log holds the same information.
     ///
     /// # Errors
     /// The file cannot be deleted.

@@ -104,8 +104,9 @@ fn warn_if_open(listener: &TcpListener) {
         && !at.ip().is_loopback()
     {
         tracing::warn!(
-            "--listen-client-urls serves clients on {at} without TLS: anyone who can reach it can change the \
-            cluster; use https:// with --cert-file, --key-file and --trusted-ca-file, or listen on 127.0.0.1 only"
+            "--listen-client-urls serves clients on {at} without TLS: anyone who can reach that address can \
+             change the cluster; use https:// with --cert-file, --key-file and --trusted-ca-file, or listen on \
+             127.0.0.1 only"
         );
     }
 }

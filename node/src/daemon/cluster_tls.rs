@@ -52,7 +52,7 @@ struct ActiveCertificate {
     live: Arc<ReloadableTls>,
 }
 
-/// Serves TLS listeners once a certificate exists, and renews the certificate.
+/// Accepts TLS connections on the listening sockets once a certificate exists, and renews the certificate.
 pub(super) struct ClusterTlsServer {
     context: Context,
     port: Port,
@@ -119,7 +119,7 @@ impl ClusterTlsServer {
             let own = (self.port.clone(), Listener::Tls(listener, live.clone()));
             self.context
                 .supervisor
-                .supervise("TLS client server", own, |(port, listener), _| Box::pin(port.serve(listener)));
+                .supervise("TLS server for clients", own, |(port, listener), _| Box::pin(port.serve(listener)));
         }
         self.in_use = Some(ActiveCertificate { ca, hosts, validity, live });
     }

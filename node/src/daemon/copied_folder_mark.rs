@@ -10,7 +10,7 @@ use std::{
 
 use tokio::time::timeout;
 
-/// The marker file in the data directory. Its content is printed at every start.
+/// Name of the file that marks a data directory as copied. The daemon prints its content at every start.
 const FILE: &str = "two-nodes-with-one-id";
 
 /// Timeout for writing the marker.
@@ -19,14 +19,14 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 fn message(data_dir: &Path) -> String {
     let dir = data_dir.display();
     format!(
-        "two nodes ran with this node's id at the same time: {dir} was copied. Both have stopped. Neither may keep this \
-        id, because each has voted in the other's name. To fix this, run radioctl node remove NAME (or etcdctl member \
-        remove ID) on another member and empty the data directory on both machines. Then join them under different \
-        names, with radioctl token create and autoradio-node join HOST"
+        "two nodes ran with this node's id at the same time, because {dir} was copied. Both nodes have stopped. \
+         Neither may keep this id, because both have voted with it. To fix this, run radioctl node remove NAME \
+         (or etcdctl member remove ID) on another member and empty the data directory on both machines. Then join \
+         both machines again under different names, with radioctl token create and autoradio-node join HOST"
     )
 }
 
-/// Writes the marker and returns the error message.
+/// Writes the marker file that records that the data directory was copied, and returns the error message.
 pub(super) async fn write_marker(data_dir: PathBuf) -> Option<String> {
     let message = message(&data_dir);
     let mark = message.clone();
@@ -38,7 +38,7 @@ pub(super) async fn write_marker(data_dir: PathBuf) -> Option<String> {
     // Write with a timeout, so that a hung disk cannot keep the process from exiting.
     let written = timeout(WRITE_TIMEOUT, tokio::task::spawn_blocking(write)).await;
     if !matches!(written, Ok(Ok(Ok(())))) {
-        tracing::error!(?written, "cannot mark the data directory as copied; do not start this node again");
+        tracing::error!(?written, "cannot record that the data directory is a copy; do not start this node again");
     }
     Some(message)
 }

@@ -1,5 +1,5 @@
-//! The data directory's lock, held by one daemon for the life of its process. A new daemon waits for the previous one
-//! to exit, so it also finds the ports free.
+//! The lock on the data directory, which a daemon holds until its process exits. A new daemon waits for this lock, so
+//! by the time it starts, the previous daemon has also released the ports.
 
 use std::{
     fs::{File, OpenOptions, Permissions},
@@ -31,7 +31,7 @@ const MODE: u32 = 0o600;
 /// Maximum number of bytes read from the lock file, which contains the id of the process that holds the lock.
 const NUMBER_BYTES_MAX: u64 = 16;
 
-/// The lock is released on drop, or when the process exits for any reason.
+/// Guard for the lock on the data directory. The lock is released on drop, or when the process exits for any reason.
 #[derive(Debug)]
 pub(super) struct DataDirLock {
     _file: File,

@@ -52,7 +52,7 @@ pub enum StartError {
         reason: String,
     },
     /// The client port's certificates are unusable.
-    #[error("TLS for clients: {0}; see --cert-file, --key-file and --trusted-ca-file")]
+    #[error("cannot set up TLS on the client port: {0}; check --cert-file, --key-file and --trusted-ca-file")]
     Tls(#[from] TlsError),
     /// An IO error in the data directory.
     #[error("{dir}: {source}; {}", match source.kind() {
@@ -88,8 +88,9 @@ pub enum StartError {
     Trust(#[from] autoradio_cluster::trust::TrustError),
     /// `--initial-cluster` lists TLS peers, which share no CA.
     #[error(
-        "https:// in --initial-cluster cannot create a cluster with TLS, because the nodes have no CA in common; run \
-         autoradio-node init and radioctl token create on one node, then autoradio-node join on the others"
+        "cannot create a TLS cluster from https:// URLs in --initial-cluster, because the nodes do not share a \
+         CA yet; run autoradio-node init and radioctl token create on one node, then autoradio-node join on the \
+         others"
     )]
     ListedTls,
     /// The cluster rejected this node.

@@ -22,11 +22,12 @@ const HEADERS: u8 = 1;
 const AUTHORITY: u8 = 0x41;
 /// The flag in a string length that marks Huffman coding.
 const HUFFMAN: u8 = 0x80;
-/// `http://` in Huffman code. Its last bit, a 0, is the first bit of the next byte.
+/// The Huffman encoding of `http://`, except for its last bit. That bit is a 0 and falls into the next byte.
 const HTTP_SLASHES: [u8; 5] = [0x9d, 0x29, 0xae, 0xe3, 0x0c];
-/// `httpB--`, whose code has the same length.
+/// The Huffman encoding of `httpB--`, which has the same length as that of `http://`.
 const HTTP_DASHES: [u8; 5] = [0x9d, 0x29, 0xae, 0xea, 0xcb];
-/// The name byte, the length byte, and the code including its last bit.
+/// The length of the pattern to match: one byte for the header name, one for the value's length, and the Huffman code
+/// of `http://` including the byte that holds its last bit.
 const PATTERN_BYTES: usize = 2 + HTTP_SLASHES.len() + 1;
 
 /// A stream that rewrites malformed `:authority` headers as they are read.
@@ -38,11 +39,11 @@ pub(super) struct AuthorityRewriter<S> {
 /// The position of the next byte in the HTTP/2 framing.
 #[derive(Debug, PartialEq, Eq)]
 enum Position {
-    /// In the preface.
+    /// The next byte is part of the HTTP/2 connection preface.
     Preface(usize),
-    /// In a frame header.
+    /// Inside a frame header. Holds the header's buffer and the number of bytes read so far.
     Head([u8; FRAME_HEAD_BYTES], usize),
-    /// In a payload: the frame type and the remaining bytes.
+    /// Inside a frame's payload. Holds the frame type and the number of remaining bytes.
     Payload(u8, usize),
     /// The connection is not HTTP/2.
     Other,
@@ -55,8 +56,8 @@ impl<S> AuthorityRewriter<S> {
 }
 
 impl Position {
-    /// Advances over received bytes and rewrites any match. A pattern split across two reads is left alone, because
-    /// request headers arrive in one read.
+    /// Scans the received bytes and rewrites the `http://` prefix in `:authority`. A prefix that is split across two
+    /// reads is not rewritten; in practice, request headers arrive in one read.
     fn advance(&mut self, mut bytes: &mut [u8]) {
         while !bytes.is_empty() {
             let taken = match self {

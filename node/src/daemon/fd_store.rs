@@ -22,9 +22,10 @@ use crate::context::Context;
 
 /// The name of the descriptor bundle in systemd's store.
 const BUNDLE_NAME: &str = "handover";
-/// The name under which listening sockets from the bundle are registered.
+/// The name under which the listening sockets that the previous process handed over are registered.
 const LISTENING: &str = "handed-over";
-/// Maximum age of handed-over connections. After that, players' buffers are empty and the missed audio is gone.
+/// Maximum age of connections that the previous process handed over. Older connections are useless, because the
+/// players' buffers are empty and the audio that they missed is gone.
 const AGE_MAX_S: i64 = 40;
 /// How long to wait for the store to reach the previous process's revision. The entries are on disk, but a leader must
 /// confirm that they are committed.
@@ -108,7 +109,8 @@ pub(super) async fn catch_up(context: &Context, saved: &HandoverState) {
     };
     if timeout(CATCH_UP_TIMEOUT, caught_up).await.is_err() {
         tracing::warn!(
-            "the store has not reached the previous process's revision; connections to recently created mounts may be closed"
+            "the store has not caught up with the revision that it had before the restart; connections to \
+             recently created mounts may be closed"
         );
     }
 }

@@ -1,5 +1,6 @@
-//! Refuses to start while a peer runs the first release. The check precedes opening the Raft directory, so the old
-//! binary can still be restarted. If such a peer starts later, the `Envelope` check on peer RPCs rejects it.
+//! Refuses to start while a peer runs autoradio's first release. The check runs before the Raft directory is opened, so
+//! that the old binary can still be restarted. If such a peer starts later, the `Envelope` check on peer RPCs rejects
+//! that peer.
 
 use std::io;
 
@@ -10,8 +11,8 @@ use autoradio_store::{Consensus, Identity};
 use super::{StartError, identity};
 use crate::config::Config;
 
-/// Marker file that disables the check, so that later starts do not wait for a peer that is down. It is written once no
-/// member can be running the first release.
+/// Marker file that disables the check for peers running autoradio's first release, so that later starts do not wait
+/// for a peer that is down. The file is written as soon as it is certain that no member runs that release.
 const CHECKED_FILE: &str = "peers-checked";
 
 fn failed(config: &Config, source: io::Error) -> StartError {
@@ -31,7 +32,8 @@ pub(super) async fn check_peers(config: &Config, me: &Identity) -> Result<(), St
     Ok(())
 }
 
-/// Records that the check is no longer needed, unless an upgrade from the first release is still in progress.
+/// Records that the peer version check is no longer needed, unless an upgrade from the first release is still in
+/// progress.
 pub(super) async fn record_if_done(config: &Config, consensus: &Consensus) {
     if consensus.is_upgraded_from_first_release && consensus.read(Machine::level) == Level::FIRST {
         return;

@@ -55,10 +55,11 @@ pub enum SetupError {
     Start(#[from] StartError),
     /// The node started but has not finished joining. It keeps trying.
     #[error(
-        "the node is running but not ready after {limit:?}: {what}. It keeps trying; see radioctl status on another node"
+        "the node is running but not ready after {limit:?}: {what}. The node keeps retrying; run radioctl status \
+         on another node for details"
     )]
     NotSettled {
-        /// The missing step, and the nodes being waited for.
+        /// A description of the step that has not completed, and of the nodes that this node is waiting for.
         what: String,
         /// How long the daemon waited.
         limit: Duration,
@@ -135,8 +136,8 @@ impl Daemon {
         self.inner.config.value()
     }
 
-    /// Sets the function that reloads the configuration before the node starts. The package starts the daemon before
-    /// the operator can write any configuration.
+    /// Sets the function that reloads the configuration before the node starts. The reload is needed because the
+    /// package starts the daemon before the operator can write any configuration.
     pub(crate) fn set_config_loader(&self, read: ReadConfig) {
         self.inner.read_config.get_or_init(|| read);
     }
@@ -307,7 +308,7 @@ impl Daemon {
         self.inner.context.value()
     }
 
-    /// Watches the node's context. While no node is running, the value is the reason.
+    /// Subscribes to the node's context. While no node is running, the channel holds the reason instead of a context.
     #[must_use]
     pub fn watch_context(&self) -> watch::Receiver<NodeState> {
         self.inner.context.subscribe()

@@ -16,7 +16,7 @@ use crate::context::Context;
 #[derive(Debug, Default, PartialEq, Eq)]
 struct HealthQuery {
     serializable: bool,
-    /// etcd's names of the alarms to ignore.
+    /// The alarms to ignore, by their etcd names.
     exclude: Vec<String>,
 }
 

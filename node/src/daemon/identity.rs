@@ -20,15 +20,16 @@ use crate::config::{ClusterState, Config};
 /// How long a join is retried.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How many times to probe a listed member that does not respond. The member may still be starting. It may also be busy
-/// in a running cluster, which this node must not create a second time.
+/// How many times to probe a listed member that does not respond. The member may still be starting. It may also be a
+/// busy member of a running cluster, and this node must not create that cluster a second time.
 const PROBE_ROUNDS: u32 = 2;
 
-/// How long to retry when the cluster still lists this node although its data directory is empty. An operator may be
-/// stopping, wiping and restarting all listed nodes in turn, and a node needs up to 15 seconds to stop.
+/// How long to retry if this node's data directory is empty but the cluster still lists the node as a member. An
+/// operator may be stopping, wiping and restarting all listed nodes in turn, and a node needs up to 15 seconds to stop.
 const FORMER_MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long to wait for a cluster that has stopped responding, and may be restarting, before creating a new cluster.
+/// How long to wait before creating a new cluster when an existing cluster has stopped responding, because that cluster
+/// may be restarting.
 const QUIET: Duration = Duration::from_secs(3);
 
 /// The subdirectory for the Raft log, snapshots and identity.
@@ -153,9 +154,9 @@ async fn listed(config: &Config) -> Result<Bootstrap, StartError> {
         .ok_or_else(|| StartError::NotListed { name: config.name.clone() })
 }
 
-/// Joins the running cluster of the other listed members. Returns `None` if this node must create the cluster. Each
-/// attempt probes the members again: their data may be wiped at any time, and they would then wait for this node to
-/// create the cluster with them.
+/// Joins the cluster that the other listed members are already running. Returns `None` if this node must create the
+/// cluster. Each attempt probes the members again, because their data may be wiped at any time. Members without data
+/// would wait for this node to create the cluster with them.
 async fn join_running_cluster(config: &Config, others: &[String]) -> Result<Option<Bootstrap>, StartError> {
     let applicant = applicant(config, true);
     let began = Instant::now();
@@ -178,7 +179,8 @@ async fn join_running_cluster(config: &Config, others: &[String]) -> Result<Opti
     }
 }
 
-/// Whether any of `urls` belongs to a running cluster. If so, the remaining listed members must join it.
+/// Whether any of `urls` belongs to a node of a running cluster. If so, the other members of the initial list must join
+/// that cluster.
 async fn any_is_running(urls: &[String]) -> bool {
     for _ in 0..PROBE_ROUNDS {
         let mut probes = JoinSet::new();

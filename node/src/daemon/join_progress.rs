@@ -21,8 +21,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// bounded, so it may never promote the learner.
 const VOTERS_ENOUGH: usize = 3;
 
-/// Waits until the node has caught up as a voter, or as a learner if there are enough voters. A node that founds a
-/// cluster also waits for the cluster's settings to be written.
+/// Waits until the node has caught up and become a voter. If the cluster already has enough voters, catching up as a
+/// learner suffices. A node that creates a cluster also waits for the cluster's settings to be written.
 pub(super) async fn settled(context: &Context, founds: bool) -> Result<(), SetupError> {
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     let mut logged = String::new();
@@ -47,7 +47,7 @@ pub(super) async fn settled(context: &Context, founds: bool) -> Result<(), Setup
     }
 }
 
-/// Describes the next missing step of joining, or returns an empty string.
+/// Describes what this node still needs in order to finish joining. Returns an empty string if nothing is missing.
 fn missing(status: &RaftStatus, context: &Context) -> String {
     let me = status.node_id;
     let members = context.raft.catalog().members;
@@ -56,7 +56,7 @@ fn missing(status: &RaftStatus, context: &Context) -> String {
     let what = if status.leader.is_none() {
         "no leader is known"
     } else if !members.contains_key(&me) {
-        "the log has not caught up"
+        "this node's Raft log has not caught up with the leader's"
     } else if status.voters.contains(&me) || (enough && status.learners.contains(&me)) {
         return String::new();
     } else {

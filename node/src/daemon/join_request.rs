@@ -13,7 +13,7 @@ use crate::config::Config;
 /// Initial and maximum delay between attempts.
 const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(3));
 
-/// Tries each URL until a member accepts or permanently rejects this node. Otherwise returns the last error.
+/// Tries each URL until a member accepts or permanently rejects this node. If no member does, returns the last error.
 pub(super) async fn request_join(urls: &[String], applicant: &Applicant) -> Result<JoinReply, JoinError> {
     let mut last = JoinError::Unreachable { url: "any member".into(), reason: "no other members are listed".into() };
     for url in urls {

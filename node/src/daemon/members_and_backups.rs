@@ -117,7 +117,7 @@ impl Keep for KeepService {
         let confirm = request.into_inner().confirm;
         let own = hex_id(context.raft.cluster_id());
         if !confirm.is_empty() && confirm != own {
-            return Err(Status::invalid_argument(format!("{confirm} is not this cluster's id, which is {own}")));
+            return Err(Status::invalid_argument(format!("wrong cluster id {confirm}: this cluster's id is {own}")));
         }
         if context.raft.barrier().await.is_ok() {
             let reason = "the cluster has a majority, so there is nothing to recover; remove a dead node with \

@@ -33,10 +33,10 @@ use crate::{config::Config, context::Context};
 
 /// Entries between snapshots (raft-store's default).
 const SNAPSHOT_EVERY_ENTRIES: u64 = 5_000;
-/// Maximum offset added to the snapshot interval, derived from the node id. It makes nodes snapshot at different times,
-/// so that the disk load or a failure during a snapshot does not hit all nodes at once.
+/// Maximum offset added to the snapshot interval. Each node derives its offset from its id, so nodes take snapshots at
+/// different times. The disk load or a failure during a snapshot then does not hit all nodes at once.
 const SNAPSHOTS_APART_ENTRIES: u64 = 2_500;
-/// Entries kept behind a snapshot for lagging followers (raft-store's default).
+/// The number of log entries before a snapshot that are kept for lagging followers (raft-store's default).
 const KEEP_ENTRIES: u64 = 2_000;
 
 /// The warning that a node without TLS logs at every start.
@@ -54,8 +54,8 @@ const PARTS_STOP: Duration = Duration::from_secs(4);
 /// How long the core tasks get to stop.
 const CORE_STOP: Duration = Duration::from_secs(1);
 
-/// Replaces `PARTS_STOP` and `CORE_STOP` after a connection handover, because listeners get no audio until the next
-/// process runs.
+/// The shutdown timeout that replaces `PARTS_STOP` and `CORE_STOP` after a connection handover. It is short because
+/// listeners get no audio until the next process runs.
 const HURRIED_STOP: Duration = Duration::from_millis(500);
 
 /// How long Raft gets to flush and close.
@@ -71,7 +71,7 @@ pub enum Start {
     Init,
     /// Join this host's cluster, without TLS.
     Join(String),
-    /// Join this host's cluster with a join token.
+    /// Join the cluster that the given host belongs to, using a join token.
     JoinByToken(String, JoinToken),
 }
 
@@ -85,10 +85,10 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts the node that is on disk, or that `--initial-cluster` lists.
+    /// Starts the node from its data on disk, or else as one of the members in `--initial-cluster`.
     ///
     /// # Errors
-    /// [`StartError`]; `NotInitialised` if neither exists.
+    /// [`StartError`]; `NotInitialised` if there is no data on disk and no `--initial-cluster`.
     pub async fn start(config: Config) -> Result<Self, StartError> {
         Self::start_as(config, Start::Existing).await
     }

@@ -1,4 +1,5 @@
-//! Decides when a node may be sent listeners: when it has caught up with the cluster, or has found that there is no majority.
+//! Decides when a node is ready for listeners. It is ready once it has caught up with the cluster, or has found that
+//! the cluster has no majority.
 
 use std::time::Duration;
 
@@ -9,12 +10,12 @@ use tokio::time::sleep;
 
 use crate::context::Context;
 
-/// First and longest wait between attempts to catch up.
+/// The initial and the maximum delay between attempts to catch up with the cluster.
 const RETRY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 /// How often a starting node checks whether it is isolated.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// Sets the node ready. An isolated node serves from its last known configuration (invariant 5).
+/// Marks the node as ready. An isolated node serves from its last known configuration (invariant 5).
 pub(super) async fn announce(context: Context) {
     let announce = async {
         let is_current = tokio::select! {
@@ -53,8 +54,8 @@ async fn isolated_with_configuration(context: &Context) {
     }
 }
 
-/// Whether the member list has this node's addresses. Until then, other nodes send no clients to this node. They also
-/// treat it as never started, so another machine could join under its id.
+/// Whether the member list contains this node's addresses. Until it does, other nodes send no clients to this node.
+/// They also assume that this node has never started, so another machine could join under its id.
 fn is_published(context: &Context, catalog: &Catalog) -> bool {
     context.config.client_urls.is_empty()
         || catalog.members.get(&context.raft.node_id()).is_some_and(|member| !member.client_urls.is_empty())

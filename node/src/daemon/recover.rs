@@ -18,9 +18,9 @@ use autoradio_store::{Consensus, Identity};
 use super::{Bootstrap, StartError, identity, removed};
 use crate::config::Config;
 
-/// The staging directory while the new node is being built.
+/// The staging directory in which recovery builds the new node's data.
 const STAGING_DIR: &str = "reborn.making";
-/// The staging directory once the new node is complete.
+/// The name to which the staging directory is renamed once the new node is complete.
 const COMMITTED_DIR: &str = "reborn";
 
 /// A cluster created from existing state.
@@ -49,7 +49,7 @@ pub(super) fn make(config: &Config, state: Machine) -> Result<(NewCluster, Optio
     Ok((made, put_in_place(config)?))
 }
 
-/// Builds the new node in the staging directory and commits it.
+/// Builds the new node's data in the staging directory, and commits it by renaming that directory.
 fn stage(config: &Config, state: Machine) -> Result<NewCluster, StartError> {
     let (making, io) = (config.data_dir.join(STAGING_DIR), failed(&config.data_dir));
     clear(&making).and_then(|()| clear(&config.data_dir.join(COMMITTED_DIR))).map_err(&io)?;
@@ -75,8 +75,9 @@ fn sync(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
-/// Moves a committed new node into place, and returns where any previous data was moved. Safe to repeat after a crash.
-/// Does nothing if there is no new node. Blocks.
+/// Moves the data of a newly created node from its staging folder into place. Returns the path to which any previous
+/// data was moved. Does nothing if no new data has been committed. This function blocks, and is safe to repeat after a
+/// crash.
 pub(super) fn put_in_place(config: &Config) -> Result<Option<PathBuf>, StartError> {
     let (made, io) = (config.data_dir.join(COMMITTED_DIR), failed(&config.data_dir));
     let (new, own) = (made.join("raft"), identity::raft_dir(config));

@@ -126,8 +126,9 @@ impl RequestInfo<'_> {
         }
     }
 
-    /// Whether the request could come from a DNS rebinding attack, which would let a page read the response. TLS rules
-    /// that out (the certificate would not match), and so does HTTP/2 without TLS (browsers do not use it).
+    /// Whether the request could come from a DNS rebinding attack, in which a web page could read the response. The
+    /// attack is impossible over TLS, because the certificate would not match. It is also impossible over HTTP/2
+    /// without TLS, which browsers do not use.
     fn may_be_rebinding(&self) -> bool {
         let is_browser =
             self.headers.contains_key(ACCEPT_LANGUAGE) || self.header(USER_AGENT.as_str()).starts_with("Mozilla/");

@@ -15,10 +15,10 @@ use tokio::time::{Instant, sleep, timeout};
 const KEY: Bytes = Bytes::from_static(autoradio_placement::takeover::RESTART_KEY);
 /// Lifetime of the lock's lease. It limits how long a node that never comes back can block other restarts.
 const TTL_S: i64 = 120;
-/// How long to wait for the lock. Fifty nodes take a few seconds each.
+/// How long to wait for the restart lock. Up to fifty nodes may hold it in turn, for a few seconds each.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
-/// How long to wait for a majority, which the lock needs. This outlasts an election, and also the restart of the other
-/// voter in a two-voter cluster.
+/// How long to wait for a majority, without which the lock cannot be taken. This is longer than an election, and longer
+/// than a restart of the other voter in a two-voter cluster.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for one attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);

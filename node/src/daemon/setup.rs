@@ -14,7 +14,8 @@ pub(super) struct SetupService {
 }
 
 impl SetupService {
-    /// Runs in its own task, so that a client that disconnects cannot leave a half-created node.
+    /// Creates and starts the node. The work runs in its own task, so that a client that disconnects cannot leave a
+    /// half-created node.
     async fn set_up(&self, start: Start, values: Vec<SettingValue>) -> Result<Response<SetupReply>, Status> {
         let checked = |SettingValue { name, value }| {
             let setting = Setting::from_name(&name)?;

@@ -21,7 +21,8 @@ const MODE: u32 = 0o660;
 /// Socket mode that gives access to the owner only.
 const MODE_OWNER_ONLY: u32 = 0o600;
 
-/// How long to wait for a stale socket. A killed daemon's socket accepts connections until the kernel has closed it.
+/// How long to wait for a stale socket to stop accepting connections. A killed daemon's socket accepts connections
+/// until the kernel has closed it.
 const STALE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -41,8 +41,9 @@ pub(super) async fn watch(context: Context, record: Bootstrap) {
                 let (own, data_dir) = (hex_id(record.identity.cluster_id), context.config.data_dir.display());
                 tracing::error!(
                     "{} at {} belongs to another cluster ({}); this node created its own cluster {own} from \
-                    --initial-cluster, which has no majority. To join the other cluster: stop this node, empty {data_dir}, add it \
-                     there with etcdctl member add, and start it with ETCD_INITIAL_CLUSTER_STATE=existing",
+                     --initial-cluster, and that cluster has no majority. To join the other cluster: stop this \
+                     node, empty {data_dir}, run etcdctl member add on the other cluster, and start this node \
+                     with ETCD_INITIAL_CLUSTER_STATE=existing",
                     other.name,
                     other.peer_url,
                     status.message()

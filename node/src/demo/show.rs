@@ -226,7 +226,7 @@ impl Demo {
         let mut table = Table::default();
         for (index, member) in self.members.iter().enumerate() {
             let state = match member.context() {
-                None => "dead (r starts it again)".to_owned(),
+                None => "dead (press r to restart)".to_owned(),
                 Some(context) => {
                     let view = context.view.now();
                     let role = if view.leader == Some(view.me) { "leader" } else { "running" };

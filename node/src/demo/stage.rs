@@ -62,7 +62,7 @@ pub(super) async fn check_ports() -> Result<(), DemoError> {
     Ok(())
 }
 
-/// Avoids a plain drop of the node's runtime, which blocks and is not allowed inside an async task.
+/// Kills the node. Simply dropping its runtime would block, which is not allowed inside an async task.
 impl Drop for DemoNode {
     fn drop(&mut self) {
         self.kill();

@@ -7,8 +7,8 @@ use super::old_targets;
 /// Dependencies that log only warnings and errors by default.
 const QUIET: [&str; 4] = ["h2", "hyper", "tonic", "tower"];
 
-/// openraft reports an unreachable node several times per second, so it logs only when debugging.
-/// `autoradio_placement::cluster_log` reports such changes once.
+/// The log level for openraft, which is silenced unless debugging is on because it reports an unreachable node several
+/// times per second. `autoradio_placement::cluster_log` logs each change in reachability once instead.
 fn openraft(spec: &str) -> LevelFilter {
     match level(spec) {
         Some(LevelFilter::DEBUG) => LevelFilter::WARN,

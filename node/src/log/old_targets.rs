@@ -52,7 +52,8 @@ const MOVES: &[(&str, &str)] = &[
     ("autoradio_process", "autoradio_runtime"),
 ];
 
-/// Adds a current name for each old name in `targets`. An entry that already has that current name takes precedence.
+/// For each old module name in `targets`, adds an entry under the module's current name. An existing entry for the
+/// current name takes precedence.
 pub(super) fn with_aliases(targets: Targets) -> Targets {
     let is_old = |module: &str| MOVES.iter().any(|(from, _)| module.starts_with(crate_of(from)));
     let old: Vec<_> = targets.iter().filter(|(module, _)| is_old(module)).collect();

@@ -1,5 +1,6 @@
-//! Applies configuration written after installation, without a restart. `/etc/default/etcd` starts the cluster and
-//! `DOMAIN=` sets its first domain, in either order. Also reports the mistakes in the files.
+//! Applies configuration that is written after installation, without a restart. Writing `/etc/default/etcd` starts the
+//! cluster, and setting `DOMAIN=` gives the cluster its first domain. The two steps may happen in either order. This
+//! module also reports mistakes in the configuration files.
 
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ const RETRY_MAX: Duration = Duration::from_secs(30);
 pub(super) enum Mode {
     /// Only reports the mistakes in the files.
     Report,
-    /// Reports the mistakes, starts the cluster and sets its first domain.
+    /// Reports the mistakes in the configuration files, starts the cluster and sets its initial domain.
     Apply,
 }
 

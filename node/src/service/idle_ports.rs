@@ -1,5 +1,5 @@
-//! Closes connections to systemd's sockets while no node is running. The sockets stay open without a node, and an
-//! encoder that is left waiting does not try the next node.
+//! Closes connections to systemd's sockets while no node is running. systemd keeps the sockets open even then, so an
+//! encoder would otherwise keep waiting instead of trying the next node.
 
 use std::net::SocketAddr;
 

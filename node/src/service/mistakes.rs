@@ -2,7 +2,8 @@
 
 use autoradio_stream::problems::{Problem, Problems};
 
-/// Maximum number of mistakes shown, because the load report goes to every node each second.
+/// Maximum number of configuration mistakes shown. It is small because the mistakes are part of the load report, which
+/// goes to every node each second.
 const SHOWN_MAX: usize = 5;
 
 /// The current configuration mistakes, and the guards that keep them visible in `radioctl status`.
@@ -18,7 +19,8 @@ impl Mistakes {
         *self = Self { texts, shown: Vec::new() };
     }
 
-    /// Shows the mistakes that are not shown yet. `problems` is `None` while the daemon has no running node.
+    /// Reports the configuration mistakes as problems in the node's status, unless they are reported already.
+    /// `problems` is `None` while the daemon has no running node.
     pub(super) fn show(&mut self, problems: Option<&Problems>) {
         let Some(problems) = problems else { return self.shown.clear() };
         if !self.shown.is_empty() {

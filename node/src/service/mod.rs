@@ -1,4 +1,4 @@
-//! What `autoradio-node run` does as a system service: it reports its status and applies new configuration files.
+//! The system service features of `autoradio-node run`: reporting its status and applying changed configuration files.
 
 mod files;
 mod idle_ports;
@@ -14,7 +14,7 @@ use crate::daemon::Daemon;
 /// The service's `StateDirectory=`.
 const DATA_DIR: &str = "/var/lib/autoradio";
 
-/// Starts the tasks, which end with the daemon.
+/// Starts the service's background tasks. They run until the daemon stops.
 pub(crate) fn start(daemon: &Daemon) {
     daemon.supervisor().supervise("service tasks", daemon.clone(), |daemon, stop| {
         Box::pin(async move {
@@ -30,7 +30,8 @@ pub(crate) fn start(daemon: &Daemon) {
     });
 }
 
-/// Starts only the task that reports mistakes in the files, for a daemon that `init` or `join` started.
+/// Starts only the task that reports mistakes in the configuration files. Used when the daemon was started by `init` or
+/// `join`.
 pub(crate) fn report_mistakes(daemon: &Daemon) {
     daemon.supervisor().supervise("configuration check", daemon.clone(), |daemon, stop| {
         Box::pin(async move {
@@ -45,7 +46,8 @@ pub(crate) fn refuse_root(data_dir: &Path) -> anyhow::Result<()> {
     let is_the_services = data_dir == Path::new(DATA_DIR) && data_dir.metadata().is_ok_and(|dir| dir.uid() != 0);
     anyhow::ensure!(
         !(is_the_services && rustix::process::geteuid().is_root()),
-        "{DATA_DIR} belongs to the service, which cannot read files created by root. First run: systemctl start autoradio-node"
+        "{DATA_DIR} belongs to the systemd service, which cannot read files created by root. Start the service \
+         first: systemctl start autoradio-node"
     );
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Updates the status line of `systemctl status`, and warns when a limit turns listeners away.
+//! Updates the status line of `systemctl status`, and warns when listeners are rejected because of a limit.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,8 @@ use crate::{
 
 /// How often the status line is updated. Load reports have the same interval.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Minimum time between warnings. A node at its limit alternates between full and not full.
+/// Minimum time between warnings. Without it, a node at its capacity limit would warn repeatedly as it alternates
+/// between full and not full.
 const WARN_EVERY: Duration = Duration::from_secs(300);
 
 /// The status of a daemon that is not a cluster member: the next command to run, and any port conflicts.

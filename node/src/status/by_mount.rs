@@ -1,4 +1,5 @@
-//! A metric with one value per mount. Unlike a `Family`, it needs no allocation and no hashing for each of thousands of mounts.
+//! A metric with one value per mount. Unlike a `Family`, it does not allocate or hash per mount, which matters with
+//! thousands of mounts.
 
 use std::fmt;
 
@@ -8,7 +9,7 @@ use prometheus_client::{
     metrics::{MetricType, TypedMetric},
 };
 
-/// Values in the order in which they were added.
+/// Metric values by mount, in the order in which they were added.
 #[derive(Debug)]
 pub(super) struct ByMount<M>(Vec<(MountName, M)>);
 

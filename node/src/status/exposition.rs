@@ -1,5 +1,5 @@
-//! Parses this node's own `/metrics`. statsd and `docs/reference/metrics.md` are derived from it, so each metric is defined once.
-//! No IO.
+//! Parses this node's own `/metrics` page. The statsd output and `docs/reference/metrics.md` are derived from that
+//! page, so each metric is defined only once. This module does no IO.
 
 /// A metric, with its values.
 #[derive(Debug, Default)]

@@ -14,8 +14,8 @@ fn complaint(ctx: &Context) -> String {
     outdated.or_else(|| ctx.config.places.shortage_warning()).unwrap_or_default()
 }
 
-/// Builds this node's report, including its state of each mount. Each call uses the next sequence number, so only one
-/// task may call it.
+/// Builds this node's load report, including the state of each mount on this node. Each call uses the next sequence
+/// number, so only one task may call this function.
 #[must_use]
 pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load {
     ctx.http.logs.shows().add_listener_peaks(&mut mounts);

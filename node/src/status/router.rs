@@ -26,7 +26,7 @@ use crate::{context::Context, metrics::Metrics};
 pub(super) struct MetricsPage {
     view: ViewHandle,
     metrics: Arc<Metrics>,
-    /// `None` in tests of the pages alone.
+    /// `None` in tests that render the pages without a Raft node.
     raft: Option<RaftHandle>,
     by_label: ByLabel,
 }

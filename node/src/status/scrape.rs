@@ -42,7 +42,7 @@ pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option
     }
     let own = view.loads.get(&view.me).map(|report| report.load.clone()).unwrap_or_default();
     gauge("icecast_up", "Whether the local Icecast runs", u64::from(own.icecast == "running"));
-    gauge("dns_up", "Whether DNS is answered on all addresses", u64::from(own.dns == DNS_SERVING));
+    gauge("dns_up", "Whether this node serves DNS on all of its DNS addresses", u64::from(own.dns == DNS_SERVING));
     gauge(
         "https_certificate_expiry_seconds",
         "Expiry of the HTTPS certificate as Unix time; 0 if there is none",
@@ -96,12 +96,12 @@ impl ByLabel {
 fn store(gauge: &mut impl FnMut(&str, &str, u64), raft: &RaftHandle) {
     let (status, space, size) = (raft.status(), raft.space(), raft.read(|machine| machine.size()));
     gauge("raft_term", "The current Raft term", status.term);
-    gauge("raft_last_log_index", "The last entry in the log", status.last_log_index);
-    gauge("raft_applied_index", "The last entry applied", status.applied_index);
+    gauge("raft_last_log_index", "Index of the last entry in the Raft log", status.last_log_index);
+    gauge("raft_applied_index", "Index of the last applied Raft entry", status.applied_index);
     gauge("raft_leader", "Whether this node is the leader", u64::from(status.role == Role::Leader));
     gauge("raft_has_leader", "Whether a leader is known", u64::from(status.leader.is_some()));
     gauge("raft_proposals_pending", "Proposals in flight", raft.proposals().pending());
-    gauge("store_size_bytes", "The store's size, with its history", size.bytes);
+    gauge("store_size_bytes", "Size of the store, including old revisions", size.bytes);
     gauge("store_disk_available_bytes", "Free space on the store's disk", space.available_bytes);
     gauge("store_disk_needed_bytes", "Free space required to accept writes", space.needed_bytes);
     gauge("store_disk_full", "Whether writes are rejected because the disk is full", u64::from(space.full));
@@ -132,11 +132,11 @@ fn nodes(registry: &mut Registry, view: &ClusterView) {
             }
         }
     }
-    registry.register("node_up", "Whether this node receives a node's reports", up);
+    registry.register("node_up", "Whether this node receives load reports from the given node", up);
     registry.register("node_fit", "Whether a node gets new listeners", fit);
     registry.register("node_reached", "Whether this node can connect to a node's peer port", reached);
-    registry.register("node_listeners", "Listeners of a node, as last reported", listeners);
-    registry.register("node_needed_bytes_per_second", "Bandwidth that counts against a node's --bwlimit", needed);
+    registry.register("node_listeners", "Number of listeners that a node last reported", listeners);
+    registry.register("node_needed_bytes_per_second", "Bandwidth in use that counts toward a node's --bwlimit", needed);
     registry.register("node_sent_bytes_per_second", "Rate at which a node sends to listeners", sent);
 }
 
@@ -152,7 +152,11 @@ fn links(registry: &mut Registry, view: &ClusterView) {
     }
     registry.register("node_round_trip_milliseconds", "Round-trip time between this node and another", round_trip);
     registry.register("node_packet_loss_ppm", "Packets lost per million between this node and another", loss);
-    registry.register("node_replication_lag_milliseconds", "How far a node's slowest copy of a mount is behind", lag);
+    registry.register(
+        "node_replication_lag_milliseconds",
+        "Replication lag of the mount that is furthest behind on a node",
+        lag,
+    );
 }
 
 fn mounts(registry: &mut Registry, view: &ClusterView, names: &[&MountName]) {
@@ -171,7 +175,11 @@ fn mounts(registry: &mut Registry, view: &ClusterView, names: &[&MountName]) {
     registry.register("mount_listeners", "Listeners of a mount on this node", listeners);
     registry.register("mount_live", "Whether this node is receiving a mount's frames", live);
     registry.register("mount_bitrate_bits_per_second", "A mount's bit rate, as measured on this node", bitrate);
-    registry.register("mount_source_up", "Whether a mount has a source on any node; fallbacks do not count", source);
+    registry.register(
+        "mount_source_up",
+        "Whether a mount has a source on any node; fallbacks do not count as sources",
+        source,
+    );
     registry.register("mount_epoch", "Epoch of a mount's newest frame on this node", epoch);
 }
 
@@ -190,7 +198,7 @@ fn playing(registry: &mut Registry, view: &ClusterView, names: &[&MountName]) {
     registry.register("mount_playing", help, kinds);
     registry.register(
         "mount_playing_since_seconds",
-        "Unix time of the last change of mount_playing; 0 if unknown",
+        "Unix time at which the metric mount_playing last changed; 0 if unknown",
         times,
     );
     registry.register("relays_failing", "Relayed mounts whose URLs all fail", ConstGauge::new(number(failing as u64)));
@@ -212,10 +220,15 @@ fn logs(registry: &mut Registry, view: &ClusterView, names: &[&MountName], mount
         gaps.add(name, ConstCounter::new(live.map_or(0, |live| u64::from(live.gaps()))));
     }
     registry.register("fabric_lag_frames", "Frames by which this node's copy of a mount is behind the origin", lag);
-    registry.register("mount_gaps", "Times that a mount lost frames or resumed after two seconds without any", gaps);
+    registry.register(
+        "mount_gaps",
+        "Times that a mount lost frames, or resumed after two seconds without frames",
+        gaps,
+    );
 }
 
-/// The cluster health that `radioctl status` shows. It scans every mount, so it is cached too.
+/// Registers the cluster health that `radioctl status` shows. Computing it scans every mount, so these metrics are
+/// cached too.
 fn cluster_health(registry: &mut Registry, view: &ClusterView) {
     let health = health(view);
     let gauge = |count: usize| ConstGauge::new(number(count as u64));

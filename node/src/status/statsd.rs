@@ -63,7 +63,7 @@ async fn run(context: &Context, address: &str) {
 /// preferred, because most collectors listen only on IPv4, even on `localhost`.
 fn connect(address: &str, node: &str) -> MetricResult<StatsdClient> {
     let to = address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6);
-    let to = to.ok_or_else(|| io::Error::other("the name has no address"))?;
+    let to = to.ok_or_else(|| io::Error::other("the statsd host name does not resolve to any address"))?;
     let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0))?;
     socket.set_write_timeout(Some(SEND_TIMEOUT))?;

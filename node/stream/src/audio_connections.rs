@@ -44,8 +44,8 @@ pub(crate) struct ConnectionShare {
     bits_per_s: u64,
 }
 
-/// The bit rate that one connection from `node` may carry. Uses the packet loss towards this node, which `node`
-/// measures.
+/// The bit rate that one connection from `node` may carry. It depends on the packet loss from `node` to this node, as
+/// measured by `node`.
 fn budget(view: &ClusterView, node: NodeId) -> u64 {
     let loss_ppm = link::reported(view, node, view.me).map_or(0, |link| link.loss_ppm);
     audio_budget::budget_bits_per_s(link::round_trip(view, node), loss_ppm)

@@ -1,4 +1,4 @@
-//! The periodic task that seals new frames into chunks for listeners, and removes unused mount logs.
+//! The periodic task that groups new frames into chunks for listeners, and removes unused mount logs.
 
 use std::{
     collections::BTreeMap,
@@ -14,24 +14,26 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// Interval between writes to listeners. Players with the default burst tolerate it (`docs/benchmarks.md`).
+/// Interval between writes to listeners. With the default burst, players buffer enough audio to cover this interval
+/// (`docs/benchmarks.md`).
 const SEAL_INTERVAL: Duration = Duration::from_secs(1);
-/// Mounts are sealed on different ticks, so that a node does not write to all its listeners at once.
+/// The period of the timer that turns new frames into chunks. Mounts are spread over different ticks, so that a node
+/// does not write to all its listeners at once.
 pub(super) const TICK: Duration = Duration::from_millis(125);
 /// How long an unused log is kept after the mount's hold time has passed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// When a mount is next due to be sealed.
+/// When a mount's new frames are next due to be grouped into a chunk for listeners.
 struct SealSchedule {
     at: Instant,
-    /// The newest frame at the last seal.
+    /// The position of the newest frame when a chunk was last sealed for sending to listeners.
     newest: Option<Position>,
-    /// Whether the last seal found no new frame. Listeners' buffers are draining then, so the next frame is sealed at
-    /// once.
+    /// Whether there was no new frame when the last chunk was due. Listeners' buffers are then draining, so the next
+    /// frame is sealed into a chunk as soon as it arrives.
     is_starved: bool,
 }
 
-/// Seals chunks and removes unused logs until `stop` is cancelled.
+/// Completes the chunks of audio that are sent to listeners, and removes unused logs. Runs until `stop` is cancelled.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     let mut due: BTreeMap<MountName, SealSchedule> = BTreeMap::new();
     let mut tick = aligned::interval(TICK);

@@ -13,7 +13,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// How often mounts are checked. It is short compared with the several seconds after which a mount counts as starved.
+/// How often mounts are checked. It is much shorter than the several seconds without audio after which a mount counts
+/// as starved.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until `stop` is cancelled. Mounts are checked only while the node has no majority.
@@ -31,7 +32,8 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     }
 }
 
-/// Returns the starved mounts. Also updates `wanted_since`, the time since which each mount has had listeners.
+/// Returns the mounts that receive no audio while this node has no majority. Also updates `wanted_since`, the time
+/// since which each mount has had listeners.
 fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now: Duration) -> BTreeSet<MountName> {
     let (view, stored, logs) = (ctx.view.now(), ctx.raft.claims().stored(), ctx.logs.all());
     let since = |name: MountName| (name.clone(), wanted_since.get(&name).copied().unwrap_or(now));

@@ -42,12 +42,12 @@ impl Metrics {
             ("received_bytes", "Bytes received from sources", &self.received_bytes_total),
             (
                 "splices_continued",
-                "Changes of a mount's source or origin that continued the stream without new headers",
+                "Number of times that a mount's source or origin changed and its stream continued without new headers",
                 &self.splices_continued_total,
             ),
             (
                 "splices_new_chain",
-                "Changes of a mount's source or origin that restarted the stream with a new codec setup",
+                "Times that a stream restarted with new codec parameters after the mount's source or origin changed",
                 &self.splices_new_chain_total,
             ),
             ("frames_lost", "Frames skipped because no node still had them", &self.frames_lost_total),

@@ -21,7 +21,8 @@ impl Context {
         known()
     }
 
-    /// Waits briefly until this node has applied all committed changes. Without a majority it keeps its last known state.
+    /// Waits briefly for this node to apply all committed changes. Without a majority, the node keeps its last known
+    /// state.
     pub async fn catch_up(&self) {
         if !self.logs.isolation().is_isolated() {
             let _caught_up = timeout(self.peers.consensus_timeout(CATCH_UP_TIMEOUT), self.raft.barrier()).await;

@@ -39,7 +39,8 @@ impl Problems {
     }
 }
 
-/// Cleared problems are removed only when the list would have to grow, so that adding one takes constant time on average.
+/// Adds a problem to the list. Cleared problems are removed only when the list would have to grow, so that an addition
+/// takes constant time on average.
 fn add(list: &mut Vec<Weak<str>>, message: &Arc<str>) {
     if list.len() == list.capacity() {
         list.retain(|shown| shown.strong_count() > 0);

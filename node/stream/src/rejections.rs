@@ -13,13 +13,13 @@ use autoradio_placement::rejected_sources::RejectedSource;
 
 /// How long `radioctl status` shows a rejection. An operator needs time to check why an encoder cannot connect.
 const TTL: Duration = Duration::from_secs(300);
-/// The maximum number of rejections that a node keeps. They are in its load report, which goes to every node each
-/// second.
+/// The maximum number of rejections that a node keeps. The number is small because they are part of the load report,
+/// which goes to every node each second.
 const ENTRIES_MAX: usize = 16;
 /// The number of rejections that one address may keep when the table is full, so that one client cannot displace the
 /// rejections of other clients.
 const ENTRIES_PER_CLIENT_MAX: usize = 4;
-/// The maximum lengths of a path and of a reason.
+/// The maximum length of a rejected request's path. The next constant limits the length of the reason.
 const TARGET_BYTES_MAX: usize = 100;
 const REASON_BYTES_MAX: usize = 250;
 /// Repeats of a rejection are logged as one line per interval.
@@ -29,8 +29,8 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 const LOGGED_MAX: u32 = 60;
 /// How long a client may take to repeat a request with its password. libshout always tries without one first.
 const CHALLENGE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The maximum number of clients that are tracked while they may still repeat a request with a password. Further
-/// requests without a password are not recorded.
+/// The maximum number of tracked clients that sent no password and may still retry with one. Above this limit, requests
+/// without a password are not recorded.
 const CHALLENGES_MAX: usize = 64;
 const NO_CREDENTIALS: &str = "the encoder sent no user name and password";
 
@@ -66,7 +66,7 @@ impl Rejections {
         let (lines, omitted) = self.table().poll(is_on_air, Instant::now());
         lines.iter().for_each(log);
         if omitted > 0 {
-            tracing::info!(count = omitted, "more sources were refused than the log shows");
+            tracing::info!(count = omitted, "more sources were refused, but they are not logged individually");
         }
     }
 
@@ -130,7 +130,7 @@ struct Table {
     challenges: Vec<Challenge>,
     /// When the current log interval began, and how many new rejections it has logged.
     interval: Option<(Instant, u32)>,
-    /// The rejections that were dropped before a log line counted them.
+    /// The number of rejections that were dropped from the table before they were counted in a log line.
     omitted: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Updates this node's record of each mount's show from claims and load reports.
+//! Updates this node's record of each mount's current broadcast (its "show"), using claims and load reports.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::context::Context;
 /// How often the shows are updated. It matches the interval of load reports.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until `stop` is cancelled.
+/// Keeps this node's record of each mount's show up to date, until `stop` is cancelled.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     let (shows, mut catalogs, mut polls) =
         (ctx.logs.shows(), ctx.raft.watch_catalog(), aligned::interval(POLL_INTERVAL));

@@ -178,7 +178,7 @@ async fn non_voter_gets_neither_the_ca_key_nor_another_nodes_certificate() {
         key_proof: sign_key(&key, &proof).unwrap().into(),
     };
     let certify = peer.certify(for_another).await.unwrap_err();
-    assert!(certify.code() == Code::PermissionDenied && certify.message().contains("has started"), "{certify}");
+    assert!(certify.code() == Code::PermissionDenied && certify.message().contains("has already started"), "{certify}");
     // A removed member still has its certificate, but all its requests are rejected. That includes requesting a
     // certificate for a member that has not started yet.
     let add = MemberAdd { peer_urls: vec!["https://127.0.0.1:8".into()], ..MemberAdd::default() };

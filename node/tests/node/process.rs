@@ -226,7 +226,7 @@ fn file_from_another_editor_applies_and_its_typo_is_reported_until_corrected() {
     fs::write(&path, [start, &b"AUTORADIO_BWLIMT=400\r\n"[..]].concat()).unwrap();
     let export = format!("export AUTORADIO_ENVIRONMENT_FILES={}", path.display());
     let daemon = Daemon::start_after(&export, Stdio::null(), fs::File::create(&log).unwrap());
-    let expected = "default:2: AUTORADIO_BWLIMT is ignored, because there is no such option; the nearest name is AUTORADIO_BWLIMIT";
+    let expected = "default:2: AUTORADIO_BWLIMT is ignored, because there is no such option; the closest match is AUTORADIO_BWLIMIT";
     wait("the status shows the typo", || daemon.get("/status.json").filter(|status| status.contains(expected)));
     let is_logged = |line: &str| line.starts_with('{') && line.contains(expected);
     wait("it is logged as JSON", || fs::read_to_string(&log).unwrap().lines().any(is_logged).then_some(()));

@@ -68,11 +68,12 @@ impl TextFile {
         Self::decode_as(bytes, unicode_encoding(bytes).unwrap_or(UTF_8))
     }
 
-    /// Decodes a file whose first line declares the encoding `label`, as XML does. A byte order mark, UTF-16 and valid
-    /// UTF-8 take precedence, because editors convert a file without updating its declaration.
+    /// Decodes a file whose first line declares the encoding `label`, as in XML. The declaration is ignored if the file
+    /// has a byte order mark, is UTF-16 or is valid UTF-8, because editors convert files without updating their
+    /// declarations.
     ///
     /// # Errors
-    /// The file needs the declared encoding, and `label` is not a known one.
+    /// The declared encoding is needed, but `label` names no known encoding.
     pub fn decode_declared(bytes: &[u8], label: &str) -> Result<Self, LineError> {
         let unicode = Self::decode(bytes);
         if !unicode.is_damaged || unicode_encoding(bytes).is_some() {

@@ -11,7 +11,7 @@ use serde_json::Value;
 #[cfg(test)]
 mod tests;
 
-/// Replaces a secret value.
+/// The placeholder that is shown instead of a secret value.
 pub const HIDDEN: &str = "(hidden)";
 /// Replaces a secret part of a URL.
 const MARK: &str = "…";
@@ -67,8 +67,8 @@ fn is_host(authority: &str) -> bool {
     !authority.contains('@') && after_ipv6.split_once(':').is_none_or(|(_, port)| is_port(port))
 }
 
-/// Whether `text` is a host followed by a path, so that an `@` after it is part of the path. Otherwise the `@` ends the
-/// credentials, which may contain an unescaped `/`.
+/// Whether `text` is a host followed by a path. If so, an `@` after `text` is part of the path. If not, that `@` marks
+/// the end of the credentials, which may contain an unescaped `/`.
 fn is_host_and_path(text: &str) -> bool {
     text.contains('/') && !text.contains("://") && is_host(authority(text))
 }

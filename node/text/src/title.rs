@@ -11,7 +11,7 @@ mod tests;
 
 /// Separates the text from the URL in the encoded form (ASCII's unit separator).
 const SEPARATOR: char = '\u{1f}';
-/// Replaces a quote that a player would take for the start or end of an ICY field.
+/// The replacement for a quote character that a player would mistake for the start or end of an ICY field.
 const APOSTROPHE: char = '\u{2019}';
 
 /// A song title with an optional URL (ICY's `StreamUrl`). Cheap to clone.

@@ -18,7 +18,8 @@ pub(super) enum ThreadState {
     Sleeping,
     /// Running, or waiting for a CPU.
     Running,
-    /// Waiting for a disk, or stopped. This state may be temporary, and exiting the process would not help.
+    /// The thread is waiting for disk I/O or has been stopped. This state may be temporary, and exiting the process
+    /// would not help.
     Suspended,
 }
 
@@ -91,8 +92,8 @@ impl FreezeDetector {
         let found = |is_it: &dyn Fn(&Worker) -> bool| self.workers.iter().position(is_it);
         if let Some(number) = found(&|worker| worker.waited >= self.frozen) {
             return Verdict::Frozen(format!(
-                "is frozen: thread {number} of its runtime is blocked inside a task, on a lock that is never released or \
-                an event that never happens"
+                "is frozen: thread {number} of its runtime is blocked inside a task, waiting for a lock that is \
+                 never released or an event that never happens"
             ));
         }
         if let Some(number) = found(&|worker| worker.computed >= self.computing) {
@@ -101,7 +102,7 @@ impl FreezeDetector {
             ));
         }
         if self.missed_beats >= self.frozen {
-            return Verdict::Frozen("is frozen: its runtime runs no tasks".into());
+            return Verdict::Frozen("is frozen: its async runtime has stopped running tasks".into());
         }
         let late = self.missed_beats > 1 || found(&|worker| worker.waited > 1).is_some();
         if late { Verdict::Late } else { Verdict::Healthy }

@@ -99,8 +99,8 @@ async fn beat(beats: Arc<AtomicU64>) {
     }
 }
 
-/// The state of the watchdog thread. The thread blocks only on its own timer, because anything else may be stuck,
-/// including the log.
+/// The state of the watchdog thread. This thread waits only for its own timer, because anything else may be stuck, even
+/// logging.
 struct Watchdog {
     beats: Arc<AtomicU64>,
     runtime: RuntimeMetrics,

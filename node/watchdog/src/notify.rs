@@ -21,7 +21,8 @@ use sd_notify::NotifyState;
 
 /// Timeout for sending a descriptor to systemd.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Extra stop time requested while a restart waits: enough for the next attempt, the handover and the shutdown.
+/// The extra time to stop that is requested from systemd while a restart is waiting. It is enough for the next attempt,
+/// the handover and the shutdown.
 const MORE_TIME_US: u32 = 40_000_000;
 
 /// Reports that the daemon has started, even if it is only waiting for `init` or `join`.

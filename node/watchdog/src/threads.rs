@@ -25,7 +25,7 @@ pub(super) struct Threads(Arc<Mutex<BTreeMap<usize, String>>>);
 static MOVES: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The worker index that this thread last registered, and [`MOVES`] at that time.
+    /// The worker index under which this thread last registered, and the value of [`MOVES`] at that time.
     static REGISTERED: Cell<Option<(usize, u64)>> = const { Cell::new(None) };
 }
 
@@ -45,8 +45,8 @@ impl Threads {
         }
     }
 
-    /// Returns the kernel state of a worker's thread. The thread is known only after the worker has parked once. Until
-    /// then, the most active state among the unregistered threads is returned.
+    /// Returns the kernel state of a worker's thread. A worker registers its thread when it first parks. For a worker
+    /// that has not parked yet, returns the most active state among all unregistered threads.
     pub(super) fn doing(&self, number: usize) -> ThreadState {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let states = match known.get(&number) {

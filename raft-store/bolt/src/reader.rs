@@ -52,7 +52,7 @@ pub struct Bucket<'a> {
 
 #[derive(Clone, Copy, Debug)]
 struct Page<'a> {
-    /// Used only in error messages.
+    /// The page number, used only in error messages.
     number: u64,
     bytes: &'a [u8],
     is_leaf: bool,

@@ -132,7 +132,7 @@ impl Auth {
         &self.state
     }
 
-    /// The key ranges that a user's roles allow the user to write, or to read if `write` is false.
+    /// The key ranges that the user's roles grant access to: write access if `write` is true, read access otherwise.
     fn allowed(&self, user: &User, write: bool) -> Vec<Cow<'_, Ranges>> {
         if self.rules == Rules::FirstRelease {
             let permissions = user.roles.iter().filter_map(|role| self.state.roles.get(role)).flatten();

@@ -41,7 +41,7 @@ impl Budget {
         Ok(())
     }
 
-    /// Charges for one pair in the response.
+    /// Deducts one key-value pair from the response's budget.
     pub(crate) fn charge_response(&mut self, key: &Bytes, value: &Bytes) -> Result<(), Refusal> {
         let bytes = PAIR_BYTES.saturating_add(key.len()).saturating_add(value.len());
         self.bytes = self.bytes.checked_sub(bytes).ok_or(Refusal::AnswerTooLarge)?;

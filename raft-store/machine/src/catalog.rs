@@ -46,7 +46,8 @@ pub struct Catalog {
 /// A node's claim to be a mount's origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
-    /// The fencing number: [`Origin::epoch`], or else the mod revision of the key.
+    /// The claim's fencing number. It is [`Origin::epoch`] if that is set, and otherwise the mod revision of the
+    /// claim's key.
     pub epoch: u64,
     /// The holder of the claim.
     pub origin: Arc<Origin>,

@@ -9,8 +9,8 @@ use crate::{Command, Rules};
 
 /// The format of commands that this program writes, and the newest that it reads.
 const FORMAT: u8 = 1;
-/// The format byte that marks a command as committed by the first release. No command is proposed with this byte. The
-/// value is far from [`FORMAT`], so that later formats can count up.
+/// The format byte that marks a command as committed by the first release. No command is ever proposed with this byte.
+/// The value is far above [`FORMAT`], which leaves room for later format numbers.
 const FIRST_RELEASE_FORMAT: u8 = 0x81;
 
 /// A log entry that cannot be decoded.
@@ -62,7 +62,8 @@ impl Command {
         Ok((Rules::FirstRelease, command.map_err(|e| CodecError::Damaged(e.to_string()))?))
     }
 
-    /// Marks an encoded command as committed by the first release. A marked command is returned as it is.
+    /// Marks an encoded command as committed by autoradio's first release. A command that is already marked is returned
+    /// unchanged.
     #[must_use]
     pub fn mark_first_release(encoded: &Bytes) -> Bytes {
         match encoded.split_first() {

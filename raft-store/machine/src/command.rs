@@ -72,7 +72,7 @@ pub enum Command {
     },
     /// Raise the cluster's feature level. Every member must support the new level.
     Raise {
-        /// The new level.
+        /// The new feature level.
         to: Level,
     },
     /// Write or delete listener accounts or bans.
@@ -90,7 +90,7 @@ impl Command {
     }
 }
 
-/// Creates a cluster.
+/// A request to create a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InitRequest {
     /// The new cluster's id.
@@ -160,7 +160,7 @@ pub struct DeleteRequest {
 /// Order of a range's result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SortOrder {
-    /// As stored: by key.
+    /// No explicit order: results are in key order, as stored.
     #[default]
     None,
     /// Ascending.
@@ -260,7 +260,7 @@ pub struct Compare {
     pub key: Bytes,
     /// As in [`DeleteRequest::range_end`]: the comparison must hold for every key of the range.
     pub range_end: Bytes,
-    /// The operator.
+    /// The comparison operator.
     pub result: CompareResult,
     /// The field and the value to compare.
     pub target: CompareTarget,

@@ -24,13 +24,14 @@ pub struct Level(u32);
 impl Level {
     /// The level that every version supports.
     pub const FIRST: Self = Self(1);
-    /// Adds files as fallbacks. Earlier versions ignore a mount that has a file as a fallback.
+    /// This level adds support for files as fallbacks. Earlier versions ignore a mount that has a file as a fallback.
     pub const SECOND: Self = Self(2);
     /// From this level on, deleted file content is erased from the key history at once, and the audit log redacts
     /// secrets in URLs. `apply` also checks the caller's rights when a mount changes, and no longer checks reserved
     /// paths.
     pub const THIRD: Self = Self(3);
-    /// From this level on, nodes choose their own epochs and can claim mounts without a majority. `apply` is unchanged.
+    /// From this feature level on, nodes choose their own epochs and can claim mounts without a majority. This level
+    /// does not change how commands are applied.
     pub const FOURTH: Self = Self(4);
     /// Adds listener rules, accounts, bans and signed links, hidden mounts, intros, SHOUTcast sources, and the cluster
     /// settings for extra ports, the directory and the country database. Earlier versions would serve a protected mount

@@ -97,8 +97,8 @@ impl FileName {
         format!("{RENDITIONS}{self}{mount}").into()
     }
 
-    /// The key of this file's rendition for a mount's intro. It has an extra slash before the mount's path. A path
-    /// never starts with two slashes, so the key differs from every [`Self::rendition_key`].
+    /// The key of this file's transcoded copy for a mount's intro. The key has an extra slash before the mount's path.
+    /// A path never starts with two slashes, so the key differs from every [`Self::rendition_key`].
     fn intro_rendition_key(&self, mount: &MountName) -> Bytes {
         format!("{RENDITIONS}{self}/{mount}").into()
     }
@@ -115,7 +115,7 @@ impl FileName {
         put(self.key(), values::json(&file))
     }
 
-    /// The command that registers uploaded chunks as this file's rendition for a mount.
+    /// The command that registers uploaded chunks as the transcoded copy (rendition) of this file for a mount.
     #[must_use]
     pub fn put_rendition(&self, mount: &MountName, rendition: &Rendition) -> Command {
         put(self.rendition_key(mount), values::json(rendition))
@@ -240,13 +240,15 @@ impl Machine {
         self.json_at(&name.rendition_key(mount))
     }
 
-    /// Like [`Self::rendition`], for the file as the mount's intro. That rendition is limited in length, and fades out.
+    /// Like [`Self::rendition`], but for a file that is used as the mount's intro. An intro is limited in length and
+    /// fades out.
     #[must_use]
     pub fn intro_rendition(&self, name: &FileName, mount: &MountName) -> Option<Rendition> {
         self.json_at(&name.intro_rendition_key(mount))
     }
 
-    /// Whether the current content of a file has been transcoded for each of its uses on a mount: fallback and intro.
+    /// Whether the file's current content has been transcoded for every way that the mount uses it (as a fallback, as
+    /// an intro, or both).
     #[must_use]
     pub fn is_transcoded(&self, name: &FileName, mount: &MountName) -> bool {
         let file = self.file(name);
@@ -254,7 +256,8 @@ impl Machine {
             .all(|key| self.json_at::<Rendition>(&key).is_some_and(|it| Some(it.of) == file))
     }
 
-    /// The keys of the renditions that a mount needs of a file: as a fallback, as its intro, or both.
+    /// The keys of a file's transcoded copies that a mount needs: one if the file is its fallback, and one if the file
+    /// is its intro.
     fn rendition_keys(&self, name: &FileName, mount: &MountName) -> impl Iterator<Item = Bytes> + use<> {
         let settings = self.catalog.mounts.get(mount);
         let fallback = settings.filter(|it| it.files().any(|file| file == name)).map(|_| name.rendition_key(mount));
@@ -334,7 +337,8 @@ impl Machine {
         unwanted.iter().map(|pair| delete_key(pair.key)).chain(chunks).collect()
     }
 
-    /// The keys of the renditions in use, and the chunk prefixes of those renditions and of all files.
+    /// Returns the keys of the renditions in use, and the key prefixes of the chunks that belong to those renditions or
+    /// to any uploaded file.
     fn used_files(&self) -> (BTreeSet<Bytes>, BTreeSet<String>) {
         let (users, mut renditions, mut contents) = (self.users_by_file(), BTreeSet::new(), BTreeSet::new());
         for (name, file) in self.files() {

@@ -29,9 +29,9 @@ const HOLD_MS_MAX: u32 = 3_600_000;
 const ORIGIN_BYTES_MAX: usize = 8_192;
 
 impl Command {
-    /// Whether only a release after the first can have proposed this encoded command. Every node of a later release
-    /// proposes such a command when it first starts. A log without any such command was therefore written by the first
-    /// release.
+    /// Whether this encoded command proves that a release newer than the first has written to the log. Every node of a
+    /// later release proposes such a command when it first starts. A log without any such command was therefore written
+    /// by the first release.
     #[must_use]
     pub fn proves_later_release(encoded: &Bytes) -> bool {
         let is_setting = |op: &Op| matches!(op, Op::Put(put) if put.key.starts_with(SETTINGS_PREFIX.as_bytes()));
@@ -57,7 +57,8 @@ impl Machine {
     }
 }
 
-/// Splits a span where the internal keys begin, because only a span that starts at an internal key includes them.
+/// Splits a key range in two at the start of the internal keys. This is needed because a range includes internal keys
+/// only if it starts at one.
 pub(crate) fn split_at_internal_keys(span: Span<'_>) -> (Span<'_>, Option<Span<'_>>) {
     let own = schema::ROOT.as_bytes();
     if span.start < own && (span.end == [0] || span.end > own) {

@@ -16,7 +16,7 @@ pub const ACME_CHALLENGE_KEY: &str = "autoradio/jobs/acme/challenge";
 /// The stored value of a transcoding claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transcoder {
-    /// The node, hex in JSON.
+    /// The node's id, written in hex in JSON.
     #[serde(with = "crate::hex_serde")]
     pub node: NodeId,
     /// The node's name, for clients that watch the key.

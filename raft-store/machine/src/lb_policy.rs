@@ -7,7 +7,7 @@ use std::{fmt, str::FromStr};
 pub enum Filter {
     /// Excludes nodes that have reached their listener limit.
     ListenersAvailable,
-    /// Scores by the share of listener slots that is free.
+    /// Scores each node by the fraction of its listener slots that are free.
     ListenersScore,
     /// Excludes nodes that have no bandwidth left.
     BandwidthAvailable,
@@ -20,7 +20,7 @@ pub enum Filter {
 pub enum Policy {
     /// At random, with equal probability.
     Random,
-    /// At random, in proportion to the scores.
+    /// Picks a node at random, with a probability proportional to its score.
     Weighted,
     /// The highest score first.
     Best,

@@ -50,7 +50,7 @@ pub struct Machine {
     pub(crate) level: Level,
     /// The feature level that each member has reported.
     pub(crate) member_levels: OrdMap<NodeId, Level>,
-    /// The rules for the command that is being applied; the default between commands.
+    /// The rules for the command that is being applied. Between commands, this holds the default rules.
     pub(crate) rules: Rules,
 }
 
@@ -230,7 +230,7 @@ impl Machine {
         Ok(paths)
     }
 
-    /// Rejects ranges at unreadable revisions, before anything is written.
+    /// Rejects range reads at revisions that cannot be read. This check runs before anything is written.
     pub(crate) fn check_ranges(
         &self,
         request: &TxnRequest,

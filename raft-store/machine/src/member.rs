@@ -85,7 +85,7 @@ impl Member {
     }
 }
 
-/// All members, by key.
+/// All members, sorted by key.
 pub(crate) fn all(store: &Mvcc) -> Vec<Member> {
     // `0` is the byte after `/`, so this range covers exactly the prefix.
     let span = Span { start: MEMBERS_PREFIX.as_bytes(), end: b"autoradio/members0" };

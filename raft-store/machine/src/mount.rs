@@ -23,8 +23,8 @@ const DJS_MAX: usize = 200;
 /// The prefixes of password hashes: PBKDF2 for generated passwords, Argon2 for passwords that a person chose.
 const HASH_PREFIXES: [&str; 2] = ["$pbkdf2-sha256$", "$argon2id$"];
 
-/// The fields that need [`Level::FIFTH`]. They are stored only while they are set, so that a mount without them is
-/// stored exactly as earlier versions store it.
+/// The fields that need [`Level::FIFTH`]. Unset fields are omitted, so that a mount without them is stored exactly as
+/// earlier versions store it.
 const FIFTH_LEVEL_FIELDS: [&str; 15] = [
     "hidden",
     "intro",
@@ -135,7 +135,7 @@ pub struct Mount {
     /// Whether listeners need an account. It stays set when the last account is deleted.
     #[serde(default, skip_serializing_if = "is_default")]
     pub require_account: bool,
-    /// The URL that decides on each new listener (Icecast's `listener_add`).
+    /// The URL of the backend that admits or rejects each new listener (Icecast's `listener_add`).
     #[serde(default, skip_serializing_if = "is_default")]
     pub auth_url: Option<String>,
     /// The URL that is notified when a listener leaves (Icecast's `listener_remove`).
@@ -153,7 +153,7 @@ pub struct Mount {
     /// The prefix of the form fields that carry `auth_forward_headers`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub auth_header_prefix: Option<String>,
-    /// If not empty, the only countries whose listeners are admitted, as ISO 3166-1 codes in upper case.
+    /// The countries whose listeners are admitted, as upper-case ISO 3166-1 codes. An empty list means no restriction.
     #[serde(default, skip_serializing_if = "is_default")]
     pub allow_countries: Vec<String>,
     /// The countries whose listeners are rejected, as ISO 3166-1 codes in upper case.
@@ -242,13 +242,13 @@ impl<'de> Deserialize<'de> for MountName {
 impl Mount {
     /// The valid values of `burst_ms`. A mount's log holds 30 seconds.
     pub const BURST_MS: RangeInclusive<u32> = 0..=30_000;
-    /// The valid values of `hold_ms`. The cluster's `hold` has the same limit.
+    /// The valid values of `hold_ms`. The cluster setting `hold` has the same limit.
     pub const HOLD_MS: RangeInclusive<u32> = 0..=3_600_000;
     /// The valid values of `source_timeout_ms`. Encoders send at least once a second, and listeners are held for at
     /// most an hour.
     pub const SOURCE_TIMEOUT_MS: RangeInclusive<u32> = 2_000..=3_600_000;
     /// The valid values of `fallback_after_ms`. An interruption shorter than the minimum needs no fallback, and
-    /// listeners do not wait longer than the maximum.
+    /// listeners would give up before a delay longer than the maximum.
     pub const FALLBACK_AFTER_MS: RangeInclusive<u32> = 500..=60_000;
     /// The valid values of `silence_after_ms`. Silence of less than a second is a normal pause.
     pub const SILENCE_AFTER_MS: RangeInclusive<u32> = 1_000..=3_600_000;

@@ -1,11 +1,11 @@
-//! The rights that a change of a mount needs beyond write access to the mount itself.
+//! The rights that are needed to change a mount, in addition to write access to the mount itself.
 //!
-//! Every interface changes a mount by a put of its key, so these rights are checked only here (invariant 12). Only the
-//! settings that a change adds need a right. An operator can therefore edit a mount to which an owner has added
-//! privileged settings.
+//! Every interface changes a mount by writing the mount's key, so these rights are checked only here (invariant 12). A
+//! right is needed only for the settings that a change adds. An operator can therefore edit a mount to which an owner
+//! has added privileged settings.
 //!
-//! From level 3 on, `apply` repeats the check, so that a write cannot restore a setting that an owner has just removed.
-//! The set of fields read here is therefore frozen, and adding a field needs a new feature level.
+//! From feature level 3 on, `apply` repeats the check, so that a write cannot restore a setting that an owner has just
+//! removed. The set of fields read here is therefore frozen, and adding a field needs a new feature level.
 
 mod fifth_level;
 
@@ -26,15 +26,16 @@ pub enum Right {
     /// The right to create a mount at a path that SHOUTcast players use to reach other mounts. Requires write access to
     /// all mounts.
     SharedPath,
-    /// The right to play or list the named mount from another mount. Requires read access to the named mount.
+    /// The right to make another mount play or list the named mount. Requires read access to the named mount.
     UseMount(String),
-    /// The right to have the cluster create the named mount. Requires write access to the named mount.
+    /// The right to make a change that causes the cluster to create the named mount. Requires write access to that
+    /// mount.
     CreateMount(String),
     /// The right to have the nodes connect to an auth URL, which may be a private address. Only owners have this right.
     AuthUrl,
     /// The right to open ports for SHOUTcast sources on every node. Only owners have this right.
     SourcePort,
-    /// The right to set fallbacks that lead to so many mounts that they cannot all be checked for listener rules.
+    /// The right to set a fallback chain that reaches too many mounts for all their listener rules to be checked.
     /// Requires write access to all mounts.
     ManyFallbacks,
 }
@@ -74,8 +75,8 @@ struct GuardedSettings {
     transcode: Option<GuardedTranscode>,
 }
 
-/// The relay settings that need a right. The fields are in the same order as in [`crate::Relay`], because serde also
-/// accepts a JSON array for a struct.
+/// The relay settings that require a permission to change. The fields are in the same order as in [`crate::Relay`],
+/// because serde also accepts a JSON array for a struct.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct GuardedRelay {
@@ -116,8 +117,8 @@ impl GuardedSettings {
     }
 }
 
-/// Whether a mount at this path would hide a SHOUTcast link or page. `/listen` counts because that mount's playlist
-/// would be `/listen.pls`.
+/// Whether a mount at this path would shadow one of SHOUTcast's URLs. `/listen` is included because the playlist of
+/// such a mount would be `/listen.pls`.
 fn is_shared_path(path: &str) -> bool {
     ["/stats", "/7.html", "/currentsong", "/listen"].contains(&path)
         || path.starts_with("/;")

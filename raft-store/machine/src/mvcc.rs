@@ -40,14 +40,14 @@ pub(crate) struct Mvcc {
     tombstones: OrdMap<Bytes, Version>,
     /// All earlier versions, by key and mod revision.
     older: OrdMap<(Bytes, Revision), Version>,
-    /// Keys changed at each revision from the compacted one on, in order.
+    /// The keys that each revision changed, in order. The map starts at the compacted revision.
     changes: OrdMap<Revision, Arc<[Bytes]>>,
     current: Revision,
     /// The compacted revision. It is -1 until the first compaction, so that `Compact(0)` works once, as in etcd.
     compacted: Revision,
-    /// The quota size of all versions, including pending ones.
+    /// The bytes that count towards the quota, for all versions including pending ones.
     bytes: u64,
-    /// The quota size of the newest versions of existing keys.
+    /// The total size of the newest versions of existing keys, as counted for the quota.
     live_bytes: u64,
     pending: Vec<Bytes>,
     /// The index of each key in `pending`. Without it, deleting many keys would take quadratic time.
@@ -144,7 +144,7 @@ impl Mvcc {
         self.compacted
     }
 
-    /// The quota size of all versions.
+    /// The size of all versions in bytes, as counted against the storage quota.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -165,7 +165,7 @@ impl Mvcc {
         self.live.get(key).or_else(|| self.tombstones.get(key))
     }
 
-    /// The newest pairs of a range, pending ones included, by key.
+    /// The newest version of each key-value pair in a range, ordered by key. Includes pending changes.
     pub(crate) fn newest(&self, span: Span<'_>) -> impl Iterator<Item = Pair<'_>> {
         let live = span.parts().flat_map(|part| self.live.range::<_, [u8]>(part.bounds()));
         live.filter_map(|(key, version)| Pair::of(key, version))
@@ -184,7 +184,7 @@ impl Mvcc {
         })
     }
 
-    /// The newest of a key's older versions at or before a revision.
+    /// Among a key's superseded versions, returns the newest one that was written at or before `revision`.
     fn before(&self, key: &Bytes, revision: Revision) -> Option<&Version> {
         let ((of, _), version) = self.older.get_prev(&(key.clone(), revision))?;
         (of == key).then_some(version)
@@ -440,7 +440,7 @@ fn weight(key: &Bytes, version: &Version) -> u64 {
     VERSION_BYTES + (key.len() + version.value.as_ref().map_or(0, Value::len)) as u64
 }
 
-/// The quota size of a key's newest version; 0 for a tombstone.
+/// The size that a key's newest version counts towards the quota; 0 for a tombstone.
 fn live_weight(key: &Bytes, newest: &Version) -> u64 {
     if newest.value.is_some() { weight(key, newest) } else { 0 }
 }

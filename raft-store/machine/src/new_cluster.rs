@@ -7,8 +7,8 @@ use imbl::OrdMap;
 
 use crate::{ClusterId, Machine, Member, alarm::is_internal_key, member, mvcc::Pair, schema, span::Span, values};
 
-/// How far a new cluster advances the revision (etcd's `--bump-revision`). This exceeds any plausible number of writes
-/// that the restored state lacks, so that no revision or epoch is issued twice.
+/// How far a new cluster advances the revision (like etcd's `--bump-revision`). The amount exceeds any plausible number
+/// of writes that are missing from the restored state, so no revision or epoch is issued twice.
 const REVISION_BUMP: i64 = 1_000_000_000;
 
 impl Machine {
@@ -42,8 +42,9 @@ impl Machine {
         self
     }
 
-    /// The keys that do not carry over to a new cluster: members, and leased or invalid keys below `autoradio/`.
-    /// Invalid keys can come from an import from etcd. If a mount is dropped, its listener accounts are dropped too.
+    /// The keys that are not copied to a new cluster: the member keys, and any key below `autoradio/` that has a lease
+    /// or is invalid. Invalid keys can come from an import from etcd. If a mount is dropped, its listener accounts are
+    /// dropped too.
     fn obsolete_keys(&self, members: &[Member]) -> BTreeSet<Bytes> {
         let span = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
         let is_obsolete = |pair: &Pair<'_>| {

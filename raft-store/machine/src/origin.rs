@@ -38,8 +38,8 @@ pub struct Origin {
     /// Identifies the source's connection, if the source numbers its frames.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<SenderTurn>,
-    /// The epoch that the node chose, from [`crate::Level::FOURTH`] on. With `None`, the epoch is the key's mod
-    /// revision.
+    /// The epoch that the node chose. It is set at feature level [`crate::Level::FOURTH`] and above. If it is `None`,
+    /// the epoch is the key's mod revision.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
     /// Why a fallback plays: `the source stalled`. Empty for other claims.
@@ -53,13 +53,13 @@ fn or_default<'de, D: serde::Deserializer<'de>, T: Deserialize<'de> + Default>(f
     Ok(T::deserialize(serde_json::Value::deserialize(from)?).unwrap_or_default())
 }
 
-/// One connection of a sender that numbers its frames.
+/// Identifies one connection of a sender. A sender is a source that numbers its frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SenderTurn {
     /// A random id that stays the same for the life of the sender's process; hex in JSON.
     #[serde(with = "crate::hex_serde")]
     pub id: u64,
-    /// Increases by one with each connection.
+    /// A counter that increases by one each time the sender connects.
     pub turn: u64,
 }
 
@@ -119,8 +119,8 @@ impl Origin {
     }
 }
 
-/// A transaction that claims a mount if its key still has the expected revision (0 for no claim). Otherwise the
-/// response contains the current claim.
+/// A transaction that claims a mount if its key still has the expected revision (0 for no claim). If the revision
+/// differs, the response contains the current claim.
 #[must_use]
 pub fn claim_origin(mount: &MountName, expected_mod_revision: Revision, origin: &Origin, lease: LeaseId) -> TxnRequest {
     let key = origin_key(mount);

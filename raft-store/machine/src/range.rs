@@ -38,8 +38,8 @@ fn sort(pairs: &mut Vec<Pair<'_>>, request: &RangeRequest) -> Result<(), Refusal
     Ok(())
 }
 
-/// Selects the pairs that a request asks for, and charges the budget. A `None` in `all` is a key that is scanned but
-/// did not exist at the requested revision.
+/// Selects the key-value pairs that a request asks for, and charges their cost to the budget. A `None` in `all` stands
+/// for a key that was scanned but did not exist at the requested revision.
 pub(crate) fn select<'a>(
     all: impl Iterator<Item = Option<Pair<'a>>>,
     request: &RangeRequest,

@@ -101,8 +101,8 @@ fn cover_part(all: &[impl Borrow<Ranges>], key: &[u8], range_end: &[u8]) -> bool
     }
 }
 
-/// Whether the union of `all` covers all these keys. Steps by range rather than by key, because a lease may have many
-/// keys.
+/// Whether every key in `keys` is in some range of `all`. The check iterates over ranges rather than keys, because a
+/// lease may have many keys.
 pub(crate) fn cover_keys(all: &[impl Borrow<Ranges>], keys: &OrdSet<Bytes>) -> bool {
     let mut next = keys.get_min();
     while let Some(key) = next {

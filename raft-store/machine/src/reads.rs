@@ -19,7 +19,8 @@ use crate::{
     span::Span,
 };
 
-/// Changes that one history window scans, rounded up to whole revisions: a few milliseconds of work.
+/// How many changes one history window scans, rounded up to whole revisions. Scanning this many takes a few
+/// milliseconds.
 const WINDOW_CHANGES: usize = 10_000;
 
 impl Machine {
@@ -69,10 +70,10 @@ impl Machine {
         self.range_within(request, Budget::new(usize::MAX, usize::MAX))
     }
 
-    /// Reads a range that costs no more than `budget`.
+    /// Reads a range, and fails if the read would exceed `budget`.
     ///
     /// # Errors
-    /// As [`Machine::range`]; `TooManyKeys`, `AnswerTooLarge`.
+    /// The errors of [`Machine::range`], and also `TooManyKeys` and `AnswerTooLarge`.
     pub fn range_within(&self, request: &RangeRequest, mut budget: Budget) -> Result<RangeResponse, Refusal> {
         self.store.range(request, &mut budget)
     }
@@ -158,8 +159,8 @@ impl Machine {
         self.store.compacted()
     }
 
-    /// The next revision to compact to, on the way to `revision`. A large compaction is split into several commands,
-    /// because each command blocks all nodes and is replayed at every restart.
+    /// The next intermediate revision for a compaction whose target is `revision`. A large compaction is split into
+    /// several commands, because each command blocks all nodes and is replayed at every restart.
     #[must_use]
     pub fn compaction_step(&self, revision: Revision) -> Revision {
         self.store.compaction_step(revision)
@@ -177,7 +178,8 @@ impl Machine {
         self.leases.iter().map(|(id, lease)| LeaseInfo { id: *id, ttl_s: lease.ttl_s }).collect()
     }
 
-    /// The number of keys, excluding the internal keys below `autoradio/`. A range over all keys excludes them too.
+    /// The number of keys, excluding the internal keys under `autoradio/`. A range request for all keys also excludes
+    /// the internal keys.
     #[must_use]
     pub fn keys_count(&self) -> usize {
         self.store.keys()

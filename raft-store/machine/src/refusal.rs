@@ -8,7 +8,7 @@ use crate::{KEYS_MAX, Level, Revision};
 /// Why a command was rejected. A rejected command changes nothing. Each variant's comment gives its gRPC status code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// INVALID_ARGUMENT
+    /// The request has an empty key (gRPC status `INVALID_ARGUMENT`).
     #[error("etcdserver: key is not provided")]
     EmptyKey,
     /// INVALID_ARGUMENT
@@ -26,13 +26,13 @@ pub enum Refusal {
     /// INVALID_ARGUMENT
     #[error("etcdserver: duplicate key given in txn request")]
     DuplicateKey,
-    /// OUT_OF_RANGE
+    /// Maps to gRPC `OUT_OF_RANGE`.
     #[error("etcdserver: mvcc: required revision has been compacted")]
     Compacted {
         /// The oldest revision that can still be read.
         compact_revision: Revision,
     },
-    /// OUT_OF_RANGE
+    /// The requested revision does not exist yet (gRPC status `OUT_OF_RANGE`).
     #[error("etcdserver: mvcc: required revision is a future revision")]
     FutureRevision,
     /// NOT_FOUND
@@ -44,10 +44,10 @@ pub enum Refusal {
     /// OUT_OF_RANGE
     #[error("etcdserver: too large lease TTL")]
     LeaseTtlTooLarge,
-    /// NOT_FOUND
+    /// The member does not exist (gRPC status `NOT_FOUND`).
     #[error("etcdserver: member not found")]
     MemberNotFound,
-    /// FAILED_PRECONDITION
+    /// Another member already has one of these peer URLs (gRPC status `FAILED_PRECONDITION`).
     #[error("etcdserver: Peer URLs already exists")]
     PeerUrlsExist,
     /// INVALID_ARGUMENT
@@ -59,7 +59,7 @@ pub enum Refusal {
         /// The duplicate name.
         name: String,
     },
-    /// INVALID_ARGUMENT; an invalid write below `autoradio/`.
+    /// A write to a key under `autoradio/` is invalid. The gRPC code is INVALID_ARGUMENT.
     #[error("{key}: {reason}")]
     Invalid {
         /// The key of the rejected write.
@@ -67,37 +67,39 @@ pub enum Refusal {
         /// Why the write is invalid, and how to fix it.
         reason: String,
     },
-    /// FAILED_PRECONDITION
+    /// The cluster has already been initialised (FAILED_PRECONDITION).
     #[error("the cluster has been initialised already")]
     AlreadyInitialised,
-    /// RESOURCE_EXHAUSTED
+    /// The store has run out of space (gRPC status `RESOURCE_EXHAUSTED`).
     #[error("etcdserver: mvcc: database space exceeded")]
     NoSpace,
     /// FAILED_PRECONDITION; etcd's `--experimental-max-learners` is 1.
     #[error("etcdserver: too many learner members in cluster")]
     TooManyLearners,
-    /// UNKNOWN, as etcd sends it. Also returned if no started member would remain.
+    /// UNKNOWN, the status code that etcd uses for this error. The error is also returned if no started member would
+    /// remain.
     #[error("etcdserver: re-configuration failed due to not enough started members")]
     NotEnoughStarted,
-    /// INTERNAL; the caller mistook a writing transaction for a read-only one.
+    /// INTERNAL. The caller submitted a transaction as read-only, but the transaction writes.
     #[error("a transaction that writes cannot run as read-only")]
     NotReadOnly,
     /// DATA_LOSS; returned while a CORRUPT alarm is active.
     #[error("etcdserver: corrupt cluster")]
     Corrupt,
-    /// FAILED_PRECONDITION; not in etcd.
+    /// A command about join tokens or TLS was rejected (gRPC status `FAILED_PRECONDITION`). etcd has no such error.
     #[error(transparent)]
     Trust(crate::TrustRefusal),
     /// An auth error, which has its own status code.
     #[error(transparent)]
     Auth(#[from] crate::AuthRefusal),
-    /// RESOURCE_EXHAUSTED; not in etcd. See [`crate::KEYS_MAX`].
+    /// RESOURCE_EXHAUSTED. etcd has no such error. See [`crate::KEYS_MAX`].
     #[error("etcdserver: a request may scan or change at most {KEYS_MAX} keys; split it into smaller ranges")]
     TooManyKeys,
-    /// RESOURCE_EXHAUSTED; not in etcd. See [`crate::RESPONSE_BYTES_MAX`].
+    /// Maps to gRPC `RESOURCE_EXHAUSTED`; etcd has no such error. See [`crate::RESPONSE_BYTES_MAX`].
     #[error("etcdserver: the response would be too large; use a limit or a smaller range")]
     AnswerTooLarge,
-    /// RESOURCE_EXHAUSTED; not in etcd. Revoking a lease must delete all its keys in one command.
+    /// Maps to gRPC `RESOURCE_EXHAUSTED`; etcd has no such error. The number of keys per lease is limited because
+    /// revoking a lease must delete all its keys in one command.
     #[error("etcdserver: a lease holds at most {KEYS_MAX} keys; use another lease for more")]
     LeaseFull,
     /// FAILED_PRECONDITION; not in etcd. Some member does not support the feature.
@@ -108,7 +110,7 @@ pub enum Refusal {
     LevelTooLow {
         /// The level that the request needs.
         needed: Level,
-        /// The cluster's current level.
+        /// The cluster's current feature level.
         level: Level,
     },
     /// FAILED_PRECONDITION; not in etcd.
@@ -118,7 +120,7 @@ pub enum Refusal {
     MemberTooOld {
         /// The member's name.
         name: String,
-        /// The highest level that the member supports.
+        /// The highest feature level that the member supports.
         knows: Level,
         /// The required level.
         needed: Level,
@@ -131,7 +133,8 @@ pub enum Refusal {
         /// The limit that was reached.
         max: u64,
     },
-    /// PERMISSION_DENIED; not in etcd. See [`crate::Right`].
+    /// The caller lacks a right on a mount: see [`crate::Right`]. The gRPC code is PERMISSION_DENIED. etcd has no such
+    /// error.
     #[error("permission denied for {mount}: {reason}")]
     MountRight {
         /// The mount that was to be changed.
@@ -139,7 +142,8 @@ pub enum Refusal {
         /// Which right is missing.
         reason: String,
     },
-    /// DATA_LOSS; not in etcd. Other nodes may not have this error, so a node on which `apply` returns it must stop.
+    /// Maps to gRPC `DATA_LOSS`; etcd has no such error. If `apply` returns this error, the node must stop, because
+    /// other nodes may have applied the command successfully.
     #[error("this node cannot read file content: {reason}; try another node")]
     ContentUnreadable {
         /// The error of the [`crate::ContentStore`].

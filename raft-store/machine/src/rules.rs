@@ -9,7 +9,7 @@ use crate::{Budget, Level, span::Span};
 /// The rules that were in force when an entry was committed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rules {
-    /// The rules of the cluster's [`Level`] at that point of the log.
+    /// The rules of the [`Level`] that the cluster had when the entry was committed.
     #[default]
     OfLevel,
     /// The rules of the first release: see `first_release.rs`.
@@ -26,7 +26,7 @@ impl Rules {
         if self.has_limits() { Budget::COMMAND } else { Budget::new(usize::MAX, usize::MAX) }
     }
 
-    /// Splits `span` into the spans, in key order, that hold the keys it covers under these rules.
+    /// Splits `span` into the key ranges that it covers under these rules, in key order.
     pub(crate) fn spans(self, span: Span<'_>) -> impl Iterator<Item = Span<'_>> {
         let (first, second) = match self {
             Self::OfLevel => (span, None),

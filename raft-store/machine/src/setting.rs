@@ -57,7 +57,7 @@ pub enum Setting {
     LbPolicy,
     /// Whether dead voters are replaced and the number of voters is kept odd.
     Autopilot,
-    /// The contact address for the CA. Setting it turns on certificate orders.
+    /// The contact address for the CA. Setting it enables automatic HTTPS certificates through ACME.
     AcmeEmail,
     /// The URL of the CA's ACME directory.
     AcmeDirectory,

@@ -47,7 +47,7 @@ pub enum SnapshotError {
     Io(#[from] io::Error),
 }
 
-/// The header of every format. The keys follow it, each with its versions.
+/// The header that all snapshot formats share. It is followed by the keys, each with its versions.
 #[derive(Serialize, Deserialize)]
 struct Head {
     cluster_id: Option<ClusterId>,
@@ -63,7 +63,7 @@ struct Since1 {
     removed: OrdSet<NodeId>,
 }
 
-/// The section added in format 2. New fields go only at the end, and need a new format.
+/// The section that was added in snapshot format 2. A new field must go at the end, and requires a new format version.
 #[derive(Default, Serialize, Deserialize)]
 struct Since2 {
     alarms: BTreeSet<Alarm>,
@@ -98,7 +98,8 @@ impl Machine {
         self.encode(self.store.len(), out)
     }
 
-    /// [`Machine::write_snapshot`] into memory, for a state whose values are all in memory.
+    /// Like [`Machine::write_snapshot`], but returns the snapshot as bytes. Intended for a state whose values are all
+    /// in memory.
     ///
     /// # Panics
     /// If file content in a [`ContentStore`] cannot be read.
@@ -109,7 +110,7 @@ impl Machine {
         bytes
     }
 
-    /// A snapshot without any keys: the part of the state that [`Machine::records`] omits.
+    /// A snapshot without any keys. It holds the part of the state that [`Machine::records`] omits.
     #[must_use]
     pub fn rest_to_snapshot(&self) -> Vec<u8> {
         let mut bytes = Vec::new();

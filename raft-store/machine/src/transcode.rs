@@ -51,7 +51,7 @@ impl Codec {
 pub enum StereoMode {
     /// The channels are encoded independently.
     Stereo,
-    /// The part that both channels share is encoded once.
+    /// Audio that is common to both channels is encoded only once.
     JointStereo,
 }
 

@@ -19,8 +19,9 @@ const TOKENS_MAX: usize = 128;
 /// The longest lifetime of a token: one week. Tokens are meant to be used soon after they are created.
 pub const TOKEN_TTL_MAX_MS: u64 = 7 * 24 * 3_600 * 1_000;
 
-/// Maximum expected clock skew between nodes, the same as for certificates. A token that is dated further in the future
-/// came from a wrong clock. Such a token is rejected, because it would otherwise stay valid until that date.
+/// Maximum expected clock skew between nodes; certificates allow the same skew. A token whose date is more than this
+/// far in the future came from a wrong clock. Such a token is rejected, because it would otherwise stay valid until
+/// that date.
 const CLOCK_SKEW_MAX_MS: u64 = 24 * 3_600 * 1_000;
 
 /// A command that manages join tokens or the migration to TLS.
@@ -38,7 +39,7 @@ pub enum TrustCommand {
         learner: bool,
         /// The proposer's time, in milliseconds since 1970.
         now_ms: u64,
-        /// The expiry time, by the same clock.
+        /// The expiry time according to the proposer's clock, in milliseconds since 1970.
         ends_ms: u64,
     },
     /// Revoke a join token.
@@ -48,7 +49,7 @@ pub enum TrustCommand {
         /// The proposer's time.
         now_ms: u64,
     },
-    /// Use a token and add its node, atomically.
+    /// Redeems a join token and adds the joining node, atomically.
     Join(TokenJoin),
     /// Start migrating a plaintext cluster to TLS.
     BeginTls {
@@ -186,7 +187,7 @@ pub enum TrustRefusal {
         then run radioctl token create again"
     )]
     TokenOfTheFuture {
-        /// Seconds until the token's creation time.
+        /// How far in the future the token's creation time is, in seconds.
         ahead_s: u64,
     },
 }

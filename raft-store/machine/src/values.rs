@@ -1,4 +1,5 @@
-//! Validates values below `autoradio/` before they are proposed, and preserves fields that this version does not know.
+//! Validates the values of keys under `autoradio/` before they are proposed, and preserves fields that this version
+//! does not know.
 
 use std::collections::BTreeMap;
 
@@ -34,8 +35,8 @@ impl Command {
 }
 
 impl Machine {
-    /// Checks the values that a command writes below `autoradio/`, before the command is proposed. `apply` does not
-    /// check these values, because every version must reject the same entries.
+    /// Checks the values that a command writes below `autoradio/`, before the command is proposed. `apply` cannot do
+    /// this check, because `apply` must reject exactly the same entries in every version.
     ///
     /// # Errors
     /// [`Refusal::Invalid`]; [`Refusal::LevelTooLow`] for a value that some member could not read.
@@ -80,7 +81,8 @@ impl Machine {
     }
 }
 
-/// Checks that this version can use a stored value. A mount may have fields of a later version.
+/// Checks that this version of autoradio can use a stored value. A mount is accepted even if it has fields that a later
+/// version added.
 pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
     match schema::kind(key)? {
         KeyKind::Mount(_) => {

@@ -57,7 +57,7 @@ fn compare(record: &WatermarkRecord, vote: Option<Vote>, last: Option<LogId>) ->
     if let Some(given) = record.vote
         && vote.is_none_or(|vote| vote < given)
     {
-        return Err(invalid(&format!("the log has lost the durable vote {given}")));
+        return Err(invalid(&format!("the log no longer contains the vote {given}, which had been synced to disk")));
     }
     Ok(())
 }

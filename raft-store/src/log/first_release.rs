@@ -1,9 +1,9 @@
-//! Finds the entries that the first release wrote, so that they are applied by its rules.
+//! Finds the log entries that autoradio's first release wrote, so that they are applied by that release's rules.
 //!
-//! These entries have the same format as later ones. A folder belongs to the first release if neither its snapshot nor
-//! its log shows that a later release has used it. The end of its log is then recorded, and every entry up to there is
-//! marked when it is read. The mark is replicated with the entry, so a node that lagged or joins later applies the same
-//! rules.
+//! These entries have the same format as later ones. A data folder is attributed to the first release if neither its
+//! snapshot nor its log shows that a later release has used it. The node then records where the log ends, and marks
+//! every entry up to that point when it reads the entry. The mark is replicated with the entry, so a node that lagged
+//! or joins later applies the same rules.
 //!
 //! If release `5b3473c` has already replayed such a log by its own rules, later entries depend on that result, so the
 //! entries are not marked. A node that skipped `5b3473c` may learn later that the rest of the cluster ran that release.
@@ -23,14 +23,15 @@ const MARK: &str = "first-release";
 /// The newest snapshot format of the first release.
 const SNAPSHOT_FORMAT_MAX: u8 = 4;
 
-/// Where the first release's part of the log ends.
+/// The end of the log entries that were written by autoradio's first release.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Boundary {
-    /// The id of the first release's last entry, or `None` if the folder is not from the first release. Entries of
-    /// later leaders have greater ids, so an entry is from the first release exactly if its id is at most this id.
+    /// The id of the last entry that the first release wrote, or `None` if the first release did not create this
+    /// folder. Later leaders write greater ids, so the first release's entries are those with ids up to and including
+    /// this one.
     last: Option<LogId>,
-    /// Whether this version has appended to the log. Until it has, an earlier release may be started again and append
-    /// more entries.
+    /// Whether this version has appended to the log. Until then, the operator may restart an earlier release, which may
+    /// append more entries.
     is_final: bool,
 }
 
@@ -56,7 +57,7 @@ impl LogStore {
         Ok(())
     }
 
-    /// Whether the first release used this folder before.
+    /// Whether this data folder was previously used by autoradio's first release.
     pub(crate) fn is_upgraded_from_first_release(&self) -> bool {
         self.boundary().is_some_and(|boundary| boundary.last.is_some())
     }
@@ -72,8 +73,8 @@ impl LogStore {
         self.set_mark(MARK, &Boundary { last: None, is_final: true })?;
         self.sync_and_update(|_| Ok(())).await?;
         Err(io::Error::other(
-            "the other nodes ran release 5b3473c while this node was down; restart this node so that it replays its \
-            log by the same rules",
+            "the other nodes ran release 5b3473c while this node was down; restart this node so that it replays \
+             its log the way that release does",
         ))
     }
 
@@ -94,8 +95,8 @@ impl LogStore {
         *self.first_release.lock().expect(UNPOISONED)
     }
 
-    /// Makes the end of the first release's log final. Call this before every append. No separate sync is needed,
-    /// because writes become durable in order.
+    /// Permanently fixes the boundary between log entries written by autoradio's first release and later entries. Call
+    /// this before every append. No separate sync is needed, because writes become durable in order.
     pub(super) fn finalize_first_release(&self) -> io::Result<()> {
         let Some(boundary) = self.boundary().filter(|boundary| !boundary.is_final) else { return Ok(()) };
         let boundary = Boundary { is_final: true, ..boundary };

@@ -18,8 +18,8 @@ pub(super) fn encode<T: Serialize>(name: &[u8], value: &T) -> io::Result<Vec<u8>
     Ok(bytes)
 }
 
-/// Decodes a record that was encoded for `name`. Fails with `InvalidData` if it is corrupt, or `Unsupported` if its
-/// format is newer.
+/// Decodes the record stored under `name`, which is part of its checksum. Fails with `InvalidData` if the record is
+/// corrupt, or with `Unsupported` if its format is newer than this version supports.
 pub(super) fn decode<T: DeserializeOwned>(name: &[u8], bytes: &[u8]) -> io::Result<T> {
     let body = match bytes.first() {
         Some(&FORMAT) => {

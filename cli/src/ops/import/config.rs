@@ -24,11 +24,12 @@ pub(super) const WILDCARDS: [char; 3] = ['*', '?', '['];
 #[derive(Default)]
 pub(super) struct Config<'a> {
     named: BTreeMap<String, Vec<Element<'a>>>,
-    /// Default and pattern mounts. A default without a name has no pattern and applies to all mounts.
+    /// Default mounts and mounts whose name is a pattern. A default mount without a name has no pattern and applies to
+    /// all mounts.
     shared: Vec<(Option<glob::Pattern>, Element<'a>)>,
     pub(super) relays: BTreeMap<String, Element<'a>>,
     pub(super) fallbacks: BTreeSet<String>,
-    /// The fallbacks that are neither a known mount nor a file.
+    /// The fallback names that match neither a known mount nor a file.
     undefined_fallbacks: BTreeSet<String>,
     /// The name of every mount that the file or the command line mentions.
     pub(super) names: BTreeSet<String>,

@@ -18,7 +18,7 @@ use crate::icecast_lists::{self as lists, List};
 const LIST_BYTES_MAX: u64 = 16 << 20;
 /// Maximum number of notes about unusable lines in one file. A file with more such lines is probably the wrong file.
 const NOTED_LINES_MAX: usize = 100;
-/// The web root of an Icecast whose configuration has none.
+/// The web root that Icecast uses if its configuration does not set one.
 const DEFAULT_WEBROOT: &str = "/usr/local/icecast/webroot";
 
 /// An intro or a fallback file that can be uploaded.

@@ -12,9 +12,11 @@ use super::{
 
 /// Maximum attributes per element, because the parser compares every pair. Icecast's elements have fewer than 20.
 const ATTRIBUTES_MAX: usize = 256;
-/// Maximum namespace declarations, because the parser searches them for each prefixed name. Icecast uses none.
+/// Maximum number of XML namespace declarations. It is limited because the parser searches all declarations for each
+/// prefixed name. Icecast uses no namespaces.
 const NAMESPACES_MAX: usize = 100;
-/// Maximum entity declarations, because the size of each entity is computed once per level of nesting.
+/// The maximum number of entity declarations. The limit is needed because the size of each entity is computed once per
+/// level of nesting.
 const ENTITIES_MAX: usize = 256;
 /// Maximum total size of the text that the entity references expand to.
 const EXPANDED_BYTES_MAX: usize = 16 << 20;

@@ -29,42 +29,52 @@ const ADVICE: &[(&str, &str)] = &[
     ),
     ("fallback-override", "listeners always return to the source when it reconnects"),
     ("http-headers", "the nodes send their own headers, including those for CORS"),
-    ("fallback-when-full", "a full mount rejects new listeners"),
+    ("fallback-when-full", "a mount that has reached its listener limit rejects new listeners"),
     (
         "master-server master-server-port master-update-interval master-username master-password",
         "relay each mount of the master server with create-mount --relay",
     ),
-    ("relay-user relay-password", "other servers relay each mount as a listener; there is no master relay"),
-    ("include", "wrap each included file in an <icecast> element and import it separately"),
+    (
+        "relay-user relay-password",
+        "there is no master relay; other servers can relay each mount by connecting as a listener",
+    ),
+    ("include", "wrap the contents of each included file in an <icecast> element, then import that file separately"),
     ("clients", "use --max-clients on each node"),
     ("sources queue-size client-timeout header-timeout", "the nodes have their own limits"),
-    ("source-timeout", "the default is 2 minutes; set it with edit-mount --source-timeout"),
+    ("source-timeout", "the source timeout is 2 minutes by default; change it with edit-mount --source-timeout"),
     ("accesslog", "use --access-log on each node"),
-    ("playlistlog", "song titles are events; see radioctl events title and radioctl hook add"),
+    ("playlistlog", "song titles are reported as events; see radioctl events title and radioctl hook add"),
     ("logging logdir", "the nodes log to standard error or the journal"),
     (
         "ssl-certificate tls-certificate ssl-private-key ssl-allowed-ciphers tls-allowed-ciphers tls-context",
         "the nodes serve HTTPS with their own certificates; see radioctl doctor",
     ),
-    ("admin-user admin-password", "panels log in with a mount's password, or as a user from radioctl user add"),
+    (
+        "admin-user admin-password",
+        "control panels log in with a mount's password, or as a user created with radioctl user add",
+    ),
     ("hostname", "set the cluster's domain with radioctl cluster set domain"),
-    ("bind-address", "the nodes listen on the addresses of their own HTTP port"),
+    ("bind-address", "each node listens on the addresses that are set with its --http-listen option"),
     ("geoipdb", "copy the file to each node, and run radioctl cluster set country-database"),
-    ("webroot adminroot fileserve", "the nodes serve their own pages, and no files from a folder"),
+    ("webroot adminroot fileserve", "the nodes serve only their built-in pages and cannot serve static files"),
     ("basedir chroot changeowner pidfile", "the service manager sets the user and the sandbox"),
     ("bitrate subtype", "the nodes read the format from the stream"),
     ("allow_duplicate_users connections-per-user", "an account can be used by several listeners at once"),
-    ("stream_auth", "encoders log in with the mount's password, or as a DJ from radioctl dj create"),
-    ("role", "no imported mount uses it; for more logins, see radioctl dj create, listener add and user add"),
-    ("directory yp-directory", "a cluster has one directory, and that directory sets the update interval"),
+    ("stream_auth", "encoders log in with the mount's password, or with a DJ account (see radioctl dj create)"),
+    (
+        "role",
+        "no imported mount uses this role; to add logins, use radioctl dj create, radioctl listener add or radioctl user add",
+    ),
+    ("directory yp-directory", "a cluster uses only one stream directory, and that directory sets the update interval"),
     (
         "mount-name source-password username password stream-name stream-description stream-url genre charset public hidden \
          intro fallback-mount max-listeners max-listener-duration shoutcast-mount port",
-        "it applies to no imported mount, or another element takes precedence",
+        "no imported mount uses this setting, or another setting overrides it",
     ),
 ];
 
-/// One note for each kind of unused element or attribute, with all its lines, in the order of the file.
+/// Builds one note for each kind of unused element or attribute, in file order. Each note lists all the lines on which
+/// that kind occurs.
 pub(super) fn notes(root: Element<'_>) -> Vec<String> {
     let (mut kinds, mut positions) = (Vec::<(String, &str, Vec<usize>)>::new(), HashMap::new());
     for element in root.descendants() {
@@ -107,7 +117,10 @@ fn unused_parts(element: Element<'_>) -> Vec<(String, &'static str)> {
         })
         .collect();
     if has_children && has_text {
-        parts.push((format!("the text between the elements in <{}>", short(element.name())), "it is not a setting"));
+        parts.push((
+            format!("the text between the elements in <{}>", short(element.name())),
+            "text outside a setting's element has no effect",
+        ));
     }
     parts
 }

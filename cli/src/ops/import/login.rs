@@ -1,4 +1,4 @@
-//! Finds the login with which encoders send to a mount. No IO.
+//! Finds the credentials that encoders use for a mount. This module does no IO.
 
 use autoradio_text::file::trim;
 
@@ -15,11 +15,12 @@ const EXAMPLE_PASSWORD: &str = "hackme";
 pub(super) struct SourceLogin<'a> {
     /// Empty if the encoder uses the default username.
     pub(super) username: &'a str,
-    /// The password, or the reason why the mount gets a new one.
+    /// The source password to import, or the reason why the mount gets a newly generated password instead.
     pub(super) password: Result<&'a str, &'static str>,
 }
 
-/// Searches the `<mount>` elements in `layers`, and then the server-wide settings.
+/// Finds the login for a mount's source. Searches the `<mount>` elements in `layers` first, and then the server-wide
+/// settings.
 pub(super) fn source_login<'a>(config: &Config<'a>, layers: &[Element<'a>]) -> SourceLogin<'a> {
     let username = || layers.iter().find_map(|mount| take_text(*mount, "username")).unwrap_or("source");
     let with_password = |password| SourceLogin { username: username(), password: Ok(password) };

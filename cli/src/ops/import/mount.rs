@@ -39,10 +39,10 @@ pub(super) struct PlannedMount {
     pub(super) remarks: Remarks,
 }
 
-/// Converts the mount `name`. Notes about files that several mounts may share go to `file_notes`.
+/// Converts the mount `name`. Notes about files are added to `file_notes`, because several mounts may share a file.
 ///
 /// # Errors
-/// The reason why the mount must be left out.
+/// The reason why the mount cannot be imported.
 pub(super) fn convert<'a>(
     config: &Config<'a>,
     disk: &mut Disk<'a>,
@@ -178,10 +178,14 @@ impl<'a> Converter<'a> {
 
     fn close(&mut self) {
         self.mount.settings.private = Some(true);
-        self.note("Icecast admits no listeners to this mount, so it is private; radioctl link creates links to it");
+        self.note(
+            "Icecast admits no listeners to this mount, so it is imported as private; create signed links for \
+         listeners with radioctl link",
+        );
     }
 
-    /// Notes the two cases in which Icecast may have admitted listeners that the imported mount rejects.
+    /// Adds a note if Icecast may have admitted listeners that the imported mount will reject. This happens when no
+    /// role rejects anonymous listeners, or when the rejecting role is inherited from the default mount.
     fn note_wider_rule(&mut self, rejecting: Option<Element<'a>>) {
         let has_own_element = !self.layers.iter().all(is_default);
         let is_inherited = |role: Element<'_>| role.parent_element().as_ref().is_some_and(is_default);
@@ -193,7 +197,7 @@ impl<'a> Converter<'a> {
             Some(_) => return,
         };
         self.must_change(&format!(
-            "all listeners must log in, although {reason}; to open the mount, use radioctl edit-mount"
+            "all listeners must log in, although {reason}; to allow listening without a login, use radioctl edit-mount"
         ));
     }
 

@@ -57,7 +57,8 @@ struct Parser<'a> {
     /// The position of each entity's value in `text`. `None` until the document type declaration has been read.
     entities: Option<HashMap<&'a str, Range<usize>>>,
     node_count: usize,
-    /// The number of line breaks before the current event. Content from an entity has the line of the reference.
+    /// The number of line breaks before the current XML event. Content expanded from an entity is attributed to the
+    /// line of the entity reference.
     line_breaks: usize,
     nested_references: usize,
     /// Whether the previous event was text. Adjacent texts count as one node.
@@ -151,7 +152,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// quick-xml has already checked that the end tag matches the start tag.
+    /// Handles an end tag. quick-xml has already checked that it matches the start tag.
     fn end_element(&mut self, end: usize) {
         let Some(open) = self.open.pop() else { return };
         self.nodes[open.index].end = self.nodes.len();

@@ -27,14 +27,14 @@ pub(super) struct Plan {
     pub(super) directory: Option<String>,
     pub(super) bans: BTreeSet<BanTarget>,
     pub(super) remarks: Remarks,
-    /// A note for each kind of element and attribute that the import has not used.
+    /// One note for each kind of XML element or attribute that the import ignored.
     pub(super) dropped: Vec<String>,
     pub(super) next_step: String,
 }
 
 impl Plan {
-    /// Plans the mounts that the file mentions and those in `more`, without those in `except`. `folder` is the folder
-    /// that contains `icecast.xml`.
+    /// Builds the import plan. It covers the mounts that the file mentions, plus those in `more`, minus those in
+    /// `except`. `folder` is the folder that contains `icecast.xml`.
     pub(super) fn read(bytes: &[u8], folder: &Path, more: &[String], except: &[String]) -> Result<Self, String> {
         let document = document::read(bytes)?;
         let root = document.root_element();
@@ -116,9 +116,9 @@ impl Plan {
     pub(super) fn leave_out(&mut self, name: &str, line: Option<usize>, reason: &str) {
         let place = line.map(|line| format!("line {line}: ")).unwrap_or_default();
         self.remarks.notes.push(format!("{place}{name} is left out: {reason}."));
-        self.remarks
-            .must_change
-            .push(format!("{name}: its encoder and its listeners need another mount, because it is left out."));
+        self.remarks.must_change.push(format!(
+            "{name}: this mount is not imported, so its encoder and its listeners must use another mount."
+        ));
         self.left_out.push(name.into());
     }
 }

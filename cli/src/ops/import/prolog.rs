@@ -61,7 +61,8 @@ pub(super) fn declared_entities(
     }
 }
 
-/// The text after the `[` of a document type declaration, or its final `>` if there is no internal subset.
+/// Returns the text after the `[` of a document type declaration. If the declaration has no internal subset, returns
+/// its closing `>`.
 fn internal_subset(markup: &str) -> Option<&str> {
     let named = after_space(markup.strip_prefix("<!DOCTYPE")?)?;
     let (name, rest) = named.split_at(named.find(|c: char| c.is_ascii_whitespace() || "[>".contains(c))?);

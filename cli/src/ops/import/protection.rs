@@ -12,7 +12,7 @@ use super::{
 
 /// Who may listen.
 pub(super) enum Protection<'a> {
-    /// Everybody may listen. The value is the role, if any, that admits listeners without a login.
+    /// Everybody may listen. Holds the role that admits listeners without a login, if there is such a role.
     Open(Option<Element<'a>>),
     /// A listener must be accepted by one of the roles in `admitting`.
     Restricted {
@@ -29,7 +29,7 @@ pub(super) fn evaluate<'a>(stack: impl Iterator<Item = Element<'a>>) -> Result<P
     for role in stack.filter(|role| roles::applies_to_listeners(*role)) {
         let unsupported = |what: &str| Err(format!("line {} has {what}, which autoradio cannot enforce", role.line()));
         if role.has_attribute("match-origin") || role.has_attribute("nomatch-origin") {
-            return unsupported("a rule that depends on the listener's web page");
+            return unsupported("a rule that matches the request's Origin header");
         }
         let asks_url = option(role, add_option(role)).is_some();
         let (has_logins, is_last) = match (kind(role), is_legacy(role)) {
@@ -64,7 +64,8 @@ pub(super) fn evaluate<'a>(stack: impl Iterator<Item = Element<'a>>) -> Result<P
     Ok(Protection::Open(anonymous))
 }
 
-/// Rejects a `<mount>` with an element that may be meant to restrict listeners, but that is not a role.
+/// Rejects a `<mount>` that contains an element that looks like a listener restriction but is not recognized as an
+/// authentication role.
 pub(super) fn check_spelling(mount: Element<'_>) -> Result<(), String> {
     let is_role = |it: Element<'_>| it.has_tag_name("role") && it.has_attribute("type");
     let is_unclear = |it: &Element<'_>| match it.name() {
@@ -93,7 +94,8 @@ fn has_unknown_url_option(role: Element<'_>) -> bool {
     super::xml::children(role, "option").any(|it| !it.attribute("name").is_some_and(is_harmless))
 }
 
-/// Marks a role as imported. Also marks an option whose value matches what autoradio always does.
+/// Marks a `<role>` element as imported. Also marks its `allow_duplicate_users` option if that is enabled, because
+/// autoradio always allows duplicate users.
 pub(super) fn mark_used(role: Element<'_>) {
     roles::mark_used(role);
     if option(role, "allow_duplicate_users").is_some_and(|value| is_true(value.text)) {
@@ -110,7 +112,7 @@ pub(super) fn set_url_authentication(role: Element<'_>, settings: &mut MountSett
     let given = |name| take_option(role, name).map(|value| value.text.trim());
     for (name, action) in [("action_add", "listener_add"), ("action_remove", "listener_remove")] {
         if given(name).is_some_and(|other| other != action) {
-            return Err(format!("line {line} changes {name}, but autoradio always sends action={action}"));
+            return Err(format!("line {line} sets a custom {name}, but autoradio always sends action={action}"));
         }
     }
     let login = given("username").zip(given("password"));

@@ -33,7 +33,8 @@ pub(super) fn kind(role: Element<'_>) -> &str {
     role.attribute("type").unwrap_or_default()
 }
 
-/// Whether the role has the form of Icecast 2.4, which rejects everybody whom it does not admit.
+/// Whether the role is an Icecast 2.4 `<authentication>` element. Such a role rejects every client that it does not
+/// explicitly admit.
 pub(super) fn is_legacy(role: Element<'_>) -> bool {
     role.has_tag_name("authentication")
 }

@@ -1,7 +1,8 @@
 //! Applies a [`Plan`] to the cluster, or previews it.
 //!
-//! The order keeps protected mounts closed at all times: bans come first, each mount is created together with its
-//! rules, and accounts follow. The ports are opened last, when the mounts and accounts are ready.
+//! The steps are ordered so that a protected mount never accepts unauthorized listeners. Bans are added first, then
+//! each mount together with its rules, then the accounts. The ports are opened last, when the mounts and accounts are
+//! ready.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -129,7 +130,8 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Leaves out the mounts that the cluster would reject. Each dry run reports only one such mount.
+    /// Removes the mounts that the cluster would reject from the import. The dry run is repeated, because each run
+    /// reports only one such mount.
     async fn reject_unusable_mounts(&mut self) -> Result<(), CliError> {
         if self.is_node_old {
             let needs_upgrade = |it: &mut PlannedMount| {
@@ -212,7 +214,7 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Returns the name in the cluster of each file that the new mounts can use.
+    /// Uploads the files, and returns the name under which the cluster stores each file that the new mounts can use.
     async fn upload_files(&mut self) -> Result<BTreeMap<PathBuf, String>, CliError> {
         let new = self.plan.mounts.iter().filter(|it| !self.existing.contains_key(&it.name));
         let files: BTreeMap<_, _> =
@@ -246,8 +248,8 @@ impl Import<'_> {
         Ok(usable)
     }
 
-    /// Adds the missing accounts. An existing mount gets them only if it requires accounts, because an account would
-    /// close an open mount.
+    /// Adds the missing listener accounts. An existing mount gets them only if it already requires accounts, because
+    /// adding an account would make the mount require a login.
     async fn add_accounts(&mut self) -> Result<(), CliError> {
         for mount in self.plan.mounts.iter().filter(|it| it.settings.require_account()) {
             let mut known = BTreeSet::new();
@@ -266,7 +268,7 @@ impl Import<'_> {
                 count = reply.added.len();
                 self.plan.remarks.must_change.extend(reply.rejected.iter().map(|it| {
                     format!(
-                        "{}: the listener {} needs a new password from radioctl listener add: {}.",
+                        "{}: the listener {} needs a new password (set one with radioctl listener add): {}.",
                         mount.name, it.name, it.reason
                     )
                 }));
@@ -363,8 +365,8 @@ fn rejected_mount(error: &CliError, mounts: &[PlannedMount]) -> Option<(usize, S
     Some((index, reason.trim_end_matches("; nothing was changed").to_owned()))
 }
 
-/// Returns the reason why the node rejected one item. An error that would also affect the next item is returned as
-/// `Err`.
+/// If `error` concerns only one imported item, returns the reason for the rejection. An error that would also affect
+/// the next item is returned as `Err`.
 fn rejection(error: CliError) -> Result<String, CliError> {
     const ABOUT_THE_ITEM: [Code; 3] = [Code::InvalidArgument, Code::ResourceExhausted, Code::FailedPrecondition];
     match error {

@@ -27,24 +27,31 @@ pub(super) fn directory(root: Element<'_>, remarks: &mut Remarks) -> Option<Stri
 pub(super) fn bans(root: Element<'_>, disk: &Disk<'_>, remarks: &mut Remarks) -> BTreeSet<BanTarget> {
     let Some(file) = take_in(root, "paths", "deny-ip") else { return BTreeSet::new() };
     disk.bans(file.text, &mut remarks.notes).unwrap_or_else(|reason| {
-        remarks.not_imported(file.element, &format!("{reason}. Until you import it, its addresses are not banned"));
+        remarks.not_imported(
+            file.element,
+            &format!("{reason}. The addresses in the file are not banned until you import it"),
+        );
         BTreeSet::new()
     })
 }
 
 /// The reason why no mount can be imported, if the server restricts listeners in a way that autoradio cannot.
 pub(super) fn unsupported_restriction(root: Element<'_>) -> Option<String> {
-    let advice = "enforce that with a firewall, and import a copy of the file without it";
+    let advice =
+        "enforce this restriction with a firewall, then import a copy of the file with the restriction removed";
     if let Some(list) = take_in(root, "paths", "allow-ip") {
         return Some(format!("<allow-ip> in line {} admits only listed addresses; {advice}", list.element.line()));
     }
     let is_open = |socket: &Element<'_>| matches!(protection::evaluate(roles(*socket)), Ok(Protection::Open(_)));
     let socket = children(root, "listen-socket").find(|socket| !is_open(socket))?;
-    Some(format!("the <listen-socket> in line {} restricts who may listen on its port; {advice}", socket.line()))
+    Some(format!(
+        "the <listen-socket> in line {} restricts which listeners may connect to its port; {advice}",
+        socket.line()
+    ))
 }
 
-/// Adds a required change for each alias, with the URL that its listeners must use instead. The aliases themselves are
-/// reported as not imported.
+/// For each alias, tells the user which URL its listeners must use instead, as a required change. The aliases
+/// themselves are reported as not imported.
 pub(super) fn aliases(root: Element<'_>, remarks: &mut Remarks) {
     for alias in
         children(root, "paths").flat_map(Element::children).filter(|it| matches!(it.name(), "alias" | "resource"))

@@ -10,7 +10,7 @@ use super::{
 
 /// The port of a `<listen-socket>` without a `<port>`.
 const DEFAULT_PORT: u16 = 8_000;
-/// The mount of SHOUTcast sources if the file names none.
+/// The mount for SHOUTcast sources if `icecast.xml` does not name one.
 const DEFAULT_SHOUTCAST_MOUNT: &str = "/stream";
 /// The ports that every node already serves, so they need no extra port.
 const WEB_PORTS: [u16; 2] = [80, 443];

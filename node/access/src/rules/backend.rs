@@ -6,7 +6,7 @@ use autoradio_stream::logs::Departure;
 
 use crate::{Applicant, keys::Login};
 
-/// The action of the request for a new listener.
+/// The `action` value that is sent to the backend when a new listener connects.
 pub(crate) const ADD: &str = "listener_add";
 /// The action of the request for a listener who has left.
 pub(crate) const REMOVE: &str = "listener_remove";
@@ -21,7 +21,7 @@ pub(crate) struct Caller<'a> {
 }
 
 impl Caller<'_> {
-    /// The form of `listener_add` for the backend of the mount `name`.
+    /// Builds the form body of the `listener_add` request to the authentication backend of the mount `name`.
     pub(crate) fn add_form(&self, name: &MountName, mount: &Mount) -> String {
         let prefix = mount.auth_header_prefix.as_deref().unwrap_or_default();
         let forwarded = mount.auth_forward_headers.iter().filter_map(|header| {
@@ -43,8 +43,8 @@ impl Caller<'_> {
         self.login.map(Login::authorization)
     }
 
-    /// Builds the form fields that both actions share. The field `mount` names the mount on which the backend is
-    /// configured, because a backend does not know the paths of HLS or of derived mounts.
+    /// Builds the form fields that are common to the requests for adding and removing a listener. The field `mount`
+    /// names the mount on which the backend is configured, because a backend does not know HLS paths or derived mounts.
     fn form(&self, action: &str, name: &MountName) -> String {
         let query = self.applicant.station_query();
         let target = if query.is_empty() { url_path(name) } else { format!("{}?{query}", url_path(name)) };
@@ -79,7 +79,8 @@ pub(crate) enum Verdict {
     Failed,
 }
 
-/// Reads the response to `listener_add`. As in Icecast, an admitting header counts regardless of the status code.
+/// Reads the backend's response to `listener_add`. As in Icecast, a header that admits the listener takes effect
+/// regardless of the status code.
 pub(crate) fn verdict(mount: &Mount, response: &ResponseHead) -> Verdict {
     let is_admitted = match mount.auth_header.as_deref().map(split_header) {
         // Icecast compares only the start of a configured header.

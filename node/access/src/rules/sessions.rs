@@ -1,7 +1,7 @@
 //! The table of sessions. A session groups the separate requests of one HLS player or web player.
 //!
-//! Each node stores the sessions that it serves. Each session is also stored on two nodes that its key selects, called
-//! its *keepers*. The first keeper reports the end of the session to the authentication backend.
+//! Each node stores the sessions that it serves. Each session is also stored on two nodes, called its *keepers*, which
+//! are chosen by the session's key. The first keeper reports the end of the session to the authentication backend.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,11 +13,11 @@ use autoradio_stream::logs::Grant;
 /// A session ends after this long without a request. The time equals three HLS segments, after which a player's buffer
 /// is empty.
 pub(crate) const IDLE_TIMEOUT_MS: u64 = 18_000;
-/// How long a keeper waits for late reports before it reports the end of a session.
+/// How long a node that stores a session waits for late reports from other nodes before it reports the session's end.
 const REPORT_GRACE_MS: u64 = 3_000;
 /// How often a session is renewed while one of its requests stays open.
 const RENEW_INTERVAL_MS: u64 = 3_000;
-/// The maximum number of sessions that start on one node.
+/// The maximum number of sessions in a node's table that started on that node.
 pub(crate) const OWN_SESSIONS_MAX: usize = 50_000;
 /// The maximum size of the table. It also holds the sessions that started on other nodes.
 const SESSIONS_MAX: usize = 4 * OWN_SESSIONS_MAX;
@@ -48,7 +48,8 @@ impl Record {
 
 struct Entry {
     record: Record,
-    /// Whether this node has served a request that it has not yet reported to the keepers.
+    /// Whether this node has served a request that it has not yet reported to the session's keepers (the two nodes that
+    /// store it).
     is_unreported: bool,
     /// Limits the sessions that one network starts on this node.
     _slot: Option<FairPermit>,
@@ -105,7 +106,8 @@ impl SessionTable {
         }
     }
 
-    /// Renews the sessions that have a request in flight, and returns the sessions to report to their keepers.
+    /// Renews the sessions that have a request in flight. Returns the sessions that must be reported to the nodes that
+    /// store them.
     pub(crate) fn take_unreported(&mut self, now_ms: u64) -> Vec<Record> {
         let is_due = |key: &SessionKey| {
             self.entries.get(key).is_some_and(|it| it.record.last_seen_ms + RENEW_INTERVAL_MS <= now_ms)
@@ -135,8 +137,8 @@ impl SessionTable {
     }
 }
 
-/// Selects a session's keepers from `nodes`, in order of rank. Rendezvous hashing ensures that the second keeper moves
-/// up when the first keeper dies.
+/// Selects the nodes that store a session (its keepers), in order of rank. With rendezvous hashing, the second keeper
+/// becomes the first when the first keeper dies.
 pub(crate) fn keepers(nodes: &[NodeId], key: SessionKey) -> Vec<NodeId> {
     let seed = u64::try_from(key >> u64::BITS).unwrap_or_default();
     let mut ranked = nodes.to_vec();

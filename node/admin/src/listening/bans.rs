@@ -21,7 +21,9 @@ fn target(info: &BanInfo) -> Result<BanTarget, String> {
 fn parse(info: BanInfo, now_ms: u64) -> Result<(BanTarget, Ban), String> {
     let (target, ban) = (target(&info)?, Ban { added_ms: now_ms, until_ms: info.until_ms, reason: info.reason });
     if !ban.is_active(now_ms) {
-        return Err(format!("the ban of {target} would end in the past; give a later time, or none"));
+        return Err(format!(
+            "the end time for the ban of {target} is in the past; specify a later time, or omit the end time"
+        ));
     }
     ban.check().map(|()| (target, ban))
 }

@@ -71,7 +71,7 @@ fn signed_urls(url: &str, mount: &MountName, query: String) -> CreateLinkReply {
     }
 }
 
-/// Returns the secret, after replacing it if the request says so.
+/// Returns the link secret. If the request asks for a new secret, replaces it first.
 pub(crate) async fn secret(
     raft: &RaftHandle,
     caller: &Requester,

@@ -20,7 +20,8 @@ use crate::{context::Context, files, mounts, redacted_urls, service::parse, sett
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const BATCH_CHANGES_MAX: usize = 64;
-/// Maximum size of the values in a transaction: half the limit of a Raft command. One larger mount may exceed it.
+/// Maximum size of the values in a transaction: half the size limit of a Raft command. A transaction with a single
+/// large mount may exceed this maximum.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// The planned change to one mount.
@@ -28,7 +29,7 @@ struct Step {
     name: MountName,
     /// The new configuration, or `None` to delete the mount.
     mount: Option<Mount>,
-    /// Present for a new mount: its password, or an empty string to generate one.
+    /// The password of a new mount, or an empty string to generate one. `None` for an existing mount.
     password: Option<String>,
     change: MountChange,
 }
@@ -225,7 +226,7 @@ mod tests {
     #[test]
     fn duplicate_stream_id_is_rejected() {
         let refused = plan(&ClusterView::default(), &request([1, 2, 1].into_iter())).err().unwrap();
-        assert!(refused.message().contains("has sid 1 already"), "{refused}");
+        assert!(refused.message().contains("already uses sid 1"), "{refused}");
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Authorizes `ApplyMounts` before its body is read. The request may be large and takes many times its size once it is decoded.
+//! Authorizes `ApplyMounts` before its body is read. The request may be large, and decoding it takes many times its
+//! size in memory.
 
 use autoradio_cluster::caller::Requester;
 use axum::{
@@ -12,7 +13,7 @@ use crate::{NodeHandle, service::AdminService};
 
 const APPLY_PATH: &str = "/autoradio.admin.v1.Ops/ApplyMounts";
 
-/// Middleware for the client port.
+/// Middleware for the client port that rejects an `ApplyMounts` request unless the caller is an owner.
 pub async fn authorize_apply(State(node): State<NodeHandle>, request: Request, next: Next) -> Response {
     if request.uri().path() == APPLY_PATH {
         let asker = Requester::from_parts(request.extensions(), request.headers());

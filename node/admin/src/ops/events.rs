@@ -75,7 +75,7 @@ async fn follow_node(context: Context, node: NodeId, sink: Sink) {
     let (mut backoff, mut outage_reported) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), false);
     loop {
         if let Some(mut events) = call(&context, node).await {
-            notice("following its events");
+            notice("receiving events");
             outage_reported = false;
             let mut dropped = 0;
             while let Some(Ok(AnnouncedEvent { json, missed })) = events.next().await {
@@ -89,7 +89,7 @@ async fn follow_node(context: Context, node: NodeId, sink: Sink) {
                 }
             }
         }
-        outage_reported = outage_reported || notice("cannot receive its events; retrying");
+        outage_reported = outage_reported || notice("cannot receive events from this node; retrying");
         sleep(backoff.next_delay()).await;
     }
 }

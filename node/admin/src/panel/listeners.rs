@@ -30,12 +30,12 @@ pub(super) async fn list(call: &PanelRequest, mount: &MountName) -> Vec<Listener
 pub(super) async fn apply_action(call: &PanelRequest, mount: &MountName, action: Action) -> Result<u32, Status> {
     let (replies, unreachable) = request_all(call, mount, &action).await;
     let affected = replies.iter().map(|reply| reply.affected).sum();
-    tracing::info!(%mount, from = %call.client.address, ?action, affected, "applied a panel command to listeners");
+    tracing::info!(%mount, from = %call.client.address, ?action, affected, "applied an admin panel command to listeners");
     if unreachable.is_empty() || (matches!(action, Action::Kill(_)) && affected > 0) {
         return Ok(affected);
     }
     Err(Status::unavailable(format!(
-        "applied to {affected} listeners, but {} did not respond; try again",
+        "the command was applied to {affected} listeners, but {} did not respond; try again",
         unreachable.join(", ")
     )))
 }

@@ -22,7 +22,8 @@ pub(super) struct Login {
 
 fn unauthenticated() -> Status {
     Status::unauthenticated(
-        "You need to authenticate with the mount's password (add mount= for an imported mount), or as an operator (radioctl user add, auth enable)",
+        "You need to authenticate with the mount's password or as an operator. For an imported mount, add mount= \
+         to the URL. To create an operator, run radioctl user add and radioctl auth enable",
     )
 }
 

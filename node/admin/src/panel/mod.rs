@@ -43,7 +43,7 @@ struct PanelRequest {
 }
 
 impl PanelRequest {
-    /// Returns the stations for these mounts. Unknown mounts are skipped.
+    /// Returns the panel data (`Station`) of each of these mounts. Unknown mounts are skipped.
     fn stations<'a>(&'a self, names: &'a [MountName]) -> Vec<Station<'a>> {
         let logs = LogHolders::of_mounts(&self.view, names);
         let now_ms = self.context.peers.keyring().time().now_ms();
@@ -63,7 +63,8 @@ impl PanelRequest {
         self.stations(std::slice::from_ref(name)).pop().ok_or_else(no_source)
     }
 
-    /// Rejects changes triggered from a web page (CSRF). Browsers send a remembered password for a link on any site.
+    /// Rejects changes triggered from a web page (CSRF). A browser sends its saved password even when another site
+    /// triggers the request.
     fn may_change(&self) -> Result<(), Status> {
         let is_from_a_page = match self.head.header("sec-fetch-site") {
             Some(site) => site != "none",
@@ -78,7 +79,7 @@ impl PanelRequest {
         };
         match is_from_a_page || self.head.method == "HEAD" {
             true => {
-                Err(Status::permission_denied("changes are not accepted from HEAD requests or from links on web pages"))
+                Err(Status::permission_denied("HEAD requests and links on web pages are not allowed to make changes"))
             }
             false => Ok(()),
         }

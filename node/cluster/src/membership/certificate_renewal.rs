@@ -41,7 +41,8 @@ struct TrustState {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
-    /// Obtain a certificate. If this node lacks the CA key, it requests the certificate from the given node first.
+    /// Obtain a certificate. If this node lacks the CA key, it requests the certificate from another node, starting
+    /// with the given one.
     Certificate(Option<NodeId>),
     /// Fetch the CA key.
     Authority,

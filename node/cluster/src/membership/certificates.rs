@@ -52,8 +52,10 @@ pub(crate) async fn handle_certify(
         return Err(Status::permission_denied(format!("node {from:x} is not a member")));
     }
     if from != request.node_id && member.started() {
-        let text =
-            format!("node {from:x} may not request a certificate for node {:x}, which has started", request.node_id);
+        let text = format!(
+            "node {from:x} may not request a certificate on behalf of node {:x}, because that node has already started",
+            request.node_id
+        );
         return Err(Status::permission_denied(text));
     }
     let node_id = if from == request.node_id { from } else { 0 };

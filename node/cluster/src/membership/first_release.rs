@@ -22,7 +22,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 pub const FIRST_RELEASE_UPGRADE: &str = "the first release of autoradio (ff069e2) cannot share a cluster with this \
     version. Stop all nodes, install this version on each, then start them all; see docs/operating/upgrades.md";
 
-/// Whether the node behind `channel` runs the first release, the only one without `Join.Clock`.
+/// Whether the node behind `channel` runs the first release, which is the only release without the `Join.Clock` RPC.
 pub(super) async fn runs_first_release(channel: Channel) -> bool {
     let response = timeout(PROBE_TIMEOUT, JoinClient::new(channel).clock(ClockRequest {})).await;
     matches!(response, Ok(Err(status)) if status.code() == Code::Unimplemented)

@@ -52,14 +52,14 @@ impl ReportReceiver {
         if has_twin {
             tracing::error!(
                 node = %format_args!("{from:x}"),
-                "two processes are running as this node because its data folder was copied; telling both to exit"
+                "two processes are running as this node because its data folder was copied; both will be told to exit"
             );
         }
         Ok(ReportReply { seen, has_twin, unreached: self.unreached() })
     }
 
-    /// The nodes that this node cannot reach, as JSON. They may include the sender, because a link can fail in one
-    /// direction only.
+    /// The nodes that this node cannot reach, as JSON. The list may include the node that sent the report, because a
+    /// link can fail in just one direction.
     fn unreached(&self) -> Bytes {
         let unreached = self.raft.peers().reachability().unreached();
         if unreached.is_empty() {
@@ -75,7 +75,8 @@ fn read(report: &LoadReport, last: Option<&Load>) -> Result<Load, Status> {
     let Some(after) = report.after else { return serde_json::from_slice(&report.load).map_err(unreadable) };
     let change: LoadChange = serde_json::from_slice(&report.load).map_err(unreadable)?;
     let before = last.filter(|last| last.sequence == after);
-    let before = before.ok_or_else(|| Status::aborted("the previous load report is missing; restart the stream"))?;
+    let before =
+        before.ok_or_else(|| Status::aborted("the previous load report is missing; restart the report stream"))?;
     Ok(change.apply(before))
 }
 

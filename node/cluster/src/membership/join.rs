@@ -57,8 +57,8 @@ pub enum JoinError {
         /// The member's explanation, which names any unreachable voters.
         reason: String,
     },
-    /// A member already has this node's name or peer URL. A retry helps only if the cluster that rejected the request
-    /// is about to shut down.
+    /// A member already has this node's name or peer URL. Retrying is useful only if the rejection came from an old
+    /// cluster that is about to shut down.
     #[error("{url} refused: {reason}")]
     Conflict {
         /// The member's peer URL.
@@ -258,8 +258,8 @@ impl JoinService {
         // reject members that still run that release.
         if level == Level::FIRST && self.raft.consensus().is_upgraded_from_first_release && !request.name.is_empty() {
             return Err(Status::unavailable(
-                "its upgrade from the first release is not complete: upgrade and start every member, or remove those \
-                 that are gone (radioctl node remove)",
+                "the cluster's upgrade from the first release is not complete: upgrade and start every member, \
+                 or remove the members that no longer exist (radioctl node remove)",
             ));
         }
         // A request without a name is a probe and must fail with `InvalidArgument`. Otherwise the prober concludes that
@@ -269,8 +269,8 @@ impl JoinService {
         }
         let theirs = if request.version.is_empty() { "(unknown version)" } else { &request.version };
         Err(Status::failed_precondition(format!(
-            "autoradio {theirs} is too old for this cluster: it supports feature level {supported_level}, and the members are at {level}. \
-            Install the version that they run ({}), and join again",
+            "autoradio {theirs} is too old for this cluster: it supports feature level {supported_level}, but \
+             the cluster requires level {level}. Install the version that the members run ({}), and join again",
             env!("CARGO_PKG_VERSION")
         )))
     }
@@ -368,7 +368,7 @@ pub(crate) fn find(catalog: &Catalog, name: &str, peer_urls: &[String]) -> Resul
         (Some(member), None) if member.name.is_empty() => Ok(Some(member.id)),
         (Some(member), Some(named)) if member.id == named.id => Ok(Some(member.id)),
         (Some(member), _) => Err(format!(
-            "the cluster expects the member {} at {}; join with --name={0}",
+            "the cluster expects a member named {} at {}; join with --name={0}",
             member.name,
             peer_urls.join(", ")
         )),

@@ -112,8 +112,8 @@ fn peer_urls(own: &MemberEntry, wire: TlsMode) -> Vec<String> {
     own.peer_urls.iter().map(with).collect()
 }
 
-/// A warning if options that affect listeners differ from the last run. Options that were only given on the command
-/// line of `init` are lost at the next start.
+/// Returns a warning if options that affect listeners have changed since the last run. This can happen because options
+/// given only on the command line of `init` are lost at the next start.
 fn changed_options_warning(member: &Member, now: &PublicFace) -> Option<String> {
     let before = &member.public;
     let ips = |face: &PublicFace| face.ips.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");

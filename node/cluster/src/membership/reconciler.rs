@@ -48,7 +48,7 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
                 };
                 match done {
                     Ok(to) => {
-                        tracing::warn!(to = %hex_id(to), "other nodes cannot reach this node; transferred leadership")
+                        tracing::warn!(to = %hex_id(to), "transferred leadership because other nodes cannot reach this node")
                     }
                     // The transfer took effect, but the new leader cannot reach this node to confirm it.
                     Err(_) if !raft.is_leader() => {
@@ -97,7 +97,7 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
 }
 
 /// The node to transfer leadership to, if this node is the leader and the other nodes cannot reach it. As a side
-/// effect, delays this node's candidacy in the next election while it is unreachable.
+/// effect, an unreachable node delays its own candidacy in the next election.
 fn transfer_target(raft: &RaftHandle, loads: &Loads) -> Option<NodeId> {
     let better = better_leader(&view::build_view(raft, loads), &raft.status().matched);
     raft.consensus().set_reluctant(better.is_some());
@@ -111,7 +111,7 @@ async fn raise_level(raft: &RaftHandle) {
     match raft.propose(Command::Raise { to }).await {
         Ok(_) => tracing::info!(level = %to, "raised the cluster's feature level; every member supports it"),
         // Only log the error, because the next poll retries within half a second.
-        Err(error) => tracing::debug!(%error, "the feature level could not be raised yet"),
+        Err(error) => tracing::debug!(%error, "cannot raise the cluster's feature level yet"),
     }
 }
 
@@ -166,7 +166,7 @@ async fn apply_step(raft: &RaftHandle, step: &Step) -> Result<(), ConsensusError
             match consensus.transfer_leadership(None, STEP_TIMEOUT).await {
                 Ok(_) => Ok(()),
                 Err(error) => {
-                    tracing::warn!(%error, "cannot transfer leadership before leaving the voters");
+                    tracing::warn!(%error, "cannot transfer leadership before this node stops being a voter");
                     consensus.set_voters(voters, limit).await
                 }
             }

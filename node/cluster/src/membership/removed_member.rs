@@ -8,7 +8,7 @@ use crate::raft::RaftHandle;
 /// etcd's wording, from `rafthttp`.
 const REMOVED: &str = "the member has been permanently removed from the cluster";
 
-/// Rejects a removed member once it has also left the Raft membership.
+/// Rejects requests from a node that has been removed from both the member list and the Raft membership.
 pub(crate) fn refuse(raft: &RaftHandle, node: NodeId) -> Result<(), Status> {
     if raft.is_removed(node) { Err(status(node, raft.cluster_id())) } else { Ok(()) }
 }

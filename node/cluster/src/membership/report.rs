@@ -36,9 +36,10 @@ const REPORT_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// Minimum and maximum backoff before reconnecting to a member.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
-/// Samples this node's load once a second and publishes it to `loads` and `sender`, until `stop`.
-/// It also samples at once when the node's claims change, and when it is `leaving`, so that other nodes stop
-/// redirecting listeners to it. `gather` must return increasing sequence numbers.
+/// Samples this node's load once a second and publishes it to `loads` and `sender`, until `stop` is cancelled.
+///
+/// A sample is also taken immediately when the node's claims change. The same happens when `leaving` is signalled, so
+/// that other nodes stop redirecting listeners here. `gather` must return increasing sequence numbers.
 pub async fn refresh_own_load(
     gather: impl Fn() -> Load,
     raft: RaftHandle,

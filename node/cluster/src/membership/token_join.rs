@@ -92,7 +92,9 @@ pub fn join_by_token<'a>(
         let given = reply.certificate.take().ok_or_else(|| refused("the response contains no certificate".into()))?;
         let (issued, _) = certificates::parse_reply(given);
         if reply.cluster_id != name.cluster_id {
-            return Err(refused("the server's certificate and its response name different clusters".into()));
+            return Err(refused(
+                "the cluster id in the server's response differs from the one in its certificate".into(),
+            ));
         }
         Ok(JoinOutcome { reply, issued, ca })
     })
@@ -173,7 +175,7 @@ impl JoinService {
         };
         if !check_join(&claim, &token.verify_key, &request.token_proof) {
             return Err(Status::permission_denied(
-                "the join token's secret is wrong, or the request was made for another connection",
+                "the join token's secret is wrong, or the request was signed for a different TLS connection",
             ));
         }
         let proof = KeyProof { cluster_id, node_id: 0, public_key: &request.public_key };

@@ -91,7 +91,7 @@ fn update_cluster_time(peers: &Peers, view: &ClusterView, samples: &ClockSamples
     is_known
 }
 
-/// Requests each voter's clock, accepting expired certificates.
+/// Requests the current time from each voter. Expired TLS certificates are accepted for these requests.
 async fn request_clocks(peers: &Peers, voters: &[NodeId]) -> ClockSamples {
     let mut requests = JoinSet::new();
     for (node, url) in peers.urls().into_iter().filter(|(node, _)| voters.contains(node)) {

@@ -25,8 +25,8 @@ pub(super) struct PasswordCache {
     key: hmac::Key,
     passwords: BTreeMap<CacheKey, Instant>,
     networks: BTreeMap<CacheKey, Instant>,
-    /// Passwords that do not match one hash but matched another hash in the same login. A wrong guess matches no hash,
-    /// so it is never stored here.
+    /// Cached mismatches from logins that were checked against several hashes: the password failed this hash but
+    /// matched another. A wrong guess matches no hash, so it is never stored here.
     mismatches: BTreeMap<CacheKey, Instant>,
 }
 

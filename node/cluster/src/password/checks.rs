@@ -1,7 +1,7 @@
 //! Pools of dedicated threads that run the slow password hashes. Each thread has its own reusable buffer.
 //!
-//! The allocator keeps freed memory per thread. On a shared thread pool, forty wrong passwords permanently cost half a
-//! gigabyte.
+//! The threads are dedicated because the allocator keeps freed memory per thread. On a shared thread pool, checking
+//! forty wrong passwords would permanently take half a gigabyte of memory.
 
 use std::{
     net::IpAddr,

@@ -90,7 +90,7 @@ async fn check_in(
     }
 }
 
-/// Returns the index of the first pair of hash and password that matches. At most `SLOW_ATTEMPTS_MAX` slow hashes are
+/// Returns the index of the first (hash, password) pair that matches. At most `SLOW_ATTEMPTS_MAX` slow hashes are
 /// tried, and the rest are skipped. If a pair matches, the earlier mismatches are cached too, so that repeating the
 /// login needs no slow hash.
 ///
@@ -125,8 +125,8 @@ pub fn is_quick(hash: &str) -> bool {
     matches!(ParsedHash::parse(hash), Ok(ParsedHash::Quick { .. }))
 }
 
-/// Returns a fast hash to replace a slow one, if the password looks generated. The caller must have verified the
-/// password.
+/// Returns a fast hash to replace a slow one, if the password appears to be randomly generated. The caller must have
+/// verified the password.
 pub fn rehash_if_generated(hash: &str, password: &str) -> Option<String> {
     if !looks_generated(password) || is_quick(hash) {
         return None;

@@ -16,11 +16,11 @@ use bcrypt::HashParts;
 use ring::pbkdf2;
 use subtle::ConstantTimeEq;
 
-/// Memory, passes and lanes of argon2id (OWASP's choice): 19 MiB, 2, 1.
+/// The argon2id cost parameters that OWASP recommends: 19 MiB of memory, 2 passes and 1 lane.
 const COST: (u32, u32, u32) = (19 * 1_024, 2, 1);
-/// Limits on the memory and on the work (memory times passes) of a hash, in KiB. They match RFC 9106's recommendation
-/// for constrained memory and take about 0.1 s.
-/// A limit is needed because any user who may write a mount can also write its hash.
+/// The limits on a hash's memory and on its work (memory multiplied by passes), in KiB. They match RFC 9106's
+/// recommendation for memory-constrained systems, and a hash at these limits takes about 0.1 s. The limits are needed
+/// because any user who may edit a mount can also set its password hash.
 const MEMORY_KIB_MAX: u32 = 64 * 1_024;
 const WORK_KIB_MAX: u64 = 3 * 64 * 1_024;
 
@@ -29,8 +29,8 @@ const BCRYPT_COST_MAX: u32 = 11;
 
 /// PBKDF2's name in PHC strings.
 const PBKDF2: &str = "pbkdf2-sha256";
-/// PBKDF2 rounds for generated passwords. PBKDF2 hashes are verified without queueing, so `ROUNDS_MAX` limits one
-/// verification to about 0.1 ms.
+/// The number of PBKDF2 rounds for generated passwords. PBKDF2 hashes are verified without queueing, so the rounds of
+/// any hash are capped at `ROUNDS_MAX`, which takes about 0.1 ms.
 const ROUNDS: NonZeroU32 = NonZeroU32::MIN;
 const ROUNDS_MAX: u32 = 500;
 /// Length of the PBKDF2 output.
@@ -62,7 +62,7 @@ impl ParsedHash {
             return if parts.get_cost() <= BCRYPT_COST_MAX {
                 Ok(Self::Bcrypt { hash: text.to_owned() })
             } else {
-                Err(format!("costs too much to check: bcrypt's cost may be up to {BCRYPT_COST_MAX}"))
+                Err(format!("costs too much to check: the highest accepted bcrypt cost is {BCRYPT_COST_MAX}"))
             };
         }
         let invalid =

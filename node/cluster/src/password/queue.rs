@@ -22,7 +22,7 @@ struct RoundRobin<T> {
     turns: VecDeque<Option<NetworkPrefix>>,
 }
 
-/// All waiting checks. Known clients have priority over unknown ones.
+/// All queued password checks. Known clients have priority over unknown ones.
 #[derive(Debug)]
 pub(super) struct CheckQueue<T> {
     known: RoundRobin<T>,

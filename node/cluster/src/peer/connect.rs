@@ -26,7 +26,7 @@ use crate::{
 /// The largest message in either direction. It fits a snapshot chunk (3 MiB) or a batch of frames, with room to spare.
 pub const MESSAGE_MAX_BYTES: usize = 8 << 20;
 
-/// The timeout of the TCP handshake on a LAN, and with a peer whose round trip is not known yet.
+/// The timeout of the TCP handshake. It applies on a LAN, and to any peer whose round-trip time is not known yet.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The timeout of the TLS handshake on a LAN. A handshake takes a millisecond of CPU time on each side, and longer on

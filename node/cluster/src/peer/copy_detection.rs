@@ -33,14 +33,15 @@ struct Inner {
 #[derive(Debug)]
 struct Instance {
     instance: u64,
-    /// The counter at the instance's first report.
+    /// The value of the report counter when this instance's first report arrived.
     first: u64,
-    /// The highest counter that the instance has echoed.
+    /// The highest response counter that the instance has sent back in a report.
     echo: u64,
 }
 
 impl CopyDetector {
-    /// Records a report. Returns the counter for the response, and whether another instance of the node is also alive.
+    /// Records a load report. Returns the counter value to send in the response, and whether another process is running
+    /// with the same node id.
     pub(crate) fn record(&self, node: NodeId, instance: u64, echo: u64) -> (u64, bool) {
         let mut inner = self.inner.lock().expect("the lock is not poisoned");
         inner.count += 1;

@@ -14,14 +14,14 @@ const CLUSTER: &str = "autoradio-cluster";
 pub const CLUSTER_ID_MISMATCH: &str = "etcdserver: cluster ID mismatch";
 
 const TARGET: &str = "autoradio-target";
-/// The header for the caller's node id that releases `ff069e2` and `5b3473c` send and require.
+/// The header in which the first release (commits `ff069e2` and `5b3473c`) sends and expects the caller's node id.
 const FROM: &str = "autoradio-from";
-/// A second header for the caller's node id, which releases `ff069e2` and `5b3473c` neither send nor read. A node that
-/// was upgraded from the first release uses only this header, so it exchanges no log entries with a peer that still
-/// runs the first release.
+/// A second header for the caller's node id. The first release (commits `ff069e2` and `5b3473c`) neither sends nor
+/// reads this header. An upgraded node sends its id only in this header, so that it exchanges no log entries with a
+/// peer that still runs the first release.
 const SENDER: &str = "autoradio-sender";
 
-/// Client interceptor that adds the cluster id, target id and sender id to every request.
+/// Client interceptor that adds the ids of the cluster, the target node and the sending node to every request.
 #[derive(Clone, Debug)]
 pub struct Envelope {
     cluster: AsciiMetadataValue,
@@ -31,7 +31,7 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    /// For calls from `me` to `target`.
+    /// Creates the interceptor for calls from `me` to `target`.
     #[must_use]
     pub fn new(me: &Identity, target: NodeId) -> Self {
         Self {
@@ -98,7 +98,8 @@ impl Interceptor for CheckEnvelope {
         }
         if self.excludes_earlier_releases && read(SENDER).is_none() {
             return Err(Status::failed_precondition(
-                "this cluster was upgraded from the first release, and the caller runs an earlier version; upgrade it",
+                "this cluster was upgraded from the first release, and the calling node runs an earlier version; \
+                 upgrade the calling node",
             ));
         }
         let caller = ConnectionInfo::of(request.extensions()).map(|met| met.caller);
@@ -108,7 +109,8 @@ impl Interceptor for CheckEnvelope {
     }
 }
 
-/// Checks that the certificate matches the claimed sender. `accept` decides whether plaintext connections are allowed.
+/// Checks that the certificate matches the claimed sender. A plaintext connection passes this check, because `accept`
+/// decides whether such connections are allowed.
 fn check_caller(caller: Option<Caller>, claimed: PeerName) -> Result<(), Status> {
     let caller = caller.ok_or_else(|| Status::internal("the request has no connection information"))?;
     match caller.tls.map(|tls| tls.name) {
@@ -170,7 +172,7 @@ mod tests {
         let mut earlier = call(false);
         earlier.metadata_mut().remove(SENDER);
         let refused = CheckEnvelope { excludes_earlier_releases: true, ..CHECK }.call(earlier).unwrap_err();
-        assert!(refused.message().contains("upgrade it"), "{refused}");
+        assert!(refused.message().contains("upgrade the calling node"), "{refused}");
     }
 
     #[test]

@@ -9,8 +9,8 @@ use tracing_mutex::stdsync::Mutex;
 
 const UNPOISONED: &str = "the link meter lock is not poisoned";
 
-/// The largest load report that is sent in one burst of packets, and so measures one round trip. A larger report may
-/// take several round trips on a lossy link.
+/// The maximum size of a load report that is used to measure the round-trip time. A report of this size is sent in one
+/// burst of packets. A larger report may take several round trips on a lossy link.
 const TIMED_BYTES_MAX: usize = 4 << 10;
 
 /// The measurements of one link. Clones share them.
@@ -27,8 +27,8 @@ struct State {
     timed: Option<TimedReport>,
 }
 
-/// The load report whose round trip is being measured. Only one report is timed at once, so that a stall yields one
-/// long sample instead of a sample per delayed report.
+/// The load report whose round trip is being measured. Only one report is timed at a time, so a stall produces one long
+/// sample instead of one sample per delayed report.
 #[derive(Debug)]
 struct TimedReport {
     sent_at: Instant,

@@ -136,7 +136,8 @@ impl Loads {
         &self.inner.copy_detector
     }
 
-    /// Notifies of significant changes in a report. Counters that change all the time do not trigger it.
+    /// Subscribes to significant changes in the load reports. Counters that change constantly do not trigger a
+    /// notification.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.inner.changes.subscribe()

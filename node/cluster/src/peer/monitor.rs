@@ -53,8 +53,8 @@ impl KeepAlive {
     }
 }
 
-/// Holds the meter of a connection's link. On an accepted connection, the slot is empty until the first request
-/// identifies the peer.
+/// Holds the meter that measures the link to a connection's peer. On an accepted connection, the slot is empty until
+/// the first request identifies the peer.
 pub(crate) type MeterSlot = Arc<OnceLock<LinkMeter>>;
 
 /// The state of the monitoring of one connection.
@@ -81,7 +81,7 @@ impl Monitor {
         (self.last_read, self.deadline) = (Instant::now(), None);
     }
 
-    /// Fails once the peer's response is overdue, and wakes the task at that time.
+    /// Returns an error if the peer's response is overdue. Otherwise schedules a wake-up of the task for the deadline.
     pub(super) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         if self.deadline.as_mut().is_some_and(|deadline| deadline.as_mut().poll(cx).is_ready()) {
             return Err(io::Error::new(io::ErrorKind::TimedOut, "the node did not respond to a keep-alive ping"));

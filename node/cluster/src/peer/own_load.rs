@@ -24,8 +24,8 @@ impl OwnLoad {
         Self { load, change: Some((self.load.sequence, change)), whole: OnceLock::new() }
     }
 
-    /// The payload for a peer whose latest report is `last`. Returns a delta with its base sequence number if possible,
-    /// and the complete report otherwise.
+    /// Builds the load report for a peer. `last` is the sequence number of the latest report that the peer has. Returns
+    /// a delta with its base sequence number if possible, and the complete report otherwise.
     pub(crate) fn payload_after(&self, last: Option<u64>) -> (Bytes, Option<u64>) {
         match &self.change {
             Some((before, change)) if last == Some(*before) => (change.clone(), last),

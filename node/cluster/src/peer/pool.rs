@@ -127,7 +127,8 @@ impl Peers {
         &self.inner.reachability
     }
 
-    /// The round-trip time to `node`, unaffected by a stall or a busy CPU. Zero until the first connection to it.
+    /// The round-trip time to `node`. Stalls and CPU load do not affect this estimate. It is zero until the first
+    /// connection to that node.
     #[must_use]
     pub fn round_trip(&self, node: NodeId) -> Duration {
         self.inner.reachability.meters.round_trip(node)

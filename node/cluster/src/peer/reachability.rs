@@ -17,8 +17,8 @@ use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
 use super::link_meter::LinkMeters;
 
-/// A node is unreachable after this time (on a LAN) and this number of requests without a response.
-/// The count is needed because the time alone also passes while this process is paused or the machine is suspended.
+/// A node counts as unreachable once it has not responded for this long (on a LAN) and to this many requests. Time
+/// alone is not enough, because time also passes while this process is paused or the machine is suspended.
 const UNANSWERED: (Duration, u32) = (Duration::from_millis(1_500), 3);
 
 /// Maximum length of a reported error message, in characters.
@@ -40,7 +40,8 @@ struct PeerState {
 }
 
 impl Reachability {
-    /// Records a request that a reachable node responds to immediately.
+    /// Records that a request was sent to `node`. Use it for requests that get an immediate response if the node is
+    /// reachable.
     pub(crate) fn record_request(&self, node: NodeId) {
         let mut states = self.lock();
         let (_, calls) = states.entry(node).or_default().unanswered.get_or_insert_with(|| (Instant::now(), 0));

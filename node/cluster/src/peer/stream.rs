@@ -24,7 +24,7 @@ pub(crate) enum Stream {
     Tls(Box<TlsStream<TcpStream>>),
 }
 
-/// A connection that is measured, and closed when the peer stops responding.
+/// A connection whose link quality is measured. It is closed when the peer stops responding.
 pub(crate) struct Monitored {
     pub(crate) stream: Stream,
     pub(crate) monitor: Monitor,
@@ -186,7 +186,8 @@ impl Monitored {
 }
 
 impl IncomingConnection {
-    /// Writes check the close signal too, because HTTP/2 does not read while it is blocked on a peer that never reads.
+    /// Returns the stream for writing, unless the close signal has fired. Writes must check the signal too, because
+    /// HTTP/2 stops reading while a write to the peer is blocked.
     fn writable(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut dyn Write>> {
         if self.close_signal.has_fired(cx) {
             Err(io::ErrorKind::ConnectionAborted.into())

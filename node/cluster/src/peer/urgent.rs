@@ -1,4 +1,4 @@
-//! The RPCs on the write path. They use the call stream to a node if it is open, and unary RPCs otherwise.
+//! The RPCs that replicate writes. They use the node's long-lived call stream if it is open, and unary RPCs otherwise.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ impl Peers {
         Ok(ControlClient { peers: self, node, lanes: self.lanes(node)? })
     }
 
-    /// A client for latency-sensitive RPCs to `node`, at `url` instead of the URL in the catalog.
+    /// A client for latency-sensitive RPCs to `node`. It connects to `url` instead of the URL in the catalog.
     ///
     /// # Errors
     /// Fails if the URL is invalid.

@@ -95,8 +95,9 @@ impl RaftHandle {
         self.read_as(requester, permit).await
     }
 
-    /// Identifies the caller, and checks their rights and the values that they write. The commands of all interfaces
-    /// pass through here (invariant 12). This node's state may lag, so it catches up before it denies a right.
+    /// Identifies the caller, and checks their permissions and the values that they write. Commands from every
+    /// interface pass through here (invariant 12). This node's state may be stale, so the node catches up before it
+    /// denies a permission.
     async fn permit(&self, requester: &Requester, command: &Command) -> Result<CallerIdentity, RaftError> {
         self.await_token(requester).await;
         let authorise = || {

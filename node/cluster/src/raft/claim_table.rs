@@ -23,8 +23,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A longer gap between two polls means that this process was paused. The pause does not count as time during which
 /// other nodes were unreachable.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
-/// Time after a start or a pause within which every reachable node has sent a report. A reporter reconnects after at
-/// most 2 s.
+/// After this process starts or resumes from a pause, every reachable node sends it a report within this time. A node
+/// takes at most 2 s to reconnect.
 const REPORTS_DUE: Duration = Duration::from_secs(3);
 
 /// The claims known to this node. Clones share them.
@@ -54,13 +54,13 @@ impl ClaimTable {
         Self(Arc::new(Shared { me, inputs: Mutex::default(), catalog, own, is_informed }))
     }
 
-    /// The catalog with the claims in force, as it changes.
+    /// Subscribes to changes of the catalog, including the claims that are currently in force.
     #[must_use]
     pub fn watch_catalog(&self) -> watch::Receiver<Catalog> {
         self.0.catalog.subscribe()
     }
 
-    /// The catalog with only the claims that a majority has stored.
+    /// The catalog, including only those claims that a majority of nodes has stored.
     #[must_use]
     pub fn stored(&self) -> Catalog {
         self.with_inputs(|inputs| inputs.stored.clone())
@@ -98,8 +98,8 @@ impl ClaimTable {
         });
     }
 
-    /// Puts the stored claims of unreachable nodes back into the catalog at once. Call this when there is a leader,
-    /// because the leader deletes the claims of dead nodes.
+    /// Immediately restores the stored claims of unreachable nodes to the catalog. Call this when the cluster has a
+    /// leader. The stored claims can then be trusted, because the leader deletes the claims of dead nodes.
     pub fn trust_store(&self) {
         self.with_inputs(|inputs| {
             if std::mem::take(&mut inputs.reported.is_store_stale) {
@@ -194,7 +194,8 @@ fn share_if_equal<V: Clone + Eq>(old: &SharedMap<MountName, V>, new: &mut Shared
     is_equal
 }
 
-/// Feeds the other nodes' claim reports into the table, and expires those of unreachable nodes, until `stop`.
+/// Adds the other nodes' claim reports to the table, and expires the reports of unreachable nodes. Runs until `stop` is
+/// cancelled.
 pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let (table, mut changes, expiry) = (raft.claims(), loads.watch(), Duration::from_millis(EXPIRY_MS));

@@ -16,7 +16,7 @@ pub enum RaftError {
     #[error("the leader was replaced before it responded; the change may or may not have been made")]
     LeaderReplaced,
     /// Too many passwords are being checked.
-    #[error("too many passwords are being checked now; try again in a moment")]
+    #[error("too many password checks are in progress; try again in a moment")]
     Busy,
     /// Forwarding to the leader failed. A proposal may still have been applied.
     #[error("the request to the leader {leader:x} failed: {reason}")]

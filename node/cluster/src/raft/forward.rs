@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 use super::{RaftError, handle::Attempt};
 use crate::peer::{Lane, Peers, wire};
 
-/// Time allowed on a LAN for the response to arrive, on top of the leader's own timeout.
+/// Extra time for the leader's response to arrive over a LAN. It is added to the leader's own timeout.
 const MARGIN: Duration = Duration::from_millis(250);
 
 /// Timeout for asking another node who the leader is.
@@ -102,7 +102,7 @@ pub(super) async fn keep_alive(
     }
 }
 
-/// [`keep_alive`] as one attempt in a retry loop. Renewing a lease is always safe to retry.
+/// Calls [`keep_alive`] once, for use in a retry loop. Renewing a lease is always safe to retry.
 pub(super) async fn keep_alive_once(
     peers: &Peers,
     leader: NodeId,

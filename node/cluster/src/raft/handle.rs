@@ -180,9 +180,9 @@ impl RaftHandle {
         Ok(self.inner.consensus.wait_applied(index, PROPOSE_TIMEOUT).await?)
     }
 
-    /// Calls `attempt` with the current leader and the remaining time, and retries until an attempt succeeds.
-    /// `on_replaced` gives the outcome if the leader is replaced before it responds. Without it, a request to a
-    /// partitioned leader would hang, because a partition causes no error.
+    /// Calls `attempt` with the current leader and the remaining time, and retries until an attempt succeeds. If the
+    /// leader is replaced before it responds, `on_replaced` provides the result. Otherwise a request to a leader behind
+    /// a network partition would hang, because a partition produces no error.
     pub(super) async fn with_leader<T, F>(
         &self,
         on_replaced: impl Fn() -> Result<Attempt<T>, RaftError>,
@@ -233,8 +233,8 @@ impl RaftHandle {
     }
 
     /// Asks the other members who the leader is, and proposes a command to that leader. A node needs this after its
-    /// address has changed, because it then receives nothing from the leader.
-    /// Does not wait until the command is applied locally.
+    /// address has changed, because the leader's messages no longer reach it. Does not wait until the command is
+    /// applied locally.
     pub(crate) async fn propose_via_members(&self, command: &Command) -> Result<(), RaftError> {
         let peers = &self.inner.peers;
         for node in peers.urls().into_keys() {
@@ -263,7 +263,8 @@ impl RaftHandle {
         self.inner.consensus.read(f)
     }
 
-    /// This node's claims, and the stored catalog without any reported claims.
+    /// The claim table. It holds this node's claims, and the catalog as stored, without the claims known only from load
+    /// reports.
     #[must_use]
     pub fn claims(&self) -> &ClaimTable {
         &self.inner.claims
@@ -275,7 +276,8 @@ impl RaftHandle {
         self.inner.consensus.watch_leader().value().is_some()
     }
 
-    /// The catalog as this node has applied it, with the claims that are in force, stored or not.
+    /// This node's current catalog. It includes all claims that are in force, even those that have not been written to
+    /// the store yet.
     #[must_use]
     pub fn catalog(&self) -> Catalog {
         self.inner.catalog.value()
@@ -322,7 +324,7 @@ impl RaftHandle {
         self.inner.consensus.watch_leader()
     }
 
-    /// Whether this node is the leader and has recently heard from a majority.
+    /// Whether this node is the leader and has recently received responses from a majority.
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.inner.consensus.leads()

@@ -1,4 +1,5 @@
-//! The node's own lease. Its origins are attached to the lease, so they are deleted when the node dies.
+//! The node's own lease. The node's claims on mounts are attached to this lease, so they are deleted when the node
+//! dies.
 
 use std::time::Duration;
 
@@ -10,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::{RaftError, RaftHandle, forward};
 
-/// TTL of a node's lease. It is long enough for an election and a slow disk. It does not delay failover, because
-/// another node can take over from a dead holder at once.
+/// TTL of a node's lease. It is long enough to outlast an election or a slow disk. It does not delay failover, because
+/// a node can take over a dead node's mounts without waiting for the lease to expire.
 const TTL_S: i64 = 10;
 
 /// How often the node renews its lease. Four renewals can fail before the lease expires.

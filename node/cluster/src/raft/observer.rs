@@ -22,7 +22,7 @@ pub struct CatalogObserver {
 }
 
 impl CatalogObserver {
-    /// An observer that feeds `claims`, and then `sinks` in order.
+    /// Creates an observer that passes applied changes first to `claims`, and then to each of `sinks` in order.
     #[must_use]
     pub fn new(claims: ClaimTable, sinks: Vec<Arc<dyn AppliedSink>>) -> Arc<Self> {
         Arc::new(Self { claims, sinks })

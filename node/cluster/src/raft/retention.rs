@@ -31,7 +31,7 @@ impl Default for Retention {
 
 const HOUR_MS: u64 = 3_600_000;
 
-/// The interval of compaction by number of revisions (etcd's `revInterval`).
+/// The interval between compactions in revision mode (etcd's `revInterval`).
 const REVISION_INTERVAL_MS: u64 = 300_000;
 
 /// Revisions are sampled this many times per retention period, or per hour if that is shorter (etcd's `retryDivisor`).
@@ -42,7 +42,7 @@ const STEPS: u64 = 10;
 #[derive(Clone, Debug)]
 pub struct Compactor {
     retention: Retention,
-    /// The time and the revision at each step, oldest first.
+    /// Periodic samples of the time and the store's revision, oldest first.
     samples: VecDeque<(u64, Revision)>,
     sampled_at_ms: Option<u64>,
 }

@@ -42,8 +42,8 @@ pub fn init_settings<'a>(raft: &'a RaftHandle, settings: &'a Settings) -> BoxFut
     })
 }
 
-/// Warns about options that differ from the stored settings, until `stop`. On the leader, it also stores the options
-/// whose settings are still unset.
+/// Runs until `stop` is cancelled, and warns about options that differ from the stored cluster settings. On the leader,
+/// it also initializes unset settings from the options.
 pub fn reconcile_settings(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let (mut catalog, mut status) = (raft.watch_catalog(), raft.watch_status());

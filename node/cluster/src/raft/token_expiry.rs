@@ -39,7 +39,9 @@ pub fn expire_tokens(raft: RaftHandle, ttl: Duration, stop: CancellationToken) -
             match stop.run_until_cancelled(proposals).await {
                 None => return,
                 Some(Ok(())) => {}
-                Some(Err(error)) => tracing::debug!(%error, "cannot report token use or expiry; retrying"),
+                Some(Err(error)) => {
+                    tracing::debug!(%error, "cannot report which auth tokens were used or have expired; retrying")
+                }
             }
         }
     })

@@ -13,10 +13,11 @@ use autoradio_machine::{LogIndex, TokenHash};
 /// interval.
 const REPORTS_PER_TTL: u64 = 4;
 
-/// Maximum number of used tokens recorded between polls. Further tokens are recorded at a later use.
+/// Maximum number of tokens whose use is recorded between two polls. Beyond this limit, a token's use is recorded only
+/// when the token is used again later.
 const USES_MAX: usize = 10_000;
 
-/// The actions that one poll of the timers calls for.
+/// The actions to take after one poll of the token timers.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct TokenActions {
     /// The tokens whose use must be reported.
@@ -25,7 +26,8 @@ pub struct TokenActions {
     pub expired: Vec<(TokenHash, LogIndex)>,
 }
 
-/// Tracks when each token's use was last reported, by this node's clock, and which tokens were used here since.
+/// Tracks when the use of each token was last reported (by this node's clock), and which tokens have been used on this
+/// node since that report.
 #[derive(Debug, Default)]
 pub struct TokenTimers {
     leading: bool,

@@ -11,7 +11,8 @@ use tonic::{Code, Status};
 
 use crate::peer::{PeerError, Peers};
 
-/// The largest payload sent on the control connection, which also carries heartbeats. It takes 50 ms at 10 Mbit/s.
+/// The largest payload that is sent on the control connection, which also carries heartbeats. Sending this much takes
+/// 50 ms at 10 Mbit/s.
 const CONTROL_BYTES_MAX: usize = 64 * 1024;
 
 /// Sends Raft RPCs through `Peer.Raft`.

@@ -29,7 +29,7 @@ use crate::{
 /// Capacity of each queue of accepted connections.
 const WAITING_MAX: usize = 64;
 
-/// Timeout on a LAN for the first byte, and again for the TLS handshake.
+/// The timeout, on a LAN, for a connection's first byte. The same timeout then applies to the TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum lifetime of a connection that has made no request as a member. Joining takes a few seconds.

@@ -20,8 +20,8 @@ use crate::{membership::removed_member, peer::wire};
 /// Maximum number of concurrent calls per stream. Further calls are not read until one finishes.
 const IN_FLIGHT_MAX: usize = 1_024;
 
-/// Handles calls concurrently until the stream ends or the node stops. They all run in the task that sends the
-/// responses, because spawning a task would dominate the cost of a call.
+/// Handles calls concurrently until the stream ends or the node stops. All calls run in the task that sends the
+/// responses, because spawning a task for each would cost more than the rest of the call.
 pub(super) struct CallServer {
     from: NodeId,
     calls: Streaming<Call>,

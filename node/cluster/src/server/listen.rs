@@ -34,7 +34,7 @@ const WINDOW_BYTES: (u32, u32) = (4 << 20, 16 << 20);
 
 /// The stream limit for clients without a certificate, which can only ask to join.
 const ANONYMOUS_STREAMS_MAX: u32 = 4;
-/// Both flow control windows for clients without a certificate.
+/// The size of the HTTP/2 stream and connection flow control windows for clients without a certificate.
 const ANONYMOUS_WINDOW_BYTES: u32 = 64 << 10;
 
 /// Binds a listener. An IPv6 socket is IPv6-only, so that the IPv4 wildcard can be bound separately.

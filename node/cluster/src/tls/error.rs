@@ -30,7 +30,7 @@ pub enum TlsError {
         cert: PathBuf,
         /// The key's file.
         key: PathBuf,
-        /// Why they were rejected.
+        /// Why the certificate and key were rejected.
         reason: String,
     },
 }

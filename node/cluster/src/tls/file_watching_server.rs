@@ -66,7 +66,8 @@ impl TlsFileWatcher {
         &self.live
     }
 
-    /// Reloads changed files until `stop`. Unusable files leave the configuration unchanged and are logged once.
+    /// Reloads the files whenever they change, until `stop` is cancelled. Unusable files leave the configuration
+    /// unchanged and are logged once.
     pub async fn watch(&mut self, stop: CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await.is_some() {
             let files = self.files.clone();
@@ -96,7 +97,7 @@ impl TlsFileWatcher {
     fn apply(&self) -> Result<(), TlsError> {
         let (config, info) = server::configuration(&self.seen, &self.files)?;
         self.live.replace(config);
-        tracing::info!(cert = %self.files.cert.display(), name = info.common_name, "the new TLS files are in use");
+        tracing::info!(cert = %self.files.cert.display(), name = info.common_name, "loaded the new TLS files");
         warn_about(&info, &self.files);
         Ok(())
     }

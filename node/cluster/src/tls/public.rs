@@ -74,8 +74,8 @@ impl CertificateBundle {
     }
 }
 
-/// The current public certificate. New handshakes use the latest one, and existing connections are not affected. Clones
-/// share it.
+/// The current public certificate, shared by all clones. When it is replaced, new handshakes use the new certificate,
+/// and existing connections are not affected.
 #[derive(Clone, Debug, Default)]
 pub struct PublicCertificate(watch::Sender<Option<CertificateBundle>>);
 
@@ -116,7 +116,7 @@ impl PublicCertificate {
         Arc::new(config)
     }
 
-    /// Makes `config` serve this certificate to clients whose SNI name it covers.
+    /// Makes `config` serve this certificate when a client's SNI name matches it.
     pub fn serve_by_sni(&self, config: &mut ServerConfig) {
         config.cert_resolver = Arc::new(SniResolver { public: self.clone(), fallback: config.cert_resolver.clone() });
     }

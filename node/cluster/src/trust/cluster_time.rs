@@ -17,8 +17,8 @@ const READING_TIMEOUT: Duration = Duration::from_secs(2);
 /// A majority of voters has not agreed on the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the cluster time is unknown: most voters have not reported their clocks yet, or the clocks differ by more than a day. \
-    Set them (timedatectl set-ntp true); radioctl status shows which clock is wrong"
+    "the cluster time is unknown: most voters have not reported their clocks yet, or the clocks differ by more \
+     than a day. Synchronize the clocks (timedatectl set-ntp true); radioctl status shows which clock is wrong"
 )]
 pub struct ClusterTimeUnknown;
 

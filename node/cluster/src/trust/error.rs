@@ -21,8 +21,10 @@ pub enum TrustError {
         /// The parse error.
         reason: String,
     },
-    /// The certificate belongs to another node, because two data folders were mixed.
-    #[error("{path} is the certificate of {found}, and this node is {own}; do not mix data folders")]
+    /// The certificate belongs to another node, because files from two nodes' data folders were mixed.
+    #[error(
+        "{path} is the certificate of {found}, but this node is {own}; do not mix files from different nodes' data folders"
+    )]
     WrongNode {
         /// The file's path.
         path: PathBuf,

@@ -1,9 +1,9 @@
-//! Signatures with which a node proves that it holds a join token, and the private key for a requested certificate.
+//! Signatures with which a node proves that it holds both a join token and the private key for the certificate that it
+//! requests.
 //!
 //! A token's secret is the seed of an Ed25519 key pair. The cluster stores only the public key, so a copy of the store
-//! does not reveal the token.
-//! The holder signs its request together with the TLS connection's exported keying material (as in RFC 9266, with a
-//! custom label). The signature therefore cannot be replayed on another connection.
+//! does not reveal the token. The holder signs its request together with the TLS connection's exported keying material
+//! (as in RFC 9266, with a custom label). The signature therefore cannot be replayed on another connection.
 
 use autoradio_machine::{ClusterId, NodeId, TokenId};
 use rcgen::{KeyPair, SigningKey};
@@ -92,7 +92,7 @@ pub(super) fn sign(secret: &[u8; SECRET_BYTES], claim: &JoinClaim<'_>) -> Vec<u8
     token_key(secret).sign(&claim.message()).as_ref().to_vec()
 }
 
-/// Whether `signature` proves that the claim's author holds the token.
+/// Whether `signature` proves that the node that sent the join request holds the token.
 #[must_use]
 pub fn check_join(claim: &JoinClaim<'_>, verify_key: &[u8; 32], signature: &[u8]) -> bool {
     UnparsedPublicKey::new(&ED25519, verify_key).verify(&claim.message(), signature).is_ok()

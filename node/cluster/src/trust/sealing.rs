@@ -7,7 +7,8 @@ use ring::{
 
 use super::{TrustError, random};
 
-/// A key that every node of a cluster can obtain and that no backup contains. It is derived one-way from the CA key.
+/// A key that every node of the cluster can obtain, but that is never included in a backup. It is derived from the CA
+/// key with a one-way function.
 #[derive(Clone)]
 pub struct SealingKey(pub(crate) [u8; 32]);
 

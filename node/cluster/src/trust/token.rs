@@ -82,7 +82,7 @@ impl JoinToken {
         proof::verify_key(&self.secret)
     }
 
-    /// Signs a claim to prove, on one connection, that this node holds the token.
+    /// Signs `claim` to prove that this node holds the token. The signature is valid for one connection only.
     #[must_use]
     pub fn sign(&self, claim: &JoinClaim<'_>) -> Vec<u8> {
         proof::sign(&self.secret, claim)

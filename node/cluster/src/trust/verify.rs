@@ -75,8 +75,8 @@ pub fn verify_error(error: &std::io::Error) -> Option<&VerifyError> {
     }
 }
 
-/// Checks that `ca` issued the certificate and that it is valid at one of the two times. Returns the node that it
-/// names.
+/// Checks that `ca` issued the certificate, and that the certificate is valid according to the local clock or the
+/// cluster time. Returns the node that the certificate names.
 ///
 /// A certificate that is not valid yet is accepted. It only shows that the issuer's clock was wrong, so rejecting it
 /// would add no security.
@@ -145,7 +145,7 @@ impl MemberVerifier {
     }
 }
 
-/// Accepts members, and clients without a certificate, which may only ask to join.
+/// Accepts members and clients without a certificate. Such clients may only send join requests.
 #[derive(Debug)]
 pub(super) struct CallerVerifier {
     keyring: Keyring,

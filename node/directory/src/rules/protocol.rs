@@ -65,7 +65,9 @@ pub(crate) fn outcome(head: &ResponseHead) -> Outcome {
             )
         }
         (None, status @ (408 | 429 | 500..)) => return Err(Failure::Transient(format!("it returned HTTP {status}"))),
-        (None, status @ 300..400) => format!("the server redirects (HTTP {status}); set the directory's new URL"),
+        (None, status @ 300..400) => {
+            format!("the directory server responded with a redirect (HTTP {status}); set the directory's new URL")
+        }
         (None, status) => format!("the response (HTTP {status}) has no YPResponse header; check the directory's URL"),
     };
     Err(Failure::Refused { reason, touch_interval_ms })

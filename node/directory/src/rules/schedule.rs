@@ -14,14 +14,15 @@ use super::{
 
 /// Maximum number of mounts that are listed in the directory. A cluster is designed for this many mounts on air.
 pub(super) const LISTED_MAX: usize = 1_000;
-/// Maximum number of requests in flight. It is enough to touch [`LISTED_MAX`] entries every 30 s if a request takes
-/// half a second.
+/// Maximum number of requests in flight. It is enough to update [`LISTED_MAX`] directory entries every 30 s if a
+/// request takes half a second.
 pub(crate) const REQUESTS_MAX: usize = 16;
-/// Maximum number of different failures in the status. The load report must keep room for other problems.
+/// Maximum number of distinct failures shown in the status. The limit leaves room for other problems in the load
+/// report.
 const FAILURES_SHOWN_MAX: usize = 3;
 
-/// How long a change must last before the announcer acts on it. A leader election or an encoder's reconnect takes less
-/// time, so neither affects the entries.
+/// How long a change must last before the announcer acts on it. Leader elections and encoder reconnects take less time,
+/// so they do not affect the directory entries.
 const SETTLING_MS: u64 = 10_000;
 /// The delay between adding an entry and its first update (touch), which sends the title. Icecast uses the same delay.
 const FIRST_TOUCH_MS: u64 = 5_000;
@@ -29,18 +30,20 @@ const FIRST_TOUCH_MS: u64 = 5_000;
 const DEFAULT_TOUCH_INTERVAL_MS: u64 = 30_000;
 /// The delay after a transient failure. It doubles with each further failure, up to [`RETRY_MAX_MS`].
 const RETRY_FIRST_MS: u64 = 30_000;
-/// The longest delay before a retry. Icecast waits this long after a network error or a refused touch.
+/// The longest delay before a retry. Icecast waits this long after a network error or a rejected `touch` request (the
+/// periodic refresh of an entry).
 const RETRY_MAX_MS: u64 = 20 * 60_000;
 /// The delay before a retry after the directory has refused to add an entry. Icecast uses the same delay.
 const REFUSED_ADD_MS: u64 = 2 * 3_600_000;
 
-/// What a node does for the directory.
+/// A node's role in announcing mounts to the stream directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// The node adds, touches and removes entries.
+    /// The node adds, refreshes and removes directory entries.
     Leader,
-    /// The cluster has no majority, so the node only touches the stored entries. It adds no entry, because it cannot
-    /// store a new session. It removes no entry, because a mount that seems off air may be on air in another partition.
+    /// The cluster has no majority, so the node only refreshes the stored directory entries. It adds no entry, because
+    /// it cannot store a new session. It removes no entry, because a mount that seems off air may be on air in another
+    /// partition.
     Deputy,
     /// The node sends no requests, because another node announces the mounts.
     Standby,
@@ -64,7 +67,7 @@ pub(crate) struct Plan {
 /// The announcer's in-memory state. It holds only timers, so a node that takes over can start with an empty schedule.
 #[derive(Debug, Default)]
 pub(crate) struct Schedule {
-    /// The directory to which `timers` apply.
+    /// The stream directory that the `timers` belong to.
     directory: String,
     no_majority_since_ms: Option<u64>,
     timers: BTreeMap<MountName, Timers>,
@@ -73,18 +76,19 @@ pub(crate) struct Schedule {
 /// The timing of one mount's requests.
 #[derive(Debug, Default)]
 struct Timers {
-    /// The last listing whose request failed, the time of the failure, and the time of the retry.
+    /// The listing of the last failed `add` request, the time of the failure, and the time of the retry.
     add: Option<(Listing, u64, u64)>,
-    /// A session id, and when to touch that session.
+    /// The directory's session id, and the time of that session's next update.
     touch: Option<(String, u64)>,
-    /// A session id, and when to remove that session again if it is still stored.
+    /// A session id, and the time at which to repeat the request to remove that session, if the session is still
+    /// stored.
     remove: Option<(String, u64)>,
     /// The interval between touches (`TouchFreq`) that the directory requested most recently.
     touch_interval_ms: Option<u64>,
     added_ms: Option<u64>,
-    /// Since when the addition has been waiting for the mount's bit rate to be measured.
+    /// The time at which adding the mount to the directory began to wait for a bit rate measurement.
     unmeasured_since_ms: Option<u64>,
-    /// Since when the mount has been off air, or has differed from its entry.
+    /// The time at which the mount went off air or stopped matching its directory entry.
     outdated_since_ms: Option<u64>,
     /// The number of consecutive transient failures.
     retries: u32,
@@ -97,7 +101,8 @@ fn due_ms(timer: Option<&(String, u64)>, session: &Session) -> u64 {
 }
 
 impl Schedule {
-    /// This node's role. Without a majority, the reachable node with the lowest id is the deputy.
+    /// Returns this node's role in announcing mounts. Without a majority, the reachable node with the lowest id keeps
+    /// the existing directory entries alive in place of the leader.
     pub(crate) fn role(&mut self, view: &ClusterView, now_ms: u64) -> Role {
         self.no_majority_since_ms = (!view.quorum).then(|| self.no_majority_since_ms.unwrap_or(now_ms));
         let first = || view.catalog.members.keys().copied().find(|id| *id == view.me || is_alive(view, *id));
@@ -143,13 +148,13 @@ impl Schedule {
         Plan { actions, problems }
     }
 
-    /// A message that explains why no entry can be added, or `None` if nothing prevents it. `waiting` is the number of
-    /// mounts that have no entry and cannot get one.
+    /// Returns a message that explains why no mount can be added to the stream directory, or `None` if nothing prevents
+    /// it. `waiting` is the number of mounts that are not listed and cannot be added.
     fn obstacle(&self, view: &ClusterView, role: Role, waiting: usize) -> Option<String> {
         if !self.directory.is_empty() && view.settings.domain().is_none() {
             let advice = "run radioctl cluster set domain NAME";
             return Some(format!(
-                "no mount is announced to the directory, because the cluster has no domain; {advice}"
+                "no mount is listed in the stream directory, because the cluster has no domain; {advice}"
             ));
         }
         (waiting > 0).then(|| match role {
@@ -157,7 +162,8 @@ impl Schedule {
                 "the limit of {LISTED_MAX} directory entries is reached, so {waiting} more cannot be added; \
                  use radioctl edit-mount --public=false to unlist other mounts"
             ),
-            _ => "mounts that have no directory entry are added when a majority of the nodes is back".to_owned(),
+            _ => "new mounts cannot be added to the stream directory until a majority of the nodes is reachable again"
+                .to_owned(),
         })
     }
 
@@ -207,7 +213,8 @@ impl Timers {
         broadcast.filter(|_| due_ms <= now_ms).map(|now| (due_ms, Action::Touch(session.clone().into(), now.clone())))
     }
 
-    /// When to add the mount. The first attempt waits briefly for the bit rate, because a touch cannot set it.
+    /// When to add the mount to the directory. The first attempt waits briefly until the bit rate is measured, because
+    /// later updates (`touch` requests) cannot set the bit rate.
     fn add_due_ms(&mut self, broadcast: &Broadcast, now_ms: u64) -> u64 {
         self.unmeasured_since_ms = broadcast.kbit_per_s.is_none().then(|| self.unmeasured_since_ms.unwrap_or(now_ms));
         match &self.add {

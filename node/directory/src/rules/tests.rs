@@ -99,7 +99,7 @@ fn requests_carry_escaped_details_and_the_clusters_totals() {
 
 #[test]
 fn unusable_responses_are_explained() {
-    for (response, words) in [("404", "no YPResponse"), ("301", "redirects"), ("200|ypresponse: 0", "no reason")] {
+    for (response, words) in [("404", "no YPResponse"), ("301", "a redirect"), ("200|ypresponse: 0", "no reason")] {
         assert!(
             matches!(outcome(response), Err(Failure::Refused { reason, .. }) if reason.contains(words)),
             "{response}"

@@ -26,7 +26,7 @@ pub struct Position {
 pub struct BackupChunk {
     /// The chunk's content.
     pub data: Bytes,
-    /// The database bytes that follow this chunk. As in etcd, the final checksum chunk is not counted.
+    /// The number of database bytes that remain after this chunk. As in etcd, the final checksum chunk is not counted.
     pub remaining_bytes: u64,
 }
 

@@ -1,6 +1,7 @@
-//! Reads the backups of the first release.
+//! Reads backups written by autoradio's first release.
 //!
-//! The file has a header line, the machine's snapshot, zeros up to a multiple of 512 bytes, and the SHA-256 of all that.
+//! The file consists of a header line, the state machine's snapshot, zero padding to a multiple of 512 bytes, and the
+//! SHA-256 of all preceding bytes.
 
 use autoradio_machine::Machine;
 use sha2::{Digest, Sha256};

@@ -17,7 +17,7 @@ pub use nightly::{FOLDER, run_nightly_backups};
 pub use read::{FileError, read};
 pub use stream::stream;
 
-/// The bucket for state that etcd lacks. Its only key is `OWN_KEY`.
+/// The backup bucket for autoradio state that has no equivalent in etcd. Its only key is `OWN_KEY`.
 const OWN_BUCKET: &str = "autoradio";
 const OWN_KEY: &str = "state";
 

@@ -25,10 +25,11 @@ const POLL_INTERVAL: Duration = Duration::from_secs(600);
 /// Delay before the first check, so that a node that has just started can catch up.
 const FIRST_POLL_DELAY: Duration = Duration::from_secs(20);
 
-/// The UTC hour from which a day's snapshot is due. It is night in most of Europe.
+/// The hour (UTC) at which the daily snapshot becomes due. This hour falls at night in most of Europe.
 const HOUR: i8 = 2;
 
-/// The file is synced in steps of this size, because Raft log writes wait for other unsynced data on the same disk.
+/// The number of bytes written between two syncs of the file. Frequent syncs are needed because Raft log writes wait
+/// for any other unsynced data on the same disk.
 const SYNCED_BYTES: usize = 4 << 20;
 
 /// The name prefix of a file while it is being written.
@@ -91,7 +92,7 @@ fn make_room(dir: &Path, names: &[String], bytes: u64, mut free: u64) -> io::Res
     }
     if free < bytes {
         let reason = format!(
-            "the snapshot needs {} MiB, but only {} MiB are free beyond the store's reserve",
+            "the snapshot needs {} MiB, but only {} MiB are free, not counting the space reserved for the store",
             bytes >> 20,
             free >> 20
         );
@@ -131,7 +132,8 @@ fn is_due(names: &[String], now: DateTime) -> bool {
     names.last().is_none_or(|newest| *newest < name(since) || *newest > name(now))
 }
 
-/// Atomically writes a private snapshot file, then deletes all but the newest `keep`. Returns the size in bytes.
+/// Atomically writes a snapshot file that only its owner can read, then deletes all but the newest `keep` snapshots.
+/// Returns the size in bytes.
 fn write(dir: &Path, now: DateTime, chunks: impl Iterator<Item = io::Result<Bytes>>, keep: usize) -> io::Result<usize> {
     std::fs::create_dir_all(dir)?;
     // Remove partial files left by a power failure. No other process writes to this folder.

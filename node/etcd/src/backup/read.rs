@@ -23,7 +23,8 @@ pub enum FileError {
     NotASnapshot,
     /// The file is a raw copy of etcd's database, which may have changed while it was copied.
     #[error(
-        "this is a copy of etcd's database, which has no checksum to prove it complete; take a snapshot: etcdctl snapshot save FILE"
+        "this file is a copy of etcd's database and has no checksum, so it may be incomplete; take a snapshot \
+         instead: etcdctl snapshot save FILE"
     )]
     RawDatabase,
     /// The file is truncated.

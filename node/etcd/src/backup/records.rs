@@ -39,7 +39,8 @@ pub(super) fn revision(main: i64, sub: u32) -> Vec<u8> {
     [&main.to_be_bytes()[..], &[SEPARATOR], &u64::from(sub).to_be_bytes()].concat()
 }
 
-/// The error from reading a value while a page was built. Once it is set, that page is invalid and must not be used.
+/// Holds the error if a value could not be read while building a page. If an error is set, the page is invalid and must
+/// not be used.
 pub(super) type ReadFailure = Arc<OnceLock<String>>;
 
 /// All key versions, ordered by revision. A value is read only when its page is built, because file content is on disk.
@@ -170,7 +171,8 @@ fn auth(machine: &Machine) -> Vec<Pair> {
     ]
 }
 
-/// etcd cannot verify autoradio's password hashes, so a user restored into etcd needs a new password.
+/// Builds a user's backup record. etcd cannot verify autoradio's password hashes, so a user restored into etcd needs a
+/// new password.
 fn user_pair(name: &str, user: &User) -> Pair {
     let value = authpb::User {
         name: Bytes::copy_from_slice(name.as_bytes()),

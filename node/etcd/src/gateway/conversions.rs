@@ -9,7 +9,7 @@ use super::super::error::EtcdError;
 
 /// A conversion up to this size takes a millisecond or two, and runs directly on the runtime thread.
 const INLINE_BYTES_MAX: usize = 64 << 10;
-/// How long a conversion above `INLINE_BYTES_MAX` waits for its turn.
+/// How long a conversion of more than `INLINE_BYTES_MAX` bytes waits for other large conversions to finish.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs large conversions one at a time, because each needs many times its input's size in memory. Clones share the
@@ -24,7 +24,7 @@ impl Default for Conversions {
 }
 
 impl Conversions {
-    /// Runs `convert`, whose input has `bytes` bytes.
+    /// Runs `convert`. `bytes` is the size of its input; a large input is converted on a blocking thread.
     pub(super) async fn run(
         &self,
         bytes: usize,

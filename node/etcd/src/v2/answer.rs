@@ -26,7 +26,7 @@ impl Error {
         Self { code, message: message.into() }
     }
 
-    /// The id is malformed or belongs to no member.
+    /// The error for an id that is malformed or belongs to no member.
     pub(super) fn no_member(id: &str) -> Self {
         Self::new(StatusCode::NOT_FOUND, format!("No such member: {id}"))
     }
@@ -62,7 +62,7 @@ pub(super) async fn with_cluster_id(State(context): State<Context>, mut response
     response
 }
 
-/// The response to any other method on a GET-only path.
+/// The response to a request that uses a method other than GET on a GET-only path.
 pub(super) async fn only_get() -> Response {
     not_allowed("GET")
 }

@@ -2,7 +2,8 @@
 
 use std::{fmt::Write as _, time::Duration};
 
-/// Matches Go's `Duration.String` from one second up. Shorter durations are written as fractions of a second.
+/// Formats a duration like Go's `Duration.String`. Unlike in Go, durations below one second are written as fractions of
+/// a second.
 pub(super) fn format_go(duration: Duration) -> String {
     let whole = duration.as_secs();
     let (hours, minutes, seconds) = (whole / 3_600, whole / 60 % 60, whole % 60);

@@ -78,7 +78,7 @@ struct List {
     members: Vec<MemberJson>,
 }
 
-/// The local member list, ordered by id. etcd does not consult the leader either.
+/// This node's copy of the member list, ordered by id. Like etcd, it does not consult the leader.
 fn list(context: &Context) -> Json<List> {
     Json(List { members: context.raft.catalog().members.values().map(|member| to_json(member)).collect() })
 }

@@ -13,11 +13,11 @@ use autoradio_text::Title;
 
 use super::{Details, Event};
 
-/// How long a node must fail [`is_alive`] before it is announced as down. After a pause of this process, all other
-/// nodes look unreachable until their next reports arrive a second later.
+/// How long a node must fail [`is_alive`] before it is announced as down. The delay prevents false alarms after this
+/// process was paused: all other nodes then look unreachable until their next reports arrive a second later.
 const CONFIRM_MS: u64 = 2_000;
-/// If a node sends a load report this long after an event, that node must have detected the event too, because it
-/// rebuilds its view at least twice a second.
+/// How long a node may need to detect an event. A node rebuilds its view at least twice a second, so a load report sent
+/// this long after an event shows that its sender has detected the event too.
 const SEEN_MS: u64 = 500;
 
 /// An event that another node is expected to announce.
@@ -43,8 +43,8 @@ pub struct Announcer {
     origins: Option<SharedMap<MountName, Claim>>,
     titles: BTreeMap<MountName, Title>,
     nodes: BTreeMap<NodeId, Presence>,
-    /// Events that another node is expected to announce. Each stays for at most three seconds, after which that node
-    /// has either sent a load report or counts as dead.
+    /// Events that another node is expected to announce. Each event stays here for at most three seconds. By then the
+    /// other node has either sent a load report or counts as dead.
     delegated: Vec<DelegatedEvent>,
 }
 

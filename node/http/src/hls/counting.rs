@@ -11,15 +11,15 @@ use tokio::{task::JoinSet, time::timeout};
 
 use crate::{context::Context, hls::rules::CountingNodes, metrics::ListenerGaugeGuard};
 
-/// How often segment fetches are sent to the counting nodes. It equals the interval of load reports.
+/// How often segment fetches are reported to the nodes that count HLS listeners. Load reports use the same interval.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// The timeout of a request to a counting node. A report that times out is not retried, because the listener's next
-/// fetch is reported anyway.
+/// The timeout of a request to a node that counts HLS listeners. A report that times out is not retried, because the
+/// listener's next fetch is reported anyway.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of fetches per message, which keeps it under a megabyte.
 const FETCHES_MAX: usize = 1_000;
 
-/// Sends the pending fetches to their counting nodes once per interval. Never returns.
+/// Once per interval, reports the pending segment fetches to the nodes that count HLS listeners. Never returns.
 pub(crate) async fn run(ctx: &Context) {
     loop {
         aligned::sleep(REPORT_INTERVAL).await;

@@ -30,7 +30,8 @@ const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(SEGMENT_S);
 const KICK_DURATION: Duration = Duration::from_secs(60);
 /// How long an unused segment window is kept.
 const WINDOW_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Size limit for each table (client groups, listeners, kicks, unreported fetches): five times a node's design load.
+/// Size limit for each table (client groups, listeners, kicks, unreported fetches). It is five times the load that a
+/// node is designed for.
 const ENTRIES_MAX: usize = 100_000;
 
 /// A mount, and the id of a client group or listener.
@@ -54,12 +55,12 @@ struct Tables {
     windows: BTreeMap<MountName, (Instant, Arc<Window>)>,
     /// Client groups admitted on this node, with the time of their last request.
     admitted: HashMap<Key, Instant>,
-    /// Admitted groups that have not fetched a segment from this node yet.
+    /// Client groups that were admitted but have not fetched a segment from this node yet.
     arrivals: HashMap<Key, Arrival>,
     kicked: HashMap<Key, Instant>,
-    /// Fetches that have not been reported to their counting nodes yet.
+    /// Segment fetches that have not yet been reported to the nodes that count these listeners.
     unreported: Vec<(MountName, Fetch)>,
-    /// Recent fetch counts of the client groups that this node counts.
+    /// Recent fetch counts for each client group whose listeners are counted on this node.
     fetch_counts: HashMap<Key, FetchCounts>,
     counted: BTreeMap<Key, CountedListener>,
 }
@@ -132,7 +133,7 @@ impl HlsListeners {
         self.arrival_slots.has_many(ip)
     }
 
-    /// Queues a served segment for the next report to the counting node.
+    /// Queues a segment fetch for the next report to the node that counts this listener.
     pub(crate) fn queue_fetch(&self, mount: &MountName, fetch: Fetch) {
         let mut tables = self.lock();
         if tables.unreported.len() < ENTRIES_MAX {
@@ -144,8 +145,9 @@ impl HlsListeners {
         std::mem::take(&mut self.lock().unreported)
     }
 
-    /// Records a fetch by a client group that this node counts. For a new listener, `guards` creates the guards that
-    /// are held until the listener leaves. If `guards` returns `None`, the listener is not counted.
+    /// Records an HLS request from a client group that this node is responsible for counting. If the listener is new,
+    /// the `guards` callback creates the guards that are held until the listener leaves. If the callback returns
+    /// `None`, the listener is not counted.
     pub(crate) fn count(
         &self,
         mount: &MountName,
@@ -180,8 +182,8 @@ impl HlsListeners {
         page.more = page.listeners.len() == PAGE_SIZE;
     }
 
-    /// Blocks a listener's client group for [`KICK_DURATION`]. A kick calls this on every node. Returns whether this
-    /// node is the one that counts the listener.
+    /// Blocks a listener's client group for [`KICK_DURATION`]. Kicking a listener calls this method on every node.
+    /// Returns whether the listener is counted on this node.
     pub(crate) fn kick(&self, mount: &MountName, id: u64) -> bool {
         let mut tables = self.lock();
         if tables.kicked.len() < ENTRIES_MAX {

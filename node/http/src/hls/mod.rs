@@ -1,4 +1,5 @@
-//! HLS: the request handler, and the tasks that count listeners across the cluster and maintain mounts' AAC siblings.
+//! HLS: the request handler, a task that counts listeners across the cluster, and a task that maintains the mounts' AAC
+//! copies (siblings).
 
 mod counting;
 pub(crate) mod listeners;

@@ -1,4 +1,4 @@
-//! Pure HLS rules: variant URLs, listener counting, and AAC siblings.
+//! HLS logic without IO: variant URLs, listener counting, and the mounts that serve an AAC copy (AAC siblings).
 
 mod audience;
 mod sibling;

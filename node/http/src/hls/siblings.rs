@@ -1,5 +1,5 @@
-//! Runs on the leader. Creates the AAC siblings of mounts with `--hls-aac`, and deletes those that are no longer
-//! needed.
+//! Creates an AAC copy (a "sibling") of each mount that has `--hls-aac`, and deletes the copies that are no longer
+//! needed. Runs on the leader.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::{
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Reconciles the siblings whenever the mounts have changed. Never returns.
+/// Updates the AAC sibling mounts (see `--hls-aac`) whenever the mounts have changed. Never returns.
 pub(crate) async fn run(ctx: &Context) {
     let mut settled = Mounts::new();
     loop {
@@ -32,7 +32,7 @@ pub(crate) async fn run(ctx: &Context) {
         }
         for change in changes {
             if let Err(error) = ctx.raft.propose(command(&catalog, change)).await {
-                tracing::info!(%error, "cannot create or delete a mount's AAC sibling; will retry");
+                tracing::info!(%error, "cannot create or delete a mount's AAC copy for HLS; will retry");
                 // A refused command affects only this mount, so the loop continues. Any other error ends this pass.
                 if error.refusal().is_none() {
                     break;
@@ -42,7 +42,8 @@ pub(crate) async fn run(ctx: &Context) {
     }
 }
 
-/// Builds a transaction that applies the change only if the sibling's key is unmodified since the catalog's revision.
+/// Builds a transaction that creates or deletes an AAC sibling mount. The transaction applies only if the sibling's key
+/// has not changed since the catalog's revision.
 fn command(catalog: &Catalog, change: SiblingChange) -> Command {
     let (key, op) = match change {
         SiblingChange::Create(name, mount) => {

@@ -19,7 +19,7 @@ pub async fn healthz(State(pages): State<StatusPages>) -> Response {
     match unhealthy(&pages, &pages.view.now()) {
         // Streams keep playing on a full disk, so the node is still healthy.
         None if pages.raft.as_ref().is_some_and(|raft| raft.space().full) => {
-            (StatusCode::OK, "ok; the disk is full, and changes are refused until there is room\n").into_response()
+            (StatusCode::OK, "ok; the disk is full, so changes are refused until space is freed\n").into_response()
         }
         None => (StatusCode::OK, "ok\n").into_response(),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response(),

@@ -67,5 +67,5 @@ pub async fn icecast_json(State(pages): State<StatusPages>, request: Request) ->
 /// Redirects a request for one of Icecast's status pages to the front page. Uses 302, because the oldest clients follow
 /// no other redirect.
 pub async fn to_front_page() -> Response {
-    (StatusCode::FOUND, [(header::LOCATION, "/")], "The stations are listed on /\n").into_response()
+    (StatusCode::FOUND, [(header::LOCATION, "/")], "See the front page (/) for the list of stations\n").into_response()
 }

@@ -98,7 +98,7 @@ impl<'a> Station<'a> {
         } else if other.origin.is_none() {
             Some("Destination not running".into())
         } else if ["webm", "matroska"].iter().any(|kind| other.content_type().contains(kind)) {
-            Some("players cannot switch to another WebM stream; make it a fallback instead".into())
+            Some("players cannot switch to another WebM stream; configure the destination as a fallback instead".into())
         } else if own != target && !own.is_empty() && !target.is_empty() {
             Some(format!("players cannot switch from {own} to {target}"))
         } else {

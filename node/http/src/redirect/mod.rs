@@ -9,7 +9,7 @@ use autoradio_icecast::Inlets;
 
 /// The server's state for redirects to Icecast.
 pub(crate) struct Redirects {
-    /// The inlets through which the local Icecast passes sources to this node.
+    /// The hidden mounts (inlets) through which the local Icecast passes its sources' audio to this node.
     pub(crate) inlets: Option<Inlets>,
     /// Counts redirects, for round-robin selection.
     pub(crate) turn: AtomicU64,

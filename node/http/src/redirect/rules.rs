@@ -11,8 +11,8 @@ use autoradio_placement::{
     seeded_hash::Rng,
 };
 
-/// 2^64 divided by the golden ratio. Its multiples are spread more evenly than random numbers, so any run of listeners
-/// follows the weights closely, not only on average.
+/// 2^64 divided by the golden ratio. Multiples of this number are spread more evenly than random numbers. Any series of
+/// consecutive listeners is therefore distributed closely according to the node weights, not just on average.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Where a listener is redirected.

@@ -1,8 +1,8 @@
 //! Decides when the accept loop pauses, so that it accepts connections in batches.
 //!
-//! Waking the process costs more than answering a request, and each HLS listener opens two connections per segment. So
-//! a node with many HLS listeners accepts them in batches. The cost: if the machine loses power while a request is
-//! queued, that player waits for a timeout.
+//! Waking the process costs more than handling a request, and each HLS listener opens two connections per segment. A
+//! node with many HLS listeners therefore accepts their connections in batches. The drawback is that if the machine
+//! loses power while a request is queued, that player waits for a timeout.
 
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use tokio::time::Instant;
 
 /// The target batch size, enough to amortize one wakeup.
 const BATCH: u32 = 14;
-/// The longest pause between batches. At this value, 1% of the HLS listeners have a request in the accept queue at any
-/// time.
+/// The longest pause between two batches of accepted connections. With a pause this long, 1% of the HLS listeners have
+/// a request waiting in the accept queue at any time.
 const PAUSE_MAX: Duration = Duration::from_millis(40);
-/// The HLS request rates, per second, at which the accept loop pauses. Lower rates use almost no CPU anyway, and at
-/// higher rates connections arrive in batches without a pause.
+/// The range of HLS requests per second in which the accept loop pauses to batch connections. Below this range,
+/// accepting uses almost no CPU. Above it, connections arrive in batches even without a pause.
 const RATES: std::ops::Range<u32> = 100..10_000;
 /// The period over which the rate is measured.
 const WINDOW: Duration = Duration::from_secs(1);

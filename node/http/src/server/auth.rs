@@ -52,7 +52,7 @@ pub(crate) fn report_reason(ctx: &Context, target: &str, from: IpAddr, reason: &
     ctx.ingest.report_reason(target, from, reason);
 }
 
-/// Reports an invalid request head as a rejected source, if the request came from a source.
+/// Reports a rejected source if the request with the invalid head came from a source.
 pub(crate) fn report_bad_head(ctx: &Context, head_bytes: &[u8], from: IpAddr, reason: &str) {
     if let Some(path) = source_path(head_bytes) {
         report_reason(ctx, &path, from, reason);

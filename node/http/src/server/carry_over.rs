@@ -13,7 +13,7 @@ use crate::{
     handover::{Connection, ParkedConnection, Role, encode},
 };
 
-/// Parks a connection for the next process.
+/// Sets a connection aside so that it can be handed over to the next process.
 pub(crate) fn park(
     ctx: &Context,
     (role, mount): (Role, MountName),

@@ -176,8 +176,8 @@ async fn read_requests(
     Ok(ConnectionOutcome::Closed)
 }
 
-/// Yields once, which moves the connection into its own task. A new connection runs inside the accept loop until it
-/// first waits, and any work there beyond one plain request would delay all other new connections.
+/// Yields once, which moves the connection into its own task. Until a new connection first waits, it runs inside the
+/// accept loop. Doing more than one simple request there would delay all other new connections.
 async fn yield_to_accept_loop() {
     tokio::task::yield_now().await;
 }

@@ -44,7 +44,7 @@ pub(crate) fn route(
     route
 }
 
-/// The response to a request, if its route allows keep-alive. Otherwise the request goes to [`start_handler`].
+/// Returns the response to a request if its route allows keep-alive. Other requests are handled by [`start_handler`].
 pub(crate) async fn short_response(
     state: &ServerState,
     request: &Request,

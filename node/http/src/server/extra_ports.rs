@@ -28,7 +28,7 @@ use crate::context::Context;
 /// How often the node retries binding a busy port. The interval is short, because nothing serves the port between the
 /// exit of its previous owner and the next attempt.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
-/// A busy port is reported after this time, which is enough for the local Icecast to exit.
+/// How long a port must stay in use before the conflict is reported. The delay gives the local Icecast time to exit.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// An address on which the HTTP server listens. Each extra port is opened on every such address.
@@ -146,7 +146,7 @@ async fn bind_with_retries(ctx: &Context, interface: Interface, protocol: Protoc
                 Protocol::Http if ctx.view.now().settings.extra_http_ports.contains(&address.port()) => {
                     "extra-http-ports"
                 }
-                Protocol::Http => "the titles of SHOUTcast sources",
+                Protocol::Http => "title updates from SHOUTcast sources",
             };
             let reason = port_owner::explain(address, error).await;
             let message = format!("cannot listen on {address} for {purpose}: {reason}; retrying until it succeeds");
@@ -156,7 +156,8 @@ async fn bind_with_retries(ctx: &Context, interface: Interface, protocol: Protoc
     }
 }
 
-/// Uses systemd's socket if there is one, because the packaged daemon may not bind ports below 1024 itself.
+/// Opens a listening socket. Uses the socket passed by systemd if there is one, because the packaged daemon is not
+/// permitted to bind ports below 1024.
 fn bind(ctx: &Context, Interface { address, is_dual_stack }: Interface) -> io::Result<TcpListener> {
     let own = ctx.config.http_listen.iter().chain(&ctx.config.https_listen);
     if own.map(SocketAddr::port).any(|port| port == address.port()) {

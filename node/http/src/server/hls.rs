@@ -116,7 +116,8 @@ pub(crate) async fn serve(
     Ok(())
 }
 
-/// Returns a bandwidth reservation for a client group that is new to this node, or `None` for a known group.
+/// Admits an HLS client. Returns a bandwidth reservation if its client group is new to this node, or `None` if the
+/// group is already known.
 async fn admit(
     state: &ServerState,
     applicant: &Applicant<'_>,
@@ -270,9 +271,9 @@ async fn wait_for_playlist(
     }
 }
 
-/// Finds a segment, and waits for it if it may still arrive, because ffmpeg and mpv skip a segment after a 404. The
-/// segment may still arrive if the log is catching up, or if `is_near` returns true for the number of the segment that
-/// is being written.
+/// Finds a segment, waiting for it if it may still arrive. Waiting is needed because ffmpeg and mpv skip a segment
+/// after a 404. The segment may still arrive if the log is catching up, or if `is_near` returns true for the number of
+/// the segment that is being written.
 async fn wait_for_segment(
     ctx: &Context,
     window: &Window,

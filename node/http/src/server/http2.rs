@@ -19,7 +19,7 @@ use super::{
 
 /// Concurrent requests per connection: the minimum that RFC 9113 recommends.
 const STREAMS_MAX: u32 = 100;
-/// The flow control window. It matches what the kernel buffers for a source on plain TCP.
+/// The HTTP/2 flow control window. It matches the size of the kernel's buffer for a source on plain TCP.
 const WINDOW_BYTES: u32 = 256 * 1024;
 /// The send buffer per stream, in addition to the socket's buffer: one chunk.
 const SEND_BUFFER_BYTES: usize = 64 * 1024;

@@ -47,8 +47,9 @@ async fn bind(ctx: &Context, address: SocketAddr) -> std::net::TcpListener {
             Ok(listener) => return listener,
             Err(error) => port_owner::explain(address, error).await,
         };
-        let problem =
-            format!("cannot listen for HTTPS on {address}: {reason}; free it, or choose another with --https-listen");
+        let problem = format!(
+            "cannot listen for HTTPS on {address}: {reason}; free the port, or choose another with --https-listen"
+        );
         if ctx.https_ports.set(address, Err(problem.clone())) {
             tracing::warn!("{problem}");
         }

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// The first and the longest delay between checks for banned listeners after a new ban. The checks repeat because
+/// The initial and the maximum delay between checks for banned listeners after a new ban. The checks repeat because
 /// Icecast keeps admitting banned listeners until it has reloaded its configuration, which takes seconds.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
 

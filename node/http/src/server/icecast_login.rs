@@ -34,8 +34,8 @@ use super::{
 const FORM_BYTES_MAX: u64 = 3 * 4_096;
 /// How long reading the form or writing the response may take. Icecast runs on this machine.
 const IO_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a login waits for the mount's inlet. This is enough for the previous encoder to be detected as stalled and
-/// disconnected.
+/// How long a login waits for the mount's inlet (the hidden Icecast mount that encoders send to) to become free. This
+/// is long enough to detect that the previous encoder has stalled and to disconnect it.
 const INLET_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 3_000);
 const INLET_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Icecast forwards an encoder's last bytes with at most this delay.
@@ -52,7 +52,7 @@ enum LoginError {
     Icecast(#[from] io::Error),
 }
 
-/// Responds to Icecast's authentication request. If a source logged in, then serves that source.
+/// Responds to Icecast's authentication request. If the request is a successful source login, also serves that source.
 pub(crate) async fn serve(front: ServerState, mut request: Request) -> Result<(), ConnectionError> {
     let (user, password) = request.head.basic_auth().unwrap_or_default();
     let Some(inlets) = front.redirects().inlets.clone().filter(|inlets| inlets.is_icecast(&user, &password)) else {
@@ -114,8 +114,8 @@ async fn encoder(
         timeout(IO_TIMEOUT, request.stream.write_all(answer.as_bytes())).await.map_err(io::Error::from)??;
         let answered = inlet.listen().await.inspect_err(|error| {
             let reason = format!(
-                "the local Icecast passed on no audio after the login ({error}); check that the encoder sends a \
-                 Content-Type, or use the node's HTTP port"
+                "the local Icecast forwarded no audio after the encoder logged in ({error}); check that the \
+                 encoder sends a Content-Type header, or connect it to the node's HTTP port"
             );
             auth::report_reason(ctx, &login.path, login.from, &reason);
         })?;
@@ -128,7 +128,7 @@ async fn encoder(
         // An Icecast that has exited has no encoders left.
         && error.kind() != io::ErrorKind::ConnectionRefused
     {
-        tracing::warn!(%mount, %error, "cannot make the local Icecast disconnect a source; the source is off the air");
+        tracing::warn!(%mount, %error, "the source is off the air, but the local Icecast could not be made to disconnect it");
     }
     served
 }
@@ -140,7 +140,7 @@ fn headers(login: &Login) -> Vec<(String, String)> {
     vec![("authorization".into(), basic), ("user-agent".into(), agent)]
 }
 
-/// Adds the stream details that Icecast reports to the request's headers.
+/// Copies the stream details from Icecast's response into the request's headers.
 fn describe(head: &mut RequestHead, answered: &IcecastResponse) {
     let details = answered.head.ice().into_iter().filter(|(_, text)| !PLACEHOLDERS.contains(&text.as_str()));
     head.headers.extend(details.map(|(name, text)| (format!("ice-{name}"), text)));
@@ -148,9 +148,9 @@ fn describe(head: &mut RequestHead, answered: &IcecastResponse) {
     head.headers.extend(answered.head.metaint_bytes().map(|bytes| ("icy-metaint".into(), bytes.to_string())));
 }
 
-/// Checks a login. Returns the mount and its inlet for a source, or `None` for a permitted title update.
-/// `Ingest::publish` makes the final decision later. These early checks let Icecast reject an encoder at login, instead
-/// of accepting it and then disconnecting it.
+/// Checks a login. For a source, returns the mount and its inlet (the Icecast path that receives the audio). For a
+/// permitted title update, returns `None`. `Ingest::publish` makes the final decision later. These early checks let
+/// Icecast reject an encoder at login, instead of accepting it and then disconnecting it.
 async fn admit(
     front: &ServerState,
     inlets: &Inlets,
@@ -174,8 +174,8 @@ async fn admit(
 }
 
 /// Waits for the previous encoder to leave the inlet, and disconnects that encoder if it has stalled. Returns `None` as
-/// soon as the encoder is seen sending. Waiting longer would block the node's own listener request, because Icecast 2.4
-/// handles one authentication request at a time.
+/// soon as that encoder sends data. Icecast 2.4 handles one authentication request at a time, so waiting longer would
+/// block the node's own request to read the inlet.
 async fn free_inlet(inlets: &Inlets, mount: &MountName, account: &str) -> Option<Inlet> {
     let started = Instant::now();
     loop {

@@ -34,8 +34,8 @@ pub(crate) use progress::Progress;
 
 /// How long to wait for the first frame of a mount that has a source.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often to check a listener's TCP state. A probe request, which does not count as a listener, is closed after this
-/// time so that no client can listen without being counted.
+/// How often to check a listener's TCP state. It is also the time after which a probe request is closed. Probes are not
+/// counted as listeners, so a client could otherwise listen without being counted.
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Why a listener was disconnected.
@@ -85,7 +85,7 @@ pub(crate) struct Permit {
     /// connected even if no slot is free, and then has `None`.
     pub(crate) _slot: Option<FairPermit>,
     pub(crate) bandwidth: Reservation,
-    /// The listener's admission by the mount's access rules.
+    /// The result of checking the listener against the mount's access rules.
     pub(crate) pass: autoradio_access::Pass,
 }
 
@@ -116,12 +116,12 @@ pub(crate) struct Listener {
     pub(crate) connection_permit: Option<Arc<ConnectionPermit>>,
     /// Set if the mount has an intro. Records when the listener leaves, so that the intro is skipped if they reconnect.
     _departure: Option<Box<DepartureGuard>>,
-    /// A handover waits until this token is dropped.
+    /// A handover to the next process waits until this token is dropped.
     _stream: TaskTrackerToken,
 }
 
 impl Listener {
-    /// Counts and lists the listener at once, before its first byte is sent.
+    /// Creates a listener. It is counted and listed immediately, before its first byte is sent.
     pub(crate) fn new(
         delivery: &Delivery,
         mount: MountName,

@@ -46,7 +46,8 @@ pub(crate) fn applicant<'a>(request: &'a Request, mount: &'a MountName, settings
     Applicant { mount, settings, head: &request.head, client: &request.client }
 }
 
-/// Admits a request that belongs to a session (`Access::join`). The connection is not evicted while the check waits.
+/// Admits a request that belongs to a session (`Access::join`). The connection cannot be evicted while the access check
+/// is pending.
 pub(crate) async fn join_session(ctx: &Context, request: &Request, applicant: &Applicant<'_>) -> Result<Pass, Denial> {
     let _busy = ctx.access.is_protected(applicant).then(|| request.permit.begin_request());
     ctx.access.join(applicant).await
@@ -107,13 +108,14 @@ impl Offer {
         Ok(Permit { _slot: Some(slot), bandwidth: self.bandwidth, pass: Pass::default() })
     }
 
-    /// Admits an HLS player that is already listening. The player needs only bandwidth here, because its slot is on the
-    /// node that counts it.
+    /// Admits an HLS player that is already listening. Only bandwidth is checked, because the player already holds a
+    /// listener slot on the node that counts it.
     pub(crate) fn accept_counted(self) -> Result<Reservation, RefusalReason> {
         if self.bandwidth_room > Room::Overdraft { Err(no_bandwidth()) } else { Ok(self.bandwidth) }
     }
 
-    /// Redirects a request for HLS or for the numbered stream, if this node is full and another has more room.
+    /// Redirects a request for HLS or for the web player's numbered stream, if this node is full and another node has
+    /// more spare capacity.
     pub(crate) fn check_redirect(
         &self,
         state: &ServerState,
@@ -183,7 +185,8 @@ fn reserve(state: &ServerState, applicant: &Applicant<'_>, passthrough: bool) ->
     }
 }
 
-/// Admits a listener of the numbered stream. `resumes` is set if the listener lost its connection to another node.
+/// Admits a listener of the numbered stream, which the web player uses. `resumes` is set if the listener lost its
+/// connection to another node.
 pub(crate) async fn admit_numbered(
     state: &ServerState,
     request: &Request,

@@ -9,7 +9,7 @@ use std::{
 use autoradio_runtime::tcp_info::tcp_info;
 use socket2::{SockRef, TcpKeepalive};
 
-/// The keepalive interval for an idle source, and the time without a reply after which the source counts as dead.
+/// The TCP keepalive interval for an idle source. The source counts as dead after `SOURCE_TIMEOUT` without a reply.
 const SOURCE_PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A listener counts as dead after this many unanswered retransmissions or probes, provided that no ACK has arrived for
@@ -17,7 +17,7 @@ const SOURCE_TIMEOUT: Duration = Duration::from_secs(10);
 const LISTENER_TRIES_MAX: u8 = 3;
 const LISTENER_TIMEOUT_MS: u32 = 30_000;
 
-/// Makes a source's connection fail soon after its network link does.
+/// Configures a source's socket so that the connection fails soon after the network link goes down.
 pub(crate) fn watch_source(socket: BorrowedFd<'_>) -> io::Result<()> {
     let socket = SockRef::from(&socket);
     socket.set_tcp_keepalive(

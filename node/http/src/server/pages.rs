@@ -35,7 +35,7 @@ use crate::context::Context;
 
 /// The time allowed for producing a page and sending it.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
-/// hyper's timeout for the head, which is already buffered.
+/// hyper's timeout for reading the request head. The head is already buffered when hyper gets the connection.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a health response is cached. A change in health takes far longer than this to reach the cluster view.
 const HEALTH_CACHE_TTL: Duration = Duration::from_millis(5);

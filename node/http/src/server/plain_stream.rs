@@ -28,8 +28,8 @@ use super::{
 };
 use crate::{bandwidth::SHORT_BURST, context::Context};
 
-/// A transcoder's burst: enough to detect the codec, and short so that little audio repeats when the transcoder
-/// restarts.
+/// The initial burst sent to a transcoder. It is long enough to detect the codec, but short, so that little audio
+/// repeats when the transcoder restarts.
 const TRANSCODER_BURST: Duration = Duration::from_secs(2);
 
 /// Serves a listener until it disconnects or moves to a fan-out loop.
@@ -129,7 +129,8 @@ async fn open_stream(
     Ok(Some((request.stream, listener)))
 }
 
-/// The burst that the mount asks for, if this node has the bandwidth. A transcoder has no `permit`.
+/// Returns the burst configured for the mount, or a short burst if this node lacks the bandwidth. `permit` is `None`
+/// for a transcoder.
 fn burst_for(settings: &Mount, permit: Option<&Permit>, head_only: bool) -> Burst {
     let wanted = settings.burst_ms.map_or(Burst::Default, |ms| Burst::Fixed(Duration::from_millis(ms.into())));
     match permit {
@@ -175,7 +176,8 @@ async fn join(
     }
 }
 
-/// The response head, and the title inserter if the head announces titles.
+/// Builds the response head. If the head announces inline titles, also returns the inserter that adds them to the
+/// stream.
 fn response_head(
     ctx: &Context,
     request: &Request,

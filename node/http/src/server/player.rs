@@ -1,14 +1,15 @@
-//! Detects from a request which stream changes its player cannot decode. `docs/architecture.md` has the measurements.
+//! Detects from a listener's request which format changes the listener's player cannot decode. See
+//! `docs/architecture.md` for the measurements.
 
 use autoradio_icy::head::RequestHead;
 use autoradio_media::Change;
 use serde::{Deserialize, Serialize};
 
-/// The newest libavformat major version that is known to keep playing after a stream change (ffmpeg 7.0). The version
-/// in ffmpeg 9.0 does not pass new Vorbis codebooks to the decoder, and stops when the sample rate or the channel count
-/// changes.
+/// The newest libavformat major version that is known to keep playing after a stream change (ffmpeg 7.0). The
+/// libavformat in ffmpeg 9.0 does not pass new Vorbis codebooks to the decoder, and stops when the sample rate or the
+/// channel count changes.
 const LAVF_VERSION_MAX: u32 = 61;
-/// A request for a range that ends at or before this byte is a probe.
+/// A range request that ends at or before this byte offset is treated as a player's probe of the stream.
 const PROBE_BYTES_MAX: u64 = 1024;
 
 /// The limitations of a player.
@@ -23,9 +24,9 @@ pub(crate) struct Player {
     /// The player fails or falls silent when the format of MP3 or AAC frames changes.
     #[serde(default)]
     one_rate: bool,
-    /// The request is a probe, and does not count as a listener. Apple's players first request two bytes, and then open
-    /// a second connection for the stream while the first keeps loading. The probe is sent more than the two bytes,
-    /// because phones would otherwise not request titles on the second connection.
+    /// Whether the request is a probe, which does not count as a listener. Apple's players first request two bytes, and
+    /// then open a second connection for the stream while the first keeps loading. The node responds to the probe with
+    /// more than two bytes, because phones would otherwise not request titles on the second connection.
     pub(crate) is_probe: bool,
 }
 
@@ -58,11 +59,12 @@ impl Player {
         }
     }
 
-    /// Whether the player needs one continuous Ogg stream instead of a chain for this codec (`ogg opus …`). A `chain`
-    /// setting in the URL or on the mount overrides the detection.
+    /// Whether the player needs one continuous Ogg stream instead of a chained stream for this codec. `codec` returns a
+    /// description such as `ogg opus …`. A `chain` setting in the URL or on the mount overrides the detection.
     ///
-    /// MPlayer stops at the second stream of any codec but Vorbis. libavformat passes FLAC's headers to the decoder and
-    /// shows no title. VLC drops the first second of each FLAC stream.
+    /// Three players mishandle chained streams. MPlayer stops at the second logical stream unless the codec is Vorbis.
+    /// libavformat passes FLAC's headers to the decoder and shows no title. VLC drops the first second of each FLAC
+    /// stream.
     pub(crate) fn needs_one_chain(head: &RequestHead, chain: Option<bool>, codec: impl Fn() -> String) -> bool {
         let is = |name| head.user_agent().starts_with(name);
         let is_one_of = |codecs: &[&str]| codecs.iter().any(|name| codec().starts_with(name));

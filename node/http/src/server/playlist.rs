@@ -26,7 +26,8 @@ use super::{
 };
 use crate::context::Context;
 
-/// The number of nodes in a playlist: enough to survive two failures, and few enough for hardware radios.
+/// The maximum number of nodes in a playlist. Four are enough to survive two node failures, and few enough for hardware
+/// radios to handle.
 const NODES_MAX: usize = 4;
 
 /// The response to a request for a playlist.
@@ -79,7 +80,8 @@ pub(crate) fn urls_for(ctx: &Context, client: &Client, mount: &MountName) -> Vec
     base.map_or(urls, |base| vec![base + &url_path(mount)])
 }
 
-/// Like [`urls_for`], with this node last. A listener that is connected here uses the list when this node dies.
+/// Like [`urls_for`], but lists this node last, because a listener that is already connected to this node needs the
+/// list only if this node dies.
 pub(crate) fn urls_with_own_last(ctx: &Context, client: &Client, mount: &MountName) -> Vec<String> {
     let (view, mut urls) = (ctx.view.now(), urls_for(ctx, client, mount));
     let own = view.catalog.members.get(&view.me).and_then(|me| url_at(&view, me, mount, client));
@@ -91,8 +93,8 @@ fn url_at(view: &ClusterView, member: &Member, mount: &MountName, client: &Clien
     Some(base_url_for(view, member, client.is_secure, client.extra_port)? + &url_path(mount))
 }
 
-/// Returns the base URL of another node that has more spare capacity than `room`, which is this node's. The listener is
-/// added to that node's projected load at once.
+/// Returns the base URL of another node whose spare capacity exceeds this node's (`room`). The listener is immediately
+/// added to the other node's projected load.
 pub(crate) fn other_node(
     state: &ServerState,
     mount: &MountName,

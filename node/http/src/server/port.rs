@@ -101,7 +101,8 @@ fn register(listener: BorrowedFd<'_>) -> io::Result<AsyncFd<BorrowedFd<'_>>> {
     Ok(unsafe { AsyncFd::register_with_interest(listener, Interest::READABLE) }?)
 }
 
-/// Defers accepting a connection until its first bytes arrive, or for one second. This saves one of two wakeups.
+/// Defers accepting a connection until its first bytes arrive, for at most one second. The process then wakes up once
+/// per connection instead of twice.
 #[allow(
     unsafe_code,
     reason = "neither socket2 nor rustix has TCP_DEFER_ACCEPT, which saves a tenth of a short response's time"

@@ -1,4 +1,4 @@
-//! Resumes the connections that the previous process parked.
+//! Resumes the connections that the previous process handed over.
 
 use std::{collections::BTreeMap, io, net::SocketAddr, os::fd::OwnedFd, sync::Arc};
 
@@ -11,8 +11,8 @@ use crate::{
     handover::{Connection, HandoverState, Role, decode},
 };
 
-/// Resumes the previous process's connections. When this returns, listeners are attached to their mounts and the
-/// playout clock may start.
+/// Resumes the connections that the previous process handed over. When this function returns, listeners are attached to
+/// their mounts and the playout clock may start.
 pub(crate) fn resume(front: &ServerState, limiter: &ConnectionLimiter, saved: HandoverState) {
     let (ctx, total) = (front.context(), saved.connections.len());
     let mut mounts = BTreeMap::new();
@@ -21,7 +21,7 @@ pub(crate) fn resume(front: &ServerState, limiter: &ConnectionLimiter, saved: Ha
         match decode(&state).map(|state| live.restore(state)) {
             Ok(true) => drop(mounts.insert(mount, live)),
             Ok(false) => {
-                tracing::info!(%mount, "connections of the previous process were not taken over: the mount was deleted")
+                tracing::info!(%mount, "dropped connections handed over by the previous process: their mount was deleted")
             }
             Err(error) => {
                 tracing::warn!(%mount, %error, "connections of the previous process were not taken over: this version cannot read the saved state")

@@ -1,6 +1,6 @@
-//! Accepts and discards what a transcoder sends to a retired output, that is, a mount that was edited, deleted or taken
-//! over. If the node refused the connection, liquidsoap would reconnect every three seconds, and its other outputs
-//! would wait for each response.
+//! Accepts and discards a transcoder's audio for a mount that was edited, deleted or taken over. If the node refused
+//! the connection instead, liquidsoap would reconnect every three seconds, and each attempt would stall its other
+//! outputs until the node responded.
 
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ use crate::context::Context;
 /// How long writing the response may take.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Discards the stream until liquidsoap exits. Liquidsoap is a child of this process, and is killed when its job ends.
+/// Reads and discards the stream until liquidsoap exits. Liquidsoap is a child of this process, and is killed when its
+/// job ends.
 pub(crate) async fn discard(ctx: &Context, mut request: Request) -> Result<(), ConnectionError> {
     if !request.permit.pin() {
         return Ok(());

@@ -22,8 +22,8 @@ use tokio::{
 use super::{ConnectionError, auth, request::close_with, transport::Transport};
 use crate::context::Context;
 
-/// The number of progress reports in two seconds. At that interval, a report includes the node list if the list has
-/// changed. The list is built from load reports, which lag by less than two seconds.
+/// The number of progress reports in two seconds. Every two seconds, a progress report includes the node list if that
+/// list has changed. The list is built from load reports, which lag by less than two seconds.
 const REPORTS_PER_NODE_LIST: u64 = 2_000 / REPORT_INTERVAL_MS;
 
 /// Plays the sender's frames until its connection ends. The connection is never handed over, because the sender

@@ -42,8 +42,8 @@ pub(crate) async fn write_keep_alive(stream: &mut Transport, response: &[u8]) ->
     .await
 }
 
-/// The events that close a keep-alive connection between requests. Both futures are reused, because they are costly to
-/// create and cheap to poll.
+/// Waits for the events that close a keep-alive connection between requests: the idle timeout, and the start of a
+/// handover. Both futures are reused, because they are costly to create and cheap to poll.
 pub(crate) struct IdleTimer<'a> {
     limit: Pin<Box<Sleep>>,
     /// Completes when a handover begins, so that the handover does not wait for the next request.

@@ -26,9 +26,11 @@ use super::{
 };
 use crate::{context::Context, handover::Role};
 
-/// The size of the socket's receive buffer, which fills while a source sends faster than real time. This size sustains
-/// 10 Mbit/s from another continent. By default the kernel grows the buffer to megabytes, and reopens the TCP window
-/// only when a sixteenth of it is free. Freeing that much takes half a minute, and encoders time out first.
+/// The size of the socket's receive buffer, which fills while a source sends faster than real time. This size is enough
+/// for 10 Mbit/s from another continent.
+///
+/// The kernel's default is unsuitable: it grows the buffer to megabytes, and reopens the TCP window only when a
+/// sixteenth of the buffer is free. Freeing that much takes half a minute, so encoders would time out.
 const RECEIVE_BUFFER_BYTES: usize = 256 * 1024;
 /// How long writing the response may take.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -59,7 +59,8 @@ impl ServerState {
         &self.inner.delivery
     }
 
-    /// The view, plus the listeners that were redirected to other nodes and are not in their load reports yet.
+    /// Returns the cluster view, adjusted for listeners that were redirected to other nodes but do not appear in those
+    /// nodes' load reports yet.
     pub(crate) fn projected_view(&self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
         self.inner.recent_redirects.lock().expect("no thread panics while it holds this lock").projected(view)
     }

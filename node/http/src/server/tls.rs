@@ -19,7 +19,7 @@ use super::{
 };
 use crate::context::Context;
 
-/// The timeout of the handshake: three round trips on a bad link.
+/// Timeout for the TLS handshake. It allows for three round trips on a bad link.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client waits for a newly started node to load its certificate.
 const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,5 +1,5 @@
-//! Serves HTTP and HTTPS on one port. An extra port replaces a port of a former Icecast, which may have served either
-//! protocol.
+//! Serves HTTP and HTTPS on the same port. This is needed on the extra ports, which take over from an earlier Icecast
+//! installation that may have served either protocol there.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -42,7 +42,8 @@ pub(crate) async fn serve(
     }
 }
 
-/// Returns the connection, and whether it starts a TLS handshake. Consumes only a PROXY header.
+/// Returns the connection, and whether the client begins with a TLS handshake. Consumes no bytes except a PROXY header,
+/// if there is one.
 async fn detect(
     ctx: &Context,
     stream: std::net::TcpStream,

@@ -40,7 +40,8 @@ impl TlsConnection {
 }
 
 impl Drop for TlsConnection {
-    /// Sends `close_notify` if that needs no waiting. Without it, clients treat the end of the response as an error.
+    /// Sends the TLS `close_notify` alert if this is possible without blocking. Without the alert, clients treat the
+    /// end of the response as an error.
     fn drop(&mut self) {
         let _tried = Pin::new(&mut self.0).poll_shutdown(&mut Context::from_waker(Waker::noop()));
     }
@@ -110,7 +111,7 @@ impl AsyncWrite for Transport {
         inner!(self, stream => Pin::new(stream).poll_write(cx, bytes))
     }
 
-    /// Vectored, so that an HTTP/2 frame takes one TLS record and one system call.
+    /// Writes are vectored, so that an HTTP/2 frame needs only one TLS record and one system call.
     fn poll_write_vectored(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,

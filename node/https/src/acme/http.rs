@@ -1,4 +1,4 @@
-//! An HTTP client for the CA with timeouts and a size limit, which instant-acme's own client lacks.
+//! An HTTP client for the certificate authority. Unlike instant-acme's own client, it has timeouts and a size limit.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,7 +18,8 @@ use tokio_rustls::TlsConnector;
 
 /// Timeout for one request to the CA, including the response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
-/// Timeout for connecting to each of the CA's addresses, so that IPv4 is tried when IPv6 is broken.
+/// Timeout for connecting to one of the CA's addresses. It applies per address, so that IPv4 is tried when IPv6 is
+/// broken.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum size of a response from the CA. The largest real response is a certificate chain of a few kilobytes.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;

@@ -12,8 +12,8 @@ pub(super) fn is_problem(error: &Error, name: &str) -> bool {
     problem.r#type.as_deref().and_then(|kind| kind.strip_prefix("urn:ietf:params:acme:error:")) == Some(name)
 }
 
-/// Awaits a step, and retries it if the CA rejects the nonce. This is a macro because the compiler cannot prove that
-/// the future of a closure that borrows the order is `Send`.
+/// Awaits a step, and retries it if the CA rejects the nonce. This is a macro because a closure would borrow the ACME
+/// order, and the compiler could not prove that the closure's future is `Send`.
 macro_rules! insist {
     ($step:expr) => {{
         let mut tries = 1..super::nonce::TRIES;

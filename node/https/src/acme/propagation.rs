@@ -24,10 +24,10 @@ use crate::error::Error;
 
 /// The port on which name servers are queried. Resolvers only use the standard port.
 const PORT: u16 = 53;
-/// How long to wait for a server that responds without the challenge.
+/// How long to wait for a name server that responds but does not serve the ACME challenge record yet.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
-/// A server that does not respond for this long is skipped, as the CA's resolver will skip it. A dead node must not
-/// block renewal.
+/// A server that does not respond for this long is skipped, because the CA's resolver will skip it too. A dead node
+/// must not block renewal.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a single DNS query.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -54,7 +54,10 @@ async fn addresses(view: &ClusterView, host: &str) -> Vec<SocketAddr> {
     if let Ok(Ok(found)) = timeout(UNREACHABLE_TIMEOUT, lookup_host((host, PORT))).await {
         return found.collect();
     }
-    tracing::warn!(host, "cannot resolve a name server; not waiting for it to serve the ACME challenge");
+    tracing::warn!(
+        host,
+        "cannot resolve a name server's address; skipping the check that it serves the ACME challenge"
+    );
     Vec::new()
 }
 
@@ -68,7 +71,8 @@ async fn wait_for(server: String, address: SocketAddr, name: &str, values: &[Str
             None if last_response.elapsed() >= UNREACHABLE_TIMEOUT => {
                 tracing::warn!(
                     server,
-                    "a name server does not serve the zone; not waiting for it to serve the ACME challenge"
+                    "a name server does not answer queries for the zone; continuing without checking that server \
+                     for the ACME challenge"
                 );
                 return Ok(());
             }

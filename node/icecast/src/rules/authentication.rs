@@ -21,8 +21,8 @@ const INLETS_MAX: usize = 50;
 /// mount. The other mounts share threads, because during a reload new listeners wait 85 ms per thread (measured with
 /// 2.4.4).
 const OWN_THREADS_MAX: usize = 10;
-/// The configuration always makes Icecast 2.4 hide unknown paths of up to this many segments. The inlet and the feed of
-/// a new hidden mount are therefore hidden even before Icecast reloads.
+/// Icecast 2.4 is always configured to hide unknown paths with up to this many segments. The paths of a new hidden
+/// mount (its inlet and its feed) are therefore hidden even before Icecast reloads.
 const HIDDEN_DEPTH: usize = 3;
 /// The files that Icecast 2.4 serves without an authentication request. The health check requests `/style.css`.
 const PUBLIC_FILES: [&str; 3] = ["/style.css", "/status.xsl", status_page::PATH];
@@ -38,7 +38,7 @@ pub(super) struct Authentication<'a> {
     config: &'a IcecastConfig,
     /// The URL of the daemon's handler.
     url: String,
-    /// The mounts whose inlets have their own `<mount>` section.
+    /// The mounts that accept encoders through Icecast and have their own `<mount>` section for that purpose.
     inlets: BTreeSet<MountName>,
 }
 
@@ -49,8 +49,8 @@ impl<'a> Authentication<'a> {
         Some(Self { config, url, inlets: oldest(catalog, config.dialect.pick((OWN_THREADS_MAX, INLETS_MAX))) })
     }
 
-    /// Writes the authentication settings in a feed's `<mount>` section. Icecast 2.5 also authenticates encoders in
-    /// that section, because it applies aliases to sources too.
+    /// Writes the authentication settings into the `<mount>` section of a mount that this node feeds to Icecast.
+    /// Icecast 2.5 also uses that section to authenticate encoders, because it applies aliases to sources too.
     pub(super) fn feed(&self, doc: &mut Doc, name: &MountName, checks_bans: bool) {
         let bans_url = checks_bans.then(|| self.check_url(CHECK_BANS));
         let has_inlet = self.inlets.contains(name);
@@ -78,8 +78,8 @@ impl<'a> Authentication<'a> {
         }
     }
 
-    /// Writes the hidden mounts that encoders send to. They must follow the sections of all feeds, because Icecast 2.4
-    /// uses the first section whose pattern matches.
+    /// Writes the configuration of the hidden mounts that encoders send to. These sections must come after those of the
+    /// mounts that the node feeds to Icecast, because Icecast 2.4 uses the first section whose pattern matches.
     pub(super) fn inlets(&self, doc: &mut Doc, catalog: &Catalog) {
         for name in &self.inlets {
             inlet(doc, &mount_name(self.config, name.as_str()), |doc| match self.config.dialect {
@@ -100,8 +100,9 @@ impl<'a> Authentication<'a> {
         }
     }
 
-    /// Writes Icecast 2.4's sections for all other paths: pages, the inlets that share threads, and paths that are not
-    /// mounts. Paths that are not mounts are authenticated too, so that the daemon can report an encoder that uses one.
+    /// Writes Icecast 2.4's configuration sections for the remaining paths: pages, encoder mounts (inlets) that share
+    /// authentication threads, and unknown paths. Unknown paths are authenticated too, so that the daemon can report an
+    /// encoder that sends to one.
     fn other_paths(&self, doc: &mut Doc, catalog: &Catalog) {
         for path in PUBLIC_FILES {
             doc.element("mount", &[("type", "normal")], |doc| doc.leaf("mount-name", path));

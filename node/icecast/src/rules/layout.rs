@@ -7,7 +7,7 @@
 use autoradio_icy::paths::STREAM_PREFIX;
 use autoradio_machine::MountName;
 
-/// The path to which the daemon feeds a mount.
+/// The Icecast path to which the daemon sends a mount's audio.
 pub(crate) fn feed_path(mount: &MountName) -> String {
     format!("{STREAM_PREFIX}{mount}")
 }
@@ -17,13 +17,14 @@ pub(super) fn relay_path(mount: &MountName) -> String {
     format!("{STREAM_PREFIX}{}", feed_path(mount))
 }
 
-/// The secret path through which the daemon reads Icecast's real `path`. An alias sends requests for `path` itself
-/// elsewhere.
+/// The secret path at which the daemon reads Icecast's own version of `path`. The daemon cannot request `path`
+/// directly, because an alias maps that path elsewhere.
 pub(crate) fn secret_path(path: &str, secret: &str) -> String {
     format!("{STREAM_PREFIX}/admin/{secret}{path}")
 }
 
-/// The mount that listeners hear at `path`, and whether `path` is its relay. Returns `None` for an inlet.
+/// Returns the mount that Icecast serves to listeners at `path`, and whether `path` is that mount's on-demand relay.
+/// Returns `None` for an inlet (a path at which Icecast receives an encoder's audio).
 pub(super) fn mount_at(path: &str) -> Option<(MountName, bool)> {
     let name = strip_prefix(path)?;
     let relayed = strip_prefix(name);

@@ -31,8 +31,8 @@ pub(crate) fn listener_counts(listing: &str) -> Result<BTreeMap<MountName, u32>,
     Ok(counts)
 }
 
-/// The path and listener count of each feed and relay that has listeners. Inlets are left out, because only the daemon
-/// reads them.
+/// Returns the path and listener count of each feed and relay that has listeners. Inlets (the Icecast paths that
+/// encoders send to) are omitted, because only the daemon reads them.
 pub(crate) fn paths_with_listeners(listing: &str) -> Result<Vec<(String, u32)>, String> {
     let mut paths = Vec::new();
     for mut source in records(listing, "source")? {

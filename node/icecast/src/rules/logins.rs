@@ -11,11 +11,12 @@ use autoradio_machine::MountName;
 
 /// The user name in Icecast's authentication requests.
 pub const LOGIN_USER: &str = "icecast";
-/// The response header that carries the result for 2.5. Icecast 2.4 has a default header.
+/// The response header from which Icecast 2.5 reads the authentication result. Icecast 2.4 uses its default header
+/// instead.
 pub(super) const RESULT_HEADER: &str = "x-icecast-auth-result";
 /// The value of the form field `action` for every client other than an encoder.
 pub(super) const LISTENER_ACTION: &str = "listener_add";
-/// The values of the query parameter `check`. For a client other than an encoder, the parameter selects the kind of
+/// A value of the query parameter `check`. For clients other than encoders, this parameter selects the kind of
 /// [`AuthRequest`].
 pub(super) const CHECK_BANS: &str = "bans";
 pub(super) const CHECK_PATH: &str = "path";
@@ -33,8 +34,8 @@ pub enum AuthRequest {
         /// The listener's user agent; empty if it sent none.
         agent: String,
     },
-    /// A client requests a path that has no alias, such as a file or the inlet of a mount that was just created. Holds
-    /// the path if it is a valid mount name.
+    /// A client requests a path that has no alias in Icecast's configuration, such as a file, or the path for encoders
+    /// of a mount that was just created. Holds the path if it is a valid mount name.
     Path(Option<MountName>),
     /// A client requests `/status-json.xsl`. Holds the value of `?mount=`.
     Status(Option<String>),
@@ -45,8 +46,8 @@ pub enum AuthRequest {
 pub struct Login {
     /// The path that the encoder wants to use. It is not necessarily the name of a mount.
     pub path: String,
-    /// Whether this is a title update rather than a source connection. `None` if unknown: 2.4 marks every source with a
-    /// percent-encoded path as a title update.
+    /// Whether this is a title update rather than a source connection. `None` if unknown, because Icecast 2.4 reports
+    /// every source with a percent-encoded path as a title update.
     pub is_title: Option<bool>,
     /// The encoder's address.
     pub from: IpAddr,
@@ -101,8 +102,8 @@ fn form_field(form: &[u8], name: &str) -> Option<String> {
 /// The result of an authentication request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict<'a> {
-    /// The encoder is accepted, and sends to the mount's own path. Icecast 2.5 applies aliases to sources too, so the
-    /// response rewrites the path back.
+    /// The encoder is accepted, and sends to the mount's own path. Icecast 2.5 applies listener aliases to sources too,
+    /// so the response restores the original path.
     Source(&'a MountName),
     /// The request is allowed at its current path.
     Granted,

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use autoradio_machine::{Catalog, MountName};
 
-/// The maximum number of mounts for which Icecast asks the daemon about listeners. Icecast 2.4 runs a thread for each
-/// such mount, and during a reload new listeners wait up to 85 ms per thread (measured with 2.4.4).
+/// The maximum number of mounts for which Icecast asks the daemon whether to admit a listener. Icecast 2.4 runs a
+/// thread for each such mount. During a reload, new listeners wait up to 85 ms per thread (measured with 2.4.4).
 const BAN_CHECKED_MOUNTS_MAX: usize = 50;
 
 /// Whether listeners can play the mount from a local Icecast.
@@ -18,7 +18,7 @@ pub fn is_offered(catalog: &Catalog, name: &MountName) -> bool {
     has_no_rules(catalog, name) && ban_checked(catalog).is_none_or(|checked| checked.contains(name))
 }
 
-/// All mounts for which [`is_offered`] holds.
+/// All mounts for which [`is_offered`] returns true.
 pub(crate) fn offered(catalog: &Catalog) -> BTreeSet<MountName> {
     let mut mounts = ban_checked(catalog).unwrap_or_else(|| catalog.mounts.keys().cloned().collect());
     mounts.retain(|name| has_no_rules(catalog, name));
@@ -30,8 +30,8 @@ fn has_no_rules(catalog: &Catalog, name: &MountName) -> bool {
     catalog.ruling_mounts(name).iter().all(|(_, mount)| !mount.has_listener_rules() && mount.auth_remove_url.is_none())
 }
 
-/// The mounts on which Icecast can enforce bans. `None` means all mounts: there are no bans, or few enough mounts to
-/// check each.
+/// The mounts on which Icecast can enforce bans. `None` means all mounts, either because there are no bans or because
+/// the number of mounts is within `BAN_CHECKED_MOUNTS_MAX`.
 fn ban_checked(catalog: &Catalog) -> Option<BTreeSet<MountName>> {
     let is_limited = !catalog.bans.is_empty() && catalog.mounts.len() > BAN_CHECKED_MOUNTS_MAX;
     is_limited.then(|| oldest(catalog, BAN_CHECKED_MOUNTS_MAX))

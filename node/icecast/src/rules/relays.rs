@@ -9,8 +9,9 @@ use autoradio_machine::{Catalog, Mount, MountName};
 const FULL_REPLICATION_NODES_MAX: usize = 3;
 
 /// The mounts for which Icecast needs an on-demand relay from the HTTP server, because this node might not have their
-/// logs. The result does not depend on which mounts are live, so sources can connect and disconnect without a reload. A
-/// relay in `before` is kept as long as its mount exists, because removing the relay would disconnect its listeners.
+/// logs. The result does not depend on which mounts are live, so Icecast needs no reload when sources connect or
+/// disconnect. A relay listed in `before` is kept as long as its mount exists, because removing the relay would
+/// disconnect its listeners.
 #[must_use]
 pub fn relayed(before: &BTreeSet<MountName>, catalog: &Catalog) -> BTreeSet<MountName> {
     let may_be_unfed = |name: &MountName, mount: &Mount| {

@@ -1,9 +1,10 @@
-//! Makes `/status-json.xsl` show the mounts' own paths instead of the paths of their feeds.
+//! Makes `/status-json.xsl` show the mounts' public paths instead of the internal paths on which the daemon feeds
+//! Icecast.
 //!
-//! Icecast applies `?mount=` before it runs a stylesheet, and knows only the feed's path. With Icecast 2.4, an alias
-//! therefore sends the request to a stylesheet that prints a file. Icecast first asks the daemon to authenticate the
-//! request, and the daemon then writes that file. Requests cannot overwrite each other's file, because a single Icecast
-//! thread does both steps for one request at a time.
+//! Icecast knows only the internal paths, and filters by `?mount=` before it runs a stylesheet. With Icecast 2.4, an
+//! alias therefore sends the request to a stylesheet that only prints a file. The daemon writes the corrected page to
+//! that file when Icecast asks it to authenticate the request. Requests cannot overwrite each other's file, because a
+//! single Icecast thread authenticates and serves one request at a time.
 
 use autoradio_icy::{paths::STREAM_PREFIX, target::percent_encode};
 use quick_xml::escape::partial_escape;
@@ -27,7 +28,7 @@ pub(crate) const STYLESHEET: &str = r#"<xsl:stylesheet version="1.0" xmlns:xsl="
 "#;
 const LISTEN_URL_KEY: &str = "\"listenurl\":";
 
-/// The request target of Icecast's original page, optionally for one mount.
+/// The request path and query for fetching Icecast's unmodified status page, optionally for one mount.
 pub(crate) fn original_target(mount: Option<&str>, secret: &str) -> String {
     let query = mount.map(|mount| format!("?mount={STREAM_PREFIX}{}", percent_encode(mount, b"/-._~")));
     secret_path(PATH, secret) + &query.unwrap_or_default()

@@ -38,7 +38,8 @@ pub enum PathPattern {
     Exact(&'static str),
     /// A mount's path followed by this suffix.
     Mount(&'static str),
-    /// A target with `{parameters}` or a query. [`find`] skips it: the route's [`Handler`] says which code matches it.
+    /// A target with `{parameters}` or a query. [`find`] skips such routes; they are matched by the code that their
+    /// [`Handler`] names.
     Template(&'static str),
 }
 
@@ -49,7 +50,7 @@ pub enum Handler {
     Source,
     /// Sends the plain stream.
     Listen,
-    /// Sends the numbered stream. A request for the plain stream selects it with `after=`.
+    /// Sends the numbered stream. A client selects this handler by adding `after=` to the plain stream's URL.
     Numbered,
     /// Sends a playlist of nodes.
     Playlist(PlaylistKind),
@@ -61,9 +62,9 @@ pub enum Handler {
     Metadata,
     /// Updates the title if `mode=updinfo`. The daemon's panel router serves the other modes.
     ShoutcastAdmin,
-    /// A public page of the daemon's panel router. Its path is not reserved, so a mount may have it.
+    /// A public page that the daemon's panel router serves. Its path is not reserved, so a mount may use the same path.
     PanelPage,
-    /// An admin command of the daemon's panel router, which matches the path.
+    /// An Icecast admin command. The daemon's router for the admin pages selects the command by its path.
     IcecastAdmin,
     /// Authenticates a source for the local Icecast.
     IcecastLogin,
@@ -80,7 +81,7 @@ pub enum Handler {
 pub enum Page {
     /// The status page.
     Index,
-    /// Icecast's status page, which redirects to ours.
+    /// Icecast's status page, which redirects to autoradio's status page.
     IcecastIndex,
     /// The web player's script.
     PlayerScript,
@@ -134,7 +135,8 @@ pub const ROUTES: &[RouteEntry] = {
         page(
             "/static/player.js",
             Page::PlayerScript,
-            "The web player's script at a reserved path, which no existing mount can hide. The node's own pages use this path.",
+            "The web player's script, as loaded by the node's own pages. This path is reserved, so a mount with \
+             the same name cannot hide the script.",
         ),
         page("/status.json", Page::Status, "The cluster's nodes and mounts as JSON."),
         page(
@@ -176,7 +178,7 @@ pub const ROUTES: &[RouteEntry] = {
             path: Exact(LOGIN_PATH),
             handler: Handler::IcecastLogin,
             access: Access::LocalIcecast,
-            summary: "Decides about a source or listener that has connected to the node's Icecast.",
+            summary: "Accepts or rejects a source or listener that has connected to the node's Icecast.",
         },
         public(Mount(".m3u"), Playlist(PlaylistKind::M3u), "An M3U playlist of the best nodes for the mount."),
         public(Mount(".pls"), Playlist(PlaylistKind::Pls), "A PLS playlist of the best nodes for the mount."),
@@ -195,7 +197,8 @@ pub const ROUTES: &[RouteEntry] = {
             path: Template("/{mount}?after={position}"),
             handler: Numbered,
             access: Access::Anyone,
-            summary: "The numbered stream for the web player, from `EPOCH.SEQUENCE` or from `now`.",
+            summary: "The stream with position numbers, used by the web player. It starts from the given position: \
+             `EPOCH.SEQUENCE` or `now`.",
         },
         RouteEntry {
             methods: &["PUT", "SOURCE"],
@@ -205,7 +208,11 @@ pub const ROUTES: &[RouteEntry] = {
             summary: "Sends audio to the mount.",
         },
         public(Template("/;"), Alias, "The stream of the mount with stream id `sid=` (default 1)."),
-        public(Template("/stream/{sid}"), Alias, "The stream of the mount with this stream id."),
+        public(
+            Template("/stream/{sid}"),
+            Alias,
+            "The stream of the mount whose SHOUTcast stream id is given in the path.",
+        ),
         public(Template("/listen.pls"), Alias, "The PLS playlist of the mount with stream id `sid=` (default 1)."),
         public(Template("/listen.m3u"), Alias, "The M3U playlist of the mount with stream id `sid=` (default 1)."),
         RouteEntry {

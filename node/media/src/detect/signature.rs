@@ -40,7 +40,7 @@ pub(super) fn signature(start: &[u8]) -> Option<Signature> {
     })
 }
 
-/// Whether the bytes received so far could start a format that is parsed or rejected.
+/// Whether the bytes received so far could be the start of a known format, whether supported or rejected.
 pub(super) fn may_be_known(start: &[u8]) -> bool {
     const MAGIC_NUMBERS: [&[u8]; 6] = [b"OggS", b"\x1a\x45\xdf\xa3", flac::MAGIC, b"ID3", b"RIFF", b"\0\0\0"];
     let begins = |with: &&[u8]| start.iter().zip(with.iter()).all(|(one, other)| one == other);

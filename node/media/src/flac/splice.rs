@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::frame::FrameHeader;
 use crate::{Cut, FrameKind, MountLog, SpliceKind};
 
-/// Splices one epoch.
+/// Joins one epoch's FLAC frames to the stream that listeners have already received.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FlacSplice {
     joint: SpliceKind,

@@ -5,16 +5,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::Position;
 
-/// The start of a segment, and the segment data that the frames do not carry. A segment ends at the next mark.
+/// Marks the start of an HLS segment, and holds the segment metadata that is not in the frames. A segment ends at the
+/// next mark.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentMark {
     /// The segment's media sequence number.
     pub number: u64,
     /// The frame that holds the segment's first packet.
     pub frame: Position,
-    /// Index of that packet within the frame. Needed because one Ogg page may hold half a minute of audio.
+    /// The index of the segment's first packet within its frame. It is needed because one Ogg page may hold half a
+    /// minute of audio.
     pub packet: u32,
-    /// When that packet plays on the mount's timeline, in flicks.
+    /// The time at which the marked packet plays on the mount's timeline, in flicks (1/705,600,000 s).
     pub start_flicks: u64,
     /// The discontinuity sequence number, incremented whenever decoders must be reinitialized.
     pub discontinuity: u64,

@@ -1,4 +1,4 @@
-//! A segment: packed audio (RFC 8216 §3.4) for MP3 and AAC, fragmented MP4 (§3.3) for Opus and FLAC.
+//! Builds HLS segments: packed audio (RFC 8216 §3.4) for MP3 and AAC, and fragmented MP4 (§3.3) for Opus and FLAC.
 
 use std::sync::Arc;
 
@@ -24,11 +24,11 @@ pub fn extension(codec: AudioCodec) -> Option<&'static str> {
 /// A complete HLS segment. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Segment {
-    /// The mark at which the segment starts.
+    /// The segment boundary in the log at which this segment starts.
     pub mark: SegmentMark,
     /// The frame in which the next segment starts. Any node that has this frame can build the segment.
     pub end: Position,
-    /// Play time in flicks.
+    /// The play time in flicks (1/705,600,000 s).
     pub duration_flicks: u64,
     /// The codec parameters of the segment's audio.
     pub track: Arc<Track>,

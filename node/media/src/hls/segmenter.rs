@@ -1,4 +1,4 @@
-//! Marks where segments begin. Only the origin does this.
+//! Marks where HLS segments begin. Only a mount's origin node sets these marks.
 
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ const SEGMENT_FLICKS: u64 = SEGMENT_S * FLICKS_PER_S;
 
 /// Marks the segments of one epoch, continuing the timeline of earlier epochs.
 ///
-/// Segment N holds the packets that start in the Nth six seconds of the timeline. Mounts with matching timelines
-/// therefore have matching segment boundaries.
+/// The timeline is divided into six-second intervals, and segment N holds the packets that start in interval N. Mounts
+/// with matching timelines therefore have matching segment boundaries.
 #[derive(Debug)]
 pub struct Segmenter {
     container: Container,

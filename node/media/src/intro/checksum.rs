@@ -12,11 +12,11 @@ pub(super) struct Polynomial {
 
 impl Polynomial {
     pub(super) const OGG: Self = Self { terms: crate::ogg::POLYNOMIAL, bits: 32 };
-    /// RFC 9639 §9.3.
+    /// The CRC-16 of a FLAC frame (RFC 9639 §9.3).
     pub(super) const FLAC: Self = Self { terms: 0x8005, bits: 16 };
 
-    /// Returns the change (XOR) of a whole frame's CRC. `change` is the change of the header's CRC, and `bytes` is the
-    /// number of bytes after the header.
+    /// Computes how a frame's CRC changes when its header is edited. `change` is the XOR of the header's old and new
+    /// CRC, and `bytes` is the number of bytes after the header. Returns the value to XOR into the frame's CRC.
     pub(super) fn carry(self, mut change: u32, mut bytes: usize) -> u32 {
         let mut power = 1 << 8;
         while bytes > 0 {

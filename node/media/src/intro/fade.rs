@@ -16,8 +16,8 @@ const VERBATIM: u8 = 0x02;
 /// A packet must be shorter than this to fit on one Ogg page.
 const PAGE_BODY_BYTES_MAX: usize = 255 * 255;
 
-/// Returns the frame with a volume that rises from zero. Returns `None` unless the frame has 8, 16 or 24 bits per
-/// sample, and can be decoded.
+/// Applies a fade-in to a FLAC frame. Returns `None` if the frame cannot be decoded or does not have 8, 16 or 24 bits
+/// per sample.
 pub(super) fn flac_frame(frame: &[u8]) -> Option<Bytes> {
     let mut out = frame.get(..FrameHeader::parse(frame)?.len - 1)?.to_vec();
     let layout = out.get_mut(3)?;

@@ -7,13 +7,14 @@ use crate::Container;
 /// How many frames are examined. One frame is not enough, because about one AAC-LC frame in fifty looks like HE-AAC by
 /// chance.
 pub(super) const FRAMES: usize = 16;
-/// The highest sample rate of the core in HE-AAC streams of up to 48 kHz.
+/// The highest sample rate of the core AAC layer in an HE-AAC stream whose output rate is at most 48 kHz.
 const CORE_RATE_HZ_MAX: u32 = 24_000;
-/// The id of a fill element, and the length value that announces a second length field.
+/// `FILL` is the id of an AAC fill element. A length of `ESCAPE` means that a second length field follows.
 const FILL: usize = 6;
 const ESCAPE: usize = 15;
 const FILL_BYTES_MAX: usize = ESCAPE + 254;
-/// The extension types of a fill element. `SBR` marks SBR data, without and with a checksum. `PADDING` marks padding.
+/// The extension types of a fill element. The two `SBR` values mark SBR data without a checksum and with a checksum.
+/// `PADDING` marks padding.
 const SBR: [usize; 2] = [13, 14];
 const PADDING: [usize; 2] = [0, 1];
 /// How many fill elements are searched. Encoders with a constant bit rate put padding after the SBR data.
@@ -32,14 +33,15 @@ pub(super) fn is_he_aac(mut frames: &[u8]) -> bool {
     2 * with_sbr > count
 }
 
-/// The bit offset of the element that ends a frame. That element is the bits `111`, and only zeros follow it.
+/// The bit offset of the element that ends a frame. That element consists of the bits `111` and is followed only by
+/// zeros.
 fn end_element(frame: &[u8]) -> Option<usize> {
     let last = frame.iter().rposition(|byte| *byte != 0)?;
     (8 * (last + 1) - frame.get(last)?.trailing_zeros() as usize).checked_sub(3)
 }
 
-/// Whether SBR data ends at the bit offset `end`, or before padding that ends there. The search runs backwards, because
-/// parsing forwards would need most of a decoder.
+/// Whether SBR data ends at the bit offset `end`, ignoring any padding just before `end`. The search runs backwards,
+/// because parsing forwards would require most of an AAC decoder.
 fn has_sbr_before(frame: &[u8], end: usize, elements: usize) -> bool {
     let is_match = |bytes: usize| {
         let (head, width) = if bytes < ESCAPE {

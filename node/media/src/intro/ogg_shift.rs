@@ -22,14 +22,16 @@ pub(super) fn audio_stream(header: &Bytes) -> Option<Stream> {
 }
 
 impl OggShift {
-    /// Creates a shift that moves pages from the stream with the header `from` into the stream with the header `to`.
+    /// Creates a shift that renumbers the pages of one Ogg stream so that they fit into another. `from` and `to` are
+    /// the headers of the two streams.
     pub(super) fn between_headers(from: &Bytes, to: &Bytes) -> Option<Self> {
         let (from, to) = (audio_stream(from)?, audio_stream(to)?);
         let sequence = to.sequence.wrapping_sub(from.sequence);
         Some(Self { serial_in: from.serial, serial_out: to.serial, sequence, granule: 0 })
     }
 
-    /// Creates a shift that makes `audio`, which belongs to `stream`, continue directly after `end`.
+    /// Creates a shift that makes `audio` continue directly after `end`. `stream` is the logical stream that `audio`
+    /// belongs to.
     pub(super) fn continuing(stream: &Stream, end: StreamEnd, audio: &Bytes) -> Option<Self> {
         let pages = pages(audio);
         let own: Vec<_> = pages.iter().filter(|page| page.marks.serial == stream.serial).collect();
@@ -43,7 +45,8 @@ impl OggShift {
         })
     }
 
-    /// Converts the counters `end` of the input stream into the counters of the output stream.
+    /// Converts `end`, the time and page number at which the input stream ends, into the corresponding values of the
+    /// output stream.
     pub(super) fn end(self, end: StreamEnd) -> StreamEnd {
         StreamEnd {
             time: end.time.saturating_add(self.granule),
@@ -58,8 +61,8 @@ impl OggShift {
         page.with(PageFields { eos: true, ..page.marks })
     }
 
-    /// Shifts the whole pages in `audio`. Also returns whether a new chain begins in these pages. The new chain is not
-    /// shifted.
+    /// Shifts the complete pages in `audio`. Also returns whether a new logical stream begins in these pages. The pages
+    /// of that new stream are not shifted.
     pub(super) fn apply(self, audio: &Bytes) -> (Vec<Bytes>, bool) {
         let (mut slices, mut done, mut has_new_chain) = (Vec::new(), 0, false);
         for page in pages(audio) {

@@ -1,7 +1,7 @@
-//! Lets a decoder continue with an MP3 stream at any frame, without errors.
+//! Lets a decoder start an MP3 stream at any frame without errors.
 //!
 //! A layer III frame may keep part of its data in the frames before it, the *bit reservoir* (ISO 11172-3 §2.4.2.7).
-//! After an intro, a decoder would take that part from the intro's last frames, and play noise.
+//! After an intro, a decoder would read that data from the intro's last frames by mistake, and play noise.
 
 use bytes::Bytes;
 use crc::{CRC_16_CMS, Crc};
@@ -12,8 +12,8 @@ use crate::Container;
 const HEADER_BYTES: usize = 4;
 static CHECKSUM: Crc<u16> = Crc::<u16>::new(&CRC_16_CMS);
 
-/// Mutes the leading frames whose data starts before `audio`. The muted frames keep their share of the reservoir, so
-/// the frames after them are complete.
+/// Mutes the leading MP3 frames that depend on bit reservoir data from before the start of `audio`. The muted frames
+/// keep the reservoir bytes that they carry, so later frames can still be decoded.
 pub(super) fn mute_incomplete_frames(audio: &Bytes) -> Vec<Bytes> {
     let (mut muted, mut reservoir_bytes) = (Vec::new(), 0);
     while let Some((frame, data_bytes)) = audio.get(muted.len()..).and_then(|rest| mute(rest, reservoir_bytes)) {
@@ -24,8 +24,8 @@ pub(super) fn mute_incomplete_frames(audio: &Bytes) -> Vec<Bytes> {
     vec![muted.into(), rest]
 }
 
-/// Returns a silent copy of the first frame, and the bytes that it adds to the reservoir. Returns `None` if the frame
-/// needs at most `reservoir_bytes` from earlier frames.
+/// Returns a silent copy of the first MP3 frame, and the number of bytes that the copy adds to the bit reservoir.
+/// Returns `None` if the frame needs at most `reservoir_bytes` from earlier frames.
 fn mute(frames: &[u8], reservoir_bytes: usize) -> Option<(Vec<u8>, usize)> {
     let header = frame_header(Container::Mp3, frames)?;
     let [_, flags, third, fourth] = *frames.first_chunk()?;

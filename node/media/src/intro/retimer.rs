@@ -139,7 +139,8 @@ fn renumber_frames(mut rest: Bytes, next_number: &mut u64) -> Vec<Bytes> {
     slices
 }
 
-/// Returns a FLAC frame as a new header, the shared audio and a new checksum.
+/// Renumbers a FLAC frame. Returns its three parts: a new header, the unchanged audio data (not copied) and a new
+/// checksum.
 fn renumber(frame: &Bytes, header: FrameHeader, number: u64) -> Option<[Bytes; 3]> {
     let (old, rest) = frame.split_at_checked(header.len)?;
     let (body, checksum) = rest.split_last_chunk()?;
@@ -149,9 +150,9 @@ fn renumber(frame: &Bytes, header: FrameHeader, number: u64) -> Option<[Bytes; 3
     Some([new.into(), frame.slice_ref(body), Bytes::copy_from_slice(&checksum.to_be_bytes())])
 }
 
-/// The length of the first FLAC frame in `frames`, which holds only whole frames. The frame ends at a header with the
-/// next frame number. A mount log numbers its frames consecutively, so the checksum is computed only if a header has an
-/// unexpected number.
+/// The length of the first FLAC frame in `frames`, which must hold only whole frames. The frame ends where a header
+/// with the next frame number starts. A mount log numbers its frames consecutively, so the checksum needs to be
+/// computed only if a header has an unexpected number.
 fn flac_frame_len(frames: &[u8], first: FrameHeader) -> usize {
     let is_next = |at: &usize| {
         let (frame, rest) = frames.split_at(*at);

@@ -16,7 +16,7 @@ pub(super) struct Epoch {
     frames: usize,
     /// Total duration of the retained frames whose duration is known.
     duration_us: u64,
-    /// Bytes of all audio.
+    /// Total size of the epoch's retained audio, in bytes.
     audio_bytes: u64,
 }
 

@@ -28,8 +28,8 @@ impl MountLog {
             && ends_other_stream(&frame.data, || Some(self.header_for(frame.position)?.data))
     }
 
-    /// The first frame of the newest merge epoch, which is an epoch without a fixed predecessor. Any log that ends
-    /// before this frame can continue with it.
+    /// The first frame of the newest merge epoch. A merge epoch has no fixed predecessor, so any log that ends before
+    /// this frame can continue with this frame.
     #[must_use]
     pub fn merge_point(&self) -> Option<Position> {
         let merges = self.epochs.iter().rev().filter(|known| known.start.continues.is_none());

@@ -1,4 +1,4 @@
-//! Supports replicas that start near the live edge and receive the older frames afterwards.
+//! Lets a replica start with the newest frames and receive the older frames afterwards.
 
 use super::MountLog;
 use crate::Position;

@@ -22,7 +22,7 @@ impl MountLog {
         }
     }
 
-    /// The marks of the retained frames, in order.
+    /// The HLS segment boundaries among the frames in the log, in order.
     pub fn marks(&self) -> impl DoubleEndedIterator<Item = &SegmentMark> + Clone {
         self.marks.iter()
     }
@@ -39,8 +39,8 @@ impl MountLog {
         position.epoch < self.joins_from
     }
 
-    /// Whether a later epoch continues from a position before this frame. In that case the new origin could not fetch
-    /// the frame, so other nodes may lack it too.
+    /// Whether a later epoch branched off the log before this frame. That happens when the new origin could not fetch
+    /// the frame, so other nodes may lack the frame too.
     fn is_orphaned(&self, frame: &Frame) -> bool {
         let later = self.epochs.iter().filter(|known| known.start.epoch > frame.position.epoch && known.has_frames());
         later.filter_map(|known| known.start.continues).any(|last| last < frame.position)

@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 use super::MountLog;
 use crate::Position;
 
-/// Maximum number of progress marks stored for frames that have not arrived yet. This is enough for a few batches with
-/// a mark on every frame.
+/// Maximum number of sender progress marks that are kept for frames that have not arrived yet. This is enough for a few
+/// batches even if every frame has a mark.
 const AHEAD_MAX: usize = 4_096;
 
-/// Records that the log, up to `position`, holds all of a sender's items below `next`. Each later frame of the epoch
-/// advances `next` by one. A new mark is therefore needed only where an epoch begins, or where the splicer adds or
-/// drops a frame.
+/// A progress mark. It records that the log up to `position` holds every item of a sender with a number below `next`.
+/// Each later frame of the epoch advances `next` by one. A new mark is therefore needed only where an epoch begins, or
+/// where the splicer adds or drops a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// The frame that the mark belongs to.
@@ -50,13 +50,13 @@ impl MountLog {
         self.progress_at(first).into_iter().chain(later.copied()).collect()
     }
 
-    /// The mark of the newest frame, if a sender or a fallback has numbered it.
+    /// The progress mark of the newest frame. `None` unless a sender or a fallback has numbered that frame.
     #[must_use]
     pub fn newest_progress(&self) -> Option<Progress> {
         self.progress_at(self.newest?)
     }
 
-    /// Returns the mark of the newest retained frame from this sender.
+    /// Returns the sender's progress as of its newest frame that is still in the log.
     #[must_use]
     pub fn progress_of(&self, sender: u64) -> Option<Progress> {
         self.frames.iter().rev().filter_map(|frame| self.progress_at(frame.position)).find(|at| at.sender == sender)

@@ -195,7 +195,8 @@ impl MountLog {
         self.title.clone()
     }
 
-    /// The average bit rate of the retained audio of the newest content type, or 0 if unknown.
+    /// The average bit rate of the audio in the log, or 0 if unknown. Only audio with the newest content type is
+    /// counted.
     #[must_use]
     pub fn bitrate_bits_per_s(&self) -> u64 {
         let content_type = self.epochs_with_frames().next_back().map(|epoch| &epoch.start.content_type);

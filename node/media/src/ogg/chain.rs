@@ -10,21 +10,22 @@ use super::{
     page::{Page, PageFields, pages},
 };
 
-/// Limit on logical streams per chain: enough for audio, video, an index and some languages. Icecast users have one or
-/// two.
+/// Maximum number of logical streams per chain. It is enough for audio, video, an index and several languages. Streams
+/// sent to Icecast usually have one or two.
 pub(crate) const STREAMS_MAX: usize = 8;
 /// Limit on header packets per stream. FLAC allows any number of metadata blocks.
 const PACKETS_MAX: usize = 64;
 /// Index of the setup packet in Vorbis and Theora.
 const SETUP_INDEX: usize = 2;
-/// FLAC's flag of the last metadata block (in each block's first byte).
+/// The FLAC flag that marks the last metadata block. It is in the block's first byte.
 const FLAC_LAST: u8 = 0x80;
-/// The type of FLAC's comment block, and the offset of the header count in the first packet.
+/// The block type of FLAC's comment block. The next constant is the offset of the header count in the first packet.
 const FLAC_COMMENTS: u8 = 4;
 const FLAC_HEADER_COUNT: std::ops::Range<usize> = 7..9;
 /// Offset of the pre-skip field: the samples that an Opus decoder discards at the start (RFC 7845 §5.1).
 const OPUS_PRE_SKIP: std::ops::Range<usize> = 10..12;
-/// The largest page body. Header packets are truncated to this size, since only pictures and padding are larger.
+/// The maximum size of an Ogg page body. Header packets are truncated to this size, because only packets with pictures
+/// or padding exceed it.
 const PAGE_BODY_BYTES_MAX: usize = 255 * 255;
 
 /// Error for a packet that should be a header packet but is not.
@@ -114,7 +115,7 @@ impl Stream {
         self.complete
     }
 
-    /// Whether the end of the headers can be seen only from the packets that follow.
+    /// Whether the stream's last header packet can be identified only by looking at the packets after it.
     pub(crate) fn open_ended(&self) -> bool {
         matches!(self.codec, Codec::Flac { .. }) || self.codec.more_headers().is_none()
     }

@@ -124,8 +124,8 @@ impl Codec {
         }
     }
 
-    /// Extracts the header bytes that must match for a decoder to continue. Returns `None` if they are unknown for this
-    /// codec.
+    /// Extracts the header bytes that must stay the same for a decoder to continue into a new stream. Returns `None` if
+    /// those bytes are not known for this codec.
     pub(crate) fn setup(&self, headers: &[Vec<u8>]) -> Option<Vec<u8>> {
         let first = headers.first()?;
         match self {
@@ -177,7 +177,7 @@ impl Codec {
         out.max(0)
     }
 
-    /// Units per second as a fraction, or `None` if the stream has no timeline.
+    /// The stream's time units per second, as a fraction. `None` if the stream has no timeline.
     fn rate(&self) -> Option<(i128, i128)> {
         match self {
             Self::Vorbis { rate, .. } | Self::Flac { rate, .. } | Self::Speex { rate, .. } => {
@@ -195,15 +195,15 @@ impl Codec {
         i64::try_from(i128::from(units) * US_PER_S * den / num).ok()
     }
 
-    /// Converts microseconds to units.
+    /// Converts microseconds to the stream's time units, such as samples.
     pub(crate) fn units_in(&self, us: i64) -> Option<i64> {
         let (num, den) = self.rate()?;
         i64::try_from(i128::from(us) * num / (US_PER_S * den)).ok()
     }
 
-    /// Computes the duration of packets, in units, from their first bytes. `before` is the block size of the preceding
-    /// Vorbis packet: each packet yields a quarter of its own block plus a quarter of the previous one (Vorbis I
-    /// §4.3.8).
+    /// Computes the duration of packets from their first bytes, in samples for audio and in frames for video. `before`
+    /// is the block size of the preceding Vorbis packet. It is needed because a Vorbis packet's duration is a quarter
+    /// of its own block size plus a quarter of the previous one (Vorbis I §4.3.8).
     pub(crate) fn units_of(&self, heads: &[&[u8]], before: Option<u32>) -> i64 {
         match self {
             Self::Vorbis { modes, .. } => modes.samples(heads, before),

@@ -18,7 +18,8 @@ pub(crate) fn title_of(comments: &[u8]) -> Option<Title> {
     Some(Title::new(&format!("{artist}{dash}{title}"), "")).filter(|title| !title.is_empty())
 }
 
-/// Whether an artist or title is too long or has control or bidirectional characters, so that players must not receive it.
+/// Whether the artist or title is unsafe to send to players: it is too long, or contains control or bidirectional
+/// characters.
 pub(super) fn has_unsafe_title(comments: &[u8]) -> bool {
     let mut all = values(comments, ARTIST).chain(values(comments, TITLE));
     all.any(|value| value.len() > Title::MAX_BYTES || value.contains(is_unsafe))

@@ -1,4 +1,5 @@
-//! The checksum of Ogg pages: polynomial `0x04c11db7`, not reflected, from 0, no final inversion (RFC 3533 §6).
+//! The checksum of Ogg pages: a CRC with polynomial `0x04c11db7`, initial value 0, no reflection and no final inversion
+//! (RFC 3533 §6).
 
 pub(crate) const POLYNOMIAL: u32 = 0x04c1_1db7;
 

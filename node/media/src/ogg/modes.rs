@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// Size of a mode in the setup header: block flag, window type, transform type and mapping.
 const MODE_BITS: usize = 1 + 16 + 16 + 8;
-/// Width of the field before the modes that holds their count minus one.
+/// The width in bits of the mode count field. This field precedes the modes and stores their number minus one.
 const COUNT_BITS: usize = 6;
 const MODES_MAX: usize = 1 << COUNT_BITS;
 const MAPPINGS_MAX: u32 = 64;

@@ -57,7 +57,7 @@ pub(crate) struct PacketPart<'a> {
     pub(crate) data: &'a [u8],
     /// The packet starts here.
     pub(crate) starts: bool,
-    /// The packet ends here.
+    /// Whether the packet ends on this page.
     pub(crate) ends: bool,
 }
 

@@ -9,8 +9,8 @@ use crate::{
     ogg::{Codec, Page, PageFields, Stream, packet_heads},
 };
 
-/// Duration of a chain's first audio page, in microseconds. If that page has only a single packet, VLC 3.0 was measured
-/// to reset its clock in about half of all cases and drop a second of audio.
+/// Duration of the first audio page of a new logical stream, in microseconds. In tests where that page held only one
+/// packet, VLC 3.0 reset its clock and dropped a second of audio about half of the time.
 const OPENING_US: i64 = 150_000;
 
 /// The rewriting state of one logical stream.
@@ -46,7 +46,7 @@ impl LogicalStream {
         Self::begin(stream, serial)
     }
 
-    /// Creates the state for a new stream whose headers are sent to listeners.
+    /// Creates the state for a new logical stream. The stream's headers are sent to listeners.
     pub(super) fn begin(stream: Stream, serial_out: u32) -> Self {
         Self {
             serial_in: stream.serial,

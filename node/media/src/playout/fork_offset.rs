@@ -1,4 +1,5 @@
-//! Keeps listeners' buffers at the burst length when their node switches logs after a network partition.
+//! Keeps listeners' buffers at the length of the initial burst when their node switches to another version of the
+//! mount's log after a network partition.
 //!
 //! During a partition, each group of nodes may write its own version of a mount's log. This is called a *fork*.
 
@@ -6,19 +7,21 @@ use std::time::Duration;
 
 use super::{PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
 
-/// The largest fork offset that is remembered, in microseconds. A larger offset means that the log was out of date and
-/// its listeners have already left.
+/// The largest offset that is kept after switching between two versions of a log, in microseconds. A larger offset
+/// means that the old version was out of date and its listeners have already left.
 const OFFSET_US_MAX: i64 = 3 * TOLERANCE_US;
 
-/// How much more audio this node's listeners have received than its clock shows, in microseconds.
+/// How much more audio this node's listeners have received than its playout clock shows, in microseconds.
 ///
-/// A node adopts the lead of its upstream node. After a fork, the lead of the node's listeners differs from the adopted
-/// lead. Without this offset, the differences from several forks would add up.
+/// A node copies its lead (how far the log is ahead of the clock) from its upstream node. If the two nodes' logs have
+/// forked, the listeners' actual lead differs from the copied value. Without this offset, the errors from several forks
+/// would add up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ForkOffset(i64);
 
 impl ForkOffset {
-    /// The lead of this node's listeners, in microseconds. The node sends this value when it subscribes to a mount.
+    /// The playout lead of this node's listeners (audio received minus time elapsed), in microseconds. The node sends
+    /// this value when it subscribes to a mount.
     #[must_use]
     pub fn lead_us(self, clock: PlayoutClock, now: Duration) -> Option<i64> {
         clock.lead_us(now).map(|lead| lead.saturating_add(self.0))
@@ -38,7 +41,8 @@ impl ForkOffset {
         Some(start_lead_us.saturating_sub(lead_us)).filter(|gap_us| *gap_us > TOLERANCE_US).map(duration)
     }
 
-    /// Adopts the lead of an appended batch that did not continue the log, and remembers the difference.
+    /// Sets the clock's lead to `lead_us`, and stores the difference from the listeners' previous lead. Call this after
+    /// appending a batch that did not follow on from the log's last frame.
     pub fn adopt(&mut self, clock: &mut PlayoutClock, now: Duration, lead_us: i64) {
         let offset_us = self.lead_us(*clock, now).map_or(0, |own| own.saturating_sub(lead_us));
         self.0 = if (-OFFSET_US_MAX..=OFFSET_US_MAX).contains(&offset_us) { offset_us } else { 0 };

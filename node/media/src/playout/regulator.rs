@@ -18,7 +18,7 @@ const SEGMENT_RESERVE_US: i64 = 12_000_000;
 /// For this long after a mount's first audio, frames are played as soon as they arrive. They form the initial burst for
 /// the first listeners.
 const START_PERIOD: Duration = Duration::from_secs(2);
-/// A source on air is considered to have delivered its backlog once it has sent in real time for this long.
+/// How long a source on air must send at real-time speed before its backlog counts as delivered.
 const SETTLE: Duration = Duration::from_millis(300);
 /// How long an off-air source must send in real time before its backlog counts as delivered. This can be longer than
 /// [`SETTLE`], because listeners hear other audio in the meantime.
@@ -41,10 +41,10 @@ pub enum SourceKind {
     /// An encoder or a relayed stream. After a stall that outlasts the players' buffers, playback skips to the source's
     /// live audio.
     Live,
-    /// `radioctl send` with a live input. Its audio is dropped only for periods in which a fallback or another source
-    /// was playing.
+    /// `radioctl send` with a live input. Its audio is dropped only if it covers a period in which a fallback or
+    /// another source was on air.
     LiveSender,
-    /// `radioctl send` with a file. It resumes where it stopped.
+    /// The source is `radioctl send` reading a file. After an interruption, playback resumes where it stopped.
     File,
     /// An HLS relay.
     Segmented,
@@ -67,7 +67,7 @@ enum State {
     OffAir,
     /// On air, but it is not yet known how much backlog will arrive.
     Joining,
-    /// The next item must be a join point.
+    /// The next item must be a frame at which a new listener could start (a join point).
     Splicing,
     Playing,
 }
@@ -78,14 +78,14 @@ struct Arrivals {
     first: Duration,
     last: Duration,
     frame: Duration,
-    /// The time since which the source has sent no faster than real time.
+    /// The start of the current period in which the source has sent no faster than real time.
     steady_since: Duration,
     steady_audio_us: i64,
     /// The time at which the source resumed after its last pause, and the audio received since then, in microseconds.
     delivery: (Duration, i64),
 }
 
-/// The regulator of one source. It starts off air.
+/// Decides when the frames of one source are played. The source is initially off air.
 #[derive(Debug)]
 pub struct Regulator {
     kind: SourceKind,
@@ -94,27 +94,29 @@ pub struct Regulator {
     arrivals: Option<Arrivals>,
     /// Whether the frames have reliable durations. If not, they are played as they arrive.
     is_timed: bool,
-    /// Whether the source is *covered*: it was off air or stalled for a while, so its audio for that period must be
-    /// dropped.
+    /// Whether the source missed air time because it was off air or stalled. Its audio for that period must be dropped.
     is_covered: bool,
-    /// Whether the queue does not directly continue the log.
+    /// Whether there is a discontinuity between the end of the log and the first queued frame.
     needs_splice: bool,
-    /// Whether the source resends what the log lacks, so that a deficit need not be filled.
+    /// Whether the source will resend the audio missing from the log. If so, the gap need not be filled with other
+    /// audio.
     resends: bool,
     /// Whether the node has paused reading from the source since its last frame.
     was_throttled: bool,
     /// Whether the source is resuming after a stall during which listeners received no audio at all.
     has_run_dry: bool,
-    /// The clock's lead when this source went on air, in microseconds. The source's queue grows by this much while the
-    /// earlier audio plays out, and that growth does not count as a reserve.
+    /// How far the playout clock was ahead of real time when this source went on air, in microseconds. The source's
+    /// queue grows by this much while the earlier audio finishes playing. That growth is not counted in `reserve_us`.
     inherited_us: i64,
     start_period_end: Duration,
     trend: LeadTrend,
-    /// A steady deficit that is filled at the next join point.
+    /// A constant shortage of audio, which is filled at the next point where a decoder can join the stream.
     shortfall: Option<Duration>,
-    /// The start of the drift window, and the shortest and the longest queue in it.
+    /// The start time of the window over which clock drift is measured, and the minimum and maximum queue length in
+    /// that window.
     window: Option<(Duration, i64, i64)>,
-    /// The queue length that the source has had since it started. It counts as a reserve, not as drift.
+    /// The amount of audio that the source has kept queued since it started. It is treated as a deliberate reserve, not
+    /// as clock drift.
     reserve_us: Option<i64>,
 }
 
@@ -148,7 +150,7 @@ impl Regulator {
         self.kind
     }
 
-    /// Sets whether the frames' durations add up to the play time. For video they need not.
+    /// Sets whether the frames' durations add up to the play time. This is not always true of video streams.
     pub fn set_timed(&mut self, is_timed: bool) {
         self.is_timed = is_timed;
     }
@@ -198,8 +200,8 @@ impl Regulator {
         }
     }
 
-    /// How much audio stays queued beyond the deficit when the queue is trimmed, in microseconds. Only HLS relays keep
-    /// any.
+    /// How much audio stays queued when the queue is trimmed, in addition to the audio that listeners have missed, in
+    /// microseconds. It is zero except for HLS relays.
     fn kept_us(&self) -> i64 {
         if self.kind == SourceKind::Segmented { SEGMENT_RESERVE_US } else { 0 }
     }
@@ -217,8 +219,9 @@ impl Regulator {
         (self.window, self.reserve_us, self.was_throttled) = (None, None, true);
     }
 
-    /// Whether to keep reading from the source even though it is ahead of real time. This is the case while the playout
-    /// clock paces the source and the queue is short. Pausing reads in that state would drain listeners' buffers.
+    /// Whether to keep reading from the source even though it is ahead of real time. Returns true while the playout
+    /// clock controls when frames are played and the queue is short. Pausing reads at such a time would drain
+    /// listeners' buffers.
     #[must_use]
     pub fn wants_more(&self, now: Duration) -> bool {
         let is_paced = self.state == State::Playing && self.is_timed && now >= self.start_period_end;
@@ -233,8 +236,8 @@ impl Regulator {
 
     /// Whether an off-air source has new frames and can go on air.
     ///
-    /// A source that was replaced by other audio must also have delivered its backlog and still be sending. The second
-    /// condition is needed because a stalled upstream server sends its old burst to each new connection.
+    /// A source that was replaced by other audio must also have delivered its backlog, and must still be sending. The
+    /// backlog alone proves nothing, because a stalled upstream server sends its old burst to each new connection.
     #[must_use]
     pub fn is_ready(&self, now: Duration) -> bool {
         let Some(arrivals) = self.arrivals.filter(|_| self.queue.has_join_point()) else { return false };
@@ -251,24 +254,24 @@ impl Regulator {
         self.state = State::Joining;
     }
 
-    /// Records that the source is a reconnected sender, which resends what the log lacks.
+    /// Records that the source is a sender that has reconnected and will resend the audio missing from the log.
     pub fn expect_backlog(&mut self) {
         self.resends = true;
     }
 
-    /// Makes the source resume at a join point. Call this after fallback audio, silence or another source's audio was
-    /// appended to the log.
+    /// Makes the source resume at a frame where a new listener could start (a join point). Call this after fallback
+    /// audio, silence or another source's audio was appended to the log.
     pub fn require_join_point(&mut self) {
         self.needs_splice = true;
     }
 
-    /// Whether the source has missed air time, because it was replaced or has stalled, and has not been played since.
+    /// Whether the source missed air time because it was replaced or stalled, and has not been on air since.
     #[must_use]
     pub fn is_covered(&self) -> bool {
         self.is_covered
     }
 
-    /// Continues playing at the end of the log without a splice, as after a handover.
+    /// Continues playing at the end of the log without a splice, for example after a handover.
     pub fn resume(&mut self) {
         self.state = State::Playing;
     }
@@ -309,8 +312,8 @@ impl Regulator {
         splice.into_iter().chain([Step::Play(std::iter::from_fn(|| self.queue.pop()).collect())]).collect()
     }
 
-    /// Matches the queue to the clock's deficit when the source goes on air. Drops audio for the air time that the
-    /// source has missed, or requests filler for a gap.
+    /// Aligns the queued audio with the playout clock when the source goes on air. Drops audio for the air time that
+    /// the source has missed, or requests filler audio if there is a gap.
     fn join(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         let arrivals = self.arrivals.filter(|_| self.has_queued())?;
         let resends = self.resends && !self.is_covered;
@@ -347,7 +350,7 @@ impl Regulator {
         if is_filled { Some(Step::Fill(duration(gap_us))) } else { self.step(now, clock, buffer) }
     }
 
-    /// Corrects an encoder clock that is slow or fast, and gaps that the source will not make up.
+    /// Compensates for an encoder clock that runs slow or fast, and for gaps whose audio the source will never deliver.
     fn correct(&mut self, now: Duration, clock: &mut PlayoutClock) -> Option<Step> {
         if self.queue.starts_at_join_point()
             && let Some(shortfall) = self.shortfall.take()

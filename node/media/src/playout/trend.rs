@@ -1,4 +1,4 @@
-//! Detects a deficit that a source is not going to make up.
+//! Detects when a source has fallen behind real time and is not going to catch up.
 
 use std::time::Duration;
 
@@ -6,23 +6,25 @@ use super::{TOLERANCE_US, duration};
 
 /// The length of one measurement window. It exceeds the jitter of a healthy connection.
 const WINDOW: Duration = Duration::from_millis(1_500);
-/// The lead is steady if it changes by less than this between two windows, in microseconds. A connection that is
-/// catching up changes it by more.
+/// The playout lead counts as steady if it changes by less than this many microseconds between two windows. The lead
+/// changes faster while a connection is catching up.
 const STEADY_US: u64 = 150_000;
 /// The smallest deficit that is reported, in microseconds. Ignoring smaller deficits keeps corrections of a slow
 /// encoder clock rare.
 const DEFICIT_MIN_US: i64 = TOLERANCE_US * 3 / 2;
 
-/// The highest lead in each of the last two windows in which audio was played.
+/// Tracks how far the log is ahead of real time: the highest lead in each of the last two time windows in which audio
+/// was played.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LeadTrend {
-    /// The start of the current window, and its highest lead.
+    /// The start time of the current window, and the highest playout lead in that window, in microseconds.
     current: Option<(Duration, i64)>,
     previous_us: Option<i64>,
 }
 
 impl LeadTrend {
-    /// Records the lead after audio was appended. Returns the deficit if it has been steady for two windows.
+    /// Records how far the audio is ahead of real time after an append. If the audio has been behind by a steady amount
+    /// for two measurement windows, returns that deficit.
     pub fn record(&mut self, now: Duration, lead_us: i64) -> Option<Duration> {
         let (start, highest) = self.current.get_or_insert((now, lead_us));
         *highest = lead_us.max(*highest);

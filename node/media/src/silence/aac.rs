@@ -20,7 +20,7 @@ const FILL: u32 = 6;
 const END: u32 = 7;
 /// Maximum size of a padded frame. It stays below a decoder's input buffer of 768 bytes per channel.
 const PADDED_BYTES_MAX: usize = 700;
-/// The largest payload of a fill element whose length needs no escape.
+/// The largest payload of an AAC fill element that does not need the extended (escaped) length field.
 const FILL_BYTES: u32 = 14;
 
 /// An element's id and instance tag.
@@ -51,7 +51,7 @@ pub(super) fn adts<'a>(recent: impl Iterator<Item = &'a Bytes>, rate: BitRate) -
     Packet::new([&head[..], &block].concat(), BLOCK_SAMPLES, header.rate_hz)
 }
 
-/// A raw block for a stream with this `AudioSpecificConfig`.
+/// A raw AAC block of silence for a stream with this `AudioSpecificConfig`.
 pub(super) fn raw(config: &[u8], rate: BitRate) -> Option<Packet> {
     let mut bits = BitReader::new(config);
     // Accept the object types Main, LC, LTP, HE-AAC and HE-AAC v2. The sample rate that follows is the core codec's.

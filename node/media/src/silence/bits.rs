@@ -1,6 +1,6 @@
 //! Bit fields, most significant bit first.
 
-/// Writes fields. The last byte is padded with zeros.
+/// Writes bit fields. The last byte is padded with zeros.
 #[derive(Debug, Default)]
 pub(super) struct BitWriter {
     bytes: Vec<u8>,
@@ -35,7 +35,7 @@ impl BitWriter {
     }
 }
 
-/// Reads fields.
+/// Reads bit fields from a byte slice.
 pub(super) struct BitReader<'a> {
     bytes: &'a [u8],
     at: usize,

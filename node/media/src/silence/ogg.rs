@@ -10,10 +10,11 @@ use crate::{
 
 /// Maximum number of packets per page.
 const PACKETS_MAX: usize = 10;
-/// How long a page plays at most, unless two packets play longer. A fallback can end only between pages.
+/// The maximum duration of a page, in microseconds. A page may be longer if two packets already exceed it. Pages are
+/// kept short because a fallback can end only between pages.
 const PAGE_US_MAX: u64 = 250_000;
 
-/// Generates silent pages for one chain.
+/// Generates silent Ogg pages for one link of a chained stream.
 #[derive(Debug)]
 pub(super) struct OggSilence {
     stream: Stream,

@@ -11,8 +11,8 @@ use crate::{
     sync::{Codec as _, HeaderMatch},
 };
 
-/// Maximum bit rate to which silence is padded. At this rate, the minimum burst size (64 KiB, or 80 KiB in Ogg and
-/// WebM) plays no longer than a normal burst.
+/// Maximum bit rate to which silence is padded. At this rate, a burst of the minimum size (64 KiB, or 80 KiB in Ogg and
+/// WebM) lasts no longer than a normal burst.
 const PADDED_BITS_PER_S_MAX: u64 = 128_000;
 /// Maximum size of a padded packet. Ten packets of this size fit into one Ogg page.
 const PADDED_BYTES_MAX: usize = 6_000;
@@ -102,8 +102,8 @@ pub(super) fn vorbis(codec: &Codec, rate: BitRate) -> Option<Packet> {
     Packet::new(data, samples, *rate_hz)
 }
 
-/// A Speex packet for a stream with this header. It uses the vocoder mode at its lowest gain: the empty mode would continue the
-/// last frame's level as comfort noise.
+/// A silent Speex packet for a stream with this header. The packet uses the vocoder mode at its lowest gain, because
+/// the empty mode would play comfort noise at the previous frame's level.
 pub(super) fn speex(header: &[u8]) -> Option<Packet> {
     /// The maximum number of frames that the Speex encoder puts into one packet.
     const FRAMES_MAX: u32 = 10;
@@ -129,8 +129,8 @@ pub(super) fn speex(header: &[u8]) -> Option<Packet> {
 
 /// Builds a silent frame, numbered 0, for a FLAC stream with this `STREAMINFO` (RFC 9639 §8.2, §9).
 pub(super) fn flac(info: &[u8], rate: BitRate) -> Option<Packet> {
-    /// Sample rates by code, starting at 1. Parsers that look for frame boundaries expect every frame to state its rate
-    /// and sample size.
+    /// The sample rate for each FLAC rate code, starting at code 1. The codes are needed because parsers that search
+    /// for frame boundaries expect every frame to state its sample rate and sample size.
     const RATES_HZ: [u32; 11] =
         [88_200, 176_400, 192_000, 8_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000, 96_000];
     const SAMPLE_BITS: [u32; 7] = [8, 12, 0, 16, 20, 24, 32];

@@ -17,7 +17,7 @@ use crate::{
 
 /// Target duration of a silent cluster, in microseconds. It matches the clusters that the WebM parser produces.
 const CLUSTER_US: u64 = 100_000;
-/// Bounds a cluster's size if a header claims very short packets.
+/// Maximum number of blocks per cluster. It limits a cluster's size if a header declares very short packets.
 const BLOCKS_MAX: u64 = 64;
 
 /// Generates silent clusters for one audio track.

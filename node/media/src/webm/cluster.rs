@@ -10,13 +10,14 @@ use super::{
 
 /// Offset of the time code value: after the cluster's id and size, and the time code's id and size.
 const TIME_AT: usize = 4 + 8 + 2;
-/// The time code always has the maximum width, so that any other value fits in its place.
+/// The size of a cluster's time code. It is always written at the maximum width, so that it can be overwritten in place
+/// with any other value.
 const TIME_BYTES: usize = 8;
 /// The size 8, encoded as a one-byte variable-length integer.
 const SIZE_OF_TIME: u8 = 0x80 | TIME_BYTES as u8;
 /// Bytes before the first block.
 pub(crate) const CLUSTER_HEAD: usize = TIME_AT + TIME_BYTES;
-/// A SimpleBlock's flag of a key frame (RFC 9559 §10.2).
+/// The key frame flag of a SimpleBlock (RFC 9559 §10.2).
 const FLAG_KEY: u8 = 0x80;
 
 /// An unmodified SimpleBlock or BlockGroup, with the offset of its time code.
@@ -47,7 +48,7 @@ impl Block {
         Some(Self { time_at: data.len() - packet.len() - 3, data, track, time: 0, key: true })
     }
 
-    /// A copy that plays at another time.
+    /// Returns a copy of the block with its time set to `time`.
     pub(crate) fn at(&self, time: i64) -> Self {
         Self { data: self.data.clone(), time, ..*self }
     }
@@ -160,7 +161,8 @@ pub(crate) fn with_time(cluster: &Bytes, time: i64) -> Bytes {
     data.into()
 }
 
-/// Returns the length of the rebuilt cluster at the start of `data`, or `None` for any other data.
+/// Returns the length of the WebM cluster at the start of `data`, or `None` if `data` does not start with a cluster in
+/// the form that this module writes.
 pub(crate) fn len(data: &[u8]) -> Option<usize> {
     time(data)?;
     let Vint::Value { value, len } = ebml::vint(data.get(4..)?) else { return None };

@@ -11,9 +11,9 @@ use crate::{Cut, FrameKind};
 /// Maximum duration of a cluster, unless one block is longer. It bounds a listener's wait for data, and keeps the
 /// overhead of the 22-byte cluster header under 2 kbit/s.
 const CUT_US_MAX: u64 = 100_000;
-/// Maximum size of a cluster, unless one block is larger: 100 ms at 80 Mbit/s.
+/// Maximum size of a cluster, which equals 100 ms at 80 Mbit/s. A single larger block may exceed it.
 const CUT_BYTES_MAX: usize = 1024 * 1024;
-/// A larger step between time codes is a jump in the source's clock, not a block duration.
+/// The largest gap between time codes that counts as a block's duration. A larger gap is a jump in the source's clock.
 const STEP_US_MAX: u64 = 10_000_000;
 
 /// Groups blocks into clusters, each of which becomes one frame.
@@ -21,8 +21,8 @@ const STEP_US_MAX: u64 = 10_000_000;
 pub(crate) struct Cutter {
     setup: Setup,
     cluster: Option<Cluster>,
-    /// The time at which the clusters emitted so far end, in ticks. Durations are measured from here, so that their sum
-    /// follows the block times even when reordered video frames make those times go backwards.
+    /// The end time of the clusters emitted so far, in ticks. Durations are measured from this time. Their sum
+    /// therefore follows the block timestamps, even when reordered video frames make the timestamps go backwards.
     mark: i64,
     /// One entry per track that has had a block. Bounded by the number of tracks in the setup.
     seen: Vec<TrackTiming>,

@@ -129,7 +129,7 @@ pub(crate) fn float(payload: &[u8]) -> Option<f64> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Child<'a> {
     pub(crate) id: u32,
-    /// Identifier, size and payload.
+    /// The whole element: identifier, size and payload.
     pub(crate) whole: &'a [u8],
     pub(crate) payload: &'a [u8],
 }

@@ -11,7 +11,7 @@ use super::{
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Header {
     ebml: Vec<u8>,
-    /// Info and Tracks in the order in which they came, each at most once.
+    /// The `Info` and `Tracks` elements, in the order received. Each occurs at most once.
     segment: Vec<u8>,
     info: bool,
     tracks: bool,

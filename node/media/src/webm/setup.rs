@@ -11,7 +11,7 @@ const TIMECODE_SCALE: u64 = 1_000_000;
 const TRACKS_MAX: usize = 32;
 /// A video track's type (RFC 9559 §5.1.4.1.3).
 const TYPE_VIDEO: u64 = 1;
-/// An audio track's type.
+/// The WebM track type value for audio.
 const TYPE_AUDIO: u64 = 2;
 
 /// The parameters that must match for one stream to continue another. UIDs, names and muxer versions are excluded.
@@ -57,7 +57,8 @@ enum Private {
     #[default]
     None,
     Whole(Vec<u8>),
-    /// Vorbis' identification and setup headers: the comment header between them changes with every title.
+    /// The Vorbis identification and setup headers. The comment header is left out, because it changes with every
+    /// title.
     Vorbis {
         identification: Vec<u8>,
         setup: Vec<u8>,
@@ -88,8 +89,8 @@ impl Setup {
         self.tracks.iter().any(|track| track.number == number)
     }
 
-    /// Returns the number, codec id and private data of the only track. For Vorbis, the data is the identification and
-    /// setup headers. Returns `None` for several tracks or with content encodings.
+    /// Returns the number, codec id and private data of the only track. For Vorbis, the private data consists of the
+    /// identification and setup headers. Returns `None` if there are several tracks or the track has content encodings.
     pub(crate) fn only_track(&self) -> Option<(u64, &str, [&[u8]; 2])> {
         let [track] = &self.tracks[..] else { return None };
         let private: [&[u8]; 2] = match &track.private {

@@ -6,8 +6,8 @@ use autoradio_machine::MountName;
 
 use super::{listener_bytes_per_s, with_overhead};
 
-/// How long an HLS segment counts towards the demand after its first fetch. A playlist lists a segment for 24 s, and
-/// new players start at an old segment.
+/// How long an HLS segment counts towards the bandwidth demand after its first fetch. A segment stays in the playlist
+/// for 24 s, and new players start with one of the older segments.
 const SEGMENT_COUNTS_FOR_MS: u64 = 30_000;
 /// The maximum number of fetches of one segment that count for one client group. Several fetches count, because
 /// identical players behind one address form a single group. The number is capped so that a client that repeats a
@@ -15,11 +15,11 @@ const SEGMENT_COUNTS_FOR_MS: u64 = 30_000;
 const FETCHES_PER_GROUP_MAX: u8 = 4;
 /// The overhead of an HLS player: two connections with their headers, and a playlist, every six seconds.
 const HLS_REQUEST_BYTES_PER_S: u64 = 500;
-/// Initial bursts may saturate the link for this long. Without a limit, a surge of listeners would saturate it for many
-/// seconds, in which buffers run empty and redirects are lost.
+/// How long the initial bursts of new listeners may saturate the link. Without a limit, a surge of listeners would
+/// saturate the link for many seconds. Players' buffers would then run empty, and redirects would be lost.
 const BURSTS_BACKLOG_MAX_MS: u64 = 500;
 
-/// The bandwidth that a node needs. Every change updates the sum immediately.
+/// Tracks the total bandwidth that a node needs. Every change updates the total immediately.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     mounts: BTreeMap<MountName, Demand>,
@@ -61,7 +61,8 @@ impl Ledger {
         self.needed_bytes_per_s
     }
 
-    /// Counts a listener. `bits_per_s` is the mount's current bit rate, which applies to its other listeners too. Returns the new sum.
+    /// Counts a new listener and returns the new total bandwidth. `bits_per_s` is the mount's current bit rate, which
+    /// also applies to the mount's other listeners.
     pub fn add_listener(&mut self, mount: &MountName, bits_per_s: u64) -> u64 {
         self.change(mount, |demand| {
             demand.listeners += 1;
@@ -107,7 +108,8 @@ impl Ledger {
         });
     }
 
-    /// Updates the mounts' bit rates and the node's other demand, and drops old segments. Returns the new sum.
+    /// Updates the mounts' bit rates and the bandwidth that the node needs for other traffic, and forgets old HLS
+    /// segments. Returns the new total in bytes per second.
     pub fn refresh(&mut self, bits_per_s: impl Fn(&MountName) -> u64, other_bytes_per_s: u64, now_ms: u64) -> u64 {
         self.mounts.retain(|mount, demand| {
             let known = Some(bits_per_s(mount)).filter(|bits_per_s| *bits_per_s > 0);

@@ -92,7 +92,8 @@ fn check_records(view: &ClusterView, Delegation { parent, servers, .. }: &Delega
     findings
 }
 
-/// The addresses of the node with this host name; empty for a name outside the domain, which needs no glue.
+/// The addresses of the node with this host name. Empty for a name outside the cluster's domain, because such a name
+/// needs no glue records.
 fn addresses(view: &ClusterView, host: &str) -> BTreeSet<IpAddr> {
     let members = view.catalog.members.values();
     let named = members.filter(|member| node_host(member, &view.settings.domain).as_deref() == Some(host));

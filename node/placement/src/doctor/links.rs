@@ -1,4 +1,5 @@
-//! Reports on the links between nodes. Overloaded links are reported with the cluster's health problems instead.
+//! Reports on the links between nodes. Overloaded links are omitted here, because they appear among the cluster's
+//! health problems.
 
 use std::cmp::Reverse;
 
@@ -31,7 +32,10 @@ pub(super) fn check(view: &ClusterView) -> Vec<Finding> {
     };
     let mut findings: Vec<_> = peers.iter().take(PEERS_MAX).map(finding).collect();
     if peers.len() > PEERS_MAX {
-        let text = format!("The worst {PEERS_MAX} of {} peers are shown; radioctl node list shows all.", peers.len());
+        let text = format!(
+            "Showing the {PEERS_MAX} worst connections out of {}; to see all peers, run radioctl node list.",
+            peers.len()
+        );
         findings.push(Finding::ok(TOPIC, text));
     }
     findings.extend(lossy_without_bbr(view));
@@ -48,7 +52,7 @@ fn lossy_without_bbr(view: &ClusterView) -> Option<Finding> {
         Finding::note(
             TOPIC,
             text,
-            format!("BBR carries more audio over a lossy link. Run this command on those machines, and restart the node:\n{ALLOW_BBR}"),
+            format!("BBR congestion control gives more throughput on links with packet loss. Run this command on those machines, then restart autoradio-node there:\n{ALLOW_BBR}"),
         )
     })
 }

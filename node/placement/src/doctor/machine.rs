@@ -14,7 +14,7 @@ use crate::{
 const CLOCK_OFF_MAX_MS: u64 = 2_000;
 /// The free space required beyond the store's minimum, for a week of snapshots and logs.
 const DISK_SPARE_BYTES: u64 = 512 << 20;
-/// The expiry warning for a certificate starts at most this many seconds in advance. Otherwise it starts in the last
+/// The longest advance warning of a certificate's expiry, in seconds. Within this limit, the warning starts in the last
 /// fifth of the certificate's lifetime, when renewal is overdue.
 const EXPIRY_NOTICE_S: i64 = 30 * DAY_S;
 const DAY_S: i64 = 86_400;
@@ -74,9 +74,13 @@ fn files(found: &Diagnostics) -> Finding {
     if most < wanted {
         Finding::problem("files", format!("the open-file limit is {most}, and the node needs {wanted}"), fix(wanted))
     } else if open > most / 10 * 9 {
-        Finding::problem("files", format!("has {open} of {most} files open"), fix(most.saturating_mul(2)))
+        Finding::problem(
+            "files",
+            format!("has {open} files open, and the limit is {most}"),
+            fix(most.saturating_mul(2)),
+        )
     } else {
-        Finding::ok("files", format!("the open-file limit is {most}, and the node needs {wanted}"))
+        Finding::ok("files", format!("the open-file limit is {most}, but the node needs {wanted}"))
     }
 }
 

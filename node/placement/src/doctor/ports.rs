@@ -18,8 +18,8 @@ use crate::{
 const TOPIC: &str = "ports";
 /// Resolvers always query this port, whichever port a node listens on.
 const DNS_PORT: u16 = 53;
-/// The number of nodes whose ports each node probes, taken in id order after its own id. Probing all nodes would need
-/// 10,000 connections in a cluster of 50.
+/// How many other nodes each node probes. A node probes the ports of the nodes that follow it in id order. Probing all
+/// nodes would need 10,000 connections in a cluster of 50.
 const NEIGHBOURS: usize = 4;
 
 /// The service behind a port.
@@ -83,7 +83,7 @@ pub(super) fn check(view: &ClusterView, nodes: &BTreeMap<NodeId, DiagnosticsResu
     let mut findings: Vec<_> =
         failures.iter().filter_map(|(probe, failed)| unreachable_port(view, probe, failed)).collect();
     if failures.is_empty() {
-        let fix = "Try from another machine: curl http://NODE/healthz; dig @NODE DOMAIN.";
+        let fix = "Test from another machine: curl http://NODE/healthz; dig @NODE DOMAIN.";
         findings.push(Finding::note(TOPIC, "There is no other node to test the ports from.", fix));
     } else if findings.is_empty() {
         findings

@@ -8,36 +8,38 @@ use super::Link;
 /// because stalls, retransmissions and a busy CPU can only lengthen a sample.
 const WINDOW_SAMPLES: usize = 6;
 
-/// The published round trip is updated once it has been wrong by at least this much, and by at least 25 %, for
-/// [`CONFIRMING_SAMPLES`] consecutive samples.
+/// The minimum error that causes the published round-trip time to be updated. The error must also be at least 25 %, and
+/// must last for [`CONFIRMING_SAMPLES`] consecutive samples.
 const MATERIAL_MS: u32 = 10;
 const CONFIRMING_SAMPLES: u32 = 5;
 
-/// A sample that exceeds the round trip by this much indicates an outage. Retransmissions during an outage do not count
-/// as packet loss.
+/// A measurement that exceeds the usual round-trip time by this much indicates an outage. Retransmissions during an
+/// outage do not count as packet loss.
 const OUTAGE: Duration = Duration::from_secs(2);
 /// Sockets report their retransmissions up to a second late, so packet counts are ignored for this many samples after
 /// an outage.
 const SAMPLES_AFTER_OUTAGE: u32 = 3;
 
-/// Loss is averaged over this many samples (five minutes), or over [`LOSS_PACKETS_MAX`] packets if those take less time.
+/// Packet loss is averaged over this many samples (five minutes), or over [`LOSS_PACKETS_MAX`] packets if that many are
+/// sent sooner.
 const LOSS_SAMPLES: f64 = 300.0;
 const LOSS_PACKETS_MAX: f64 = 10_000.0;
 
-/// A published loss rate changes when the number of lost packets is this many standard deviations from the expected
-/// number.
+/// The published loss rate is updated when the number of lost packets differs from the expected number by this many
+/// standard deviations.
 const MATERIAL_DEVIATIONS: f64 = 3.0;
 
 /// The state of the measurement of one link.
 #[derive(Clone, Debug, Default)]
 pub struct Estimator {
     samples: VecDeque<Duration>,
-    /// The number of consecutive samples after which the published round trip was materially wrong.
+    /// The number of consecutive samples after which the published round-trip time differed significantly from the
+    /// current estimate.
     disagreeing: u32,
     /// Packets sent and lost since the last sample.
     pending: (u32, u32),
     samples_to_ignore: u32,
-    /// Decaying counts of packets.
+    /// The number of packets sent, with older packets weighted less. `lost` counts lost packets in the same way.
     sent: f64,
     lost: f64,
     uses_bbr: bool,
@@ -45,8 +47,8 @@ pub struct Estimator {
 }
 
 impl Estimator {
-    /// Records the duration of a TCP handshake. The duration serves as the round trip only until another sample
-    /// arrives, because a proxy may have answered the handshake.
+    /// Records the duration of a TCP handshake. It is used as the round-trip time only until another sample arrives,
+    /// because a proxy may have answered the handshake instead of the peer.
     pub fn record_handshake(&mut self, round_trip: Duration, uses_bbr: bool) {
         self.uses_bbr = uses_bbr;
         if self.samples.is_empty() {
@@ -89,7 +91,7 @@ impl Estimator {
         self.samples.iter().min().copied().unwrap_or_default()
     }
 
-    /// The link for load reports; `None` until the peer has responded.
+    /// The link measurements to include in load reports; `None` until the peer has responded.
     #[must_use]
     pub fn link(&self) -> Option<Link> {
         self.published

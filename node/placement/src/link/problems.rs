@@ -20,10 +20,11 @@ const LAG_MAX_MS: u32 = 3_000;
 /// The lowest loss rate at which packet loss is reported as the cause of a lag. At 0.2 % and 150 ms, CUBIC limits a
 /// connection to 2 Mbit/s.
 pub(crate) const LOSSY_PPM: u32 = 2_000;
-/// The maximum number of lines. One overloaded node of fifty would otherwise produce a line for every link.
+/// The maximum number of problem lines. Without a limit, one overloaded node in a cluster of fifty would produce a line
+/// for each of its links.
 const LINES_MAX: usize = 5;
 
-/// The command that allows BBR.
+/// The shell command that makes BBR congestion control available to programs.
 pub(crate) const ALLOW_BBR: &str =
     "modprobe tcp_bbr && sysctl net.ipv4.tcp_allowed_congestion_control='reno cubic bbr'";
 
@@ -77,7 +78,8 @@ pub fn problems(view: &ClusterView, closed: &[BlockedPort]) -> Vec<Problem> {
     found.iter().take(shown).map(line).chain(more).collect()
 }
 
-/// The live mounts that have too few copies to outlive their origin, by origin and follower.
+/// The live mounts that have too few copies to survive the loss of their origin. Each is listed with its origin and the
+/// follower that lacks a copy.
 fn missing_copies(view: &ClusterView) -> Vec<(Ends, &MountName)> {
     let (logs, spread) = (LogHolders::of(view), FollowerPool::of(view));
     let alive: BTreeSet<NodeId> = view.catalog.members.keys().copied().filter(|id| is_alive(view, *id)).collect();
@@ -125,9 +127,13 @@ fn explain(view: &ClusterView, (from, to): Ends, shortfall: &Shortfall<'_>) -> S
     };
     let advice = match lossy {
         Some(Link { uses_bbr: false, .. }) => {
-            format!("Packet loss slows TCP down. Allow BBR on {sender} ({ALLOW_BBR}) and restart its node.")
+            format!(
+                "Packet loss slows TCP down. Allow BBR congestion control on {sender} ({ALLOW_BBR}) and restart \
+             autoradio-node there."
+            )
         }
-        Some(_) => "The link is full or faulty. Add bandwidth, or report the loss to the provider.".to_owned(),
+        Some(_) => "The network link is saturated or faulty. Add bandwidth, or report the packet loss to the provider."
+            .to_owned(),
         None => match lagging_upstream(view, from, to) {
             Some(upstream) => format!(
                 "{sender} itself receives the audio late from {}; fix that link first.",
@@ -139,7 +145,7 @@ fn explain(view: &ClusterView, (from, to): Ends, shortfall: &Shortfall<'_>) -> S
     format!("The link from {sender} to {receiver}{measured} cannot carry its streams: {symptom}. {advice}")
 }
 
-/// A third node from which `node` receives audio late. That lag explains why the audio also reaches `receiver` late.
+/// Finds a third node whose audio reaches `node` late. That lag explains why the audio also reaches `receiver` late.
 fn lagging_upstream(view: &ClusterView, node: NodeId, receiver: NodeId) -> Option<NodeId> {
     let mut lags = view.loads.get(&node)?.load.replication_lag_ms.iter();
     lags.find(|(upstream, lag_ms)| **upstream != receiver && **lag_ms >= LAG_MAX_MS).map(|(upstream, _)| *upstream)
@@ -162,12 +168,12 @@ mod tests {
         cluster.load(2).replication_lag_ms.insert(1, 12_400);
         let expected = format!(
             "The link from host1 to host2 (round trip 150 ms, 1.0 % loss) cannot carry its streams: host2 is 12 s behind and \
-             has no current copy of /m0 and 99 more. Packet loss slows TCP down. Allow BBR on host1 ({ALLOW_BBR}) and \
-             restart its node."
+             has no current copy of /m0 and 99 more. Packet loss slows TCP down. Allow BBR congestion control on host1 \
+             ({ALLOW_BBR}) and restart autoradio-node there."
         );
         assert_eq!(texts(&cluster), [expected]);
         cluster.load(1).links.get_mut(&2).unwrap().uses_bbr = true;
-        assert!(texts(&cluster)[0].ends_with("report the loss to the provider."));
+        assert!(texts(&cluster)[0].ends_with("report the packet loss to the provider."));
         let closed = BlockedPort { node: 1, to: vec![2], open_to: vec![3], unreached: ConnectFailure::default() };
         assert_eq!(problems(&cluster.view, &[closed]), []);
     }

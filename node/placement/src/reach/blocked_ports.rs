@@ -25,7 +25,7 @@ pub struct BlockedPort {
     pub unreached: ConnectFailure,
 }
 
-/// Whether a node has run long enough for its peers to find it, and to know which peers it can reach.
+/// Whether a node has run long enough that its peers have found it and it knows which of them it can reach.
 fn is_settled(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_none_or(|report| report.load.uptime_s.saturating_mul(1_000) >= REPORT_AFTER_MS)
 }
@@ -74,7 +74,9 @@ pub(crate) fn describe_blocked(view: &ClusterView, closed: &BlockedPort) -> Stri
         let detail = match why {
             FailureKind::NoAnswer => "open it in the firewall".to_owned(),
             FailureKind::Refused => {
-                format!("open it in the firewall, or make autoradio-node listen on it (--listen-peer-urls) on {name}")
+                format!(
+                    "open the port in the firewall, or make autoradio-node on {name} listen on that port (--listen-peer-urls)"
+                )
             }
             FailureKind::Other => said.clone(),
         };

@@ -59,7 +59,7 @@ fn a_node_that_nobody_reaches_is_not_told_to_start_the_others() {
         cluster.report(other).age_ms = 40_500;
     }
     insta::assert_snapshot!(problem_text(&cluster), @r##"
-    No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority.
+    No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks keep working; configuration changes need a majority.
     host2 can connect to other nodes, but no node can reach its port 2380: open it in the firewall (host1 and host3 tried for 40 s).
     "##);
 }
@@ -90,7 +90,7 @@ fn partly_and_fully_blocked_ports_are_described_differently() {
         self::problem_text(&refused)
     };
     insta::assert_snapshot!(why.map(&mut describe).join("\n"), @r##"
-    host2 can connect to other nodes, but no node can reach its port 2380: open it in the firewall, or make autoradio-node listen on it (--listen-peer-urls) on host2 (host1 tried for 7 s).
+    host2 can connect to other nodes, but no node can reach its port 2380: open the port in the firewall, or make autoradio-node on host2 listen on that port (--listen-peer-urls) (host1 tried for 7 s).
     host2 can connect to other nodes, but no node can reach its port 2380: its certificate is of another cluster (host1 tried for 7 s).
     "##);
 }

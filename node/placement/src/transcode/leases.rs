@@ -7,11 +7,11 @@ use super::Vacancy;
 /// The state of one output of a running job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lease {
-    /// This node has the lease, stored or provisional.
+    /// This node holds the lease, which is either stored in the cluster or still provisional.
     Held,
     /// No node has the lease.
     Expired,
-    /// Another node has the lease, or the mount was deleted or has other transcoding settings.
+    /// Another node has the lease, the mount was deleted, or its transcoding settings have changed.
     Lost,
 }
 
@@ -26,9 +26,9 @@ pub fn lease(catalog: &Catalog, me: NodeId, mount: &MountName, settings: &Transc
     }
 }
 
-/// The revision that node `me` reports for its provisional leases on a vacancy's mounts. It is higher than the revision
-/// of every lease that is replaced, whether stored or provisional. `None` if another node has taken one of the mounts
-/// since the vacancy was found.
+/// Returns the revision that node `me` reports when it provisionally takes the transcoder leases on the mounts in
+/// `vacancy`. The revision is higher than that of every lease being replaced, whether stored or provisional. Returns
+/// `None` if another node has taken one of the mounts since the vacancy was found.
 #[must_use]
 pub fn provisional_revision(catalog: &Catalog, me: NodeId, vacancy: &Vacancy) -> Option<Revision> {
     vacancy.expected.iter().try_fold(catalog.revision, |highest, (name, expected)| {

@@ -24,11 +24,11 @@ use crate::{
 const OUTPUTS_MAX: usize = 16;
 /// Idle CPU is compared in steps of this size, so that mounts are spread over nodes with similar load.
 const IDLE_STEP_PERCENT: u8 = 20;
-/// Each node in the ranking waits this much longer than the one before it, so that only one node claims a job.
+/// Each node in the ranking waits this much longer than the previous node, so that only one node claims a job.
 const STAGGER: Duration = Duration::from_millis(300);
 /// Mounts that are created within this time share one process, because a running process cannot add outputs.
 const BATCH_WINDOW: Duration = Duration::from_millis(1_500);
-/// How much earlier than other nodes a node may take a job if it already transcodes the same source.
+/// A node that already transcodes a source may take another job for that source this much earlier than other nodes may.
 const HEAD_START: Duration = Duration::from_secs(3);
 /// The maximum length of a chain of mounts that are transcoded from each other.
 const CHAIN_MAX: usize = 8;
@@ -42,20 +42,22 @@ pub struct Job {
     pub outputs: BTreeMap<MountName, Transcode>,
 }
 
-/// Transcoding mounts of one source that no node produces.
+/// A group of transcoded mounts that share a source and that no node is producing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Vacancy {
     /// The job that would produce the mounts.
     pub job: Job,
-    /// The revisions of the leases in force, stored or provisional; 0 for a mount that has none.
+    /// For each mount, the revision of its current lease (stored or provisional), or 0 if it has no lease.
     pub expected: BTreeMap<MountName, Revision>,
 }
 
-/// The transcoding mounts that need a node, grouped by source.
+/// The transcoded mounts that no node is working on, grouped by source.
 ///
-/// A source counts only if it is on air or was a moment ago. An encoder that lost its node reconnects within seconds,
-/// and should find its transcoder ready. `is_vacant` receives a mount and the holder of its lease. A mount for which
-/// `is_isolated` returns true gets its own job.
+/// A source is included only if it is on air or was on air a moment ago. Recent sources count because an encoder that
+/// lost its node reconnects within seconds, and should find its transcoder ready.
+///
+/// `is_vacant` is called with a mount and the holder of its lease. A mount for which `is_isolated` returns true gets
+/// its own job.
 #[must_use]
 pub fn vacancies(
     view: &ClusterView,
@@ -105,9 +107,9 @@ pub fn by_lease(catalog: &Catalog, mount: &MountName, present: &Claim, newcomer:
         .then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
 
-/// Whether a lease holder is dead, given the age of its last report (`None` if it has never reported) and its response
-/// to a query. A missing report alone proves nothing: a node that has just started or resumed has no recent reports
-/// from any peer.
+/// Whether the node that holds a lease is dead. The decision uses the age of the node's last report (`None` if it has
+/// never reported) and its response to a query. A missing report alone proves nothing, because a node that has just
+/// started or resumed has no recent reports from any peer.
 #[must_use]
 pub fn is_gone(report_age_ms: Option<u64>, answer: HolderResponse) -> bool {
     match answer {
@@ -122,8 +124,9 @@ fn can_encode(load: &TranscoderLoad, job: &Job) -> bool {
     job.outputs.values().all(|transcode| load.has(transcode.codec))
 }
 
-/// How long this node waits before it takes a job; `None` if it cannot run the job. A node that already transcodes the
-/// same source goes first, because it has decoded it. Next come nodes that are in service and have idle CPU.
+/// How long this node waits before it claims a transcoding job; `None` if it cannot run the job. A node that already
+/// transcodes the same source has the shortest wait, because it already decodes that audio. Nodes that are in service
+/// and have idle CPU come next.
 #[must_use]
 pub fn claim_delay(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
     let job = &vacancy.job;

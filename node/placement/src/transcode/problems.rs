@@ -39,7 +39,7 @@ pub fn problems(view: &ClusterView) -> Vec<String> {
 
 /// A hint for codecs that need liquidsoap's ffmpeg support.
 fn ffmpeg_hint(codec: &str) -> &'static str {
-    if codec == Codec::Aac.name() { ", which comes with its ffmpeg support" } else { "" }
+    if codec == Codec::Aac.name() { ", which is part of liquidsoap's ffmpeg support" } else { "" }
 }
 
 #[cfg(test)]

@@ -45,7 +45,11 @@ impl Ffmpeg {
             spawn_with_parent_thread(command).await.map_err(|error| format!("ffmpeg cannot be started: {error}"))?;
         let (last_line, mut reader) = (LastLine::default(), JoinSet::new());
         child.stderr.take().map(|pipe| reader.spawn(log_output(NAME, pipe, last_line.clone())));
-        let (input, output) = child.stdin.take().zip(child.stdout.take()).ok_or("ffmpeg has no pipes")?;
+        let (input, output) = child
+            .stdin
+            .take()
+            .zip(child.stdout.take())
+            .ok_or("the pipes to ffmpeg's standard input and output are missing")?;
         Ok((Self { child, last_line, reader, _parent_guard: parent_guard }, input, output))
     }
 

@@ -15,8 +15,8 @@ use super::{
 /// The connections of one network.
 #[derive(Debug, Default)]
 struct Network {
-    /// The number of open connections. They are counted only if there is a per-network limit, so that the table does
-    /// not otherwise need an entry for every listener's network.
+    /// The number of open connections from this network. They are counted only if there is a per-network limit. Without
+    /// such a limit, the table then needs no entry for each listener's network.
     connections: usize,
     /// Connections that were idle when last checked, oldest first.
     idle: BTreeMap<u64, Arc<Slot>>,

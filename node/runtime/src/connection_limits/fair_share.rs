@@ -12,10 +12,10 @@ use std::{
 
 use super::network_prefix::{NetworkPrefix, is_private};
 
-/// One slot in this many is reserved for networks that hold few slots.
+/// The number of slots divided by this value is reserved for networks that hold few slots.
 const RESERVED_DIVISOR: usize = 4;
-/// A home network that holds this many slots cannot use reserved slots. `SITE_THRESHOLD` is the equivalent for a whole
-/// site.
+/// A home network (one IPv4 address or one IPv6 /64) that holds this many slots cannot use reserved slots.
+/// `SITE_THRESHOLD` is the same limit for a site (an IPv6 /48).
 const HOME_THRESHOLD: usize = 8;
 const SITE_THRESHOLD: usize = 64;
 
@@ -87,8 +87,8 @@ impl FairLimiter {
         Ok(FairPermit { limiter: self.clone(), address })
     }
 
-    /// Whether the address's network holds too many slots to use the reserved slots. Always false for a private
-    /// address.
+    /// Whether the address's network already has so many connections that it may not use the reserved slots. Always
+    /// false for a private address.
     #[must_use]
     pub fn has_many(&self, address: IpAddr) -> bool {
         self.usage().has_many(&prefixes(address))
@@ -99,7 +99,8 @@ impl FairLimiter {
     }
 }
 
-/// Returns the address's home prefix, and its site prefix if that differs. Returns nothing for a private address.
+/// Returns the network prefixes under which the address is counted: its home network, and its site if that differs.
+/// Returns nothing for a private address.
 fn prefixes(address: IpAddr) -> Vec<NetworkPrefix> {
     if is_private(address) {
         return Vec::new();

@@ -45,7 +45,7 @@ pub enum LimitReached {
     #[error("all {0} connections that this node allows on this port are in use")]
     All(usize),
     /// The client's network is at its limit and none of its connections is idle.
-    #[error("all {0} connections that one address may have on this port are in use")]
+    #[error("this address has reached its limit of {0} connections to this port")]
     Network(usize),
 }
 

@@ -7,10 +7,11 @@ use std::{
 
 /// IPv6 prefix length commonly assigned to a home, a server or a phone.
 const HOME_BITS: u8 = 64;
-/// IPv6 prefix length assigned to a company, or to anyone on request. It holds 65,536 home prefixes.
+/// The IPv6 prefix length that is assigned to a company, or to anyone who requests it. One such prefix contains 65,536
+/// home (/64) prefixes.
 const SITE_BITS: u8 = 48;
 
-/// A part of the address space that is probably one customer's.
+/// A range of IP addresses that probably belongs to a single customer of an ISP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NetworkPrefix {
     first: IpAddr,

@@ -13,7 +13,8 @@ pub(super) struct Candidates {
     mounts: Mounts,
     by_fallback_mount: Dependents,
     with_fallback: BTreeSet<MountName>,
-    /// The claims at the last poll. `by_claims` holds the mounts that must be checked because of these claims.
+    /// The claims as of the last poll. The field `by_claims` lists the mounts that need a check because of these
+    /// claims.
     claims: SharedMap<MountName, Claim>,
     by_claims: BTreeSet<MountName>,
     with_files: BTreeSet<MountName>,
@@ -63,7 +64,8 @@ impl Candidates {
         due
     }
 
-    /// Refreshes the set of mounts that have a transcoded file. Renditions are not in the catalog.
+    /// Refreshes the set of mounts that have a transcoded fallback file. The catalog does not list transcoded files, so
+    /// each one is looked up with `exists`.
     pub(super) fn find_renditions(&mut self, exists: impl Fn(&FileName, &MountName) -> bool) {
         let has_one = |name: &&MountName| {
             self.mounts.get(*name).is_some_and(|mount| mount.files().any(|file| exists(file, name)))

@@ -23,7 +23,7 @@ const STEP_MIN: Duration = Duration::from_millis(10);
 pub(super) enum FeedItem {
     Cut(Cut),
     Title(String),
-    /// The position of the next cut within the fallback, so that another node can resume there.
+    /// The position of the next frame within the fallback, so that another node can resume there.
     Progress(SenderProgress),
 }
 
@@ -55,9 +55,9 @@ pub(super) struct Choice {
 }
 
 impl Choice {
-    /// Chooses the best fallback that has audio. A mount or file in a compatible format is preferred, then a mount or
-    /// file that some players cannot decode, and then silence. `copy_timeout` limits the wait for another mount's log
-    /// to be replicated to this node.
+    /// Chooses the best fallback that has audio. The first choice is a mount or file in a compatible format, the second
+    /// is a mount or file that some players cannot decode, and the last is silence. `copy_timeout` limits the wait for
+    /// another mount's log to be replicated to this node.
     pub(super) async fn best(ctx: &Context, live: &LiveMount, mount: &Mount, copy_timeout: Duration) -> Option<Self> {
         let mut incompatible = None;
         for fallback in &mount.fallback {
@@ -123,7 +123,8 @@ impl Feed {
         }
     }
 
-    /// Waits until the mount's playout clock has room, and takes enough audio to fill it. Cancel safe.
+    /// Waits until more audio is due according to the mount's playout clock, and returns the audio that is due. Cancel
+    /// safe.
     pub(super) async fn next(&mut self, live: &LiveMount) -> Option<Vec<FeedItem>> {
         let lead_us = || live.lead_us().unwrap_or(0);
         let Self::Mount(reader) = self else {

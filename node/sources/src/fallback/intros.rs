@@ -47,16 +47,16 @@ impl Intros {
     }
 }
 
-/// Why an intro does not play, or not in full.
+/// Why an intro does not play, or plays only in part.
 #[derive(Debug, thiserror::Error)]
 enum IntroError {
-    #[error("the file does not exist, so new listeners start live; upload it with radioctl put-file")]
+    #[error("the intro file does not exist, so new listeners get no intro; upload the file with radioctl put-file")]
     Missing,
-    #[error("new listeners start live, because {0}")]
+    #[error("new listeners get no intro, because {0}")]
     Mismatch(#[from] IntroMismatch),
-    #[error("new listeners start live, because the transcoded file cannot be read: {0}")]
+    #[error("new listeners get no intro, because the transcoded file cannot be read: {0}")]
     Unreadable(#[from] io::Error),
-    #[error("new listeners start live, because the file has no audio; upload another with radioctl put-file")]
+    #[error("the intro is skipped because its file has no audio; upload another file with radioctl put-file")]
     NoAudio,
     #[error(
         "the file is longer than {:?}, so its end is cut off; upload a shorter one with radioctl put-file",
@@ -82,7 +82,7 @@ pub(super) async fn reconcile(ctx: &Context) {
             if turn(ctx, mount) == 0
                 && let Err(error) = loaded.and_then(|intro| check(ctx, mount, &intro.audio))
             {
-                let message = format!("the intro file:{name} of {mount}: {error}");
+                let message = format!("cannot use file:{name} as the intro of {mount}: {error}");
                 let problem = before.remove(&message).unwrap_or_else(|| ctx.problems.raise(&message));
                 problems.insert(message, problem);
             }

@@ -17,7 +17,7 @@ use tokio::{sync::watch, time::timeout};
 use super::feed::FeedItem;
 use crate::Context;
 
-/// A fallback mount counts as stalled when its next frame is this much overdue.
+/// A fallback mount counts as stalled when its next frame is overdue by this long.
 const IDLE_MAX: Duration = Duration::from_secs(2);
 /// The maximum size of one read.
 const READ_BYTES: usize = 256 * 1024;
@@ -101,7 +101,8 @@ impl MountReader {
         }
     }
 
-    /// See [`super::feed::Feed::take`]. The fallback ends where the other mount changes its container.
+    /// See [`super::feed::Feed::take`]. The fallback ends when the mount that it reads switches to another container
+    /// format.
     pub(super) fn take(&mut self, wanted: Duration) -> Option<Vec<FeedItem>> {
         let frames = self.live.with_log(|log| {
             let frames = log.after(self.after, READ_BYTES).ok()?;

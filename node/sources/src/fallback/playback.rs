@@ -229,7 +229,8 @@ fn available(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
 }
 
 impl CurrentFallback {
-    /// Whether the current fallback should end, because it has no audio or a better fallback has audio now.
+    /// Whether the current fallback should end, either because it has no audio or because a preferred fallback now has
+    /// audio.
     fn is_over(&self, ctx: &Context, live: &LiveMount) -> bool {
         let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return false };
         let is_skipped = |other: &Fallback| self.since.elapsed() < SKIPPED_RETRY_AFTER && self.skipped.contains(other);

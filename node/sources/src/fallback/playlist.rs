@@ -84,7 +84,8 @@ impl Track {
         Ok(self.parsed.pop_front())
     }
 
-    /// Skips `count` frames, and then to a join point. This reads the file up to there.
+    /// Skips `count` frames, and then continues to the next frame at which a listener can start. The skipped part of
+    /// the file is still read.
     fn skip(mut self, count: u64) -> io::Result<Self> {
         while let Some(kind) = self.peek()?.map(|cut| cut.kind)
             && (self.count < count || kind == FrameKind::Continue)

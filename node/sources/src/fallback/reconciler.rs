@@ -27,8 +27,8 @@ const RENDITION_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Each node waits this much longer than the one ranked before it, so that usually only one node claims the mount.
 const TURN_DELAY: Duration = Duration::from_millis(400);
 
-/// A gap of this length between two polls means that this process was paused. After a pause, no fallback starts for the
-/// same length of time, so that sources and peers can deliver their backlog.
+/// If this much time passes between two polls, this process must have been paused. No fallback then starts for the same
+/// amount of time, so that sources and peers can deliver their backlog.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// The delay before a fallback is started again after it has ended or failed to start. A source can claim the mount
 /// meanwhile.
@@ -38,8 +38,8 @@ const RETRY_AFTER: Duration = Duration::from_millis(300);
 #[derive(Default)]
 struct MountState {
     clock: VacancyClock,
-    /// When and why the mount lost its source. It is copied from the claim of the last fallback, whichever node played
-    /// it.
+    /// When and why the mount lost its source. This value is copied from the claim of the most recent fallback, even if
+    /// another node played that fallback.
     outage: Outage,
     not_before: Duration,
 }

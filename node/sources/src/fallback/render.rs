@@ -21,7 +21,7 @@ const RUN_TIMEOUT: Duration = Duration::from_secs(900);
 /// `cache:` lets ffmpeg seek in its input, because an MP4 file can have its index at the end.
 const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map 0:a:0 -map_metadata -1 -map_chapters -1";
 
-/// What a mount uses a file for. Each use has its own rendition.
+/// What a mount uses a file for. The file is transcoded separately for each use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FileUse {
     Fallback,
@@ -60,12 +60,13 @@ pub(super) struct RenditionRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RenderOutcome {
     InWantedFormat,
-    /// ffmpeg cannot match the mount's format. The file still plays, but some players cannot decode the change.
+    /// ffmpeg cannot produce the mount's format. The file plays in another format, and some players fail when the
+    /// format changes.
     InOtherFormat,
 }
 
 impl RenditionRequest {
-    /// Whether a rendition made for this request also satisfies `newer`.
+    /// Whether audio rendered for this request can be reused for the request `newer`.
     pub(super) fn satisfies(&self, newer: &Self) -> bool {
         self.file == newer.file
             && (newer.format.is_none() || is_compatible(newer.format.as_ref(), self.format.as_ref()))
@@ -96,7 +97,7 @@ pub(super) fn is_compatible(format: Option<&Format>, own: Option<&Format>) -> bo
     own.is_some_and(|own| format.is_none_or(|format| format.is_compatible_with(own)))
 }
 
-/// Transcodes and stores a rendition.
+/// Transcodes a file for a mount and stores the result.
 ///
 /// # Errors
 /// Returns a message with the cause and the fix.

@@ -23,7 +23,7 @@ struct Shared {
     reserved_bytes: AtomicUsize,
 }
 
-/// Guard for bytes that are about to be stored.
+/// A reservation of space for bytes that are about to be stored. Dropping it releases the reservation.
 pub(super) struct Reservation<'a> {
     total: &'a AtomicUsize,
     bytes: usize,
@@ -57,7 +57,7 @@ impl RenderSlots {
 }
 
 impl Reservation<'_> {
-    /// Releases up to `stored_bytes` of the reservation, because the store now counts them.
+    /// Releases up to `stored_bytes` of the reservation, because those bytes are now included in the store's size.
     pub(super) fn shrink(&mut self, stored_bytes: usize) {
         let bytes = stored_bytes.min(self.bytes);
         self.bytes -= bytes;

@@ -9,7 +9,7 @@ use std::{
 use autoradio_machine::{ContentId, Machine, Rendition, StoredFile, Value};
 use autoradio_media::Format;
 
-/// The format is `None` for a rendition without audio.
+/// The format of each transcoded file, by content id. The format is `None` if the file has no audio.
 type Formats = BTreeMap<ContentId, (StoredFile, Option<Format>)>;
 
 /// A cache of rendition formats. Clones share it.

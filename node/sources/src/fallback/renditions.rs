@@ -24,16 +24,17 @@ use crate::Context;
 
 /// How often to check for missing renditions.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Each node starts transcoding this much later than the node ranked before it, and so takes over if that node lacks
-/// ffmpeg. If two nodes transcode the same file at once, they only waste CPU.
+/// The delay between the nodes' turns to transcode a file. Each node starts this much later than the node ranked before
+/// it, so it takes over if that node lacks ffmpeg. If two nodes transcode the same file at once, the only cost is CPU
+/// time.
 const TURN_DELAY: Duration = Duration::from_secs(30);
 /// The maximum number of `TURN_DELAY` periods that a node waits. In a large cluster only a few nodes have the mount's
 /// log, and those nodes may be ranked last.
 const TURNS_MAX: u32 = 6;
 /// The first and the longest wait between two attempts.
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
-/// How often unused file content is deleted. Content that belongs to no file and has not grown for this long cannot be
-/// an upload in progress.
+/// How often unused file content is deleted. If content belongs to no file and has not grown for this long, its upload
+/// is considered abandoned.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
 /// This node's attempts at one rendition. Dropping it stops ffmpeg and clears the problem.
@@ -93,7 +94,8 @@ impl Attempts {
             self.show(ctx, self.wanted.problem(result));
         } else if self.task.is_none() && self.due <= Instant::now() {
             if !ctx.raft.has_majority() {
-                let why = "storing the transcoded file needs a majority; start the missing nodes".to_owned();
+                let why = "cannot store the transcoded file while no majority is reachable; start the missing nodes"
+                    .to_owned();
                 return self.show(ctx, self.wanted.problem(Err(why)));
             }
             let (ctx, wanted, slots) = (ctx.clone(), self.wanted.clone(), slots.clone());
@@ -108,7 +110,8 @@ impl Attempts {
     }
 }
 
-/// This node's rank for transcoding the mount's files. The mount's origin has rank 0.
+/// This node's position in the order in which nodes try to transcode the mount's files. The mount's origin comes first,
+/// at position 0.
 pub(super) fn turn(ctx: &Context, mount: &MountName) -> u32 {
     let turn = fallback::turn(&ctx.view.now(), mount).unwrap_or(TURNS_MAX).min(TURNS_MAX);
     match ctx.raft.catalog().origins.get(mount) {
@@ -118,7 +121,8 @@ pub(super) fn turn(ctx: &Context, mount: &MountName) -> u32 {
     }
 }
 
-/// The rendition that the mount needs now. `None` if this node cannot determine that.
+/// Describes the transcoded copy (rendition) of the file that the mount needs now. `None` if this node cannot determine
+/// which copy is needed.
 fn wanted(ctx: &Context, mount: &MountName, name: &FileName, used_as: FileUse) -> Option<RenditionRequest> {
     let live = ctx.logs.get(mount);
     if ctx.raft.catalog().origins.contains_key(mount) && !live.as_ref().is_some_and(|live| live.live()) {
@@ -140,7 +144,8 @@ pub(super) fn is_stored(ctx: &Context, wanted: &RenditionRequest) -> bool {
     rendition.is_some_and(|it| it.of == wanted.file && with_chunks(ctx, it, wanted.format.as_ref()).is_some())
 }
 
-/// A fallback file's rendition and its chunks, if a player that decodes `format` can play it.
+/// Returns the transcoded copy (rendition) of a fallback file and its chunks, if a player that decodes `format` can
+/// play that copy.
 pub(super) fn ready(
     ctx: &Context,
     mount: &MountName,
@@ -155,7 +160,7 @@ fn with_chunks(ctx: &Context, rendition: Rendition, format: Option<&Format>) -> 
     is_compatible(format, ctx.rendition_formats.of(&rendition, &chunks).as_ref()).then_some((rendition, chunks))
 }
 
-/// On the leader, deletes content that was unused in two consecutive sweeps. Never returns.
+/// Runs forever. While this node is the leader, it deletes content that two consecutive checks found unused.
 pub(super) async fn sweep(ctx: &Context) {
     let mut before = Vec::new();
     loop {

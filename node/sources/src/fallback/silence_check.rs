@@ -12,8 +12,8 @@ use autoradio_stream::problems::Problem;
 /// How often this node's mount logs are checked. Mounts without a log on this node are not visited.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Checks the `silence` fallbacks periodically, and never returns. Only a mount's origin reports a problem, and the
-/// problem remains after the source has left.
+/// Periodically checks that the `silence` fallbacks can play, and never returns. Only a mount's origin node reports a
+/// problem. The problem stays reported after the source disconnects.
 pub(super) async fn watch(ctx: &Context) {
     let mut problems: BTreeMap<MountName, (String, Problem)> = BTreeMap::new();
     loop {

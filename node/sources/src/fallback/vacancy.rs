@@ -1,4 +1,4 @@
-//! Decides when a mount's fallback is due.
+//! Decides when a mount must start playing its fallback.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use autoradio_media::playout::PlayerBuffer;
 use autoradio_placement::{ClusterView, eligibility::is_alive, fallback};
 use autoradio_stream::logs::LiveMount;
 
-/// Probing an unreachable origin and waiting for its last frames takes about this long, so the takeover starts that
-/// much earlier.
+/// The approximate time needed to probe an unreachable origin and wait for its last frames. The takeover starts this
+/// much earlier to compensate.
 const PROBE_TIME: Duration = Duration::from_millis(700);
-/// How long a source that has just gone on air may take to send its first frames before the fallback is due.
+/// How long a source that has just gone on air may take to send its first frames before the fallback starts.
 const NEW_SOURCE_TIME: Duration = Duration::from_millis(500);
-/// How long `radioctl send` may take to send its first frames before the fallback is due. It first resends the audio
-/// that listeners missed, which takes several round trips from another continent.
+/// How long `radioctl send` may take to send its first frames before the fallback starts. The sender first resends the
+/// audio that listeners missed, which takes several round trips if it is on another continent.
 const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
 /// If the node that plays a fallback may have died, another node takes over once listeners have missed this much audio
 /// plus one frame.
@@ -54,7 +54,7 @@ impl Cause {
         matches!(self, Self::Stalled | Self::Interrupted | Self::DeadAir)
     }
 
-    /// The node that may have died, which is left out of the ranking.
+    /// The node that may have died. It is not considered when choosing a node to play the fallback.
     pub(super) fn suspect(self) -> Option<NodeId> {
         match self {
             Self::Unreachable(node) | Self::FallbackEnded(Some(node)) => Some(node),
@@ -135,7 +135,7 @@ impl Vacancy {
     }
 }
 
-/// Measures how long one mount's fallback has been due.
+/// Measures how long a mount has needed its fallback.
 #[derive(Debug, Default)]
 pub(super) struct VacancyClock {
     seen_since: Option<Duration>,
@@ -152,8 +152,9 @@ impl VacancyClock {
         self.due_since.map(|since| now.saturating_sub(since))
     }
 
-    /// Resets the time for which the fallback has been due. Called while no fallback has audio, so that each node's
-    /// rank delay starts only when a fallback has audio.
+    /// Restarts the timer that measures how long the fallback has been due. Nodes wait for a delay that depends on
+    /// their rank before they start a fallback. This is called while no fallback has audio, so that the delay begins
+    /// only once a fallback has audio.
     pub(super) fn restart_turns(&mut self) {
         self.due_since = None;
     }

@@ -189,7 +189,8 @@ impl Client {
     }
 }
 
-/// Resolves a name. IPv6 and IPv4 addresses alternate, so that a broken family does not use up all attempts.
+/// Resolves a host name. The result alternates between IPv6 and IPv4 addresses, so that the connection attempts are not
+/// all wasted if one address family is broken.
 async fn resolve(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
     let permit = DNS_LOOKUPS.acquire().await.map_err(|error| error.to_string())?;
     // An unresponsive name server blocks the thread for 30 s, even if the caller times out. The permit therefore moves

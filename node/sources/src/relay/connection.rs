@@ -22,7 +22,8 @@ use super::{
 const HLS_STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// The minimum idle time before a FLAC stream counts as stalled. During silence, one FLAC page covers a long time.
 const FLAC_STALL_TIMEOUT: Duration = Duration::from_secs(35);
-/// How far HLS audio may run ahead of real time. It equals a listener's burst.
+/// How far HLS audio may run ahead of real time. The limit equals the length of the initial burst that a listener
+/// receives.
 const HLS_LEAD_MAX: Duration = Duration::from_secs(5);
 /// An on-demand relay runs this long without listeners, because players often connect twice and listeners come back.
 const NO_LISTENER_TIMEOUT: Duration = Duration::from_secs(15);

@@ -30,9 +30,10 @@ const STEPS_MAX: usize = 10;
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout from the response head to the first audio.
 const FIRST_AUDIO_TIMEOUT: Duration = Duration::from_secs(5);
-/// The size of the pipe to the mount's log, which holds two reads.
+/// The size of the pipe to the mount's log. The pipe has room for the data of two reads.
 const PIPE_BYTES: usize = 64 * 1024;
-/// The pipe's size for HLS, whose audio is paced: about a tenth of a second.
+/// The size of the pipe for an HLS relay, whose audio is written in real time. It holds about a tenth of a second of
+/// audio.
 const HLS_PIPE_BYTES: usize = 2 * 1024;
 /// The capacity of the title queue.
 const TITLES_MAX: usize = 16;
@@ -69,7 +70,8 @@ pub(super) struct Fetch {
     pub(super) station: Station,
     pub(super) bytes: DuplexStream,
     pub(super) titles: mpsc::Receiver<Title>,
-    /// Accepts title updates from outside the stream, as for any other source.
+    /// Sends titles that are set by a title update request rather than by the upstream stream. Relays accept such
+    /// updates like any other source.
     pub(super) title_sender: mpsc::Sender<Title>,
     /// The task that fills `bytes`. Dropping it closes the connection.
     pub(super) copy_task: AbortOnDropHandle<()>,

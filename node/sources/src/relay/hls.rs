@@ -21,12 +21,13 @@ const EMPTY_POLLS_MAX: usize = 6;
 /// The segment at which a stream is joined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StartAt {
-    /// Near the end of the playlist.
+    /// Start near the end of the playlist.
     Usual,
-    /// Earlier than usual, so that a stream that was playing a moment ago can continue where the log ends.
+    /// Start earlier in the playlist than usual, so that a stream that was just playing can continue where the log
+    /// ends.
     Overlap,
-    /// At a segment that has appeared since the playlist was last read. Used while a fallback is playing, so that old
-    /// audio does not replace it.
+    /// Start at a segment that has appeared since the playlist was last read. This is used while a fallback is playing,
+    /// so that the fallback is not replaced by old audio.
     NewSegment,
 }
 
@@ -39,7 +40,7 @@ pub(super) struct Hls {
     read: Instant,
     /// The sequence number of the last requested segment.
     at: u64,
-    /// The response for that segment.
+    /// The response for the last requested segment.
     segment: UpstreamResponse,
 }
 

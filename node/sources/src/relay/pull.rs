@@ -17,17 +17,18 @@ use crate::relay::rules::{check_destination, has_remote_listeners};
 
 /// The first and the longest delay before the URLs are retried.
 const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
-/// A connection that lasted this long was healthy, and is retried immediately when it ends.
+/// A connection that lasts this long counts as healthy. When such a connection ends, the relay reconnects immediately.
 pub(super) const HEALTHY_AFTER: Duration = Duration::from_secs(20);
 /// The first and the longest delay before trying to fail back to a URL that is listed earlier.
 const FAILBACK_BACKOFF: (Duration, Duration) = (Duration::from_secs(20), Duration::from_secs(300));
-/// The first and the longest idle time after which a second connection is tried in parallel. The time doubles whenever
-/// the new connection stalls too.
+/// How long a relay's connection may be idle before a second connection is tried in parallel, as initial and maximum
+/// values. The timeout doubles whenever the new connection stalls too.
 const STALL_TIMEOUT: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
-/// If the mount had audio this recently, the upstream HLS playlist may still list the segments that follow, so the
-/// relay can resume without a gap.
+/// If the mount had audio within this time, the upstream HLS playlist may still list the next segments, so the relay
+/// can resume without a gap.
 const RECENT: Duration = Duration::from_secs(30);
-/// If a relay stops within this time after its start, it waits for about this time before it can start again.
+/// The delay before a relay may restart after a very short run. It applies, approximately, when the relay ran for less
+/// than this time.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// The index of a URL, and its open stream.

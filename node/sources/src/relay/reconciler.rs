@@ -20,7 +20,8 @@ use crate::relay::rules::{TURN_DELAY, has_remote_listeners, turn};
 
 /// How often the relays are checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Listeners on other nodes are checked once in this many ticks. Nodes report them only once a second.
+/// The number of ticks between two checks for listeners on other nodes. Nodes report their listeners only once a
+/// second.
 const REMOTE_LISTENER_TICKS: u32 = 5;
 /// The relaying node is probed when no frame has arrived for this long plus half the last frame's duration. Frames
 /// normally arrive several times a second, but Ogg pages can be longer.
@@ -36,7 +37,7 @@ struct RelayTask {
 /// The state of the node that relays a mount or receives its source.
 enum Holder {
     Vacant,
-    /// The node holds the claim but may be dead.
+    /// The node with this id holds the claim, but may be dead.
     Suspect(NodeId),
     Alive,
 }

@@ -18,13 +18,14 @@ pub use address::{check_destination, check_relay};
 pub use hls::{MediaPlaylist, Segment};
 pub use playlist::{PlaylistContents, is_playlist, read_playlist};
 
-/// Each node waits this much longer than the one ranked before it. An upstream server may take that long to respond.
+/// How much longer each node waits than the node ranked before it, before it starts to relay a mount. The delay gives
+/// the upstream server time to respond to the earlier node.
 pub const TURN_DELAY: Duration = Duration::from_millis(1_500);
 
-/// This node's rank for relaying a mount, starting at 0 and ignoring the node `gone`. `None` if this node is not a
-/// member.
+/// This node's position in the order of nodes that may relay a mount; 0 is first. The node `gone` is not counted.
+/// `None` if this node is not a member.
 ///
-/// Healthy nodes rank first. Among them, nodes with the mount's log rank first, because they notice a stall immediately
+/// Healthy nodes come first. Among them, nodes with the mount's log come first, because they notice a stall immediately
 /// and know where to resume.
 #[must_use]
 pub fn turn(view: &ClusterView, mount: &MountName, gone: Option<NodeId>) -> Option<u32> {

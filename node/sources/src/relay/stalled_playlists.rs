@@ -18,7 +18,7 @@ const UNPOISONED: &str = "the playlist lock is never poisoned";
 /// servers number every playlist from zero.
 type PlaylistEnd = (String, (u64, String));
 
-/// The playlists that got no new segment after their last one was played. Clones share the state.
+/// The HLS playlists that stalled: their last segment was played, and no new segment appeared. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StalledPlaylists(Arc<Mutex<VecDeque<PlaylistEnd>>>);
 
@@ -35,8 +35,8 @@ impl StalledPlaylists {
         playlist_end(url, list).is_some_and(|end| self.0.lock().expect(UNPOISONED).contains(&end))
     }
 
-    /// The first segment, not before `earliest`, that has appeared since the playlist was recorded as stalled. `None`
-    /// if the playlist was never recorded.
+    /// Returns the first segment that has appeared since the playlist was recorded as stalled, ignoring segments before
+    /// `earliest`. Returns `None` if the playlist was never recorded as stalled.
     pub(super) fn first_new<'a>(
         &self,
         url: &Url,

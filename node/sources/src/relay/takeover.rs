@@ -9,8 +9,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::pull::{OpenStream, Puller};
 
-/// If the node that holds the claim has not responded after this time plus a round trip, it is probably dead. The
-/// upstream connection is then opened before the takeover is confirmed.
+/// If the node that holds the claim has not responded within this time plus a round trip, it is probably dead. This
+/// node then connects to the upstream server without waiting for the takeover to be confirmed.
 const HOLDER_TIMEOUT: Duration = Duration::from_millis(600);
 
 impl Puller<'_> {

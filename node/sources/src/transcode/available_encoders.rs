@@ -32,7 +32,7 @@ const CACHE_FILE: &str = "liquidsoap.json";
 /// The executable's path, modification time and size. A change triggers a new probe.
 type Stamp = String;
 
-/// Keeps the codecs and idle CPU in this node's load report current, until `stop` is cancelled.
+/// Keeps this node's load report up to date with the available codecs and the idle CPU, until `stop` is cancelled.
 pub(super) async fn watch(ctx: &Context, stop: CancellationToken) {
     let (mut known, mut tried) = (None::<Stamp>, None::<Instant>);
     let mut ticks = CpuTicks::now();

@@ -11,7 +11,7 @@ use autoradio_placement::{ClusterView, takeover::HolderResponse, transcode::is_g
 use autoradio_stream::origin::Claims;
 use tokio::task::JoinSet;
 
-/// A node whose load report is this old is probed. Reports come once a second.
+/// If a node's last load report is this old, the node is probed. Reports normally arrive once a second.
 const LATE_MS: u64 = 1_300;
 /// The shortest time between two probes of one node.
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
@@ -33,7 +33,7 @@ struct LateHolder {
 }
 
 impl Holders {
-    /// Starts the probes that are due.
+    /// Probes each node that holds a transcoding lease and whose load report is late, unless it was probed recently.
     pub(super) fn poll(&mut self, claims: &Claims, view: &ClusterView) {
         let ctx = claims.context();
         let is_late =

@@ -35,7 +35,7 @@ pub(super) struct Outputs {
 struct Output {
     settings: Transcode,
     retired: CancellationToken,
-    /// Set after a retired output's lease was released. From then on, another job may transcode the mount.
+    /// Set once this output has been stopped and its lease released. From then on, another job may transcode the mount.
     is_released: AtomicBool,
 }
 
@@ -99,7 +99,8 @@ pub(super) struct Failure {
     pub(super) why: String,
 }
 
-/// Acquires the leases, and transcodes until no output is left. `stored` is the store as it was when the vacancy was found.
+/// Acquires the leases, and transcodes until no output is left. `stored` is the catalog from the time when the mounts
+/// were found to need a transcoder.
 ///
 /// # Errors
 /// liquidsoap exited several times in a row.
@@ -124,7 +125,8 @@ pub(super) async fn work(ctx: &Context, vacancy: &Vacancy, stored: &Catalog, out
     ended
 }
 
-/// Retires outputs as the catalog changes, and ends the job when it has no output or no source.
+/// Watches the catalog and removes outputs from the job as the catalog changes. Ends the job when it has no outputs
+/// left or its source is gone.
 async fn watch(ctx: &Context, outputs: &Outputs) {
     let (mut catalogs, mut source_seen) = (ctx.raft.watch_catalog(), Instant::now());
     while !matches!(timeout(POLL_INTERVAL, catalogs.changed()).await, Ok(Err(_))) {
@@ -160,8 +162,8 @@ fn retire_outdated(ctx: &Context, outputs: &Outputs) {
     }
 }
 
-/// Stores provisional leases and releases those of retired outputs, until the job stops. A write is never abandoned halfway, so
-/// that the final release sees its result.
+/// Writes provisional leases to the store and releases the leases of retired outputs, until the job stops. A write in
+/// flight is never cancelled, so its result is known when the job releases its leases at the end.
 async fn maintain_leases(ctx: &Context, outputs: &Outputs) {
     while outputs.stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.is_some() && !outputs.stop.is_cancelled() {
         outputs.release_retired(ctx).await;

@@ -1,5 +1,5 @@
-//! The leases of transcoding mounts. A lease that cannot be stored is *provisional*: the node only lists it in its claim
-//! reports, and stores it when a majority is back (invariant 5).
+//! The leases of transcoding mounts. A lease that cannot be stored is *provisional*: the node only lists it in its
+//! claim reports, and stores it once a majority is reachable again (invariant 5).
 
 use std::time::Duration;
 
@@ -16,8 +16,8 @@ use tokio::time::{sleep, timeout};
 
 /// How long the node waits for a lease to be written to the store before it continues without the write.
 const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// How long a node reports a provisional lease before it starts liquidsoap. If two nodes take the same lease at the
-/// same time, the losing node usually finds out within this time.
+/// How long a node announces a provisional lease to other nodes before it starts liquidsoap. If two nodes take the same
+/// lease at once, the losing node usually finds out within this time.
 const SETTLE: Duration = Duration::from_millis(250);
 
 #[derive(PartialEq, Eq)]
@@ -34,7 +34,8 @@ pub(super) fn may_be_provisional(ctx: &Context) -> bool {
     ctx.raft.read(Machine::level) >= Level::FOURTH
 }
 
-/// Acquires the leases of all mounts of a vacancy, or none. `stored` is the store as it was when the vacancy was found.
+/// Acquires the transcoder leases for all mounts in `vacancy`, or for none of them. `stored` is the state of the store
+/// when the vacancy was found.
 pub(super) async fn acquire(ctx: &Context, vacancy: &Vacancy, stored: &Catalog) -> bool {
     match store(ctx, stored, vacancy.expected.keys().collect()).await {
         Write::Stored => return true,
@@ -66,7 +67,8 @@ fn withdraw(ctx: &Context, mount: &MountName) {
     }
 }
 
-/// Tries to store this node's provisional leases of these mounts, and stops reporting those that are stored.
+/// Tries to write this node's provisional leases on these mounts to the store. Once a lease is stored, the node stops
+/// reporting it as provisional.
 pub(super) async fn store_provisional(ctx: &Context, mounts: Vec<&MountName>) {
     // Read the stored catalog first. If another node's lease is stored between the two reads, the transaction's
     // comparison then fails.
@@ -100,7 +102,7 @@ pub(super) async fn release(ctx: &Context, mounts: Vec<&MountName>) {
         }
     }
     if !txn.success.is_empty() && write(ctx, txn).await != Write::Stored {
-        tracing::debug!("transcoding leases could not be released yet");
+        tracing::debug!("cannot release the transcoding leases yet");
     }
 }
 

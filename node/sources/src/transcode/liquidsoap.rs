@@ -9,12 +9,12 @@ use autoradio_runtime::child::{
 };
 use tokio::{io::AsyncWriteExt, process::Child, task::JoinSet, time::timeout};
 
-/// The name of the executable, which is also used in log lines and is the name of its user on Debian. That user is
-/// needed because liquidsoap refuses to run as root.
+/// The name of the executable. It is also used in log lines, and is the name of liquidsoap's system user on Debian.
+/// That user is needed because liquidsoap refuses to run as root.
 pub(super) const NAME: &str = "liquidsoap";
 /// If the daemon runs as root and the user `liquidsoap` does not exist, liquidsoap runs as this user.
 const OTHER_USER: &str = "nobody";
-/// The timeout for liquidsoap to read its script or print its version.
+/// How long liquidsoap may take to read its script or print its version.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for the remaining output after liquidsoap exits.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);

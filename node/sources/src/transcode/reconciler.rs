@@ -1,5 +1,5 @@
-//! Starts a job for the transcoding mounts that no node is transcoding, when it is this node's turn. Every wait for the
-//! store, for another node or for liquidsoap happens in a separate task, so no mount delays another.
+//! Starts transcoding jobs. When it is this node's turn, it takes the transcoded mounts that no node is working on. All
+//! waiting (for the store, another node or liquidsoap) happens in separate tasks, so one mount never delays another.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,7 +54,7 @@ struct Reconciler {
     /// The mounts that shared a liquidsoap process that kept exiting. Any of them may be the cause, so each mount gets
     /// its own process until it is edited.
     isolated: BTreeSet<MountName>,
-    /// The mounts whose own process kept exiting, and when to retry them.
+    /// The mounts whose dedicated liquidsoap process kept exiting, and when to retry each of them.
     failed: BTreeMap<MountName, (Instant, Problem)>,
 }
 
@@ -99,7 +99,8 @@ impl Reconciler {
         self.tasks.is_empty() && self.outputs.is_empty()
     }
 
-    /// Whether the source of any transcoding mount has a claim or a log. If not, the mounts need not be searched for vacancies.
+    /// Whether any mount that is a transcoding input has a claim or a log. If none does, there is no need to search for
+    /// transcoding mounts that lack a transcoder.
     fn has_input(&self, view: &ClusterView) -> bool {
         let logs = view.loads.values().flat_map(|report| report.load.mounts.keys());
         view.catalog.origins.keys().chain(logs).any(|name| self.outputs.of(name).next().is_some())
@@ -159,8 +160,8 @@ impl Reconciler {
         }
     }
 
-    /// Spawns a task for a vacancy. If `stored` is given, the task runs the job. Otherwise it only releases this node's
-    /// leases of the job's mounts.
+    /// Spawns a task for a transcoding job that no node is running. If `stored` is given, the task runs the job.
+    /// Otherwise the task only releases this node's leases on the job's mounts.
     fn spawn(&mut self, ctx: &Context, vacancy: Vacancy, stored: Option<Catalog>, stop: &CancellationToken) {
         let stop = stop.child_token();
         let outputs = Arc::new(Outputs::new(&vacancy.job, stop.clone()));

@@ -10,8 +10,8 @@ use autoradio_icy::target::percent_encode;
 use autoradio_machine::{Codec, MountName, StereoMode, Transcode};
 use autoradio_placement::transcode::Job;
 
-/// The valid MP3 bit rates in kbit/s, for sample rates of at least 32 kHz and for lower ones. liquidsoap exits on any
-/// other bit rate.
+/// The valid MP3 bit rates in kbit/s. The first list is for sample rates of at least 32 kHz, and the second for lower
+/// sample rates. liquidsoap exits on any other bit rate.
 const MP3_KBIT_PER_S: [&[u32]; 2] = [
     &[32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320],
     &[8, 16, 24, 32, 40, 48, 56, 64, 80, 96, 112, 128, 144, 160],
@@ -28,8 +28,8 @@ pub(super) struct Endpoint<'a> {
     pub address: SocketAddr,
     /// The user that the transcoder logs in as.
     pub user: &'a str,
-    /// The transcoder's password. As a listener, the transcoder sends it as its user agent, the only method that works
-    /// in every version.
+    /// The transcoder's password. When the transcoder reads its input as a listener, it sends the password as its user
+    /// agent, because no other method works in every liquidsoap version.
     pub password: &'a str,
 }
 

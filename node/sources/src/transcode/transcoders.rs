@@ -1,5 +1,5 @@
-//! The registry of this node's transcoders. The HTTP server uses it to authenticate them, and load reports to describe
-//! them.
+//! The registry of this node's transcoders. It is used to authenticate transcoders at the HTTP server, and to describe
+//! them in load reports.
 
 use std::{
     collections::BTreeMap,
@@ -33,7 +33,7 @@ pub struct Transcoders {
 pub(crate) struct Transcoder {
     password: Password,
     source: MountName,
-    /// An output's token is cancelled when the output is retired.
+    /// A cancellation token for each output mount. It is cancelled when the transcoder must stop feeding that mount.
     outputs: BTreeMap<MountName, CancellationToken>,
     sending: AtomicU32,
 }
@@ -119,7 +119,7 @@ impl TranscoderOutput {
         self.retired.is_cancelled()
     }
 
-    /// A token that ends the source when its output is retired or the node stops.
+    /// A cancellation token that stops the source when this transcoder output is retired or the node stops.
     pub fn stop_token(&self) -> CancellationToken {
         self.retired.child_token()
     }

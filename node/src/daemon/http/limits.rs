@@ -5,7 +5,7 @@ use std::time::Duration;
 /// The limits of one port. Tests use smaller ones.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::daemon) struct Limits {
-    /// Concurrent connections, over all listeners.
+    /// Maximum number of concurrent connections, over all listening sockets.
     pub(in crate::daemon) connections: usize,
     /// Concurrent connections from one IPv4 address or one IPv6 site prefix.
     pub(in crate::daemon) connections_per_address: usize,
@@ -58,7 +58,7 @@ impl Limits {
     }
 }
 
-/// An idle connection is pinged after this time, and closed if no reply arrives within the same time.
+/// A connection is pinged after it has been idle for this long. It is closed if the reply takes longer than this.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
 /// TCP user timeout: the connection is closed if the client accepts no data for this long.
@@ -77,5 +77,6 @@ pub(super) const EVICTION_GRACE: Duration = Duration::from_millis(20);
 pub(super) const OVERFLOW_MAX: usize = 64;
 
 /// Request slots reserved for every connection: enough for a watch, a keep-alive and two short requests. A connection
-/// gets more slots only if all reserved slots remain available, so busy clients cannot starve new ones.
+/// gets extra slots only if that leaves the other connections' reserved slots available, so busy clients cannot starve
+/// new ones.
 pub(super) const RESERVED_REQUESTS: usize = 4;

@@ -35,7 +35,7 @@ use self::{
 };
 use super::etcdctl_authority::AuthorityRewriter;
 
-/// Serves `router` on one listener until `stop` is cancelled.
+/// Serves `router` on one listening socket until `stop` is cancelled.
 pub(super) async fn serve(listener: &Listener, router: Router, limits: Limits, stop: CancellationToken) {
     Port::new(router, limits, stop).serve(listener).await;
 }
@@ -99,9 +99,9 @@ impl Port {
         connections.wait().await;
     }
 
-    /// Returns a permit and, for an overflow connection, its lifetime. When all slots are busy, a new connection is
-    /// served for a few seconds. That is enough for `/health`, radioctl and etcdctl. Longer requests are cut off and
-    /// retry on another node.
+    /// Returns a permit for a new connection. If all slots are busy, the connection is served for only a few seconds,
+    /// and that lifetime is returned too. It is enough for `/health`, radioctl and etcdctl. Longer requests are cut
+    /// off, and their clients retry on another node.
     async fn admit(&self, from: Option<IpAddr>) -> Option<(ConnectionPermit, Option<Duration>)> {
         let full = match self.inner.limiter.admit(from).await {
             Ok(permit) => return Some((permit, None)),

@@ -31,7 +31,7 @@ pub(super) struct DeadlineBody {
 }
 
 impl DeadlineBody {
-    /// The body of a request for this path.
+    /// Wraps a request body with the timeout `limit`. Paths whose requests are open-ended get no timeout.
     pub(super) fn new(body: Incoming, path: &str, limit: Duration, in_flight: Arc<RequestPermit>) -> Self {
         Self { body, in_flight, limit: (!is_open_ended(path)).then_some(limit), time: None }
     }

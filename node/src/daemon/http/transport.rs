@@ -77,7 +77,8 @@ impl RawConnection {
         }
     }
 
-    /// Prepares the connection for HTTP. Waits for a TCP client's first byte, so a silent client costs only a slot.
+    /// Prepares the connection for HTTP. Waits for a TCP client's first byte, so that a client that sends nothing uses
+    /// only a connection slot.
     pub(super) async fn open(self) -> Result<ReadyConnection, tls::HandshakeError> {
         let address = self.address();
         match self {

@@ -34,7 +34,7 @@ struct PendingChunks {
     since: BTreeMap<u64, Instant>,
 }
 
-/// A tracked chunk. It is dropped once it is copied to the socket or the connection closes.
+/// A response chunk that counts as unsent. It is dropped once it is copied to the socket or the connection closes.
 struct TrackedChunk {
     data: Bytes,
     number: u64,
@@ -72,7 +72,7 @@ impl UnreadTracker {
         Bytes::from_owner(TrackedChunk { data, number, tracker: self.clone(), _in_flight: in_flight.clone() })
     }
 
-    /// Returns once a chunk has been unread for `limit`. Detection may take up to an eighth of `limit` longer.
+    /// Returns once a chunk has been unread for `limit`. The return may be late by up to an eighth of `limit`.
     pub(super) async fn timed_out(&self, limit: Duration) {
         loop {
             sleep(limit / CHECKS).await;

@@ -22,8 +22,8 @@ use crate::{
     origin::{Login, Urgency, seize},
 };
 
-/// How long to wait for the leader to confirm its majority when `sources-need-majority` is set. An election fits into
-/// this time.
+/// How long to wait for the leader to confirm its majority when `sources-need-majority` is set. This is long enough for
+/// an election to complete.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
 /// A sender's connection counts as working if it has delivered data this recently.
 const WORKING_WITHIN: Duration = Duration::from_millis(300);
@@ -33,8 +33,9 @@ const USER_AGENT_CHARS_MAX: usize = 200;
 impl Ingest {
     /// Authenticates a source, applies priorities, and claims the mount.
     ///
-    /// A source whose priority differs from the current holder's may be accepted without a claim. It goes on air later.
-    /// `permit` is the connection's permit from its limiter; authentication exempts the connection from eviction.
+    /// A source whose priority differs from that of the mount's current source may be accepted without a claim. It then
+    /// waits, and goes on air later. `permit` is the connection's permit from the connection limiter. Once
+    /// authenticated, the connection cannot be evicted.
     ///
     /// # Errors
     /// The reason to send to the client. It has been logged, and nothing needs to be released.

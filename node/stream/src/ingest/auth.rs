@@ -56,9 +56,9 @@ impl Ingest {
         self.identify(name, &mount, credentials, from).await
     }
 
-    /// Returns the first candidate whose password belongs to an account of its mount, with the credentials of that
-    /// account. This is for protocols that do not name the mount. The result grants no access, so the caller must still
-    /// authenticate. That second check needs no slow hash.
+    /// Finds the mount that a password belongs to, for protocols that do not name the mount. Returns the first
+    /// candidate whose password matches an account of its mount, together with that account's credentials. The result
+    /// grants no access, so the caller must still authenticate. That second check needs no slow hash.
     ///
     /// # Errors
     /// No password is correct, or too many password checks are queued.

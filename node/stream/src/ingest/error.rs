@@ -41,21 +41,21 @@ pub enum IngestError {
     /// This node is drained, and another node is healthy.
     #[error("this node is drained and takes no new sources; connect to another node")]
     Drained,
-    /// The sender wants to move only to a node with a majority, and this node has none.
-    #[error("the sender asked for a node that can reach a majority, and this node cannot")]
+    /// The sender asked to switch nodes only if the new node can reach a majority, and this node cannot.
+    #[error("this node cannot reach a majority, and the sender requires a node that can")]
     SenderNeedsMajority,
-    /// The cluster accepts sources only with a majority, and this node has none.
+    /// The cluster is configured to accept sources only with a majority, and this node cannot reach one.
     #[error("this node cannot reach a majority, and the cluster setting sources-need-majority is on; try another node")]
     ClusterNeedsMajority,
     /// The sender already has a working connection to this node.
-    #[error("this sender is already on air on this node")]
+    #[error("this sender is already connected to this node and on air")]
     AlreadyOnAir,
     /// The claim on the mount could not be recorded.
     #[error(transparent)]
     ClaimNotRecorded(StoreError),
 }
 
-/// The time slot of a DJ who has connected outside it.
+/// The allowed time slot of a DJ who connected outside that slot.
 #[derive(Debug, thiserror::Error)]
 pub struct OutsideSlot {
     pub(super) dj: String,

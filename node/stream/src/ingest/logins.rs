@@ -1,4 +1,4 @@
-//! Finds the accounts to which a login may belong. Programs without a field for the user name send `name:password` or
+//! Finds the accounts that a login may refer to. Programs that have no user name field send `name:password` or
 //! `name,password` as the password.
 
 use autoradio_cluster::password::is_quick;
@@ -31,8 +31,8 @@ pub(super) fn readings<'a>(mount: &'a Mount, user: Option<&'a str>, password: &'
     named.into_iter().chain([reading(mount, user, password)]).collect()
 }
 
-/// Interprets a password that came without a name as the password of each DJ in turn. A DJ whose hash is slow to verify
-/// is included only while that DJ is on air.
+/// For a login without a user name, returns one candidate login per DJ, each with the given password. A DJ whose
+/// password hash is slow to verify is included only while that DJ is on air.
 pub(super) fn unnamed_djs<'a>(
     mount: &'a Mount,
     on_air: Option<&'a str>,

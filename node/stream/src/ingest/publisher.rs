@@ -1,4 +1,5 @@
-//! The life of an accepted source: [`Publisher`], then [`Publication`], then [`StoppedSource`].
+//! The lifecycle of an accepted source. It starts as a [`Publisher`], becomes a [`Publication`], and ends as a
+//! [`StoppedSource`].
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -15,7 +16,7 @@ use crate::{
     origin::{Body, Claims, EndReason, HeldClaim, Login, Pump, SavedPump, release},
 };
 
-/// The length of the queue of titles for the pump. Encoders send at most one title every few seconds.
+/// The capacity of a source's queue of title updates. Encoders send at most one title every few seconds.
 const TITLES_MAX: usize = 16;
 
 /// How an accepted source begins.
@@ -101,7 +102,8 @@ impl Publication {
         Self { pump: self.pump.with_metaint(bytes), ..self }
     }
 
-    /// Returns the pump and its title queue, for a protocol that has its own rules for releasing the claim.
+    /// Splits this value into the pump, which reads the source, and its title queue. For protocols that decide for
+    /// themselves when to release the claim.
     pub fn into_parts(self) -> (Pump, mpsc::Receiver<Title>) {
         (self.pump, self.titles)
     }
@@ -123,8 +125,9 @@ impl Publication {
     }
 }
 
-/// A source that is no longer read. It has left this node's source slot, but may still hold the claim.
-#[must_use = "call `finish` or `into_saved`; otherwise the claim stays until it is swept"]
+/// A source whose connection is no longer being read. It has released this node's source slot, but may still hold the
+/// mount's claim.
+#[must_use = "call `finish` or `into_saved`; otherwise the mount stays claimed until the next periodic cleanup"]
 pub struct StoppedSource {
     claims: Claims,
     mount: MountName,

@@ -23,13 +23,13 @@ pub enum Credentials {
     /// A login under a conventional name such as `admin`. It counts as [`Credentials::User`] if the mount has a user or
     /// a DJ with that name, and otherwise as [`Credentials::Password`].
     GenericUser {
-        /// The conventional name.
+        /// The generic user name, such as `admin`.
         user: String,
         /// The password that came with the name.
         password: String,
     },
-    /// A transcoder that this node started. The caller has verified it with the node's list of transcoders, which holds
-    /// their passwords.
+    /// A transcoder that this node started. The caller has already checked its password against the node's list of
+    /// transcoders.
     Transcoder {
         /// The mount that the transcoder reads.
         input: MountName,
@@ -56,8 +56,8 @@ pub struct PublishRequest {
     pub content_type: Option<String>,
     /// The encoder's name and version, as received.
     pub user_agent: String,
-    /// The stream's description under Icecast's keys, such as `name`, `genre` and `bitrate`. The protocol must have
-    /// bounded the values and removed control characters.
+    /// The stream's description, under Icecast's keys such as `name`, `genre` and `bitrate`. The protocol handler must
+    /// already have limited the length of the values and removed control characters.
     pub stream_info: BTreeMap<String, String>,
     /// Identifies a sender (`radioctl send`) across its connections. `None` for an ordinary encoder.
     pub sender: Option<SenderTurn>,

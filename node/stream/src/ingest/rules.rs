@@ -13,13 +13,14 @@ const STATION_KEYS: [&str; 5] = ["name", "description", "genre", "url", "public"
 pub(super) enum Deferral {
     /// The mount's current audio keeps playing until the new source has sent a frame.
     UntilFirstFrame,
-    /// The new source waits until a source with a higher priority ends, or until it has dropped its own backlog of
-    /// audio.
+    /// The new source stays off air until a source with a higher priority ends, or until the new source has dropped its
+    /// backlog of audio.
     Covered,
 }
 
-/// Compares the priorities of the mount's holder and a newcomer. `None` means that the newcomer tries to claim the mount
-/// at once. `may_return` reports whether the newcomer may replace a holder with a higher priority.
+/// Compares a new source's priority with that of the source that holds the mount. `None` means that the new source
+/// tries to claim the mount at once. `may_return` reports whether the new source may replace a source of higher
+/// priority.
 pub(super) fn deferral(
     holder: &Origin,
     newcomer: &Origin,
@@ -49,8 +50,9 @@ pub(super) fn source_kind(origin: &Origin, options: SenderOptions) -> SourceKind
     }
 }
 
-/// Builds the origin of a transcoded mount. It names the input mount as the source, and copies the station details of
-/// the input's source. The transcoder's own description (`ice-name: /live.mp3`) says nothing about the station.
+/// Builds the origin of a transcoded mount. The origin names the input mount as its source, and copies the station
+/// details from that mount's source. The transcoder's own details (`ice-name: /live.mp3`) are not used, because they do
+/// not describe the station.
 pub(super) fn transcoded(origin: Origin, input: &MountName, catalog: &Catalog) -> Origin {
     let input_info = catalog.origins.get(input).map(|claim| claim.origin.ice.clone()).unwrap_or_default();
     let ice = input_info.into_iter().filter(|(name, _)| STATION_KEYS.contains(&name.as_str())).collect();

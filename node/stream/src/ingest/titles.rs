@@ -25,7 +25,7 @@ const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration
 /// The result of a title update that was not rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TitleOutcome {
-    /// The title is set, waits for its source, or was not needed.
+    /// The title was set, or is queued until its source goes on air, or did not need to be set.
     Accepted,
     /// The stream's format (WebM or video) cannot carry titles, so only the status shows the title.
     StatusOnly,
@@ -36,7 +36,8 @@ pub enum TitleOutcome {
 pub(super) struct PendingTitles(Mutex<BTreeMap<(MountName, String), CancellationToken>>);
 
 impl PendingTitles {
-    /// Cancels the previous title's wait, and returns the token for the new title. The caller cancels it when done.
+    /// Cancels the previous pending title update, and returns the cancellation token for the new one. The caller
+    /// cancels that token when the update is done.
     fn replace(&self, mount: &MountName, dj: Option<&str>, stop: &CancellationToken) -> CancellationToken {
         let (key, token) = ((mount.clone(), dj.unwrap_or_default().to_owned()), stop.child_token());
         let mut pending = self.0.lock().expect("no code panics while holding the lock on pending titles");
@@ -73,7 +74,7 @@ impl Ingest {
         Ok(if cannot_carry_titles(self.context(), mount) { TitleOutcome::StatusOnly } else { TitleOutcome::Accepted })
     }
 
-    /// Sets a title now, or as soon as the source of the same DJ is on air.
+    /// Sets a title immediately. If the DJ who sent it is not on air yet, the title is set once that DJ goes on air.
     async fn set_or_defer(&self, mount: &MountName, dj: Option<String>, title: Title) {
         let ctx = self.context();
         let replaced = self.inner.pending_titles.replace(mount, dj.as_deref(), &ctx.stop);
@@ -103,7 +104,8 @@ impl Ingest {
     }
 }
 
-/// Whether the DJ's source is on air; `None` if the mount has no claim. Without a `dj`, any source but a fallback matches.
+/// Whether the DJ's source is on air, or `None` if the mount has no claim. If `dj` is `None`, checks for any source
+/// other than a fallback.
 fn is_on_air(ctx: &Context, mount: &MountName, dj: Option<&str>) -> Option<bool> {
     let catalog = ctx.raft.catalog();
     catalog.origins.get(mount).map(|claim| !claim.origin.is_fallback() && dj.is_none_or(|dj| claim.origin.dj == dj))

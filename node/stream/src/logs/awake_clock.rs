@@ -7,9 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The most that the clock advances between two readings; any further time counts as a pause. The clock is read at
-/// least every `chunk_clock::TICK`. The limit exceeds the scheduling delay of a busy machine, and is small compared
-/// with the timeouts that use the clock.
+/// The maximum amount by which the clock advances between two readings. Any additional time counts as a pause. The
+/// clock is read at least every `chunk_clock::TICK`. This limit is longer than the scheduling delay of a busy machine,
+/// but short compared with the timeouts that use the clock.
 const STEP_MAX: Duration = Duration::from_millis(500);
 
 /// Measures the time during which the process was running. Cheap to clone.

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use autoradio_media::Container;
 
-/// Minimum burst in microseconds and bytes. In measurements, players with a burst of less than four seconds underran
-/// between two writes. Players wait for a number of bytes before they start, so the byte count matches Icecast's.
+/// Minimum burst, in microseconds and in bytes. In measurements, players ran out of audio between two writes if the
+/// burst was under four seconds. The byte count matches Icecast's, because players wait for a certain number of bytes
+/// before they start.
 const DEFAULT_BURST: (u64, usize) = (5_000_000, 64 * 1024);
-/// Minimum burst for Ogg and WebM. An encoder sends only complete pages or clusters, so it detects a dead node later
-/// and resumes later. With the default burst, a failover was audible in Chromium and VLC (`docs/reference/compatibility.md`).
+/// Minimum burst for Ogg and WebM. In these formats an encoder sends only complete pages or clusters, so it takes
+/// longer to detect a dead node and to resume. With the default burst, a failover was audible in Chromium and VLC
+/// (`docs/reference/compatibility.md`).
 const PAGED_BURST: (u64, usize) = (8_000_000, 80 * 1024);
 
 /// The size of a new listener's burst.
@@ -17,7 +19,7 @@ const PAGED_BURST: (u64, usize) = (8_000_000, 80 * 1024);
 pub enum Burst {
     /// The default for the stream's container.
     Default,
-    /// This duration, with no minimum number of bytes.
+    /// A burst of this duration, with no minimum number of bytes.
     Fixed(Duration),
 }
 

@@ -9,22 +9,23 @@ use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-/// The number of seals for which a chunk is kept. A seal turns new frames into chunks once a second, so this value
-/// limits how far a listener may fall behind. Counting chunks instead would disconnect listeners after a replication
-/// stall, when one seal produces many chunks.
+/// How many chunking rounds (seals) a chunk is kept for. A round turns new frames into chunks once a second, so this
+/// value limits how far a listener may fall behind. A limit on the number of chunks would disconnect listeners after a
+/// replication stall, because one round then produces many chunks.
 const SEALS_KEPT_MAX: u64 = 12;
-/// Limit on the total size of the chunks, equal to the log's own limit. The chunks of the latest seal are always kept,
-/// because no listener has been sent them yet.
+/// Limit on the total size of the chunks, equal to the log's own limit. The most recently created batch of chunks is
+/// always kept, because it has not been sent to any listener yet.
 const KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Maximum chunk size, chosen so that one write fits a typical socket buffer.
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
 /// Maximum burst size: ten seconds at the highest bit rate. It is exceeded only if join points are further apart.
 const BURST_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Number of burst sizes cached at a time: for new listeners, for transcoders, and for listeners that resume after a
-/// pause.
+/// The number of different burst sizes that are cached at a time: one for new listeners, one for transcoders, and one
+/// for listeners that resume after a pause.
 const BURSTS_MAX: usize = 3;
-/// The most audio that normally waits to be put into a chunk: one seal interval plus one Ogg page. A larger amount
-/// means that the log was still catching up at the last seal.
+/// The maximum amount of audio that normally waits to be put into a chunk, in microseconds: the interval at which
+/// chunks are built, plus one Ogg page. A larger amount means that the log was still catching up when chunks were last
+/// built.
 const UNSEALED_US_MAX: u64 = 2_000_000;
 
 /// A contiguous part of a mount's stream.
@@ -47,9 +48,9 @@ pub struct Chunk {
 pub struct ListenerStart {
     /// The stream headers followed by the burst.
     pub burst: Chunk,
-    /// The chain in which the burst starts, and the length in bytes of that chain's headers.
+    /// The link of the chained stream in which the burst starts, and the length of that link's headers in bytes.
     pub start: (Chain, usize),
-    /// The last chunk that the burst covers.
+    /// The number of the last chunk included in the burst.
     pub number: u64,
 }
 
@@ -63,9 +64,9 @@ pub struct Lagged {
 /// The chunks of one mount.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Chunks {
-    /// Each chunk with the number of the seal that produced it.
+    /// The chunks, each with the number of the chunking round (seal) that produced it.
     chunks: VecDeque<(u64, Chunk)>,
-    /// Number of seals so far.
+    /// How many times new frames have been sealed into chunks.
     turn: u64,
     /// Bytes of all chunks.
     kept: usize,
@@ -134,7 +135,8 @@ impl Chunks {
         self.upto = log.newest();
     }
 
-    /// Skips unsealed frames except for the last `keep_us`. Does nothing if that would skip a format change.
+    /// Skips the frames that are not in a chunk yet, except for the last `keep_us` microseconds of audio. Does nothing
+    /// if that would skip a format change.
     pub(super) fn skip_to_last(&mut self, log: &MountLog, keep_us: u64) {
         let Some((upto, point)) = self.upto.zip(log.join_point(keep_us)).filter(|(upto, point)| *upto < point.first)
         else {
@@ -177,8 +179,8 @@ impl Chunks {
         }
     }
 
-    /// Builds a new listener's burst of at least `minimum` microseconds and bytes. Returns `None` while the log has no
-    /// join point.
+    /// Builds the initial burst for a new listener. `minimum` is the smallest burst, as a duration in microseconds and
+    /// a size in bytes. Returns `None` while the log has no join point.
     pub(super) fn join_at(&mut self, log: &MountLog, minimum: (u64, usize)) -> Option<ListenerStart> {
         if self.upto.is_none() {
             self.upto = log.newest();
@@ -226,8 +228,8 @@ impl Chunks {
     }
 }
 
-/// The join point of a stream that has headers but no audio yet. That state can last half a minute, because losslessly
-/// encoded silence takes so long to fill an Ogg page.
+/// The join point of a stream that has headers but no audio yet. A stream can stay in this state for half a minute,
+/// because losslessly encoded silence fills an Ogg page very slowly.
 fn header_only_join_point(log: &MountLog) -> Option<JoinPoint> {
     let newest = log.frames().rfind(|frame| frame.kind != FrameKind::Title)?;
     (newest.kind == FrameKind::Header && newest.position.epoch == log.newest()?.epoch)
@@ -247,8 +249,8 @@ fn same_format_len(log: &MountLog, frames: &[Frame]) -> usize {
     frames.iter().zip(frames.iter().skip(1)).position(is_other).map_or(frames.len(), |at| at + 1)
 }
 
-/// Collects all frames from a join point to `upto`, where the chunks continue. A burst that exceeds [`BURST_BYTES_MAX`]
-/// starts at a later join point if there is one.
+/// Collects the initial burst for a listener: all frames from a join point to `upto`. Later frames are sent as chunks.
+/// If the burst exceeds [`BURST_BYTES_MAX`], it starts at a later join point if there is one.
 fn burst(log: &MountLog, mut point: JoinPoint, mut burst_us: u64, upto: Position) -> Option<(JoinPoint, Vec<Frame>)> {
     loop {
         let frames = log.frames_from(point.first).take_while(|frame| frame.position <= upto);

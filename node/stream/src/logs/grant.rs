@@ -7,7 +7,7 @@ use std::fmt;
 use autoradio_machine::MountName;
 use serde::{Deserialize, Serialize};
 
-/// The terms on which a listener was admitted to a mount with access rules.
+/// The conditions under which a listener was admitted to a mount with access rules.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
     /// The id that identifies the listener in requests to an authentication backend.
@@ -48,11 +48,11 @@ pub enum Proof {
 /// A prepared `listener_remove` request. It contains the listener's password, so its `Debug` output shows only the mount.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Departure {
-    /// The mount whose backend receives the request.
+    /// The mount whose authentication backend receives the request.
     pub mount: MountName,
     /// The backend's URL.
     pub url: String,
-    /// The form, without the field `duration`.
+    /// The form-encoded request body, without the field `duration`.
     pub form: String,
     /// The value of the `Authorization` header.
     pub authorization: Option<String>,

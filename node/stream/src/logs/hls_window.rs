@@ -25,8 +25,8 @@ const LISTED_MAX: usize = 4;
 /// The number of cached segments. A segment stays cached for one more playlist length after it leaves the playlist (RFC
 /// 8216 §6.2.2), and the newest segment is not listed yet.
 const KEPT_MAX: usize = 2 * LISTED_MAX + 2;
-/// How long a new segment waits for replication to other nodes before it is listed anyway. Players have two more
-/// segments buffered.
+/// How long a new segment waits for replication to other nodes before it is listed anyway. The wait is safe because
+/// players still have two segments buffered.
 const OVERDUE_AFTER: Duration = Duration::from_secs(SEGMENT_S / 2);
 /// How far the log's segment numbers may fall behind the playlist when a partition heals. Up to this limit, the
 /// playlist waits for the log to catch up. Beyond it, the playlist restarts, because players' buffers would run empty
@@ -42,8 +42,8 @@ pub struct MediaPlaylist {
     pub segments: Vec<Segment>,
     /// Whether this node's log was behind other nodes' logs when the playlist was built.
     pub is_behind: bool,
-    /// The cached playlist text and the mount name that it was rendered for. An AAC sibling's playlist is requested
-    /// under two names.
+    /// The cached playlist text and the mount name that it was rendered for. The name matters because the playlist of a
+    /// mount's AAC copy is requested under two names.
     playlist: OnceLock<(MountName, Bytes)>,
 }
 
@@ -67,15 +67,16 @@ pub struct Window {
 struct SegmentCache {
     /// Segments by number, each with its creation time.
     segments: BTreeMap<u64, (Instant, Segment)>,
-    /// Old segments whose numbers the log has reused. They are kept because an earlier playlist may have listed them by
-    /// checksum.
+    /// Old segments whose numbers the log has reused. They are kept because players may still request them: an earlier
+    /// playlist may have listed them with their checksums.
     replaced: VecDeque<Segment>,
     listed: Arc<MediaPlaylist>,
     refreshed_at: Option<Instant>,
 }
 
 impl Window {
-    /// Creates an empty window. `listening` keeps the log replicated, and is not reported as a listener.
+    /// Creates an empty window. The `listening` handle keeps the log replicated to this node, but does not count as a
+    /// listener.
     pub fn new(live: Arc<LiveMount>, listening: ListenerHandle) -> Self {
         Self { live, _listener: listening.as_probe(), cache: Mutex::default() }
     }
@@ -90,7 +91,8 @@ impl Window {
         self.with_refreshed(view, |cache| cache.listed.clone())
     }
 
-    /// The newest segment that matches. Unlisted segments count too, because another node may have listed them.
+    /// The newest segment for which `is_wanted` returns true. Segments that are not in this node's playlist are
+    /// searched too, because another node's playlist may list them.
     pub fn find(&self, view: &ClusterView, is_wanted: impl Fn(&Segment) -> bool) -> Option<Segment> {
         self.with_refreshed(view, |cache| cache.segments.values().map(|(_, it)| it).rfind(|it| is_wanted(it)).cloned())
     }
@@ -163,7 +165,8 @@ impl SegmentCache {
         }
     }
 
-    /// Updates the playlist. It only moves forward, and never gives a listed number another URL (RFC 8216 §6.2.1).
+    /// Updates the playlist. The playlist only moves forward, and a segment number that was listed never gets a
+    /// different URL (RFC 8216 §6.2.1).
     fn list(&mut self, now: Instant, is_behind: bool, may_list: impl Fn(Position, bool) -> bool) {
         let before = &self.listed.segments;
         // A segment that was listed stays listed, regardless of later load reports.
@@ -200,8 +203,8 @@ fn is_followed_by(segment: &Segment, next: &Segment) -> bool {
         && matches!(next.mark.discontinuity.checked_sub(segment.mark.discontinuity), Some(0 | 1))
 }
 
-/// Whether a segment's duration fits the timeline. After a partition, a segment may end at another origin's mark, and
-/// be up to twice as long as a playlist allows.
+/// Whether a segment's duration is consistent with the stream's timeline. After a network partition, a segment may end
+/// at a boundary set by a different origin, and so be up to twice as long as a playlist allows.
 fn fits_timeline(log: &MountLog, segment: &Segment) -> bool {
     let end_flicks = segment.mark.start_flicks.saturating_add(segment.duration_flicks);
     let next = log.mark(segment.mark.number + 1);

@@ -1,4 +1,5 @@
-//! Records whether this node is isolated, and which mounts are starved here. `isolation_monitor.rs` updates the record.
+//! Records whether this node is isolated, and which mounts receive no audio as a result. `isolation_monitor.rs` updates
+//! the record.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +8,14 @@ use autoradio_placement::isolation::REPORTED_MAX;
 use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 
-/// The set of starved mounts, or `None` while the node is not isolated. Clones share the state.
+/// The mounts that receive no audio because this node is isolated, or `None` while it is not isolated. Clones share the
+/// state.
 #[derive(Clone, Debug, Default)]
 pub struct Isolation(watch::Sender<Option<BTreeSet<MountName>>>);
 
 impl Isolation {
-    /// Replaces the set of starved mounts. `None` means that the node is not isolated.
+    /// Replaces the set of mounts that receive no audio because of the isolation. `None` means that the node is not
+    /// isolated.
     pub fn set(&self, starved: Option<BTreeSet<MountName>>) {
         self.0.send_replace(starved);
     }
@@ -28,7 +31,7 @@ impl Isolation {
         self.0.with_value(|starved| starved.as_ref().is_some_and(|starved| starved.contains(mount)))
     }
 
-    /// The starved mounts for the load report.
+    /// The mounts for which this isolated node has no audio, for the load report.
     #[must_use]
     pub fn reported(&self) -> Vec<MountName> {
         self.0.with_value(|starved| starved.iter().flatten().take(REPORTED_MAX).cloned().collect())

@@ -100,8 +100,8 @@ struct List {
     command_sent: watch::Sender<()>,
 }
 
-/// Guard for a listener's registry entry. Dropping it removes the entry. As a future, it resolves to the listener's
-/// first command.
+/// Guard for a listener's registry entry. Dropping it removes the entry. Awaiting it returns the first command that is
+/// sent to the listener.
 #[derive(Debug)]
 pub struct ListenerRegistration {
     audience: Audience,
@@ -151,7 +151,8 @@ impl Audience {
         ListenerRegistration { audience: self.clone(), key, command, pending: None }
     }
 
-    /// Notifies when commands have been sent. For tasks that serve many listeners and do not await each registration.
+    /// Returns a receiver that is notified whenever commands are sent to listeners. It is meant for tasks that serve
+    /// many listeners and do not wait on each listener's registration.
     pub fn watch_commands(&self) -> watch::Receiver<()> {
         self.0.command_sent.subscribe()
     }

@@ -46,7 +46,7 @@ pub use source_handle::WaitingSource;
 
 /// A mount is live if it has received a frame within this time.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);
-/// A new listener's burst leaves out audio that ended more than this long before the next source started.
+/// If the gap between two sources is longer than this, a new listener's burst omits the audio from before the gap.
 const STALE_AFTER: Duration = Duration::from_secs(10);
 const UNPOISONED: &str = "the mount's locks are not poisoned";
 
@@ -82,14 +82,15 @@ pub struct SourceControl {
     pub titles: mpsc::Sender<Title>,
     /// Cancelling this token disconnects the source.
     pub stop: CancellationToken,
-    /// Cancelling this token makes the source yield to another. It stays connected and may return on air.
+    /// Cancelling this token makes the source yield to another source. The displaced source stays connected and may go
+    /// back on air.
     pub displace: CancellationToken,
 }
 
 #[derive(Debug)]
 struct Source {
     epoch: u64,
-    /// When the source last sent data, by the mount's awake clock.
+    /// When the source last sent data, on the mount's clock that excludes pauses of this process.
     last_byte: Duration,
     epoch_began: Duration,
     is_dead_air: bool,
@@ -119,7 +120,8 @@ pub struct LiveMount {
     appended: watch::Sender<u64>,
     as_sent: ChunkFeed,
     one_chain: ChunkFeed,
-    /// The rewritten log that feeds `one_chain`. Empty while `one_chain` has no listeners.
+    /// The log with chained Ogg rewritten as one logical stream. It feeds `one_chain`, and is empty while `one_chain`
+    /// has no listeners.
     unchained: Mutex<UnchainedLog>,
     /// Number of listeners that are only probes, and are not reported.
     probes: AtomicU32,
@@ -191,7 +193,7 @@ impl LiveMount {
         f(&self.log.read().expect(UNPOISONED))
     }
 
-    /// Begins an epoch. Frames of older epochs are rejected once its first frame has arrived.
+    /// Begins a new epoch. Once its first frame has arrived, frames of older epochs are rejected.
     ///
     /// # Errors
     /// A newer epoch is known.
@@ -199,8 +201,9 @@ impl LiveMount {
         self.log.write().expect(UNPOISONED).begin_epoch(start)
     }
 
-    /// Begins an epoch with this node as origin, and rejects frames of older epochs from now on.
-    /// The returned splicer makes the source's frames continue the stream. A merge epoch continues no particular frame.
+    /// Begins an epoch with this node as origin, and rejects frames of older epochs from now on. The returned splicer
+    /// rewrites the source's frames so that they continue the stream. If `is_merge` is set, the epoch records no
+    /// preceding frame, so it can follow any earlier log.
     #[must_use]
     pub fn begin_own_epoch(&self, epoch: u64, content_type: &str, is_merge: bool) -> Splicer {
         let mut log = self.log.write().expect(UNPOISONED);
@@ -226,14 +229,15 @@ impl LiveMount {
         self.chosen_epoch.fetch_max(epoch, Ordering::Relaxed);
     }
 
-    /// The highest epoch that this log has accepted or was fenced by, or that this node has chosen.
+    /// The highest of three epochs: the log's newest epoch, the lowest epoch that the log still accepts, and the last
+    /// epoch that this node has chosen.
     pub fn highest_epoch(&self) -> u64 {
         let logged = self.with_log(|log| log.fenced_below().max(log.newest().unwrap_or_default().epoch));
         logged.max(self.chosen_epoch.load(Ordering::Relaxed))
     }
 
-    /// Sets the headers and title that apply to the first frame that a follower receives. If the headers start a chain
-    /// that began during a gap in this log, they are appended to the log as a frame.
+    /// Sets the stream headers and the title for the first frame that this node copies from another node. If the
+    /// headers start a new logical stream that began during a gap in this log, they are appended to the log as a frame.
     ///
     /// # Errors
     /// The headers' epoch is stale.
@@ -302,14 +306,15 @@ impl LiveMount {
         result
     }
 
-    /// Records a sender's progress marks for frames that are about to be appended.
+    /// Records how far a sender's stream has progressed, for frames that are about to be appended to the log.
     pub fn mark_progress(&self, marks: impl IntoIterator<Item = Progress>) {
         for mark in marks {
             self.log.write().expect(UNPOISONED).mark_progress(mark);
         }
     }
 
-    /// Number of interruptions so far: times that frames resumed after the mount was not live, or after lost frames.
+    /// The number of interruptions so far. An interruption is counted when frames resume after the mount was not live,
+    /// or after frames were lost.
     #[must_use]
     pub fn gaps(&self) -> u32 {
         self.gaps.load(Ordering::Relaxed)
@@ -362,7 +367,7 @@ impl LiveMount {
         ListenerHandle::new(self.clone())
     }
 
-    /// Number of listeners on this node, including probes.
+    /// Number of listeners on this node, including probes, which are left out of the reported count.
     #[must_use]
     pub fn listeners(&self) -> u32 {
         self.as_sent.listeners() + self.one_chain.listeners()

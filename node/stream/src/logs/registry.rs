@@ -52,8 +52,8 @@ impl MountLogs {
         &self.audience
     }
 
-    /// Notifies when a mount has ended or a mount with listeners was sealed. Seals happen once a second, even without
-    /// new frames.
+    /// Returns a receiver that is notified when a mount ends, or when a mount with listeners completes (seals) a chunk
+    /// of audio. Chunks are sealed once a second, even without new frames.
     pub fn watch_sealed(&self) -> watch::Receiver<()> {
         self.sealed.subscribe()
     }
@@ -69,7 +69,7 @@ impl MountLogs {
         &self.shows
     }
 
-    /// Whether this node is isolated, and the mounts that are starved here.
+    /// Whether this node is isolated, and which of its mounts are receiving no audio.
     #[must_use]
     pub fn isolation(&self) -> &Isolation {
         &self.isolation
@@ -86,7 +86,7 @@ impl MountLogs {
         &self.connections
     }
 
-    /// Counts a source as running until the result is dropped.
+    /// Returns a guard that counts one source as running until the guard is dropped.
     pub(crate) fn count_source(&self) -> impl Send + use<> {
         self.source_count.0.clone()
     }

@@ -47,8 +47,8 @@ impl ReplicationState {
 }
 
 impl MountLogs {
-    /// Whether the node, after a start or a partition, still lacks the live edge of a mount that it follows.
-    /// Call this once a second, starting when the catalog is current.
+    /// Whether the node still lacks the newest audio of a mount that it replicates, after a start or a partition. Call
+    /// this once a second, starting when the catalog is up to date.
     #[must_use]
     pub fn is_catching_up(&self, view: &ClusterView, catalog: &Catalog) -> bool {
         let (phase, is_behind) = match self.replication().with(|state| state.phase) {

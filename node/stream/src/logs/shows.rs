@@ -1,5 +1,5 @@
-//! Records details of each mount's most recent source that neither the claim nor the log holds. Every node keeps its
-//! own record.
+//! Records details of each mount's most recent source. These details are in neither the claim nor the log, so every
+//! node keeps its own record.
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +19,8 @@ use tracing_mutex::stdsync::Mutex;
 const REFUSAL_TTL: Duration = Duration::from_secs(300);
 /// Maximum number of refusals in a load report.
 const REFUSALS_MAX: usize = 16;
-/// How many relay failures a load report carries, and how long each may be. The report goes to every node each second.
+/// The maximum number of relay failures in a load report. Their number and length are limited because the report is
+/// sent to every node each second.
 const RELAY_FAILURES_MAX: usize = 32;
 const RELAY_FAILURE_CHARS_MAX: usize = 400;
 const UNPOISONED: &str = "the show table lock is not poisoned";
@@ -32,12 +33,13 @@ struct Show {
     /// Identifies the encoder by DJ, user agent and stream name. The address is left out, because it can change on
     /// reconnection.
     encoder: (String, String, Option<String>),
-    /// Whether this node saw a different show before this one.
+    /// Whether this node saw a different show on the mount before the current show.
     follows_another: bool,
     title: Option<Title>,
     listener_peak: u64,
-    /// The epoch of the mount's latest claim, which may be a fallback's. Nodes exchange peaks only within one epoch, so
-    /// that a node that has not yet seen a new show cannot pass on the previous show's peak.
+    /// The epoch of the mount's latest claim, even if a fallback made that claim. Nodes exchange listener peaks only
+    /// within one epoch. Otherwise a node that has not yet seen the new encoder could report the previous encoder's
+    /// peak.
     peak_epoch: u64,
     /// Why a source was refused, and when.
     refused: Option<(String, Instant)>,
@@ -47,7 +49,7 @@ struct Show {
 /// The last failed attempt to fetch a relayed mount.
 #[derive(Debug)]
 struct RelayFailure {
-    /// The failure is forgotten when these settings change.
+    /// The relay settings at the time of the failure. The failure is cleared when they change.
     relay: Relay,
     reason: String,
     at: Instant,
@@ -88,7 +90,8 @@ impl Shows {
         });
     }
 
-    /// Records the listener peak of a claim's epoch and, if the mount is live, its current epoch and title.
+    /// Records the peak listener count for `epoch`. If the mount is live, `title` holds its current epoch and title,
+    /// and the title is recorded too.
     pub fn record_load(&self, mount: &MountName, (epoch, peak): (u64, u64), title: Option<(u64, &Title)>) {
         self.with(mount, |show| {
             if epoch == show.peak_epoch {
@@ -101,8 +104,8 @@ impl Shows {
         });
     }
 
-    /// The initial title for the source of the latest claim; `None` to keep the log's current title. `logged` is the
-    /// epoch of the log's last frames, which may come from a fallback.
+    /// The initial title for the source that claimed the mount last, or `None` to keep the log's current title.
+    /// `logged` is the epoch of the log's last frames, which may come from a fallback.
     pub(crate) fn first_title(&self, mount: &MountName, logged: u64) -> Option<Title> {
         self.with(mount, |show| match show.epochs.0 {
             before if before == logged => None,
@@ -110,7 +113,7 @@ impl Shows {
         })
     }
 
-    /// Forgets deleted mounts, and the failures of relays whose settings have changed.
+    /// Removes the entries of deleted mounts, and clears the recorded failures of relays whose settings have changed.
     pub fn retain(&self, catalog: &Catalog) {
         self.shows.lock().expect(UNPOISONED).retain(|name, show| {
             let Some(mount) = catalog.mounts.get(name) else { return false };
@@ -144,7 +147,7 @@ impl Shows {
         self.change_times.send_replace(times);
     }
 
-    /// When this node last saw each mount change what it plays.
+    /// For each mount, when this node last saw it switch what it is playing.
     #[must_use]
     pub fn change_times(&self) -> ChangeTimes {
         self.change_times.value()
@@ -155,7 +158,8 @@ impl Shows {
         self.with(mount, |show| show.refused = Some((reason, Instant::now())));
     }
 
-    /// The reasons for recent source refusals on this node, except for mounts that have been live since.
+    /// Why sources were recently refused on this node, by mount. Mounts that have been live since the refusal are
+    /// omitted.
     #[must_use]
     pub fn refusals(&self) -> BTreeMap<MountName, String> {
         let recent = |(mount, show): (&MountName, &Show)| {

@@ -23,8 +23,8 @@ const OVERRUN_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct Body {
     framing: Framing,
     buffer: BytesMut,
-    /// Whether the data may still contradict the declared framing. Icecast ignores the framing headers, so some encoders
-    /// send more than their `Content-Length`, or declare chunks and send none.
+    /// Whether the body may still turn out not to match its `Content-Length` or chunked encoding. Icecast ignores these
+    /// headers, so some encoders send more than their `Content-Length`, or declare chunks and send none.
     #[serde(default)]
     may_be_unframed: bool,
     #[serde(skip)]

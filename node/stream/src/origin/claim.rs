@@ -25,27 +25,29 @@ use crate::{
     logs::{LiveMount, PeerQueries},
 };
 
-/// The number of attempts at a claim while competing claims keep changing the mount.
+/// How many times a claim is attempted when it conflicts with other claims on the mount.
 const CLAIM_ATTEMPTS: usize = 3;
 /// The delay before the current holder of the mount is queried again.
 const HOLDER_QUERY_INTERVAL: Duration = Duration::from_millis(100);
-/// A claim that is not stored within this time becomes provisional. Listeners have more audio than this left in their
-/// buffers.
+/// If a claim is not stored within this time, it becomes provisional. This timeout is shorter than the audio left in
+/// listeners' buffers.
 const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// Replaces [`STORE_TIMEOUT`] for a sender that has moved here from another node. The wait is short because the sender
-/// must be on air before the fallback starts, and no other claim competes. On a LAN the claim is stored within this
-/// time.
+/// The timeout used instead of [`STORE_TIMEOUT`] for a sender that has moved here from another node. It is short
+/// because the sender must be on air before the fallback starts, and because there is no competing claim. On a LAN, the
+/// claim is stored within this time.
 const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
-/// How long a claim without a majority waits for the other nodes' first reports. Those reports are due within 3 s.
+/// When the cluster has no majority, how long a claim waits for the first load reports from the other nodes. Those
+/// reports are due within 3 s.
 const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long a claim waits for the mount's current holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// The holder gets the full time to respond or to resume sending.
+    /// The mount's current holder gets the full timeout to respond or to resume sending.
     Normal,
-    /// Listeners' buffers are about to run empty, so the holder gets less time.
+    /// Listeners' buffers are about to run empty, so the current holder of the claim gets less time to respond or to
+    /// resume sending.
     BuffersLow,
 }
 
@@ -54,7 +56,8 @@ pub enum Urgency {
 pub struct HeldClaim {
     /// The claim's fencing number.
     pub epoch: u64,
-    /// The node lease that the claim depends on. Set only below feature level 4, where the claim ends with that lease.
+    /// The node lease that the claim depends on. It is set only below feature level 4, because at those levels a claim
+    /// ends when its lease does.
     pub lease: Option<LeaseId>,
     /// The node that held the replaced claim. It may be this node.
     pub previous_holder: Option<NodeId>,
@@ -80,12 +83,12 @@ impl Claims {
         &self.context
     }
 
-    /// Whether all members understand claims that are not in the store.
+    /// Whether all members support provisional claims, which take effect before they are written to the store.
     fn may_be_provisional(&self) -> bool {
         self.context.raft.read(Machine::level) >= Level::FOURTH
     }
 
-    /// Whether a mount can be claimed now. While a member runs an earlier version, that needs a majority.
+    /// Whether a mount can be claimed now. While any member runs an earlier version, claiming requires a majority.
     pub fn can_claim(&self) -> bool {
         let raft = &self.context.raft;
         self.may_be_provisional() || (raft.node_lease().is_some() && raft.has_majority())
@@ -256,8 +259,8 @@ async fn decision(
     }
 }
 
-/// Whether the holder's source may be idle only because its audio is silent, in a codec that needs almost no bytes for
-/// silence.
+/// Whether the source that holds the mount may only appear idle, because it is sending silence in a codec that encodes
+/// silence in very few bytes.
 fn may_be_sending_silence(
     ctx: &Context,
     mount: &MountName,

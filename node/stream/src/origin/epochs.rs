@@ -14,21 +14,22 @@ use tokio::{sync::Mutex, task::spawn_blocking, time::timeout};
 
 use crate::{context::Context, logs::LiveMount};
 
-/// The file that holds the epoch limit as a decimal number. Epochs normally follow the clock. The limit is an upper
-/// bound for any epochs that this node has chosen ahead of the clock.
+/// The file that holds the epoch limit as a decimal number. Epochs normally follow the clock. If this node has chosen
+/// epochs that are ahead of the clock, none of them exceeds the limit.
 const LIMIT_FILE: &str = "epoch-limit";
 /// The epoch limit is raised by this many seconds at a time, so that a burst of claims costs one disk write.
 const RESERVE_S: u64 = 2;
-/// How long a claim waits for the epoch limit to be written to disk. The claim then proceeds anyway, because audio
-/// comes first, and an epoch could only repeat after both a restart and a partition.
+/// How long a claim waits for the epoch limit to be written to disk. After this timeout, the claim proceeds anyway so
+/// that audio is not delayed. The risk is small: an epoch number could only be reused after both a restart and a
+/// network partition.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Generates this node's epochs.
 pub(super) struct EpochGenerator {
     path: PathBuf,
-    /// The limit that the previous process left.
+    /// The upper limit on epochs that the previous process saved on disk.
     inherited: u64,
-    /// The limit on disk.
+    /// The epoch limit that is stored on disk.
     limit: AtomicU64,
     /// Serializes writes to the limit file.
     writing: Mutex<()>,
@@ -38,7 +39,7 @@ impl EpochGenerator {
     pub(super) fn open(data_dir: &Path) -> Self {
         let path = data_dir.join(LIMIT_FILE);
         let inherited = read_limit(&path).unwrap_or_else(|error| {
-            tracing::warn!(path = %path.display(), %error, "cannot read the file with the highest reserved epoch; new epochs are derived from the clock alone");
+            tracing::warn!(path = %path.display(), %error, "cannot read the file that stores the highest reserved epoch; new epochs will be based only on the clock");
             0
         });
         Self { path, inherited, limit: inherited.into(), writing: Mutex::default() }
@@ -55,7 +56,7 @@ impl EpochGenerator {
             let written =
                 timeout(WRITE_TIMEOUT, self.raise_limit(next)).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
             if let Err(error) = written {
-                tracing::warn!(path = %self.path.display(), %error, "cannot write the file with the highest reserved epoch");
+                tracing::warn!(path = %self.path.display(), %error, "cannot write the file that stores the highest reserved epoch");
             }
         }
         next

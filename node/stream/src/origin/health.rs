@@ -13,11 +13,11 @@ use tokio::time::Instant;
 use super::silence_meter::SilenceMeter;
 use crate::{Metrics, problems::Problem};
 
-/// The shortest idle time that counts as frozen. Some encoders leave almost this long between writes.
+/// The minimum time without data before a source counts as frozen. Some encoders pause almost this long between writes.
 const FROZEN_MIN: Duration = Duration::from_millis(3_500);
 /// The initial and the maximum delay before a failed decoder is restarted.
 const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
-/// The minimum time between decoder starts, for a source that begins many Ogg chains in a row.
+/// The minimum time between decoder starts. It limits restarts when a source begins many Ogg chains in a row.
 const MIN_START_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A problem with a source's audio.

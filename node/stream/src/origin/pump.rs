@@ -1,7 +1,7 @@
 //! Copies a source's stream into the mount log.
 //!
-//! While a source with a higher priority is on air, the displaced source stays connected. It returns when the mount is
-//! free.
+//! While a source with a higher priority is on air, the displaced source stays connected. It goes back on air when the
+//! mount is free.
 
 use std::{sync::Arc, time::Duration};
 
@@ -43,7 +43,7 @@ use sender_frames::SenderState;
 
 /// The longest pause in reading a source that is ahead of real time. After each pause the source is marked as active.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// The poll interval while frames are queued or held, or the source waits.
+/// The poll interval while frames are queued or held back, or while the source is waiting to go on air.
 const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The poll interval for a DJ's time slot and a source's health.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -75,11 +75,12 @@ pub struct Pump {
     writer: Option<Writer>,
     /// Set while the source is not on air.
     waiting: Option<WaitingSource>,
-    /// The earliest time to go on air again, by the clock that stops while the process is suspended.
+    /// The earliest time at which the source may try to go on air again. The clock for this time stops while the
+    /// process is suspended.
     next_attempt: Duration,
     /// Decides when each frame is played. All frames pass through the regulator on their way to the writer.
     regulator: Regulator,
-    /// The players' buffer at the last step.
+    /// The players' buffer size as of the pump's previous step.
     last_buffer: PlayerBuffer,
     /// Whether any of the source's audio was played since it went on air.
     has_played: bool,
@@ -88,7 +89,8 @@ pub struct Pump {
     /// Inspects the first bytes until the format is known.
     detector: Detector,
     parser: Option<Parser>,
-    /// The newest headers. A source that returns to the air starts with them and with `title`.
+    /// The newest codec headers. When the source goes back on air, its stream starts with these headers and with
+    /// `title`.
     header: Option<Cut>,
     title: Option<Title>,
     /// Detects audio at the start of the stream that the log already has. The `Instant` is when the first frames
@@ -254,8 +256,8 @@ impl Pump {
         pause
     }
 
-    /// Plays the frames that are due, and reacts to changes of the claim. Returns the end reason if the source must
-    /// end.
+    /// Plays the frames that are due, and reacts to changes of the mount's claim. If the source must be disconnected,
+    /// returns the reason.
     async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<EndReason> {
         if let Some(ended) = self.end_reason(catalog).or_else(|| self.unplayable().map(EndReason::Unplayable)) {
             return Some(ended);
@@ -358,7 +360,7 @@ impl Pump {
         let left_out_ms = overlap.dropped_us() / 1_000;
         if left_out_ms > 0 {
             self.regulator.expect_backlog();
-            tracing::info!(mount = %self.live.name(), epoch = self.epoch, left_out_ms, "skipped audio that the source sent again, because it was already played");
+            tracing::info!(mount = %self.live.name(), epoch = self.epoch, left_out_ms, "skipped resent audio that was already played");
         }
     }
 

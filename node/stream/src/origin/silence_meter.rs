@@ -14,7 +14,8 @@ use tokio::{
 };
 use tokio_util::task::AbortOnDropHandle;
 
-/// The length of the decoder's queue. It covers more audio than a source may send ahead of real time.
+/// The capacity of the decoder's queue, in frames. The queue holds more audio than a source may send ahead of real
+/// time.
 const FRAMES_MAX: usize = 1_024;
 
 /// How long the audio has been silent, or why the measurement has stopped.

@@ -16,7 +16,8 @@ use crate::{
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Claims a mount for a source, and gives it this node's slot. A working source is displaced only after its successor holds the claim.
+/// Claims a mount for a source, and makes it the mount's active source on this node. A working source is displaced only
+/// after its successor holds the claim.
 ///
 /// # Errors
 /// Another source holds the mount, or the claim cannot be recorded.
@@ -86,7 +87,8 @@ async fn free_slot(
     take_slot(live, seat, || true).await
 }
 
-/// Waits for the slot. `evict` asks the current source to leave, and returns false if that source must stay.
+/// Waits until the mount's source slot is free, and takes it. `evict` asks the current source to disconnect, and
+/// returns false if that source must stay.
 pub async fn take_slot(live: &Arc<LiveMount>, seat: &SourceControl, evict: impl Fn() -> bool) -> Option<SourceHandle> {
     let taken = async {
         loop {

@@ -19,7 +19,8 @@ const DELETE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Why a claim was not stored.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The stored claim or this node's lease has changed, so the caller must repeat its takeover decision.
+    /// The stored claim or this node's lease has changed, so the caller must decide again whether to take over the
+    /// mount.
     #[error("the claim or this node's lease has changed")]
     Changed,
     /// No leader or no node lease was available in time.
@@ -93,7 +94,7 @@ async fn node_lease(raft: &RaftHandle) -> Result<LeaseId, StoreError> {
     found.await.ok().and_then(Result::ok).flatten().ok_or(StoreError::NoMajority)
 }
 
-/// Deletes the stored claim if it has this epoch. After a failure the sweep tries again.
+/// Deletes the stored claim if it has this epoch. If that fails, the periodic cleanup of claims tries again.
 pub(super) async fn delete(raft: &RaftHandle, mount: &MountName, epoch: u64) {
     let Some((_, revision)) = stored(raft, mount).filter(|(stored, _)| *stored == epoch && raft.has_majority()) else {
         return;
@@ -101,6 +102,6 @@ pub(super) async fn delete(raft: &RaftHandle, mount: &MountName, epoch: u64) {
     match timeout(DELETE_TIMEOUT, raft.propose(Command::Txn(release_origin(mount, revision.unsigned_abs())))).await {
         Ok(Ok(_)) => {}
         Ok(Err(error)) => tracing::debug!(%mount, %error, "cannot delete a released claim; retrying"),
-        Err(_) => tracing::debug!(%mount, "deleting a released claim timed out; retrying"),
+        Err(_) => tracing::debug!(%mount, "timed out while deleting a released claim; retrying"),
     }
 }

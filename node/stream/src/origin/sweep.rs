@@ -20,10 +20,11 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// A claim without a source is released after this many sweeps. By then a disconnected sender has reconnected or been
 /// replaced.
 const ORPHAN_SWEEPS: u32 = 4;
-/// Another node's log counts as forked once this many sweeps have seen it with a higher epoch. One sweep is not enough,
-/// because the claim for that epoch may still be in transit.
+/// Another node's log counts as diverged once this many sweeps have seen it with a higher epoch. One sweep is not
+/// enough, because the claim for that epoch may still be in transit.
 const FORK_SWEEPS: u32 = 2;
-/// A release is reported for this many sweeps, because a proposal that timed out may still store the claim.
+/// The number of sweeps during which a released claim is still reported as released. This is needed because a proposal
+/// that timed out may still store the claim.
 const RELEASED_SWEEPS: u32 = 60;
 /// The maximum number of writes to the store per sweep. Concurrent writes share Raft log entries. At this rate, 1,000
 /// provisional claims are stored within four sweeps.
@@ -37,7 +38,7 @@ enum ClaimState {
     Orphaned(u64),
     /// Another claim has replaced this one.
     Replaced(u64),
-    /// The claim is in force, but not in the store.
+    /// The claim is in effect, but has not been written to the replicated store.
     Provisional(Arc<Origin>),
     /// Another node's log has a higher epoch, so that node rejects this claim's frames.
     Forked(u64),
@@ -54,8 +55,8 @@ struct Snapshot {
 }
 
 impl Snapshot {
-    /// Classifies this node's claim on a mount. `source_epoch` is the epoch of the local source, or 0 while that
-    /// source's claim is pending.
+    /// Classifies this node's claim on a mount. `source_epoch` is the epoch of the source connected to this node, or 0
+    /// while that source is still claiming the mount.
     fn finding(&self, mount: &MountName, report: &ClaimReport, source_epoch: Option<u64>) -> ClaimState {
         let stored = self.stored.origins.get(mount).filter(|claim| claim.origin.node == self.view.me);
         let unreleased = stored.filter(|claim| claim.epoch > report.released).cloned();
@@ -90,7 +91,7 @@ pub async fn sweep(ctx: Context) {
             let (raft, name) = (ctx.raft.clone(), mount.clone());
             match finding.clone() {
                 ClaimState::Orphaned(epoch) if *times >= ORPHAN_SWEEPS => {
-                    tracing::info!(%mount, epoch, "releasing this node's claim on a mount that has no source here");
+                    tracing::info!(%mount, epoch, "releasing this node's claim on the mount, because no source is connected to this node");
                     release(&ctx, name, epoch);
                 }
                 ClaimState::Replaced(epoch) => release(&ctx, name, epoch),
@@ -103,7 +104,9 @@ pub async fn sweep(ctx: Context) {
                             Ok(_) => {
                                 tracing::info!(mount = %name, epoch = origin.epoch, "the provisional claim is stored")
                             }
-                            Err(error) => tracing::debug!(mount = %name, %error, "the claim stays provisional"),
+                            Err(error) => {
+                                tracing::debug!(mount = %name, %error, "cannot store the provisional claim yet")
+                            }
                         }
                     });
                 }

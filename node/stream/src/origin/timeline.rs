@@ -1,4 +1,5 @@
-//! Chooses the start of a mount's HLS timeline when no node has a timeline yet, or the mount was off the air.
+//! Chooses the start of a mount's HLS timeline. This is needed when no node has a timeline yet, or after the mount was
+//! off the air.
 
 use std::time::Duration;
 
@@ -7,9 +8,10 @@ use autoradio_placement::fallback;
 
 use crate::{context::Context, logs::LiveMount};
 
-/// Timelines count from 2026-01-01. Segment numbers then fit into the 31 bits of the oldest players for 270 years.
+/// The start of all HLS timelines: 2026-01-01 as Unix time. The oldest players limit segment numbers to 31 bits, which
+/// lasts for 270 years from this date.
 const TIMELINE_BASE_S: u64 = 1_767_225_600;
-/// The shortest interruption that counts as off the air. Players' buffers last about this long.
+/// The shortest interruption after which a mount counts as off air. Players' buffers last about this long.
 const OFF_AIR_MIN: Duration = Duration::from_secs(15);
 
 /// Creates the segmenter for the frames that follow the log's end. A new timeline starts at the wall-clock time, so

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{ClaimError, Claims, HeldClaim, Urgency, claim, timeline};
 use crate::logs::{LiveMount, SourceHandle, Tail};
 
-/// How long a holder that lost its lease tries to claim the mount again. After its process was suspended, it must first
-/// reach the cluster and get a new lease. The source is not played meanwhile.
+/// How long a node keeps trying to claim a mount again after losing its lease. A node whose process was suspended needs
+/// this time to reach the cluster and get a new lease. The source's audio is not played in the meantime.
 const RECLAIM_TIMEOUT: Duration = Duration::from_secs(10);
 /// The initial and the maximum delay between attempts to claim the mount again.
 const RECLAIM_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
@@ -35,9 +35,9 @@ pub enum ClaimStatus {
 pub struct SenderProgress {
     /// The sender's id.
     pub sender: u64,
-    /// The number at which the sender would resume without this item.
+    /// The sequence number at which the sender would resume if this item were not written.
     pub before: u64,
-    /// The number at which the sender would resume after this item.
+    /// The sequence number at which the sender would resume after this item.
     pub after: u64,
 }
 
@@ -55,14 +55,15 @@ pub struct Writer {
     segmenter: Option<Segmenter>,
     /// The newest title. A title that arrives before the epoch begins is written when it begins.
     title: Option<Title>,
-    /// Whether the log's audio is in this writer's container.
+    /// Whether the audio already in the log has the same container format as this writer's audio.
     continues_stream: bool,
     is_joint_reported: bool,
     sender_progress: Option<SenderProgress>,
 }
 
 impl Writer {
-    /// Fetches the end of earlier epochs from other nodes. The new epoch starts with [`Writer::begin`].
+    /// Creates a writer, after fetching from other nodes the last frames of earlier epochs. Call [`Writer::begin`] to
+    /// start the new epoch.
     pub async fn start(
         claims: &Claims,
         live: &Arc<LiveMount>,
@@ -147,7 +148,8 @@ impl Writer {
         self.report_joint();
     }
 
-    /// Begins the epoch in mid-stream, at the position of `splicer`. No other source may have been on air in between.
+    /// Begins the epoch in the middle of a stream, continuing from the position of `splicer`. Call this only if no
+    /// other source has been on air since the splicer was last used.
     pub fn resume(&mut self, mut splicer: Splicer) {
         let is_merge = self.live.needs_merge();
         self.live.set_needs_merge(false);
@@ -215,7 +217,7 @@ impl Writer {
         }
     }
 
-    /// Continues the stream under another epoch, unless another source has the mount.
+    /// Claims the mount again and continues the stream under a new epoch, unless another source now holds the mount.
     ///
     /// # Errors
     /// Returns a description of why the stream cannot continue.
@@ -286,7 +288,7 @@ impl Writer {
             }
             SpliceKind::NewChain => {
                 metrics.splices_new_chain_total.inc();
-                tracing::warn!(%mount, epoch, "the stream restarts as a new chain: the source's codec or its settings have changed");
+                tracing::warn!(%mount, epoch, "starting a new logical stream because the source's codec or its settings changed");
             }
         }
     }

@@ -5,7 +5,8 @@
 use autoradio_proto::peer::{Frame, FrameBatch, FrameRun, Position};
 use tonic::Status;
 
-/// The maximum number of frames in one run. It keeps a run from making its receiver allocate unbounded memory.
+/// The maximum number of frames in one `FrameRun` message. The limit bounds the memory that the receiving node
+/// allocates.
 pub(super) const RUN_FRAMES_MAX: usize = 4_096;
 
 /// The encoder or decoder state of one subscription: the previous batch's epoch and that epoch's properties.
@@ -26,7 +27,7 @@ fn trimmed(values: impl Iterator<Item = u32>) -> Vec<u32> {
 }
 
 impl Compact {
-    /// Turns a batch's frames into a run, if their positions are consecutive.
+    /// Packs a batch's frames into one compact `FrameRun`, if their positions are consecutive.
     pub(super) fn pack(&mut self, mut batch: FrameBatch) -> FrameBatch {
         let frames = &batch.frames;
         let is_run = frames.windows(2).all(|pair| pair[0].epoch == pair[1].epoch && pair[0].seq + 1 == pair[1].seq);

@@ -127,7 +127,8 @@ fn is_refused(status: &tonic::Status) -> bool {
         .any(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
 }
 
-/// Asks all other nodes where their logs end. The request also ends the epoch of the `former` holder.
+/// Asks all other nodes where their logs end. The request also ends the epoch of `former`, the node that held the claim
+/// before.
 async fn find_longest(
     ctx: &Context,
     live: &LiveMount,
@@ -188,7 +189,7 @@ async fn head_with_retries(ctx: &Context, node: NodeId, request: &HeadRequest, l
     }
 }
 
-/// Whether this node's log ends before `end`, and is not fenced against the frame at `end`.
+/// Whether this node's log ends before `end`, and fencing still allows it to accept the frame at `end`.
 fn lacks(live: &LiveMount, end: Position) -> bool {
     // Ignore the default position, which is what an empty log reports.
     end != Position::default() && live.with_log(|log| log.newest() < Some(end) && log.fenced_below() <= end.epoch)

@@ -21,7 +21,7 @@ use tonic::{Code, Status};
 use super::{history, reconciler::millis, replicate};
 use crate::{audio_connections::ConnectionShare, context::Context, logs::LiveMount};
 
-/// The longest normal interval between a working source's frames, in addition to the duration of one frame.
+/// The longest normal gap between two frames of a working source, not counting the duration of the frame itself.
 const FRAME_INTERVAL_MAX: Duration = Duration::from_millis(400);
 /// A subscription is checked for a stall only after this long without frames.
 const STALL_MIN: Duration = Duration::from_millis(500);
@@ -85,7 +85,7 @@ pub(super) struct Pass<'a> {
     pub(super) claims_changed: bool,
     /// Whether a follower is waiting to retry an upstream that has just failed.
     pub(super) must_retry: bool,
-    /// For each upstream, the worst lag found in this pass's reviews.
+    /// For each upstream node, the largest replication lag found during this reconciler pass.
     pub(super) lag_ms: BTreeMap<NodeId, u32>,
 }
 
@@ -126,8 +126,8 @@ pub(super) struct Follower {
     is_contested: bool,
     /// This node's parent in the distribution tree, as last computed. `None` if the mount has no origin that is alive.
     parent: Option<NodeId>,
-    /// The end of the log when replication began, if the log was stale and unused then. No listener needs the frames
-    /// that directly follow this position.
+    /// The position at which the log ended when replication began. It is set only if the log was outdated and unused at
+    /// that time, so that no listener needs the frames directly after this position.
     stale_end: Option<Position>,
     /// When a subscription last failed.
     failed_ms: Option<u64>,
@@ -309,7 +309,7 @@ fn lag_ms(live: &LiveMount, copy: &CopyState<'_>, subscription: &Subscription) -
 }
 
 /// Whether a new claim has a lower priority than the source whose frames are still arriving. Such a claim comes from
-/// the other side of a partition, and the current source is about to take the mount back.
+/// the other side of a network partition, and the current source is about to reclaim the mount.
 fn will_be_contested(live: &LiveMount, followed: &Claim, new: &Claim) -> bool {
     let frame = live.player_buffer(None).frame;
     new.origin.priority < followed.origin.priority

@@ -11,14 +11,15 @@ use tokio::time::{Instant, timeout};
 
 use crate::{context::Context, logs::LiveMount};
 
-/// How long a subscriber waits for a merge epoch. That is enough time to claim the mount and fill one Ogg page.
+/// How long a subscriber with a diverged log waits for the merge epoch that reunites the logs. The timeout allows for
+/// claiming the mount and filling one Ogg page.
 const MERGE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Finds the position after which a subscriber is sent frames, and waits until this log has audio that the subscriber
-/// lacks.
+/// Finds the position from which to resume sending frames to a subscriber, and waits until this log has audio that the
+/// subscriber lacks.
 ///
-/// Normally the position is the subscriber's newest frame. If the subscriber has played other audio since the logs
-/// forked, this log's audio for that period is skipped.
+/// Normally sending resumes after the subscriber's newest frame. If the logs have diverged and the subscriber has since
+/// played other audio, this log's audio for that period is skipped.
 pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_lead_us: i64) -> Position {
     let (began, mut appends) = (Instant::now(), live.appends());
     let subscriber_lead_us = || subscriber_lead_us.saturating_sub(micros(began.elapsed()));
@@ -63,7 +64,7 @@ pub(super) fn tail_after(live: &LiveMount, after: Position, subscriber_lead_us: 
     })
 }
 
-/// The position from which `time` of audio remains until the end of the log. It is never earlier than `after`.
+/// The position that lies `time` before the end of the log, measured in play time. It is never earlier than `after`.
 fn skip_to_last(log: &MountLog, after: Position, time: Duration) -> Position {
     log.join_point(micros(time).unsigned_abs()).map_or(after, |point| point.first.before().max(after))
 }
@@ -78,7 +79,7 @@ async fn next_merge_point(live: &LiveMount, known: Option<Position>) -> Option<P
     }
 }
 
-/// Whether a batch that begins with `first` fails to continue the end of this log.
+/// Whether the log has forked: a batch that begins with `first` does not follow on from the log's last frame.
 pub(super) fn has_forked(log: &MountLog, start: &EpochStart, first: Position) -> bool {
     log.newest().is_some_and(|newest| newest.epoch < first.epoch && (first.seq > 0 || start.continues != Some(newest)))
 }
@@ -90,9 +91,9 @@ pub(super) fn has_other_headers(log: &MountLog, start: &EpochStart, needed: Opti
     !begins_chain && needed.position <= newest && log.header_for(newest).is_none_or(|own| own.data != needed.data)
 }
 
-/// Inserts silence when a partition heals, to bridge the gap between the end of this log and the `next` epoch. That
-/// epoch comes from across the partition, and begins at the playout lead `start_lead_us`. Only this node's listeners
-/// have the gap, so this node chooses an epoch for the silence.
+/// After a network partition ends, inserts silence to fill the gap between the end of this log and the `next` epoch.
+/// That epoch was created on the other side of the partition, and begins at the playout lead `start_lead_us`. The gap
+/// affects only this node's listeners, so this node chooses the epoch for the silence itself.
 pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart, start_lead_us: i64) -> Option<()> {
     let (view, name) = (ctx.view.now(), live.name());
     let mount =

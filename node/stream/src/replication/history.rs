@@ -21,11 +21,12 @@ use crate::{context::Context, logs::LiveMount};
 
 /// Maximum number of concurrent background fetches, so that they leave bandwidth for live audio.
 pub(super) const CONCURRENT_MAX: usize = 2;
-/// The timeout for fetching the older frames. By then, new live audio has pushed half of those frames out of the log.
+/// The timeout for fetching the older frames. After 20 s, new live audio has already pushed half of those frames out of
+/// the log.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Fetches the history from `node` whenever it is missing. Never returns.
+/// Fetches the older frames of the mount's log from `node` whenever they are missing. Never returns.
 pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, permits: &Semaphore) -> Status {
     loop {
         live.until_history_is_missing().await;
@@ -65,8 +66,8 @@ async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog
     Ok(older)
 }
 
-/// Appends the batch's frames before `end`. Returns whether the batch extended beyond `end`, as batches from earlier
-/// releases do.
+/// Appends the batch's frames that come before `end`. Returns whether the batch extended beyond `end`, which happens
+/// with batches from earlier releases.
 fn append(log: &mut MountLog, batch: FrameBatch, end: Position) -> Result<bool, autoradio_media::LogError> {
     let continues = batch.continues.map(position_from_wire);
     let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();

@@ -17,11 +17,11 @@ use crate::logs::{LiveMount, Subscriber};
 
 /// Bytes of audio per batch. Small enough that a subscriber on a slow link sees progress well within its stall timeout.
 const BATCH_BYTES: usize = 16 * 1024;
-/// A new copy receives a listener's burst plus this much audio. The margin is needed because a burst ends at the last
-/// chunk rather than at the last frame.
+/// A node that starts copying a log receives a listener's initial burst plus this much audio. The margin is needed
+/// because a burst ends at the last chunk rather than at the last frame.
 const BURST_MARGIN: Duration = Duration::from_secs(1);
-/// A backlog up to this length is sent in full, even if the subscriber allows skipping. After a skip, the subscriber
-/// would have to fetch its history again, which costs more.
+/// The longest backlog that is always sent in full, even if the subscriber allows frames to be skipped. Skipping would
+/// cost more than it saves, because the subscriber would then have to fetch the older frames again.
 const BACKLOG_MAX: Duration = Duration::from_secs(20);
 
 /// Produces the batches for one subscriber.
@@ -39,7 +39,8 @@ pub(super) struct Publisher {
 }
 
 impl Publisher {
-    /// Finds where the subscription starts. May wait for a merge epoch, or for this node to fetch its own older frames.
+    /// Finds the position at which the subscription starts. May wait until this node has fetched the older frames that
+    /// it lacks, or until the origin starts a merge epoch (an epoch that depends on no earlier frame).
     pub(super) async fn start(
         subscriber: Subscriber,
         request: &SubscribeRequest,
@@ -122,7 +123,8 @@ impl Publisher {
     }
 }
 
-/// The position one burst before the live edge; `None` if starting there would save too little to justify a skip.
+/// The position that is one burst length before the newest audio. `None` if starting there would skip too little audio
+/// to be worthwhile.
 async fn live_edge(
     live: &LiveMount,
     after: Option<Position>,

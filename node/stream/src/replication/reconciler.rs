@@ -17,9 +17,9 @@ use super::{
 };
 use crate::context::Context;
 
-/// How often each copy is checked against the tree and the other nodes' copies.
+/// How often each replicated mount log is checked against the distribution tree and against the other nodes' copies.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
-/// How often copies that receive nothing are checked.
+/// How often to check replicated logs that are receiving no frames.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Delay before a follower without an upstream retries.
 const RETRY_DELAY: Duration = Duration::from_millis(50);

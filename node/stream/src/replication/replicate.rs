@@ -1,8 +1,9 @@
-//! The receiving end of a subscription.
+//! The receiving end of a subscription to a mount's log.
 //!
-//! A log is ordered by position, so a subscriber can resume from its last position at any node. The end of an older
-//! epoch is never skipped: the new origin fetches it before starting, and it precedes the new epoch's frames in the
-//! upstream's log. Frames of an older epoch are rejected only once the first frame of a newer one has arrived.
+//! A log is ordered by position, so a subscriber can resume from its last position at any node. The final frames of an
+//! older epoch are never skipped. The new origin fetches them before it starts, so they precede the new epoch's frames
+//! in the upstream node's log. Frames of an older epoch are rejected only after the first frame of a newer epoch has
+//! arrived.
 
 use std::{sync::Arc, time::Duration};
 
@@ -43,8 +44,8 @@ pub(super) struct Feed {
 }
 
 impl Feed {
-    /// Subscribes at `node` to the frames after this node's newest. Reuses an open connection if there is one.
-    /// Unless `is_tail` is set, the upstream may skip to the live edge.
+    /// Subscribes to the log on `node`, starting after the newest frame that this node has. Reuses an open connection
+    /// if there is one. Unless `is_tail` is set, `node` may skip ahead to its newest frames.
     pub(super) async fn open(ctx: &Context, live: &LiveMount, node: NodeId, is_tail: bool) -> Result<Self, Status> {
         let client = ctx.logs.connections().open_client(node).map_or_else(|| ctx.peers.client_on(node, Lane::Data), Ok);
         let client = client.map_err(|error| Status::unavailable(error.to_string()))?;
@@ -142,7 +143,7 @@ pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatc
     }
     live.skip_backlog(settings.as_deref());
     if lost > 0 {
-        tracing::warn!(mount = %live.name(), lost, "skipped frames that no node has any more");
+        tracing::warn!(mount = %live.name(), lost, "skipped frames that are no longer available on any node");
         ctx.metrics.frames_lost_total.inc_by(lost);
     }
     match appended {

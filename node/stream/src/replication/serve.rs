@@ -22,7 +22,7 @@ use crate::{
     logs::{LiveMount, SourceState, Subscriber},
 };
 
-/// The replication service of this node. It also makes an origin's queries to other nodes.
+/// This node's replication service. It also sends the queries that this node makes to other nodes as a mount's origin.
 #[derive(Clone)]
 pub struct Replication {
     ctx: Context,

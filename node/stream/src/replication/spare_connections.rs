@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// A node gets a spare connection only if its round trip is at least this long. Connecting to a nearer node takes less
-/// than 100 ms.
+/// A spare connection is kept only to nodes whose round-trip time is at least this long. Connecting to a nearer node
+/// takes less than 100 ms.
 const ROUND_TRIP_MIN: Duration = Duration::from_millis(25);
 /// Interval and timeout of the request that checks each connection. The check also reopens lost connections.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);

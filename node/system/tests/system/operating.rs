@@ -113,7 +113,7 @@ fn doctor_prints_a_working_delegation_and_detects_a_firewall() {
     doctor("delegation", "ok", "resolves to 10.77.0.");
     doctor("ports", "ok", "All 8 public ports");
     doctor("icecast", "ok", "host1, host2: Icecast 2.");
-    doctor("certificates", "ok", "the certificate for other nodes is valid");
+    doctor("certificates", "ok", "the peer TLS certificate is valid");
     cluster.testbed.script(&["close", "2", "80"]);
     doctor("ports", "problem", "Port 80/tcp of host2 (10.77.0.2) is not reachable from host1");
 }

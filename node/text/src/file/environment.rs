@@ -6,12 +6,13 @@ use super::{Line, LineError, TextFile, is_blank, trim};
 const DOUBLE_QUOTES: [char; 6] = ['“', '”', '„', '«', '»', '"'];
 const SINGLE_QUOTES: [char; 4] = ['‘', '’', '‚', '\''];
 
-/// Where a quote character starts a quoted string.
+/// The positions in a value at which a quote character starts a quoted string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Quotes {
-    /// Anywhere in a value, as in a shell.
+    /// A quote character starts a quoted string anywhere in a value, as in a shell.
     Anywhere,
-    /// Only before any unquoted text, as in systemd. A password such as `it's` then needs no quoting.
+    /// Quotes are recognized only before any unquoted text, as in systemd. A password such as `it's` therefore needs no
+    /// quoting.
     AtStart,
 }
 
@@ -98,7 +99,8 @@ struct Scanned {
     has_comment: bool,
 }
 
-/// Reads the text after `=`. `is_lenient` enables comments, typographic quotes and the trimming of no-break spaces.
+/// Parses the text after `=`. If `is_lenient` is set, comments and typographic quotes are recognized, and no-break
+/// spaces are trimmed.
 fn scan(text: &str, quotes: Quotes, is_lenient: bool) -> Scanned {
     let (mut value, mut chars) = (String::with_capacity(text.len()), text.chars());
     // `kept` is the length of the value without its unquoted trailing blanks.
@@ -130,7 +132,7 @@ fn scan(text: &str, quotes: Quotes, is_lenient: bool) -> Scanned {
     Scanned { value, is_open, has_comment }
 }
 
-/// The characters that end a string that starts with `opening`, if that is a quote.
+/// If `opening` is a quote character, returns the characters that can close the quoted string.
 fn closing_quotes(opening: char, allow_typographic: bool) -> Option<&'static [char]> {
     match opening {
         '"' => Some(&['"']),

@@ -5,8 +5,8 @@
 
 use super::{LineError, TextFile, trim};
 
-/// The possible readings of a password, such as with and without trailing spaces, most likely first. There is at least
-/// one reading, and no reading is empty.
+/// The possible interpretations of a password's text, such as with and without trailing spaces, most likely first.
+/// There is at least one, and none is empty.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Password {
     likely: String,
@@ -20,7 +20,8 @@ impl std::fmt::Debug for Password {
 }
 
 impl Password {
-    /// Keeps the distinct readings that are not empty. Returns `None` if there are none.
+    /// Builds a password from the possible interpretations of its text, ignoring empty and duplicate ones. Returns
+    /// `None` if none remain.
     pub fn from_readings<'a>(readings: impl IntoIterator<Item = &'a str>) -> Option<Self> {
         let mut readings = readings.into_iter().filter(|reading| !reading.is_empty());
         let mut password = Self { likely: readings.next()?.to_owned(), others: Vec::new() };
@@ -55,25 +56,25 @@ impl Password {
         })
     }
 
-    /// The most likely reading. Use it to set a new password.
+    /// The most likely interpretation of the password text. Use this value when setting a new password.
     #[must_use]
     pub fn likely(&self) -> &str {
         &self.likely
     }
 
-    /// The readings to try if the server rejects the [likely](Self::likely) one.
+    /// Other interpretations of the password text, to try if the server rejects the [likely](Self::likely) one.
     #[must_use]
     pub fn others(&self) -> &[String] {
         &self.others
     }
 
-    /// All readings, most likely first.
+    /// All possible interpretations of the password's text, most likely first.
     pub fn readings(&self) -> impl Iterator<Item = &str> {
         std::iter::once(&self.likely).chain(&self.others).map(String::as_str)
     }
 }
 
-/// Removes a pair of quotes, which `echo "PASSWORD" >FILE` writes on Windows.
+/// Removes the enclosing quotes that `echo "PASSWORD" >FILE` writes on Windows.
 fn unquoted(text: &str) -> &str {
     let pairs = [('"', '"'), ('\'', '\''), ('“', '”'), ('„', '“'), ('‘', '’')];
     pairs.into_iter().find_map(|(opening, closing)| text.strip_prefix(opening)?.strip_suffix(closing)).unwrap_or(text)

@@ -27,7 +27,8 @@ pub fn normalize(bytes: &[u8]) -> Vec<u8> {
     lines.collect::<String>().replace(|c: char| c != '\n' && is_blank(c), " ").into_bytes()
 }
 
-/// Explains why a parser rejected the output of [`normalize`]. Returns `None` if the layout has no mistake.
+/// Explains why a parser rejected the output of [`normalize`]. Returns `None` if it finds no mistake in the file's
+/// layout.
 #[must_use]
 pub fn mistake(bytes: &[u8]) -> Option<LineError> {
     // Detect the binary DER format, which starts with the tag of a sequence and a long-form length.
@@ -48,7 +49,9 @@ pub fn mistake(bytes: &[u8]) -> Option<LineError> {
                 Part::End(_) => unended = None,
                 // The error does not quote the text, because it may be part of a private key.
                 Part::Text(text) if unended.is_some() && !text.chars().all(is_base64) => {
-                    return Some(line.error("only Base64 text may be between BEGIN and END; copy the file again"));
+                    return Some(
+                        line.error("only Base64 text is allowed between the BEGIN and END lines; copy the file again"),
+                    );
                 }
                 Part::Text(_) => {}
             }
@@ -57,7 +60,8 @@ pub fn mistake(bytes: &[u8]) -> Option<LineError> {
     unended
 }
 
-/// Splits a line at its markers. `cat` joins an END and a BEGIN marker if a file lacks its final newline.
+/// Splits a line at its PEM markers. An END and a BEGIN marker share a line when `cat` concatenates a file that lacks a
+/// final newline with the next file.
 fn parts(line: &str) -> Vec<Part<'_>> {
     let (mut all, mut rest) = (Vec::new(), trim(line));
     while !rest.is_empty() {

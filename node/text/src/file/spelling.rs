@@ -1,6 +1,7 @@
 //! Finds the name that a user probably meant.
 
-/// Names are compared up to this many characters, because a comparison takes quadratic time. No real name is as long.
+/// Only this many characters of a name are compared, because a comparison takes quadratic time. All valid names are
+/// shorter.
 const COMPARED_CHARS_MAX: usize = 80;
 
 /// The known name that is most similar to a given one.
@@ -8,7 +9,7 @@ const COMPARED_CHARS_MAX: usize = 80;
 pub struct Nearest<'a> {
     /// The known name.
     pub name: &'a str,
-    /// Whether the given name is close enough to be a misspelling of it.
+    /// Whether the given name is similar enough to `name` to be a misspelling.
     pub is_close: bool,
 }
 

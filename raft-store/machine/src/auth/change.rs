@@ -9,7 +9,7 @@ use crate::LogIndex;
 
 /// Maximum number of users, and of roles. etcd has no limit.
 const ENTRIES_MAX: usize = 10_000;
-/// Maximum roles per user. Every permission check visits each of them.
+/// Maximum roles per user. Every permission check iterates over all of the user's roles.
 const USER_ROLES_MAX: usize = 100;
 /// Maximum permissions per role. Every change of a role rebuilds its ranges.
 const PERMISSIONS_MAX: usize = 10_000;

@@ -8,7 +8,7 @@ use crate::{
     span::Span,
 };
 
-/// An operation to authorize, other than a command.
+/// An operation that needs authorization but is not a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access<'a> {
     /// An operation that any authenticated user may perform.

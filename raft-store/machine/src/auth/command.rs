@@ -59,7 +59,7 @@ pub struct Caller {
 /// A command together with its caller. It is applied only if the caller has permission.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttributedCommand {
-    /// The origin of the request.
+    /// The client that sent the request.
     pub caller: Caller,
     /// The command to apply. It must not be another [`Command::As`].
     #[serde(deserialize_with = "crate::codec::nested")]
@@ -180,7 +180,8 @@ pub enum AuthCommand {
     },
     /// Remove idle tokens, unless they have been used in the meantime.
     TokensExpired {
-        /// Each token's hash, and its [`crate::AuthToken::touched`] when it was found idle.
+        /// Each token's hash, and the value of its [`crate::AuthToken::touched`] field at the time when the token was
+        /// found idle.
         tokens: Vec<(TokenHash, u64)>,
     },
     /// Apply several changes atomically. Cannot be nested.

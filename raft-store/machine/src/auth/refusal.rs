@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// An auth error. Each variant's comment gives its gRPC status code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum AuthRefusal {
-    /// FAILED_PRECONDITION
+    /// The user `root` does not exist (FAILED_PRECONDITION).
     #[error("etcdserver: root user does not exist")]
     NoRootUser,
     /// FAILED_PRECONDITION
@@ -14,31 +14,31 @@ pub enum AuthRefusal {
     /// FAILED_PRECONDITION
     #[error("etcdserver: user name already exists")]
     UserExists,
-    /// INVALID_ARGUMENT; also returned for a request without credentials.
+    /// The user name is empty, or the request has no credentials. The gRPC code is INVALID_ARGUMENT.
     #[error("etcdserver: user name is empty")]
     UserEmpty,
-    /// FAILED_PRECONDITION
+    /// Maps to gRPC `FAILED_PRECONDITION`.
     #[error("etcdserver: user name not found")]
     UserNotFound,
-    /// FAILED_PRECONDITION
+    /// The role already exists. The gRPC code is FAILED_PRECONDITION.
     #[error("etcdserver: role name already exists")]
     RoleExists,
-    /// FAILED_PRECONDITION
+    /// The role does not exist. The gRPC code is FAILED_PRECONDITION.
     #[error("etcdserver: role name not found")]
     RoleNotFound,
-    /// INVALID_ARGUMENT
+    /// The role name is empty. The gRPC code is INVALID_ARGUMENT.
     #[error("etcdserver: role name is empty")]
     RoleEmpty,
-    /// INVALID_ARGUMENT
+    /// Authentication failed. The gRPC code is INVALID_ARGUMENT.
     #[error("etcdserver: authentication failed, invalid user ID or password")]
     Failed,
-    /// INVALID_ARGUMENT
+    /// Maps to gRPC `INVALID_ARGUMENT`.
     #[error("etcdserver: permission not given")]
     PermissionNotGiven,
     /// PERMISSION_DENIED
     #[error("etcdserver: permission denied")]
     Denied,
-    /// FAILED_PRECONDITION
+    /// The user does not have this role. The gRPC code is FAILED_PRECONDITION.
     #[error("etcdserver: role is not granted to the user")]
     RoleNotGranted,
     /// FAILED_PRECONDITION
@@ -47,30 +47,30 @@ pub enum AuthRefusal {
     /// FAILED_PRECONDITION
     #[error("etcdserver: authentication is not enabled")]
     NotEnabled,
-    /// UNAUTHENTICATED
+    /// The auth token is not valid (gRPC status `UNAUTHENTICATED`).
     #[error("etcdserver: invalid auth token")]
     InvalidToken,
     /// INVALID_ARGUMENT
     #[error("etcdserver: invalid auth management")]
     InvalidManagement,
-    /// INVALID_ARGUMENT; the request must be authorized again at the current auth revision.
+    /// The request must be authorized again at the current auth revision (gRPC status `INVALID_ARGUMENT`).
     #[error("etcdserver: revision of auth store is old")]
     OldRevision,
     /// RESOURCE_EXHAUSTED; not in etcd.
     #[error("the limit of {max} {what} has been reached; delete some first")]
     Full {
-        /// The limited resource, in the plural.
+        /// The plural name of the resource whose limit was reached.
         what: String,
         /// The limit that was reached.
         max: u64,
     },
-    /// INVALID_ARGUMENT; not in etcd, which accepts names of any length.
+    /// INVALID_ARGUMENT. etcd has no such error, because it accepts names of any length.
     #[error("a user or role name must be at most {max} bytes long")]
     NameTooLong {
         /// The maximum length in bytes.
         max: u64,
     },
-    /// UNKNOWN, as etcd sends it.
+    /// Maps to gRPC `UNKNOWN`, as in etcd.
     #[error("auth: authentication failed, password was given for no password user")]
     NoPasswordUser,
 }

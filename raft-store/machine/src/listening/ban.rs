@@ -32,7 +32,7 @@ pub enum BanTarget {
     /// A network whose host bits are zero. A single address is a /32 or /128 network. IPv4-mapped addresses are stored
     /// as IPv4.
     Network(IpNet),
-    /// Every user agent that contains this text, whatever its ASCII case. The text is in ASCII lower case.
+    /// Matches every user agent that contains this text, ignoring ASCII case. The text is stored in lower case.
     UserAgent(Arc<str>),
 }
 

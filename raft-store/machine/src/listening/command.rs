@@ -27,15 +27,16 @@ pub struct ListWrite {
     mount: Option<MountName>,
     /// The revision of the catalog on which the change is based.
     read_revision: Revision,
-    /// The new values, by the part of their key after the list's prefix. `None` deletes the entry.
+    /// The new values, keyed by their store key without the list's prefix. `None` deletes the entry.
     entries: BTreeMap<String, Option<Bytes>>,
 }
 
 impl ListWrite {
-    /// Maximum number of entries. The largest such command has about 1.5 MB, which fits into one log entry.
+    /// Maximum number of entries in one command. The largest such command is about 1.5 MB, which fits into one log
+    /// entry.
     pub const ENTRIES_MAX: usize = 2_000;
 
-    /// A change of a mount's accounts. `None` deletes an account.
+    /// Builds a write that changes a mount's listener accounts. An entry of `None` deletes that account.
     #[must_use]
     pub fn accounts<'a>(
         mount: &MountName,
@@ -63,7 +64,7 @@ impl ListWrite {
         self.entries.iter().map(move |(name, value)| (Bytes::from(format!("{prefix}{name}")), value.as_ref()))
     }
 
-    /// The most bytes that the command can add to the store.
+    /// The maximum number of bytes that the command can add to the store.
     pub(crate) fn cost(&self) -> u64 {
         self.writes().filter_map(|(key, value)| Some(VERSION_BYTES + (key.len() + value?.len()) as u64)).sum()
     }
@@ -91,7 +92,7 @@ impl Machine {
     }
 
     /// Checks the entries and the limits on the number of accounts and bans. The check runs before the command is
-    /// proposed, so concurrent commands can together exceed a limit by the entries that they add.
+    /// proposed, so concurrent commands can each pass it and together exceed a limit.
     pub(crate) fn check_list_write(&self, write: &ListWrite) -> Result<(), Refusal> {
         self.require_level(Level::FIFTH)?;
         let (mut new, mut new_user_agents) = (0, 0);

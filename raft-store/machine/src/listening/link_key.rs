@@ -29,13 +29,13 @@ impl LinkKey {
         Self::parse(&String::from_utf8_lossy(value))
     }
 
-    /// The secret as text, as a station's website uses it.
+    /// The secret as text, in the form that a station's website uses to sign links.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The signing key: the bytes of the text.
+    /// The signing key, which is the secret's text as bytes.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         self.0.as_bytes()

@@ -1,9 +1,10 @@
-//! The rights needed to change a mount at [`crate::Level::FIFTH`] and above. `apply` checks these rights and must
-//! decide the same on every node, so the set of fields read here must never change.
+//! The permissions needed to change a mount at [`crate::Level::FIFTH`] and above. `apply` checks these permissions and
+//! must reach the same result on every node, so the set of fields read here must never change.
 //!
-//! A transcoding mount inherits the listener rules of its source, and a variant is only a link to the other mount. A
-//! fallback, however, plays under the rules of the mount that falls back to it. Using a protected mount as a fallback
-//! therefore needs read access to the protected mount, even if it is reached only through other mounts.
+//! A transcoding mount inherits the listener rules of its source, and a variant is only a link to the other mount.
+//! Neither bypasses any rules. A fallback, however, is played under the listener rules of the mount that uses it. Using
+//! a protected mount as a fallback therefore needs read access to the protected mount, even if it is reached only
+//! through other mounts.
 
 use std::collections::BTreeSet;
 
@@ -44,7 +45,7 @@ impl GuardedSettings {
         self.rules != ListenerRules::default()
     }
 
-    /// Whether this mount may admit listeners whom `before` rejected.
+    /// Whether these settings may admit listeners that the settings in `before` rejected.
     fn may_be_looser_than(&self, before: &Self) -> bool {
         (before.is_protected() && self.rules != before.rules)
             || (before.transcode.is_some() && self.transcode != before.transcode)

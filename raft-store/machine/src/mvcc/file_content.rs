@@ -34,7 +34,7 @@ impl Mvcc {
         }
     }
 
-    /// Whether any chunk exists, or was deleted since the last compaction.
+    /// Whether any file chunk exists, or any was deleted since the last compaction.
     pub(crate) fn has_chunks(&self) -> bool {
         let first = Bytes::from_static(CHUNKS.as_bytes());
         [&self.live, &self.tombstones]

@@ -22,7 +22,7 @@ pub(crate) struct Version<V = Value> {
 }
 
 impl<V> Version<V> {
-    /// The same metadata with another value.
+    /// Returns a copy of this version with the same metadata and a different value.
     pub(crate) fn with<W>(&self, value: Option<W>) -> Version<W> {
         let Self { mod_revision, sub, create_revision, version, lease, .. } = *self;
         Version { mod_revision, sub, create_revision, version, lease, value }
@@ -34,8 +34,8 @@ impl<V> Version<V> {
 pub(crate) struct Pair<'a> {
     pub(crate) key: &'a Bytes,
     pub(crate) version: &'a Version,
-    /// The value, or empty for a file chunk, whose content may be on disk. Code that handles clients' keys must use
-    /// `whole_value`.
+    /// The value. It is empty for a chunk of an uploaded file, because that content may be stored on disk. Code that
+    /// handles clients' keys must use `whole_value` instead.
     pub(crate) value: &'a Bytes,
     pub(crate) whole_value: &'a Value,
 }
@@ -51,12 +51,12 @@ impl<'a> Pair<'a> {
         Some(Self { key, version, value, whole_value })
     }
 
-    /// The pair without file content.
+    /// Returns the key-value pair, leaving out any file content.
     pub(crate) fn to_kv(self) -> KeyValue {
         self.with_value(self.value.clone())
     }
 
-    /// The pair with its whole value, charged to the budget of a response.
+    /// Returns the key-value pair with its complete value, and deducts its size from the response's `budget`.
     pub(crate) fn to_response(self, budget: &mut Budget) -> Result<KeyValue, Refusal> {
         let value = self.whole_value.load()?;
         budget.charge_response(self.key, &value)?;

@@ -41,8 +41,8 @@ pub struct CountingNodes {
 }
 
 impl CountingNodes {
-    /// Selects the nodes that are alive. Each node's weight is its `--max-clients`, because a counted listener uses one
-    /// of those slots.
+    /// Selects the nodes that are alive. Each node is weighted by its `--max-clients`, because every HLS listener that
+    /// a node counts takes one of its listener slots.
     #[must_use]
     pub fn of(view: &ClusterView) -> Self {
         let load = |id: &NodeId| view.loads.get(id).map(|report| &report.load);
@@ -74,7 +74,7 @@ impl CountingNodes {
 pub struct FetchCounts(VecDeque<(u64, u64)>);
 
 impl FetchCounts {
-    /// Records a fetch and returns the zero-based index of the listener that made it.
+    /// Records that `segment` was fetched, and returns the zero-based index of the listener that fetched it.
     pub fn record(&mut self, segment: u64) -> u64 {
         if let Some((_, index)) = self.0.iter_mut().find(|(known, _)| *known == segment) {
             *index = (*index + 1).min((1 << INDEX_BITS) - 1);

@@ -3,7 +3,8 @@
 
 use autoradio_machine::{Catalog, Codec, Mount, MountName, Transcode};
 
-/// The bit rate of an AAC sibling. AAC at this rate sounds at least as good as a typical MP3 stream.
+/// The bit rate of the AAC copy that `--hls-aac` creates. AAC at this rate sounds at least as good as a typical MP3
+/// stream.
 const KBIT_PER_S: u32 = 128;
 /// No password matches this hash, so only the transcoder can publish to a sibling.
 const NO_PASSWORD: &str = "$pbkdf2-sha256$none";
@@ -12,8 +13,8 @@ fn sibling_name(mount: &MountName) -> Result<MountName, String> {
     MountName::parse(&format!("{mount}.aac")).map_err(|why| format!("the name of the mount's AAC sibling {why}"))
 }
 
-/// Whether the cluster created this mount as an AAC sibling. A sibling is deleted when its source mount no longer has
-/// `--hls-aac`.
+/// Whether this mount is a "sibling": an AAC copy of another mount, which the cluster created for `--hls-aac`. A
+/// sibling is deleted when its source mount no longer has that option.
 #[must_use]
 pub fn is_sibling(mount: &Mount) -> bool {
     mount.password_hash == NO_PASSWORD
@@ -23,9 +24,11 @@ fn is_aac_of(other: &Mount, mount: &MountName) -> bool {
     other.transcode.as_ref().is_some_and(|transcode| transcode.source == *mount && transcode.codec == Codec::Aac)
 }
 
-/// The mount whose segments appear in `mount`'s playlist: its AAC sibling if it has one, else the mount itself.
+/// The mount whose segments appear in `mount`'s playlist: its AAC sibling (the transcoded mount `PATH.aac`) if there is
+/// one, otherwise `mount` itself.
 ///
-/// A sibling with listener rules of its own is not used, because a request for `mount` does not pass those rules.
+/// A sibling that has its own listener rules is not used, because requests for `mount` are not checked against those
+/// rules.
 #[must_use]
 pub fn segment_source(catalog: &Catalog, mount: &MountName) -> MountName {
     let wanted = catalog.mounts.get(mount).filter(|mount| mount.hls_aac);
@@ -68,16 +71,17 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), S
     }
 }
 
-/// A change that brings the AAC siblings in line with the mounts' `--hls-aac` settings.
+/// A change that makes the AAC siblings (mounts that serve an AAC copy for HLS) match the mounts' `--hls-aac` settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SiblingChange {
-    /// Create a missing sibling with these settings.
+    /// Create a missing AAC sibling mount with these settings.
     Create(MountName, Box<Mount>),
     /// Delete a sibling that is no longer needed.
     Delete(MountName),
 }
 
-/// All sibling changes that the catalog currently needs.
+/// Returns the AAC siblings (mounts that serve an AAC copy for HLS) that must be created or deleted to match the
+/// catalog.
 #[must_use]
 pub fn sibling_changes(catalog: &Catalog) -> Vec<SiblingChange> {
     let change = |(name, mount): (&MountName, &std::sync::Arc<Mount>)| {

@@ -17,8 +17,8 @@ use super::{SERVER_ID, Station};
 /// Field names and values, in Icecast's order.
 pub(super) type Fields = BTreeMap<&'static str, Value>;
 
-/// The entries of `ice-audio-info` that become fields. Icecast copies any entry, which lets a source overwrite fields
-/// such as `listeners`.
+/// The entries of `ice-audio-info` that are copied into the mount's fields. Icecast copies all entries, so there a
+/// source can overwrite fields such as `listeners`.
 const AUDIO_INFO_FIELDS: [&str; 5] = ["ice-bitrate", "ice-channels", "ice-quality", "ice-samplerate", "quality"];
 
 /// The server details shown in the statistics.

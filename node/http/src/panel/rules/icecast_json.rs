@@ -28,7 +28,7 @@ pub struct IcecastStatus {
 }
 
 impl IcecastStatus {
-    /// Renders the parts from a cluster view.
+    /// Renders the parts of Icecast's JSON status page from a cluster view.
     #[must_use]
     pub fn of(view: &ClusterView) -> Self {
         let (logs, server) = (LogHolders::of(view), Server::of(view, "http", HOST));
@@ -48,8 +48,9 @@ impl IcecastStatus {
         Self { server: open_object, sources: stations.map(source).collect() }
     }
 
-    /// The page for a request to `host`, which may include a port. `host` is not escaped, so the caller must have
-    /// validated it. As in Icecast, `source` is an object for one mount, an array for several, and absent for none.
+    /// Renders the page for a request to `host`, which may include a port. The caller must have validated `host`,
+    /// because it is not escaped. As in Icecast, the JSON field `source` is an object if there is one mount, an array
+    /// if there are several, and absent if there are none.
     #[must_use]
     pub fn page(&self, scheme: &str, host: &str, mount: Option<&str>) -> String {
         let selected: Vec<&str> = match mount {

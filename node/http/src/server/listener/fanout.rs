@@ -88,7 +88,7 @@ async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>
             Ok(()) = sealed.changed() => table.send_due().await,
             Some(row) = waiting.recv() => table.insert(row),
             _ = poll_ticks.tick(), if !table.is_empty() => if let Err(error) = table.poll_sockets().await {
-                return tracing::error!(%error, "a shared poll loop cannot poll its listeners' sockets");
+                return tracing::error!(%error, "a task that sends audio to listeners failed to poll their sockets");
             },
             Ok(()) = orders.changed() => table.keep_all_where(|row| !row.has_order()).await,
             _ = liveness_ticks.tick() => table.drop_dead_rows().await,

@@ -15,8 +15,8 @@ use crate::context::Context;
 pub(crate) const RECONNECT_GRACE: Duration = Duration::from_secs(3);
 /// A source counts as stalled after sending nothing for this long. The value is Icecast's source timeout.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a new listener waits before it starts in a log that is receiving no frames from a remote origin. Within
-/// this time, the other nodes report their log positions, which show whether this node's log lags.
+/// How long a new listener waits before playback starts, if this node is receiving no frames from the mount's origin on
+/// another node. Within this time, the other nodes report their log positions, which show whether this node's log lags.
 const LAG_CHECK_DELAY: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -55,9 +55,9 @@ pub(crate) async fn is_on_air(ctx: &Context, mount: &MountName, settings: &Mount
     true
 }
 
-/// Whether the origin reports a stalled source, and this node has received no frame for a long time. A new listener
-/// would hear old audio and then nothing, and would not try its next URL. FLAC never counts as stalled, because a
-/// silent FLAC stream sends no frames either.
+/// Whether the origin reports a stalled source and this node has received no frame for a long time. A new listener
+/// would then hear old audio followed by nothing, and its player would not move on to the next URL. FLAC never counts
+/// as stalled, because a silent FLAC stream also sends no frames.
 fn is_stalled(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
     let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
     let at_origin = catalog.origins.get(mount).and_then(|claim| {
@@ -77,9 +77,9 @@ pub(crate) async fn until_current(ctx: &Context, live: &LiveMount) {
     }
 }
 
-/// Whether a listener that has waited for `waited` may start in this log. Returns false if the log is known to lag, or
-/// if its last source left long ago. If it is unclear whether the log lags, the log is accepted after a short wait,
-/// because the source may just be sending nothing.
+/// Whether this log is recent enough to start a listener that has waited for `waited`. Returns false if the log is
+/// known to lag, or if its last source left long ago. If it is unclear whether the log lags, the log is accepted after
+/// a short wait, because the source may just be idle.
 pub(crate) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> bool {
     if live.is_behind(&ctx.view.now()) {
         return false;
@@ -106,8 +106,8 @@ pub(crate) fn awaits_fallback(ctx: &Context, settings: &Mount, live: &LiveMount)
         && live.idle_for() < Some(hold_of(ctx, live.name()))
 }
 
-/// Whether the mount still has a source although no frame has arrived for the duration `silent`. Returns false after
-/// the source timeout, because an isolated node never learns that a source has left.
+/// Whether the mount still has a source, although no frame has arrived for the duration `silent`. Returns false once
+/// `silent` reaches the source timeout, because an isolated node never learns that a source has left.
 fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
     has_source(ctx, mount) && ctx.raft.catalog().mounts.get(mount).is_some_and(|mount| silent < source_timeout(mount))
 }

@@ -16,8 +16,9 @@ use tokio::time::sleep;
 
 use crate::context::Context;
 
-/// The maximum amount of intro audio that is sent ahead of real time. It equals the longest `--burst`. It also caps the
-/// default burst, whose minimum size in bytes lasts very long at low bit rates.
+/// The maximum amount of intro audio that is sent ahead of real time. It equals the longest allowed `--burst`. The
+/// limit also applies to the default burst, which has a minimum size in bytes and would otherwise be very long at low
+/// bit rates.
 const LEAD_MAX: Duration = Duration::from_secs(30);
 /// The longest wait for the next chunk. It takes effect only if the wall clock is set back.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -93,8 +94,8 @@ fn lead((min_us, min_bytes): (u64, usize), bitrate_bits_per_s: u64) -> Duration 
     Duration::from_micros(min_us.max(by_size_us)).clamp(Intro::CHUNK, LEAD_MAX)
 }
 
-/// When the next chunk is due, measured from the intro's start. At that time the player's buffer has room for the
-/// chunk.
+/// The time at which to send the next chunk, measured from the start of the intro. By then the player's buffer has room
+/// for the chunk.
 fn due(sent: Duration, lead: Duration) -> Duration {
     (sent + Intro::CHUNK).saturating_sub(lead)
 }

@@ -12,8 +12,8 @@ use autoradio_machine::MountName;
 use autoradio_placement::{ClusterView, eligibility::is_alive};
 use tokio::time::Instant;
 
-/// A listener who returns within this time counts as reconnecting. A player may play out its buffer, which holds at
-/// most 30 s, before it reconnects.
+/// A listener who returns within this time counts as reconnecting. Before it reconnects, a player may first play its
+/// buffered audio, which lasts at most 30 s.
 const RECONNECT_WINDOW: Duration = Duration::from_secs(30);
 /// A connection must last this long for its listener to be remembered. VLC and many apps open a stream once to inspect
 /// it, and again to play it.

@@ -27,11 +27,11 @@ pub(crate) struct Progress {
     unsent: Unsent,
     pub(crate) number: u64,
     pub(crate) chain: Chain,
-    /// The listener continues at the live position instead of the next chunk, after the intro if there is one.
+    /// Whether the listener continues at the live position instead of with the next chunk. Any intro plays first.
     pub(crate) rejoins: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) intro: Option<Box<IntroPlayback>>,
-    /// Continues the intro's timestamps in the live stream.
+    /// Rewrites the live stream's timestamps so that they continue from the end of the intro.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     retimer: Option<Box<Retimer>>,
     pub(crate) visit: RequestRecord,

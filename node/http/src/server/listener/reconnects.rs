@@ -10,13 +10,13 @@ use std::{collections::HashMap, net::IpAddr, time::Duration};
 use autoradio_machine::MountName;
 use tokio::time::Instant;
 
-/// How long a disconnected VLC is remembered. VLC reconnects only after playing its buffer, which holds a burst of at
-/// most 30 s.
+/// How long the node remembers that it disconnected a VLC player. VLC reconnects only after playing its buffer, which
+/// holds a burst of at most 30 s.
 const ENTRY_TTL: Duration = Duration::from_secs(40);
 /// The maximum number of remembered disconnects: five times the number of listeners that a node is designed for.
 const ENTRIES_MAX: usize = 100_000;
 
-/// The addresses at which a VLC was recently disconnected.
+/// The addresses of recently disconnected VLC players.
 #[derive(Default)]
 pub(crate) struct Reconnects {
     known: HashMap<(MountName, IpAddr), Disconnect>,
@@ -25,7 +25,8 @@ pub(crate) struct Reconnects {
 
 struct Disconnect {
     at: Instant,
-    /// The number of VLCs at this address that have started afresh and not yet sent their second request.
+    /// The number of VLC players at this address that have started a new playback and have not yet sent their second
+    /// request.
     fresh_starts: u32,
 }
 

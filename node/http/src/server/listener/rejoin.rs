@@ -26,8 +26,8 @@ impl Listener {
 }
 
 impl Progress {
-    /// Continues at a frame boundary at the live position. The player's buffer is normally full, so no burst is sent.
-    /// After an intro, a burst refills the buffer.
+    /// Resumes the listener at the live position, on a frame boundary. No burst is sent, because the player's buffer is
+    /// normally full. The exception is after an intro, when a burst refills the buffer.
     pub(super) async fn rejoin(
         &mut self,
         ctx: &Context,

@@ -1,4 +1,4 @@
-//! A listener in the steady state. It needs no task, timer or buffer.
+//! A listener in its steady state, in which it needs no task, timer or buffer of its own.
 
 use std::{io::IoSlice, net::TcpStream};
 
@@ -14,7 +14,7 @@ use crate::server::{socket::Socket, transport::Transport};
 /// After an intro, each Ogg page, WebM cluster or FLAC frame needs two or three.
 const SLICES_MAX: usize = 48;
 
-/// A listener that a fan-out loop serves. It never has a partly written chunk.
+/// A listener served by a fan-out loop, which writes to many listeners. The listener is always at a chunk boundary.
 pub(crate) struct Row {
     pub(crate) socket: TcpStream,
     pub(crate) listener: Box<Listener>,
@@ -58,8 +58,8 @@ impl Row {
         self.listener.attendance.as_ref().is_some_and(ListenerRegistration::has_command)
     }
 
-    /// Moves the listener from the fan-out loop to its own task. The task finds out what needs handling, such as a full
-    /// socket.
+    /// Moves the listener from the shared fan-out loop to its own task. That task detects and handles the cause, such
+    /// as a full socket buffer.
     pub(crate) fn into_task(self, delivery: &Delivery) {
         let (Self { socket, listener, request }, own) = (self, delivery.clone());
         let served = async move {

@@ -49,7 +49,7 @@ impl Table {
         self.rows.is_empty()
     }
 
-    /// Sends all newly sealed chunks to the rows.
+    /// Sends all newly completed chunks to the listeners in the table.
     pub(crate) async fn send_due(&mut self) {
         for id in self.groups.keys().copied().collect::<Vec<_>>() {
             while let Some((number, chunk)) = self.next_chunk(id).await {
@@ -58,8 +58,8 @@ impl Table {
         }
     }
 
-    /// Returns a group's next chunk and its number. If no more chunks will come, or the mount's hold time is about to
-    /// expire, moves the group's rows to tasks instead.
+    /// Returns the next chunk for a group of listeners, and the chunk's number. If no more chunks will come, or the
+    /// mount's hold time is about to expire, moves each of these listeners to its own task instead.
     async fn next_chunk(&mut self, id: ChunkFeedId) -> Option<(u64, Chunk)> {
         let cursor = &mut self.groups.get_mut(&id)?.cursor;
         let stays = match cursor.advance() {
@@ -76,7 +76,8 @@ impl Table {
         None
     }
 
-    /// Calls `is_usual` on each of these rows. A row for which it returns false moves to its own task.
+    /// Calls `is_usual` on each of these rows. If it returns false, the row's listener leaves the table and is served
+    /// by its own task.
     async fn keep_where(&mut self, keys: Vec<usize>, mut is_usual: impl FnMut(&mut Row) -> bool) {
         for key in keys {
             if !is_usual(&mut self.rows[key]) {
@@ -89,12 +90,14 @@ impl Table {
         }
     }
 
-    /// Calls `is_usual` on every row. A row for which it returns false moves to its own task.
+    /// Calls `is_usual` on every listener in the table. Listeners for which it returns false are moved to their own
+    /// tasks.
     pub(crate) async fn keep_all_where(&mut self, is_usual: impl FnMut(&mut Row) -> bool) {
         self.keep_where(self.rows.iter().map(|(key, _)| key).collect(), is_usual).await;
     }
 
-    /// Moves each listener whose socket is readable, which usually means closed, to its own task.
+    /// Moves each listener whose socket is readable to its own task. A readable socket usually means that the listener
+    /// has closed the connection.
     pub(crate) async fn poll_sockets(&mut self) -> io::Result<()> {
         let mut events = Events::with_capacity(ROWS_PER_YIELD);
         loop {
@@ -109,7 +112,7 @@ impl Table {
         }
     }
 
-    /// Disconnects the rows whose hosts have stopped responding.
+    /// Disconnects the listeners whose hosts have stopped responding.
     pub(crate) async fn drop_dead_rows(&mut self) {
         for key in 0..self.rows.capacity() {
             if key % ROWS_PER_YIELD == 0 {
@@ -122,7 +125,8 @@ impl Table {
         }
     }
 
-    /// Adds a row, or returns it to a task if it missed a chunk or a command while it was queued.
+    /// Adds a listener to the table. If the listener missed a chunk or a command while it was queued, it is moved back
+    /// to its own task instead.
     pub(crate) fn insert(&mut self, row: Row) {
         let (listening, number) = (&row.listener.listening, row.listener.progress.number);
         let (id, key) = (listening.feed_id(), self.rows.vacant_key());

@@ -36,8 +36,8 @@ const EXTRA_INPUT_BYTES_MAX: usize = 16 * 1024;
 /// listeners waits meanwhile.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// Serves a listener until it disconnects or moves to a fan-out loop. `is_usual` is false for a listener that has just
-/// left a fan-out loop. Such a listener stays in this task for at least one chunk.
+/// Serves a listener until it disconnects or moves to a fan-out loop. Pass false for `is_usual` if the listener has
+/// just left a fan-out loop. The listener then stays in this task for at least one chunk.
 pub(crate) async fn serve(
     delivery: Delivery,
     mut stream: Transport,
@@ -153,8 +153,8 @@ impl Listener {
     }
 }
 
-/// Waits for the chunk after `number`, for as long as `held` allows. Returns `None` if that chunk has already been
-/// evicted from the buffer.
+/// Waits for the chunk that follows chunk `number`. `held` decides how long to keep waiting. Returns `None` if the
+/// wanted chunk has already been evicted from the buffer.
 async fn next(
     stream: &mut Transport,
     listening: &mut ListenerHandle,

@@ -5,7 +5,7 @@ use std::{collections::VecDeque, io::IoSlice};
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
-/// Non-empty slices, in order. A handover saves them as one byte string.
+/// The unsent part of a listener's chunk, as a sequence of non-empty slices. A handover saves them as one byte string.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(from = "Bytes", into = "Bytes")]
 pub(crate) struct Unsent(VecDeque<Bytes>);

@@ -1,4 +1,4 @@
-//! Converts between the heads of HTTP/2 and the server's own request and response types.
+//! Converts between HTTP/2 headers and the server's own request and response types.
 
 use std::io;
 

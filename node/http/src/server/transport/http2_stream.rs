@@ -15,8 +15,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 pub(crate) struct Http2Stream {
     /// The unread part of the latest DATA frame.
     unread: Bytes,
-    /// The request body, or `None` if the request has none. A client without a body counts as connected until it resets
-    /// the stream, so reads must not report the end of the input before then.
+    /// The request body, or `None` if the request has none. A client that sends no body counts as connected until it
+    /// resets the HTTP/2 stream, so reads must not report end-of-file before that reset.
     body: Option<RecvStream>,
     response: ResponseState,
 }

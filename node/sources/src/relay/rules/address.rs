@@ -47,7 +47,8 @@ pub fn check_destination(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<()
     check_host(catalog, host)
 }
 
-/// Rejects a relay whose URL is forbidden without a DNS lookup. Resolved addresses are checked when the relay connects.
+/// Checks a relay's URLs as far as possible without a DNS lookup, and rejects forbidden ones. Resolved addresses are
+/// checked when the relay connects.
 ///
 /// # Errors
 /// A URL is invalid or forbidden. The message gives the reason and the fix.
@@ -75,7 +76,7 @@ fn check_address(catalog: &Catalog, ip: IpAddr) -> Result<(), String> {
         let urls = member.peer_urls.iter().chain(&member.client_urls);
         member.public.ips.iter().any(|own| own.to_canonical() == ip) || urls.map(|url| url_host(url)).any(is_ours)
     });
-    own.map_or(Ok(()), |member| Err(format!("{ip} is {}, a node of this cluster; {HINT}", member.name)))
+    own.map_or(Ok(()), |member| Err(format!("{ip} is the address of {}, a node of this cluster; {HINT}", member.name)))
 }
 
 /// Rejects `localhost` and the names of cluster members.

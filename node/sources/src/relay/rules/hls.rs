@@ -7,8 +7,8 @@ use super::playlist::join;
 /// A live stream is joined this many segments before its end (RFC 8216 §6.3.3), so that the next segment arrives in
 /// time.
 const FROM_END: usize = 3;
-/// A takeover starts this many segments before the end, because the playlist may have advanced by one. Audio that was
-/// already played is dropped.
+/// A node that takes over a relay starts this many segments before the end of the playlist, because the playlist may
+/// have advanced by one segment. Audio that was already played is dropped.
 const FROM_END_RESUMING: usize = 4;
 /// The maximum number of segments kept from a playlist. Some playlists list a whole day.
 const SEGMENTS_MAX: usize = 64;
@@ -35,7 +35,7 @@ pub struct MediaPlaylist {
     pub is_ended: bool,
 }
 
-/// An attribute of a tag: `BANDWIDTH` of `#EXT-X-STREAM-INF:CODECS="a,b",BANDWIDTH=64000`.
+/// Returns the value of a tag's attribute, such as `BANDWIDTH` in `#EXT-X-STREAM-INF:CODECS="a,b",BANDWIDTH=64000`.
 fn attribute<'a>(line: &'a str, name: &str) -> Option<&'a str> {
     let mut rest = line.split_once(':')?.1;
     while let Some((found, value)) = rest.split_once('=') {

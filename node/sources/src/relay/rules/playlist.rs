@@ -5,8 +5,8 @@ use url::Url;
 
 use super::hls::{self, MediaPlaylist};
 
-/// The maximum number of URLs taken from a playlist. Stations list only a few servers, and a relay tries no more in one
-/// round.
+/// The maximum number of URLs taken from a playlist. Stations list only a few servers, and a relay tries at most this
+/// many in one round.
 const URLS_MAX: usize = 8;
 
 /// The contents of a playlist.

@@ -25,7 +25,8 @@ pub(super) struct CopyStatus {
     is_leftover: AtomicBool,
 }
 
-/// The state of the history: the frames before the live edge at which replication started.
+/// Whether this node has fetched the log's history, that is, the frames older than the position at which replication
+/// started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum History {
     /// The history has been fetched, or is unavailable.
@@ -75,7 +76,7 @@ impl LiveMount {
         self.copying.is_leftover.store(is_leftover, Ordering::Relaxed);
     }
 
-    /// Empties the log, because the upstream has skipped to `first`.
+    /// Empties the log, because the upstream node has skipped ahead to `first`.
     pub(crate) fn restart_at(&self, first: Position) {
         if self.log.write().expect(UNPOISONED).restart_at(first) {
             self.copying.history.send_replace(History::Missing);
@@ -90,7 +91,7 @@ impl LiveMount {
         fits
     }
 
-    /// Whether the older frames are still to be fetched.
+    /// Whether the log's older frames have yet to be fetched from another node.
     pub fn lacks_history(&self) -> bool {
         self.copying.history.value() != History::Settled
     }
@@ -108,7 +109,8 @@ impl LiveMount {
         self.lacks_history()
     }
 
-    /// Requests the older frames, and waits for them. Returns false if they take too long.
+    /// Requests the frames that are older than this node's copy of the log, and waits for them. Returns false on
+    /// timeout.
     pub(crate) async fn wait_for_history(&self) -> bool {
         !self.request_history()
             || timeout(HISTORY_TIMEOUT, self.until_history(|it| it == History::Settled)).await.is_ok()

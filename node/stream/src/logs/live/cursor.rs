@@ -13,7 +13,7 @@ use crate::logs::Chunk;
 pub struct ChunkFeedId(usize, Delivery);
 
 impl ChunkFeedId {
-    /// Uses the mount's memory address, which is unique for as long as the `Arc` is alive.
+    /// Creates an id from the mount's memory address, which is unique for as long as the `Arc` is alive.
     pub(super) fn of(live: &Arc<LiveMount>, delivery: Delivery) -> Self {
         Self(Arc::as_ptr(live).addr(), delivery)
     }

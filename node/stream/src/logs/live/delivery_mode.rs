@@ -15,7 +15,7 @@ use crate::logs::chunks::Chunks;
 pub enum Delivery {
     /// Exactly as the source sent it.
     AsSent,
-    /// With chained Ogg rewritten as a single chain.
+    /// Chained Ogg is rewritten as one continuous logical stream.
     OneChain,
 }
 

@@ -8,8 +8,8 @@ use autoradio_placement::{ClusterView, lag};
 
 use super::{LiveMount, STALE_AFTER, UNPOISONED};
 
-/// The known end of another node's log is forgotten if no node reports that position for this long. By then, every node
-/// that had those frames must be gone.
+/// The last known end position of another node's log is forgotten if no node reports that position for this long. By
+/// then, every node that had those frames must be gone.
 const KNOWN_END_TTL: Duration = Duration::from_secs(5);
 
 /// The reported end of another node's log. The value is kept after the subscription that reported it ends, because the
@@ -17,7 +17,7 @@ const KNOWN_END_TTL: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KnownEnd {
     position: Position,
-    /// When the end was last reported, by the mount's awake clock.
+    /// When the end of the other node's log was last reported, measured on the mount's `AwakeClock`.
     reported_at: Duration,
 }
 
@@ -28,8 +28,8 @@ impl KnownEnd {
 }
 
 impl LiveMount {
-    /// Records that another node's log reaches `upto`. New listeners wait until this log has that frame or one of a
-    /// later epoch.
+    /// Records that another node's log has frames up to `upto`. New listeners wait until this log has that frame, or
+    /// any frame of a later epoch.
     pub fn catch_up(&self, upto: Option<Position>) {
         let Some(upto) = upto.filter(|upto| Some(*upto) > self.newest()) else { return };
         let now = self.clock.now();
@@ -67,8 +67,8 @@ impl LiveMount {
         self.catching_up() || (!self.live() && self.reported_end(view) > self.newest())
     }
 
-    /// Whether the log's last frame is too old to be played before a new source's audio. The old audio is still played
-    /// if the same source resumes.
+    /// Whether the log's last frame is too old to be played before a new source's audio. If the same source resumes,
+    /// the old audio is played regardless of its age.
     #[must_use]
     pub fn is_stale(&self) -> bool {
         self.idle_for().is_some_and(|silent| silent >= STALE_AFTER)

@@ -34,7 +34,7 @@ impl ListenerHandle {
         Self { live, one_chain: false, is_probe: false, delivery, sealed }
     }
 
-    /// Sets whether the player needs Ogg rewritten as a single chain, because it stops after the first one.
+    /// Sets whether Ogg must be rewritten as a single chain, for a player that stops after the first chain.
     #[must_use]
     pub fn with_one_chain(mut self, one_chain: bool) -> Self {
         self.one_chain = one_chain;
@@ -61,7 +61,7 @@ impl ListenerHandle {
         self.delivery
     }
 
-    /// Switches the listener to the chunks of another delivery mode.
+    /// Switches the listener to another delivery mode, so that it reads that mode's chunks.
     pub fn set_delivery(&mut self, delivery: Delivery) {
         if delivery != self.delivery {
             self.live.feed(delivery).listeners.fetch_add(1, Ordering::Relaxed);
@@ -126,7 +126,7 @@ impl ListenerHandle {
             && matches!(self.live.feed(self.delivery).chunks.lock().expect(UNPOISONED).after(number), Ok(None))
     }
 
-    /// An id that is equal for all listeners that receive the same chunks.
+    /// An id that is the same for all listeners that receive the same chunks.
     pub fn feed_id(&self) -> ChunkFeedId {
         ChunkFeedId::of(&self.live, self.delivery)
     }

@@ -8,14 +8,17 @@ use autoradio_media::playout::{ForkOffset, PlayerBuffer, PlayoutClock, TOLERANCE
 use super::{Delivery, LiveMount, UNPOISONED};
 use crate::logs::Burst;
 
-/// Minimum burst for a new listener, regardless of the deficit, in microseconds.
+/// The minimum initial burst for a new listener, in microseconds. It applies however far the mount's audio has fallen
+/// behind real time.
 const BURST_US_MIN: i64 = 1_000_000;
-/// The margin for judging the playout deficit. Players count as underrun if the deficit exceeds their buffer by this
-/// margin. A backlog counts as arrived once the deficit is below this margin.
+/// The tolerance for the playout deficit, that is, how far the mount's audio is behind real time. Players are assumed
+/// to have run out of audio if the deficit exceeds their buffer by this margin. A source's delayed audio is assumed to
+/// have arrived once the deficit is below this margin.
 const DRY_MARGIN: Duration = Duration::from_millis(1_500);
-/// How long listeners wait for a backlog. After this time, they are sent the part that has arrived.
+/// How long listeners wait for delayed audio. After this time, they are sent the part that has arrived.
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
-/// The lowest bit rate that is used to convert the burst's bytes into time. A lower rate indicates silence.
+/// The minimum bit rate that is assumed when the burst size is converted from bytes to time. A lower measured rate
+/// indicates silence.
 const BITS_PER_S_MIN: u64 = 24_000;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,9 +27,10 @@ pub(super) struct Playout {
     fork_offset: ForkOffset,
     /// Whether the newest frames are a fallback's.
     is_fallback: bool,
-    /// Whether the mount has a fallback, which can make up a playout deficit.
+    /// Whether the mount has a fallback, whose audio can fill the gap if the log falls behind the playout clock.
     has_fallback: bool,
-    /// Whether another node's log has forked from this one, so that the origin must begin a merge epoch.
+    /// Whether another node's log has diverged from this log. If so, the origin must start a new epoch to merge the
+    /// logs.
     needs_merge: bool,
     /// When listeners with empty buffers started to wait for a backlog.
     backlog_since: Option<Duration>,
@@ -73,25 +77,27 @@ impl LiveMount {
         self.with_playout_clock(|clock, now| clock.deficit(now))
     }
 
-    /// Sets the playout clock's lead as of now, in microseconds.
+    /// Sets how far the mount's audio is currently ahead of real time, in microseconds.
     pub fn set_lead_us(&self, lead_us: i64) {
         self.with_playout_clock(|clock, now| clock.set_lead(now, lead_us));
     }
 
-    /// The playout lead of this node's listeners. It differs from the playout clock's lead after the log has forked.
+    /// How far the audio sent to this node's listeners is ahead of real time, in microseconds. The value differs from
+    /// the playout clock's lead after the log has forked.
     pub(crate) fn listeners_lead_us(&self) -> Option<i64> {
         let now = self.playout_time();
         self.with_playout(|playout| playout.fork_offset.lead_us(playout.clock, now))
     }
 
-    /// The audio that this node's listeners lack before a merge epoch begins. See [`ForkOffset::shortfall`].
+    /// How much audio this node's listeners are missing before a merge epoch (an epoch that depends on no earlier
+    /// frame) begins. See [`ForkOffset::shortfall`].
     pub(crate) fn shortfall_before_merge(&self, start_lead_us: i64, settings: &Mount) -> Option<Duration> {
         let (buffer, now) = (self.player_buffer(Some(settings)), self.playout_time());
         self.with_playout(|playout| playout.fork_offset.shortfall(playout.clock, now, start_lead_us, buffer))
     }
 
-    /// Adopts the lead of a batch that was just appended. `has_forked` means that the batch did not follow the end of
-    /// the log.
+    /// Updates the playout lead from `lead_us`, the lead of a batch that was just appended. `has_forked` means that the
+    /// batch did not continue from the end of the log.
     pub(crate) fn follow_lead(&self, lead_us: i64, has_forked: bool) {
         let now = self.playout_time();
         self.with_playout(|Playout { clock, fork_offset, .. }| match has_forked {
@@ -100,8 +106,8 @@ impl LiveMount {
         });
     }
 
-    /// Checks whether this node's listeners have emptied their buffers. If so, they are sent nothing until the backlog
-    /// has arrived. The log still keeps the whole backlog for HLS.
+    /// Checks whether this node's listeners have run out of buffered audio. If so, the node sends them nothing until
+    /// the delayed frames (the backlog) have arrived. The log still keeps the whole backlog for HLS.
     ///
     /// Call this before appending frames from another node. `frame` is the duration of the first of those frames.
     pub(crate) fn expect_backlog(&self, settings: Option<&Mount>, frame: Duration) {
@@ -113,7 +119,7 @@ impl LiveMount {
         }
     }
 
-    /// Whether listeners are waiting for a backlog.
+    /// Whether listeners have run out of audio and are waiting for delayed audio to arrive.
     pub(crate) fn awaits_backlog(&self) -> bool {
         self.with_playout(|playout| playout.backlog_since.is_some())
     }
@@ -148,12 +154,12 @@ impl LiveMount {
         self.with_playout(|playout| playout.is_fallback = is_fallback);
     }
 
-    /// Records whether the mount has a fallback, which can make up a deficit.
+    /// Records whether the mount has a fallback, which can fill in for missing audio.
     pub fn set_has_fallback(&self, has_fallback: bool) {
         self.with_playout(|playout| playout.has_fallback = has_fallback);
     }
 
-    /// Whether the source on this node must begin a merge epoch.
+    /// Whether the source on this node must start a new epoch to merge logs that have diverged.
     pub(crate) fn needs_merge(&self) -> bool {
         self.with_playout(|playout| playout.needs_merge)
     }
@@ -162,7 +168,7 @@ impl LiveMount {
         self.with_playout(|playout| playout.needs_merge = needs_merge);
     }
 
-    /// The audio that this mount's players have buffered while the lead is zero.
+    /// How much audio this mount's players have buffered when the stream is neither ahead of nor behind real time.
     pub fn player_buffer(&self, settings: Option<&Mount>) -> PlayerBuffer {
         self.with_log(|log| {
             let burst = burst_of(settings).minimum(log.newest().and_then(|newest| log.container(newest.epoch)));
@@ -175,15 +181,15 @@ impl LiveMount {
         buffer_of(burst_of(Some(settings)).minimum(None), 0, 0)
     }
 
-    /// Caps the playout deficit at the size of the players' buffer. Any deficit beyond that has already caused an
-    /// underrun, so it is not made up.
+    /// Caps the amount by which the mount's audio counts as behind real time at the size of the players' buffer. Any
+    /// delay beyond that has already caused an underrun, so it is not made up.
     pub fn limit_deficit(&self, settings: Option<&Mount>) {
         let most = self.player_buffer(settings).max;
         self.with_playout_clock(|clock, now| clock.limit_deficit(now, most));
     }
 
-    /// Adjusts a new listener's burst (microseconds and bytes) by the lead, so that its buffer matches those of
-    /// existing listeners.
+    /// Adjusts a new listener's burst (microseconds and bytes) by how far the stream is ahead of or behind real time.
+    /// The new player then buffers as much audio as the players that are already connected.
     pub(super) fn corrected_burst(&self, (burst_us, bytes): (u64, usize), frame_us: u32) -> (u64, usize) {
         // Round the lead, so that listeners who join together share one burst.
         let lead_us = self.lead_us().unwrap_or(0) / TOLERANCE_US * TOLERANCE_US;

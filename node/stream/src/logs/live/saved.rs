@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{LiveMount, UNPOISONED};
 use crate::logs::chunks::Chunks;
 
-/// All state that determines the next bytes for a mount's listeners.
+/// All the state that determines which bytes a mount's listeners receive next.
 #[derive(Serialize, Deserialize)]
 pub struct SavedMount {
     created: u64,
@@ -19,7 +19,8 @@ pub struct SavedMount {
     one_chain: Chunks,
     one: UnchainedLog,
     log: MountLog,
-    /// The wall-clock time at which the playout lead is zero, in microseconds since 1970.
+    /// The wall-clock time at which the audio in the log runs out (the playout lead is zero), in microseconds
+    /// since 1970.
     #[serde(default)]
     playout_end_us: Option<i64>,
     #[serde(default)]
@@ -46,8 +47,8 @@ impl LiveMount {
         SavedMount { created: self.created, as_sent, one_chain, one, log, playout_end_us, ends_with_fallback }
     }
 
-    /// Restores a snapshot. Call this before the mount has a source or listeners.
-    /// Returns false if the snapshot is of a different mount with the same name.
+    /// Restores the mount from a snapshot. Call this before the mount has a source or listeners. Returns false if the
+    /// snapshot belongs to a different mount with the same name.
     pub fn restore(&self, saved: SavedMount) -> bool {
         if saved.created != self.created {
             return false;

@@ -75,7 +75,7 @@ impl Drop for WaitingSource {
 }
 
 impl LiveMount {
-    /// Whether a source waits for the mount at this node.
+    /// Whether a source is connected to this node and waiting to go on air on this mount.
     pub fn has_waiting_source(&self) -> bool {
         self.waiting_sources.load(Ordering::Relaxed) > 0
     }

@@ -23,7 +23,7 @@ pub enum EndReason {
     Deleted,
     /// The password changed, the DJ was deleted, or the DJ's time slot ended.
     Revoked,
-    /// Another source holds the mount.
+    /// Another source has taken over the mount.
     Overtaken,
     /// The claim was lost and could not be renewed, for the given reason.
     ClaimLost(String),
@@ -35,12 +35,12 @@ impl std::fmt::Display for EndReason {
             Self::Closed => f.write_str("the source ended"),
             Self::Finished => f.write_str("the source finished its stream"),
             Self::ReadFailed(error) => write!(f, "{error}"),
-            Self::TimedOut => f.write_str("the source sent nothing for too long"),
+            Self::TimedOut => f.write_str("the source timed out without sending data"),
             Self::Unplayable(why) => write!(f, "the source was refused: {why}"),
             Self::Stopped => f.write_str("the node disconnected the source"),
             Self::Deleted => f.write_str("the mount was deleted"),
             Self::Revoked => f.write_str("the source is no longer authorized"),
-            Self::Overtaken => f.write_str("another source holds the mount"),
+            Self::Overtaken => f.write_str("another source is streaming to the mount"),
             Self::ClaimLost(why) => write!(f, "the claim was lost and could not be renewed: {why}"),
         }
     }

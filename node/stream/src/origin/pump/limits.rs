@@ -13,13 +13,13 @@ use super::Pump;
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(120);
 /// The idle timeout for a source that has not sent audio yet, and for a relay, which can simply reconnect.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The idle timeout for a local transcoder. A transcoder sends nothing while its input mount has no source, and the
-/// node eventually stops it.
+/// The idle timeout for a local transcoder. A transcoder sends nothing while its input mount has no source. In that
+/// case the node eventually stops the transcoder.
 const TRANSCODER_TIMEOUT: Duration = Duration::from_secs(90);
-/// How long a source may send bytes without a valid frame at the start of its stream.
+/// How long a new source may send data before its first valid frame.
 const JUNK_AT_START_TIMEOUT: Duration = Duration::from_secs(4);
-/// How long a source may send bytes without a valid frame in mid-stream. Such bytes may be a damaged part of a file, or
-/// its cover art.
+/// How long a source may send data that contains no valid frame, once its stream has started. Such data may be a
+/// damaged part of a file, or the file's cover art.
 const JUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The idle timeout for the sources of this mount.
@@ -36,7 +36,7 @@ pub(super) struct JunkTracker {
 }
 
 impl JunkTracker {
-    /// Starts tracking from the parser's current total.
+    /// Creates a tracker. `skipped_bytes` is the number of bytes that the parser has skipped so far.
     pub(super) fn after(skipped_bytes: u64) -> Self {
         Self { skipped_bytes, since: None }
     }

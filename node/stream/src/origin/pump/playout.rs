@@ -74,7 +74,7 @@ impl Pump {
             }
             return;
         }
-        tracing::info!(mount = %self.live.name(), epoch = writer.epoch(), gap_ms = gap.as_millis(), "filling a gap in the source");
+        tracing::info!(mount = %self.live.name(), epoch = writer.epoch(), gap_ms = gap.as_millis(), "filling a gap in the source's audio");
         if let Some(numbering) = &self.numbering {
             writer.set_progress(numbering.progress_to(numbering.written));
         }

@@ -1,7 +1,8 @@
 //! Batches reads: a node with many sources reads all of them together, a few times a second.
 //!
-//! A source costs CPU mostly per read, and replication costs mostly per batch and packet. Encoders write up to 40 times
-//! a second. If all sources are read together, their frames reach another node in one write.
+//! Encoders write up to 40 times a second. A source's CPU cost depends mostly on the number of reads, and the cost of
+//! replication on the number of batches and packets. If all sources are read together, their frames reach another node
+//! in one write.
 
 use std::{sync::LazyLock, time::Duration};
 
@@ -14,8 +15,8 @@ use tokio::{
 use super::{Body, EndReason, Pump};
 use crate::origin::error::BodyError;
 
-/// Pairs of a minimum number of sources and the read interval. The longest interval is well below the playout clock's
-/// tolerance.
+/// The read interval by number of sources, as (minimum number of sources, interval). The longest interval is well below
+/// the playout clock's tolerance.
 const INTERVALS: [(usize, Duration); 2] = [(64, Duration::from_millis(250)), (16, Duration::from_millis(100))];
 /// The maximum number of consecutive reads before the pump handles other events. Over TLS each read returns one record.
 const READS_MAX: usize = 32;

@@ -19,8 +19,8 @@ use crate::{
     origin::{ClaimError, Claims, Urgency, Writer, seize},
 };
 
-/// How long the new process tries to claim the mount before it reads from the source. The kernel buffers about this
-/// much audio. After the timeout, reading resumes and the source waits for the mount as if it had been displaced.
+/// How long the new process tries to claim the mount before it resumes reading from the source. The kernel can buffer
+/// about this much audio. After the timeout, the source waits off air, as if another source had replaced it.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(15);
 /// The initial and the maximum delay between attempts to claim the mount.
 const CLAIM_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));

@@ -8,12 +8,13 @@ use tokio::{sync::watch, time::Instant};
 use super::{EndReason, JunkTracker, Pump};
 use crate::origin::{BodyError, Writer, writer::SenderProgress};
 
-/// The pump's state for a sender.
+/// The extra state that is kept when the source is `radioctl send`.
 pub(super) struct SenderState {
     sender: u64,
     /// Received bytes that do not form a complete message yet.
     read: BytesMut,
-    /// The sender's resume number after the last item that was received, and after the last item written to the log.
+    /// The item number from which the sender would resume. `received` counts up to the last item received, and
+    /// `written` up to the last item written to the log.
     pub(super) received: u64,
     pub(super) written: u64,
     report: Report,
@@ -21,7 +22,8 @@ pub(super) struct SenderState {
 }
 
 impl SenderState {
-    /// The sender's progress before and after one item. `next` is the sender's resume number after that item.
+    /// The sender's progress before and after one item. `next` is the item number at which the sender would resume
+    /// after that item.
     pub(super) fn progress_to(&self, next: u64) -> SenderProgress {
         SenderProgress { sender: self.sender, before: self.written.max(next.saturating_sub(1)).min(next), after: next }
     }
@@ -57,20 +59,20 @@ impl Pump {
         Some(receiver)
     }
 
-    /// Whether the sender must continue at another node, whose log is longer than this one.
+    /// Whether the sender must reconnect to another node, because that node's log is longer than this node's log.
     pub fn would_repeat(&self) -> bool {
         self.writer.as_ref().is_some_and(Writer::would_repeat)
     }
 
-    /// Whether to close the connection when the source is displaced. True for a sender (`radioctl send`), which
-    /// reconnects and resumes a file where the log ends. A sender whose audio is silent stays connected instead, so
-    /// that the silence is skipped.
+    /// Whether to close the connection when the source is displaced. Returns true for `radioctl send`, which reconnects
+    /// and resumes a file where the log ends. The exception is a `radioctl send` whose audio is silent: it stays
+    /// connected, so that the silence is skipped.
     pub(super) fn reconnects_by_itself(&self) -> bool {
         self.numbering.is_some() && !self.health.is_dead_air()
     }
 
-    /// Reports the sender's progress. Frames that arrive while the sender waits count as delivered, so that it does not
-    /// resend them.
+    /// Reports the sender's progress. Frames that arrive while the sender is waiting to go on air count as delivered,
+    /// so that the sender does not resend them.
     pub(super) fn report_progress(&mut self) {
         let waits = !self.is_on_air();
         let Some(SenderState { report, reports, received, written, .. }) = &mut self.numbering else { return };

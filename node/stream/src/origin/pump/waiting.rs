@@ -17,16 +17,16 @@ use crate::{
 const DISPLACED_DELAY: Duration = Duration::from_secs(1);
 /// The time between a waiting source's attempts to go on air.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
-/// A waiting source replaces a stalled source this much earlier than the fallback would.
+/// When the active source stalls, a waiting source takes over this long before the fallback would start.
 const BEFORE_FALLBACK: Duration = Duration::from_millis(400);
-/// A waiting source takes over this much earlier than the fallback if the holder's node may be dead. It exceeds
-/// [`BEFORE_FALLBACK`] because querying that node takes time.
+/// If the node that holds the mount may be dead, a waiting source takes over this much earlier than the fallback would.
+/// The value exceeds [`BEFORE_FALLBACK`] because querying that node takes time.
 const BEFORE_FALLBACK_IF_SUSPECT: Duration = Duration::from_millis(1_200);
-/// A source counts as sending while its mount's deficit is below this time plus the length of a frame.
+/// A source counts as sending while its mount's audio is behind real time by less than this duration plus one frame.
 const SENDING_DEFICIT: Duration = Duration::from_secs(1);
 
 impl Pump {
-    /// Marks a source that starts off the air, because the mount is playing a substitute or a source with a higher
+    /// Marks the source as starting off air, because the mount is playing a fallback or a source with a higher
     /// priority.
     pub fn covered(mut self) -> Self {
         self.regulator.cover();
@@ -53,7 +53,7 @@ impl Pump {
             match self.claim_again().await {
                 Ok(()) => return None,
                 Err(why) => {
-                    tracing::info!(mount = %self.live.name(), "cannot regain the mount from a competing claim: {why}")
+                    tracing::info!(mount = %self.live.name(), "another source has claimed the mount, and this node cannot claim it back: {why}")
                 }
             }
         }
@@ -67,8 +67,8 @@ impl Pump {
         None
     }
 
-    /// Whether this is a relay that waits behind a source other than a fallback. Such a relay can disconnect and
-    /// reconnect later.
+    /// Whether this is a relay that is off air because another source (not a fallback) holds the mount. Such a relay
+    /// can disconnect and reconnect later.
     pub(super) fn is_needless_relay(&self, catalog: &Catalog) -> bool {
         let is_own = |origin: &Origin| origin.is_relay() && origin.node == self.origin.node;
         let holder = catalog.origins.get(self.live.name()).map(|claim| &claim.origin);
@@ -77,8 +77,8 @@ impl Pump {
             && holder.is_some_and(|holder| !holder.is_fallback() && !is_own(holder))
     }
 
-    /// Goes on air if the source has new frames, and either the mount is free for it or listeners' buffers are about to
-    /// run empty.
+    /// Puts the waiting source on air if it has new frames. In addition, either the mount must be available to this
+    /// source, or listeners' buffers must be about to run empty.
     pub(super) async fn try_to_return(&mut self, catalog: &Catalog) {
         if self.now() < self.next_attempt || !self.regulator.is_ready(self.live.playout_time()) {
             return;
