@@ -72,7 +72,7 @@ impl<'a> Applicant<'a> {
 
     fn is_stable(&self, name: &str) -> bool {
         match name {
-            "after" | "packed" | "redirected" | LOGIN => false,
+            "after" | "packed" | "_intro" | "redirected" | LOGIN => false,
             "v" => paths::resource(&self.head.path).is_none(),
             _ => true,
         }
@@ -110,7 +110,7 @@ mod tests {
             ("/a?intro=0", "intro=0", ""),
             ("/a?v=2&t=a%2Bb+c&_login=x&&flag", "v=2&t=a%2Bb+c&flag", "v=2&t=a%2Bb+c&flag"),
             ("/a.hls/1.mp3?redirected=1&v=2&t=1", "t=1", "t=1"),
-            ("/a?after=1.2&packed=&_player=7&t=1#x", "_player=7&t=1", "t=1"),
+            ("/a?after=1.2&packed=&_intro=3&_player=7&t=1#x", "_player=7&t=1", "t=1"),
             ("/a?t=\"<é>", "t=%22%3C%C3%A9%3E", "t=%22%3C%C3%A9%3E"),
         ] {
             let text = format!("GET {target} HTTP/1.0\r\n\r\n");

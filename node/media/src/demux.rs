@@ -45,6 +45,11 @@ impl Demuxer {
         Self { stream: header.and_then(|(header, container)| Stream::of(container, &header.data)), packed: None }
     }
 
+    /// Creates a demuxer for the frames that follow the codec headers `header`. MP3 and AAC have none.
+    pub(crate) fn after_header(container: Container, header: &Bytes) -> Self {
+        Self { stream: Stream::of(container, header), packed: None }
+    }
+
     /// Returns the frame's track and packets, or `None` if the frame has no audio.
     pub(crate) fn push(&mut self, container: Container, frame: &Frame) -> Option<(Arc<Track>, Vec<Packet>)> {
         match frame.kind {
@@ -55,12 +60,17 @@ impl Demuxer {
             }
             FrameKind::Join | FrameKind::Continue => {}
         }
+        self.audio(container, &frame.data)
+    }
+
+    /// Returns the track and packets of one audio frame.
+    pub(crate) fn audio(&mut self, container: Container, data: &Bytes) -> Option<(Arc<Track>, Vec<Packet>)> {
         let packets = match container {
-            Container::Mp3 | Container::Adts => return self.packed(container, &frame.data),
+            Container::Mp3 | Container::Adts => return self.packed(container, data),
             Container::Bytes => return None,
-            Container::Flac => vec![frame.data.clone()],
-            Container::Ogg => ogg::packets(&frame.data, u32::try_from(self.stream.as_ref()?.id).ok()?),
-            Container::WebM => cluster::packets(&frame.data, self.stream.as_ref()?.id),
+            Container::Flac => vec![data.clone()],
+            Container::Ogg => ogg::packets(data, u32::try_from(self.stream.as_ref()?.id).ok()?),
+            Container::WebM => cluster::packets(data, self.stream.as_ref()?.id),
         };
         let Stream { track, codec, .. } = self.stream.as_ref()?;
         let timed = |data: Bytes| {

@@ -2,7 +2,8 @@
 //!
 //! The listener receives the live stream's own headers, then the intro's audio, and then the live audio. A player
 //! therefore sees one continuous stream whose time starts at 0. All listeners share one [`Intro`]. Each listener has an
-//! [`IntroCursor`] while the intro plays, and a [`Retimer`] afterwards.
+//! [`IntroCursor`] while the intro plays, and a [`Retimer`] afterwards. The [`crate::numbered_stream`] needs neither,
+//! because it builds its own container around the intro's packets.
 
 mod checksum;
 mod fade;
@@ -21,13 +22,15 @@ use serde::{Deserialize, Serialize};
 pub use self::retimer::Retimer;
 use self::{ogg_shift::OggShift, retimer::StreamEnd};
 use crate::{
-    Change, Container, Cut, FrameKind, MountLog, Parser, Silence,
+    AudioCodec, Change, Container, Cut, FrameKind, MountLog, Parser, Silence,
     adts::Adts,
+    demux::Demuxer,
     flac::FrameHeader,
     mp3::MpegAudio,
     ogg::{Stream, packet_heads, pages},
     ogg_splice::OggSplice,
     sync::{Codec as _, Header, HeaderMatch},
+    track::Packet,
     webm::{cluster, setup::Setup},
     webm_splice,
 };
@@ -59,6 +62,8 @@ pub struct Intro {
 struct IntroChunk {
     /// The chunk's audio, which consists of complete frames.
     bytes: Bytes,
+    /// The length of each frame in `bytes`.
+    frame_lens: Vec<usize>,
     duration: Duration,
     end: StreamEnd,
 }
@@ -109,14 +114,16 @@ impl Intro {
         }
         let header = cuts.iter().find(|cut| cut.kind == FrameKind::Header).map(|cut| cut.data.clone());
         let mut intro = Self { container, header: header.unwrap_or_default(), chunks: Vec::new() };
-        let (mut bytes, mut duration) = (Vec::new(), Duration::ZERO);
+        let (mut bytes, mut frame_lens, mut duration) = (Vec::new(), Vec::new(), Duration::ZERO);
         let mut audio = cuts.iter().filter(|cut| cut.kind != FrameKind::Header).peekable();
         while let Some(cut) = audio.next() {
             bytes.extend_from_slice(&cut.data);
+            frame_lens.push(cut.data.len());
             duration += Duration::from_micros(cut.duration_us.into());
             if duration >= Self::CHUNK || audio.peek().is_none() {
                 let (end, bytes) = (intro.end_of(cut)?, std::mem::take(&mut bytes).into_boxed_slice().into());
-                intro.chunks.push(IntroChunk { bytes, duration: std::mem::take(&mut duration), end });
+                let (frame_lens, duration) = (std::mem::take(&mut frame_lens), std::mem::take(&mut duration));
+                intro.chunks.push(IntroChunk { bytes, frame_lens, duration, end });
             }
         }
         (!intro.chunks.is_empty()).then_some(intro)
@@ -136,6 +143,14 @@ impl Intro {
             }
             Container::Mp3 | Container::Adts | Container::Bytes => Some(at(0)),
         }
+    }
+
+    /// The codec packets of the chunk at `index`, or `None` after the last chunk.
+    pub(crate) fn packets(&self, index: usize) -> Option<Vec<Packet>> {
+        let chunk = self.chunks.get(index)?;
+        let (mut demuxer, mut rest) = (Demuxer::after_header(self.container, &self.header), chunk.bytes.clone());
+        let frames = chunk.frame_lens.iter().filter_map(|len| demuxer.audio(self.container, &rest.split_to(*len)));
+        Some(frames.flat_map(|(_, packets)| packets).collect())
     }
 
     /// The intro's play time.
@@ -236,6 +251,27 @@ impl StreamEnd {
         let last = pages.last()?;
         let block = packet_heads(pages.iter()).last().and_then(|head| stream.codec.block(head));
         Some(Self { time: last.granule()?, sequence: last.marks.sequence, block })
+    }
+}
+
+/// Adjusts the first live packets after an intro, so that they start without a click. AAC, Opus and Vorbis fade in by
+/// themselves.
+pub(crate) fn fade_in(codec: AudioCodec, packets: &mut [Packet]) {
+    match (codec, packets) {
+        (AudioCodec::Mp3, packets) => {
+            let audio = packets.iter().map(|packet| &packet.data[..]).collect::<Vec<_>>().concat();
+            // A muted frame keeps its length.
+            let mut rest = Bytes::from(reservoir::mute_incomplete_frames(&audio.into()).concat());
+            for packet in packets {
+                packet.data = rest.split_to(packet.data.len());
+            }
+        }
+        (AudioCodec::Flac, [first, ..]) => {
+            if let Some(faded) = fade::flac_frame(&first.data) {
+                first.data = faded;
+            }
+        }
+        _ => {}
     }
 }
 

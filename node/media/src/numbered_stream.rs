@@ -6,7 +6,10 @@ use std::sync::Arc;
 
 use autoradio_text::Title;
 
-use crate::{AudioCodec, FrameKind, LogError, MountLog, Position, Track, demux::Demuxer, mp4, track::Packet, webm};
+use crate::{
+    AudioCodec, FrameKind, Intro, LogError, MountLog, Position, Track, demux::Demuxer, intro::fade_in, mp4,
+    track::Packet, webm,
+};
 
 /// A chunk ends once its frames reach this size.
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
@@ -14,8 +17,8 @@ const CHUNK_BYTES_MAX: usize = 64 * 1024;
 /// Up to a few seconds of audio, ready for Media Source Extensions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chunk {
-    /// The position of the chunk's last frame.
-    pub upto: Position,
+    /// The position of the chunk's last frame, or `None` for a chunk of the intro.
+    pub upto: Option<Position>,
     /// The MIME type, set on the first chunk of each track. `data` then starts with the initialization segment, if
     /// there is one.
     pub content_type: Option<String>,
@@ -41,6 +44,8 @@ pub struct ChunkReader {
     title: Option<Title>,
     time_flicks: u64,
     count: u64,
+    /// Whether the next chunk is the first live audio after an intro.
+    follows_intro: bool,
 }
 
 impl ChunkReader {
@@ -62,7 +67,21 @@ impl ChunkReader {
             None if titles.count() > 0 => None,
             None => log.title(),
         };
-        Some(Self { next, demuxer, packed, track: None, title, time_flicks: 0, count: 0 })
+        Some(Self { next, demuxer, packed, track: None, title, time_flicks: 0, count: 0, follows_intro: false })
+    }
+
+    /// Returns the intro's chunk at `index`. Returns `None` after the last chunk, or if the intro cannot precede the
+    /// log's stream. The chunk uses the live stream's track, so the decoder is not reset when the live audio starts.
+    pub fn intro_chunk(&mut self, log: &MountLog, intro: &Intro, index: usize) -> Option<Chunk> {
+        let track = self.track.clone().or_else(|| intro.check(log).ok().and_then(|()| Track::of(log)))?;
+        let packets = intro.packets(index).filter(|packets| !packets.is_empty())?;
+        Some(self.build_chunk(&track, &packets, None))
+    }
+
+    /// Makes this new reader continue the stream of `intro`, the reader that returned the intro's chunks.
+    #[must_use]
+    pub fn after_intro(self, intro: Self) -> Self {
+        Self { track: intro.track, time_flicks: intro.time_flicks, count: intro.count, follows_intro: true, ..self }
     }
 
     /// Returns the next chunk, or `None` if no new audio is available.
@@ -75,7 +94,9 @@ impl ChunkReader {
         }
         let (mut audio, mut bytes) = (None::<(Arc<Track>, Vec<Packet>, Position)>, 0);
         for frame in log.frames_from(self.next) {
-            if audio.is_some() && (frame.kind == FrameKind::Title || bytes >= CHUNK_BYTES_MAX) {
+            // A title does not end the first chunk after an intro, because fading in can take several frames.
+            let starts_chunk = frame.kind == FrameKind::Title && !self.follows_intro;
+            if audio.is_some() && (starts_chunk || bytes >= CHUNK_BYTES_MAX) {
                 break;
             }
             if frame.kind == FrameKind::Title {
@@ -95,10 +116,14 @@ impl ChunkReader {
             bytes += frame.data.len();
             self.next = Position { seq: frame.position.seq.saturating_add(1), ..frame.position };
         }
-        Ok(audio.map(|(track, packets, upto)| self.build_chunk(&track, &packets, upto)))
+        let Some((track, mut packets, upto)) = audio else { return Ok(None) };
+        if std::mem::take(&mut self.follows_intro) {
+            fade_in(track.codec, &mut packets);
+        }
+        Ok(Some(self.build_chunk(&track, &packets, Some(upto))))
     }
 
-    fn build_chunk(&mut self, track: &Arc<Track>, packets: &[Packet], upto: Position) -> Chunk {
+    fn build_chunk(&mut self, track: &Arc<Track>, packets: &[Packet], upto: Option<Position>) -> Chunk {
         let is_first = self.track.replace(track.clone()).is_none_or(|before| before != *track);
         let (start_flicks, duration_flicks) = (self.time_flicks, track.duration_flicks(packets));
         self.time_flicks = start_flicks.saturating_add(duration_flicks);

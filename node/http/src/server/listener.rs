@@ -6,7 +6,7 @@
 mod delivery;
 mod fanout;
 pub(crate) mod hold;
-mod intro;
+pub(crate) mod intro;
 pub(crate) mod newcomers;
 mod progress;
 mod reconnects;

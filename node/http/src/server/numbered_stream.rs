@@ -2,10 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_icy::response_heads::{Caching, RefusalReason, file_head};
+use autoradio_icy::{
+    head::RequestHead,
+    response_heads::{Caching, RefusalReason, file_head},
+};
 use autoradio_machine::MountName;
 use autoradio_media::{
-    FLICKS_PER_S, Position, Track,
+    FLICKS_PER_S, Intro, Position, Track,
     numbered_stream::{Chunk, ChunkReader},
 };
 use autoradio_stream::{
@@ -21,7 +24,11 @@ use tokio::{
 
 use super::{
     ConnectionError, date,
-    listener::hold::{hold_of, is_current, is_held, is_on_air},
+    listener::{
+        hold::{hold_of, is_current, is_held, is_on_air},
+        intro::{due, live_burst},
+        newcomers::asks_for_live,
+    },
     listener_admission::admit_numbered,
     playlist,
     request::Request,
@@ -45,6 +52,9 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Serialize)]
 struct ChunkHeader<'a> {
     after: String,
+    /// In a chunk of the intro, the value of `_intro=` that resumes after this chunk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    intro: Option<usize>,
     bytes: usize,
     start_s: f64,
     duration_s: f64,
@@ -56,26 +66,26 @@ struct ChunkHeader<'a> {
     url: Option<&'a str>,
 }
 
+/// The part of the mount's intro that a player has requested.
+struct IntroRequest {
+    audio: Arc<Intro>,
+    /// The number of chunks that the player has already received.
+    received: usize,
+    /// How much audio to send ahead of real time.
+    lead: Duration,
+}
+
 /// Serves a listener until it disconnects. The connection is not handed over during an upgrade, because the player can
 /// reconnect and resume at the next frame.
 pub(crate) async fn serve(state: ServerState, mut request: Request, mount: MountName) -> Result<(), ConnectionError> {
     let ctx = state.context();
     let Some(settings) = state.mount(&mount).await else { return request.refuse(&RefusalReason::UnknownMount).await };
-    let after = match request.head.parameter("after").unwrap_or_default() {
-        "" | "now" => None,
-        text => match position(text) {
-            Some(after) => Some(after),
-            None => {
-                return request
-                    .refuse(&RefusalReason::Other(
-                        400,
-                        "the query parameter after= must be EPOCH.SEQUENCE or now".into(),
-                    ))
-                    .await;
-            }
-        },
+    let (after, intro_received) = match start_of(&request.head) {
+        Ok(start) => start,
+        Err(problem) => return request.refuse(&RefusalReason::Other(400, problem.into())).await,
     };
-    let permit = match admit_numbered(&state, &request, &settings, &mount, after.is_some()).await {
+    let resumes = after.is_some() || intro_received.is_some_and(|chunks| chunks > 0);
+    let permit = match admit_numbered(&state, &request, &settings, &mount, resumes).await {
         Ok(permit) => permit,
         Err(rejection) => return rejection.send(request).await,
     };
@@ -91,13 +101,14 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
     // Ignore a resume position whose epoch no reachable node knows, because no frame will ever follow it. Such a
     // position comes from a partition or from an earlier cluster.
     let after = after.filter(is_known);
-    let packed = request.head.parameter("packed").unwrap_or_default().split(',').map(str::to_owned).collect();
     let burst = if after.is_some() || permit.bandwidth.try_burst(Burst::Fixed(BURST)) { BURST } else { SHORT_BURST };
-    let reader = match join(ctx, &live, after, burst, packed).await {
+    let reader = match join(ctx, &live, after, burst, &request.head).await {
         Ok(reader) if request.permit.pin() => reader,
         Ok(_) => return Ok(()),
         Err(refuse) => return request.refuse(&refuse).await,
     };
+    let intro = intro_received.zip(ctx.intros.get(&mount));
+    let intro = intro.map(|(received, loaded)| IntroRequest { audio: loaded.audio, received, lead: burst });
     let nodes = playlist::urls_with_own_last(ctx, &request.client, &mount);
     let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()).with_grant(permit.pass.grant()));
     let (_counted, _handover_token) = (ListenerGaugeGuard::new(&ctx.metrics), ctx.handover.stream());
@@ -109,7 +120,7 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
         while let ListenerCommand::MoveTo(_) = ctx.logs.audience().register(&mount, session.clone()).await {}
     };
     tokio::select! {
-        sent = send(ctx, &mut request, &live, reader, unsent) => return sent,
+        sent = send(ctx, &mut request, &live, reader, intro, unsent) => return sent,
         () = ctx.handover.frozen.cancelled() => return Ok(()),
         () = kicked => {}
     }
@@ -117,6 +128,20 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
     Ok(timeout(WRITE_INTERVAL, request.stream.write_all(b"{\"end\":\"kicked\"}\n"))
         .await
         .map_err(|_| ConnectionError::TimedOut { what: "sending the end marker to the player" })??)
+}
+
+/// Parses where the player wants to start: after a frame, or after a number of the intro's chunks. Only the player
+/// knows whether it is reconnecting, so it gets no intro unless it requests one.
+fn start_of(head: &RequestHead) -> Result<(Option<Position>, Option<usize>), &'static str> {
+    match head.parameter("after").unwrap_or_default() {
+        "" | "now" => {
+            let received = head.parameter("_intro").map(str::parse::<usize>).transpose();
+            let received =
+                received.map_err(|_| "the query parameter _intro= must be a number of segments, such as 0")?;
+            Ok((None, received.filter(|_| !asks_for_live(head))))
+        }
+        text => Ok((Some(position(text).ok_or("the query parameter after= must be EPOCH.SEQUENCE or now")?), None)),
+    }
 }
 
 fn position(text: &str) -> Option<Position> {
@@ -129,8 +154,9 @@ async fn join(
     live: &LiveMount,
     after: Option<Position>,
     burst: Duration,
-    packed: Vec<String>,
+    head: &RequestHead,
 ) -> Result<ChunkReader, RefusalReason> {
+    let packed: Vec<_> = head.parameter("packed").unwrap_or_default().split(',').map(str::to_owned).collect();
     let (began, burst_us) = (Instant::now(), u64::try_from(burst.as_micros()).unwrap_or(u64::MAX));
     while began.elapsed() < hold_of(ctx, live.name()).clamp(JOIN_TIMEOUT_MIN, WRITE_TIMEOUT) {
         let has_next = after.is_some_and(|after| live.newest() >= Some(after));
@@ -151,45 +177,91 @@ async fn join(
     Err(RefusalReason::NoSource)
 }
 
+/// Sends the intro at the same pace as for a listener of the plain stream. Returns the reader for the live audio that
+/// follows, or `None` if the player has disconnected or the mount has ended.
+async fn send_intro(
+    ctx: &Context,
+    request: &mut Request,
+    live: &LiveMount,
+    mut reader: ChunkReader,
+    intro: IntroRequest,
+    unsent: &mut Vec<u8>,
+) -> Result<Option<ChunkReader>, ConnectionError> {
+    let (began, mut sent, mut index) = (Instant::now(), Duration::ZERO, intro.received);
+    while let Some(chunk) = live.with_log(|log| reader.intro_chunk(log, &intro.audio, index)) {
+        index += 1;
+        sent += Duration::from_millis(chunk.duration_flicks / (FLICKS_PER_S / 1_000));
+        encode_chunk(unsent, &chunk, Some(index));
+        write(request, unsent).await?;
+        let wait = due(sent, intro.lead).saturating_sub(began.elapsed());
+        if !live.is_in(&ctx.raft.catalog()) || is_closed_within(request, wait).await {
+            return Ok(None);
+        }
+    }
+    let joined = join(ctx, live, None, live_burst(sent, intro.lead), &request.head).await;
+    // If the mount has no audio now, the player reconnects, and that request receives the reason.
+    Ok(joined.ok().map(|joined| joined.after_intro(reader)))
+}
+
 /// Sends until the player disconnects, the mount ends, or the player's position has left the log.
 async fn send(
     ctx: &Context,
     request: &mut Request,
     live: &LiveMount,
     mut reader: ChunkReader,
+    intro: Option<IntroRequest>,
     mut unsent: Vec<u8>,
 ) -> Result<(), ConnectionError> {
-    let (stream, mount, joined) = (&mut request.stream, live.name(), Instant::now());
+    if let Some(intro) = intro {
+        // Boxed, so that the memory for the intro is freed while the listener stays connected.
+        let Some(next) = Box::pin(send_intro(ctx, request, live, reader, intro, &mut unsent)).await? else {
+            return Ok(());
+        };
+        reader = next;
+    }
+    let (mount, joined) = (live.name(), Instant::now());
     loop {
         let Ok(chunk) = live.with_log(|log| reader.next(log)) else {
             ctx.metrics.slow_listeners_total.inc();
             return Ok(());
         };
-        chunk.iter().for_each(|chunk| encode_chunk(&mut unsent, chunk));
-        let written = async {
-            stream.write_all(&unsent).await?;
-            stream.flush().await
-        };
-        timeout(WRITE_TIMEOUT, written)
-            .await
-            .map_err(|_| ConnectionError::TimedOut { what: "sending audio to the player" })??;
-        request.visit.record_sent(std::mem::take(&mut unsent).len() as u64);
+        chunk.iter().for_each(|chunk| encode_chunk(&mut unsent, chunk, None));
+        write(request, &mut unsent).await?;
         if chunk.is_some() {
             continue;
         }
         let silent = live.idle_for().unwrap_or_default().min(joined.elapsed());
         let stays = silent <= WRITE_INTERVAL * 2 || is_held(ctx, mount, silent);
-        // The player sends nothing after its request, so any result of the read means that it has disconnected.
-        if !stays || !live.is_in(&ctx.raft.catalog()) || timeout(WRITE_INTERVAL, stream.read_u8()).await.is_ok() {
+        if !stays || !live.is_in(&ctx.raft.catalog()) || is_closed_within(request, WRITE_INTERVAL).await {
             return Ok(());
         }
     }
 }
 
-fn encode_chunk(out: &mut Vec<u8>, chunk: &Chunk) {
+/// Sends `unsent` and empties it.
+async fn write(request: &mut Request, unsent: &mut Vec<u8>) -> Result<(), ConnectionError> {
+    let (stream, bytes) = (&mut request.stream, std::mem::take(unsent));
+    let written = async {
+        stream.write_all(&bytes).await?;
+        stream.flush().await
+    };
+    timeout(WRITE_TIMEOUT, written)
+        .await
+        .map_err(|_| ConnectionError::TimedOut { what: "sending audio to the player" })??;
+    request.visit.record_sent(bytes.len() as u64);
+    Ok(())
+}
+
+/// The player sends nothing after its request, so any result of a read means that it has disconnected.
+async fn is_closed_within(request: &mut Request, wait: Duration) -> bool {
+    timeout(wait, request.stream.read_u8()).await.is_ok()
+}
+
+fn encode_chunk(out: &mut Vec<u8>, chunk: &Chunk, intro: Option<usize>) {
     let (seconds, title) = (|flicks| flicks as f64 / FLICKS_PER_S as f64, chunk.title.as_ref());
     let head = ChunkHeader {
-        after: format!("{}.{}", chunk.upto.epoch, chunk.upto.seq),
+        after: chunk.upto.map_or_else(|| "now".to_owned(), |upto| format!("{}.{}", upto.epoch, upto.seq)),
+        intro,
         bytes: chunk.data.len(),
         start_s: seconds(chunk.start_flicks),
         duration_s: seconds(chunk.duration_flicks),

@@ -89,7 +89,7 @@ proptest! {
         let sent = mp3(0..300, true).into_iter().skip(had as usize + 1).flat_map(|cut| cut.data);
         prop_assert!(received.into_iter().eq(sent));
         prop_assert_eq!(chunks.iter().filter_map(|chunk| chunk.title.as_ref().map(autoradio_text::Title::text)).collect::<Vec<_>>(), ["B"]);
-        prop_assert_eq!(chunks.last().map(|chunk| chunk.upto), log.newest());
+        prop_assert_eq!(chunks.last().and_then(|chunk| chunk.upto), log.newest());
     }
 }
 

@@ -69,19 +69,23 @@ async function* records(url, quietMs, signal) {
 }
 
 // The pieces of the mount at `home`, each once and in order, until `signal`. `packed`: the types that may come as they are.
-async function* pieces(home, query, packed, signal) {
+// If `isNew`, the mount's intro comes first.
+async function* pieces(home, query, packed, isNew, signal) {
   // On a mount with access rules, the nodes recognize this listener by `_player` after a failover.
   const credentials = [`_player=${Math.random().toString(36).slice(2)}`, query].filter(Boolean).join("&");
   let nodes = [home], after = "now", failures = 0;
+  // The number of intro pieces received, so that another node can continue the intro. The first live piece clears it.
+  let intro = isNew ? 0 : undefined;
   while (!signal.aborted) {
     const node = nodes[0], quietMs = () => Math.min(QUIET_MS * (1 + Math.floor(failures / nodes.length)), QUIET_MAX_MS);
     try {
-      for await (const record of records(`${node}?after=${after}&packed=${packed}&${credentials}`, quietMs, signal)) {
+      const start = intro === undefined ? `after=${after}` : `after=now&_intro=${intro}`;
+      for await (const record of records(`${node}?${start}&packed=${packed}&${credentials}`, quietMs, signal)) {
         if (record.end) throw new Kicked();
         // The answering node is the last of these, and the name of all comes after it: the browser may remember its address.
         if (record.nodes) nodes = [...new Set([node, ...record.nodes, home])];
         if (!record.after) continue;
-        [after, failures] = [record.after, 0];
+        [after, intro, failures] = [record.after, record.intro, 0];
         yield record;
       }
     } catch (error) {

@@ -21,7 +21,7 @@ function once(target, name, signal) {
 }
 
 // From the numbered stream: no frame is lost when a node dies. `onTitle` gets each title with the time at which it is heard.
-async function playNumbered(audio, home, query, onTitle, signal) {
+async function playNumbered(audio, home, query, isNew, onTitle, signal) {
   if (!Source) throw new Unsupported();
   const source = new Source(), url = URL.createObjectURL(source);
   // An iPhone opens no source without it.
@@ -32,7 +32,7 @@ async function playNumbered(audio, home, query, onTitle, signal) {
   const packed = Source.isTypeSupported('audio/mp4; codecs="mp3"') ? [] : ["audio/mpeg"];
   const change = (how, ...what) => { buffer[how](...what); return once(buffer, "updateend", signal); };
   let buffer, type, endS = 0, heldBack = [];
-  for await (const next of pieces(home, query, packed, signal)) {
+  for await (const next of pieces(home, query, packed, isNew, signal)) {
     heldBack.push(next);
     const inHandS = endS - audio.currentTime;
     if (inHandS < 0.25 && heldBack.reduce((sum, piece) => sum + piece.duration_s, 0) < CUSHION_S) continue;
@@ -69,20 +69,23 @@ async function playUrl(audio, url, signal) {
   }
 }
 
-async function playHls(audio, home, query, _onTitle, signal) {
+async function playHls(audio, home, query, _isNew, _onTitle, signal) {
   if (!audio.canPlayType("application/vnd.apple.mpegurl")) throw new Unsupported();
   await playUrl(audio, home + ".m3u8" + (query && "?" + query), signal);
 }
 
-const playPlain = (audio, home, query, _onTitle, signal) => playUrl(audio, `${home}?${query && query + "&"}intro=0&_player=${Date.now()}`, signal);
+const playPlain = (audio, home, query, isNew, _onTitle, signal) => playUrl(audio, `${home}?${query && query + "&"}${isNew ? "" : "intro=0&"}_player=${Date.now()}`, signal);
 
 // Plays the mount at `home` in the best way that works, and begins anew when that breaks: then `onTitle` gets null.
 // Throws `Kicked`, and what `play()` refuses.
 async function keepPlaying(audio, home, query, onTitle, signal) {
   let ways = [playNumbered, playHls, playPlain];
+  // The player requests the mount's intro only until the listener has heard something.
+  let isNew = true;
+  audio.addEventListener("playing", () => { isNew = false; }, { once: true, signal });
   for (let way = 0, failures = 0; !signal.aborted; ) {
     onTitle(null);
-    const began = Date.now(), playing = ways[way](audio, home, query, onTitle, signal);
+    const began = Date.now(), playing = ways[way](audio, home, query, isNew, onTitle, signal);
     // At once, while the click still counts.
     const refused = new Promise((_, reject) => {
       if (audio.getAttribute("src")) audio.play().catch(error => error.name === "NotAllowedError" && reject(error));

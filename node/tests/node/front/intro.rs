@@ -10,7 +10,10 @@ use autoradio_media::{
 use autoradio_proto::admin::PutFileRequest;
 use bytes::{Bytes, BytesMut};
 use futures_util::future::join_all;
-use tokio::process::Command;
+use tokio::{
+    io::{AsyncBufReadExt, BufReader},
+    process::Command,
+};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::*;
@@ -124,6 +127,69 @@ async fn listen(server: SocketAddr, target: &str, headers: &str, seconds: u32) -
     }
     assert!(head.contains("Icecast") || parser.skipped_bytes() == 0, "{target} has bytes outside its frames");
     (heard, stream)
+}
+
+/// Reads the numbered stream until `seconds` of audio have arrived. Returns each segment's JSON line and bytes.
+async fn segments(context: &Context, target: &str, seconds: f64) -> Vec<(serde_json::Value, Vec<u8>)> {
+    let (stream, head) = listener(context, target, "").await;
+    assert!(head.contains(" 200 "), "{target}: {head}");
+    let (mut stream, mut segments, mut end_s) = (BufReader::new(stream), Vec::new(), 0.0);
+    while end_s < seconds {
+        let mut line = String::new();
+        timeout(TIMEOUT, stream.read_line(&mut line)).await.expect("a line arrives").expect("no reset");
+        let fields: serde_json::Value = serde_json::from_str(&line).expect("the line is JSON");
+        let Some(bytes) = fields["bytes"].as_u64() else { continue };
+        let mut data = vec![0; usize::try_from(bytes).expect("the segment is small")];
+        timeout(TIMEOUT, stream.read_exact(&mut data)).await.expect("audio arrives").expect("no reset");
+        assert!((fields["start_s"].as_f64().expect("a start") - end_s).abs() < 1e-6, "{target} has a gap: {line}");
+        end_s += fields["duration_s"].as_f64().expect("a duration");
+        segments.push((fields, data));
+    }
+    segments
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn web_player_gets_the_intro_on_request_and_resumes_it_on_another_node() {
+    if !autoradio_skip::require_program("ffmpeg") {
+        return;
+    }
+    let cluster = Cluster::start(2).await;
+    let (origin, other) = (cluster.context(0), cluster.context(1));
+    upload_jingle(origin).await;
+    let formats = [
+        ("/a.mp3", "audio/mpeg", MP3),
+        ("/a.opus", "audio/ogg", "-c:a libopus -compression_level 0 -f ogg"),
+        ("/a.flac", "audio/ogg", "-c:a flac -sample_fmt s16 -f ogg"),
+    ];
+    join_all(formats.map(async |(mount, mime, options)| {
+        let _source = on_air(origin, mount, mime, encode(PROGRAMME, &format!("-t 60 {options}")).await).await;
+        wait_for_intro(origin, mount).await;
+        wait_for_intro(other, mount).await;
+        let heard = segments(origin, &format!("{mount}?after=now&_intro=0"), 6.1).await;
+        let audio: Vec<u8> = heard.iter().flat_map(|(_, data)| data.clone()).collect();
+        let samples = decode(&audio, "-v error ").await;
+        assert!(seconds(&samples).starts_with("jjjppp"), "{mount}: {}", seconds(&samples));
+        let step = samples.windows(2).map(|pair| (pair[1] - pair[0]).abs()).fold(0.0, f32::max);
+        assert!(step < STEP_MAX, "{mount} has a step of {step}");
+        let starts = heard.iter().filter(|(fields, _)| fields["content_type"].is_string()).count();
+        assert_eq!(starts, 1, "{mount} resets the decoder");
+
+        let live = heard.iter().find(|(fields, _)| fields["intro"].is_null()).expect("live audio follows");
+        let resumed = format!("after={}&_intro=0", live.0["after"].as_str().expect("a position"));
+        for (query, expected) in [
+            ("after=now&_intro=2", Some(3)),
+            ("after=now&_intro=99", None),
+            ("after=now", None),
+            ("after=now&_intro=0&intro=0", None),
+            (resumed.as_str(), None),
+        ] {
+            let first = segments(other, &format!("{mount}?{query}"), 0.001).await.remove(0).0;
+            assert_eq!((first["intro"].as_u64(), first["after"] == "now"), (expected, expected.is_some()), "{query}");
+        }
+    }))
+    .await;
+    assert!(listener(origin, "/a.mp3?after=now&_intro=x", "").await.1.contains(" 400 "));
+    cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

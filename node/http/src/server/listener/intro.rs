@@ -96,13 +96,13 @@ fn lead((min_us, min_bytes): (u64, usize), bitrate_bits_per_s: u64) -> Duration 
 
 /// The time at which to send the next chunk, measured from the start of the intro. By then the player's buffer has room
 /// for the chunk.
-fn due(sent: Duration, lead: Duration) -> Duration {
+pub(crate) fn due(sent: Duration, lead: Duration) -> Duration {
     (sent + Intro::CHUNK).saturating_sub(lead)
 }
 
 /// The length of the live burst that refills the player's buffer after an intro of length `intro`. It is rounded to
 /// whole seconds, so that listeners can share the same burst.
-fn live_burst(intro: Duration, lead: Duration) -> Duration {
+pub(crate) fn live_burst(intro: Duration, lead: Duration) -> Duration {
     let missing = lead.saturating_sub(intro).max(Intro::CHUNK);
     Duration::from_secs((missing + Duration::from_millis(500)).as_secs())
 }
