@@ -135,6 +135,9 @@ part_operate() {
     follow docs/operating/monitoring.md 'Nagios and Icinga'
     follow docs/operating/configuration.md 'Keep the mounts in a file'
     follow docs/migrating/icecast.md 'Import icecast.xml'
+    await 1 'curl -sf http://host2:8000/healthz' ok
+    run 1 'radioctl cluster unset extra-http-ports'
+    await 2 'ps -o user:20= -C icecast2' '^autoradio$'
     follow docs/operating/monitoring.md 'Events and webhooks'
     follow docs/operating/monitoring.md 'Prometheus and statsd'
     run 1 'ls /usr/share/doc/autoradio-server/docs/monitoring' json

@@ -83,8 +83,8 @@ impl Settings {
     }
 }
 
-/// Whether a systemd drop-in file has overridden this line. systemd also exports the settings file's own lines as
-/// environment variables, so the line counts as overridden only if the `inherited` value differs.
+/// Whether a systemd drop-in file overrides this line. systemd exports the variables of both drop-in files and the
+/// settings file. The `inherited` value is therefore an override only if it differs from the value on this line.
 fn is_from_drop_in(line: &Assignment, inherited: &str) -> bool {
     let is_unit_default = line.name == "LISTEN" && inherited == UNIT_LISTEN;
     !is_unit_default && line.verbatim.as_ref().is_some_and(|verbatim| verbatim != inherited)

@@ -93,8 +93,8 @@ pub struct Pump {
     /// `title`.
     header: Option<Cut>,
     title: Option<Title>,
-    /// Detects audio at the start of the stream that the log already has. The `Instant` is when the first frames
-    /// arrived.
+    /// Detects whether a new stream starts by repeating audio that is already in the log. The `Instant` is the arrival
+    /// time of the first frames.
     overlap: Option<(Overlap, Instant)>,
     skip_overlap: bool,
     codec: String,
