@@ -1,7 +1,7 @@
 //! Decides which node does what, without IO: health, load balancing, replication trees and takeovers.
 //!
 //! Every decision is a function of a [`ClusterView`], which holds the configuration and each node's latest [`Load`].
-//! Read those two types first, then [`fitness`] and [`balance`].
+//! Read those two types first, then [`eligibility`] and [`balance`].
 
 pub mod audio_budget;
 pub mod balance;
