@@ -3,7 +3,8 @@
 After changing one, run `scripts/bench-cluster sizing --write`.
 """
 
-# Printed by `scripts/bench-cluster single`, in the row without a source.
+# The base cost of a cluster member. `scripts/bench-cluster growth` measures the cost per peer above this base.
+# A node that is the only member needs less CPU time, because its Raft timers stop.
 IDLE_CPU_PERCENT = 1.2
 IDLE_MEMORY_MB = 34
 

@@ -97,7 +97,7 @@ def fifty_nodes() -> Iterator[Iterable[object]]:
 def unit_costs() -> Iterator[Iterable[object]]:
     bench = "`scripts/bench-cluster {}`".format
     yield "item", "CPU, % of a core", "memory, MB", "traffic", "measured by"
-    yield "an idle node", costs.IDLE_CPU_PERCENT, costs.IDLE_MEMORY_MB, "", bench("single")
+    yield "an idle cluster member", costs.IDLE_CPU_PERCENT, costs.IDLE_MEMORY_MB, "", bench("growth")
     peer_traffic = f"{costs.PEER_KBIT_PER_S} kbit/s"
     yield "each other node", costs.PEER_CPU_PERCENT, costs.PEER_MEMORY_MB, peer_traffic, bench("growth")
     yield "a mount that it holds, at 32 kbit/s", costs.STREAM_CPU_PERCENT, costs.MOUNT_MEMORY_MB, "", bench("mounts")

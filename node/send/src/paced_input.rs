@@ -50,8 +50,8 @@ impl Feed {
         Self { station, detector, parser: None, pace, play_time: PlayTime::default(), events }
     }
 
-    /// Creates a feed for a file. The feed runs only slightly ahead of real time, because that lead accumulates over
-    /// consecutive files.
+    /// Creates a feed for a file. The feed runs only slightly ahead of real time, because each file in a sequence
+    /// puts the stream further ahead.
     pub(crate) fn of_file(events: mpsc::Sender<Event>) -> Self {
         Self { pace: Pacer::even(Instant::now().into_std(), FILE_AHEAD), ..Self::new(StreamInfo::default(), events) }
     }

@@ -21,7 +21,7 @@ pub(crate) fn resume(front: &ServerState, limiter: &ConnectionLimiter, saved: Ha
         match decode(&state).map(|state| live.restore(state)) {
             Ok(true) => drop(mounts.insert(mount, live)),
             Ok(false) => {
-                tracing::info!(%mount, "dropped connections handed over by the previous process: their mount was deleted")
+                tracing::info!(%mount, "the mount was deleted, so its connections from the previous process were closed")
             }
             Err(error) => {
                 tracing::warn!(%mount, %error, "connections of the previous process were not taken over: this version cannot read the saved state")
