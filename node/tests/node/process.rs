@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_proto::admin::{CreateMountRequest, MountSettings, admin_client::AdminClient};
+use autoradio_proto::admin::{CreateMountRequest, MountSettings, StatusRequest, admin_client::AdminClient};
 use autoradio_runtime::open_files;
 use base64::Engine;
 use tempfile::TempDir;
@@ -93,6 +93,17 @@ impl Daemon {
         self.http_request(&format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")).ok()
     }
 
+    /// The problems that `radioctl status` shows.
+    fn problems(&self) -> String {
+        let status = async {
+            let mut admin =
+                AdminClient::connect(format!("http://{}", self.ports[1])).await.expect("the client port is open");
+            admin.status(StatusRequest {}).await.expect("the node reports its status").into_inner().problems.concat()
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime starts");
+        runtime.block_on(async { tokio::time::timeout(TIMEOUT, status).await }).expect("the node responds in time")
+    }
+
     fn open_files(&self) -> usize {
         fs::read_dir(format!("/proc/{}/fd", self.child.id())).expect("it runs").count()
     }
@@ -102,11 +113,11 @@ impl Daemon {
 #[test]
 fn unread_log_output_does_not_block_the_node() {
     let (mut reader, writer) = io::pipe().unwrap();
-    let mut daemon = Daemon::start(4_000, writer.try_clone().unwrap(), writer);
-    // Each refused request logs a line. A pipe holds 64 KiB.
-    let refused = format!("PUT /{} HTTP/1.1\r\nHost: x\r\n\r\n", "x".repeat(100));
-    for _ in 0..1_000 {
-        assert!(daemon.http_request(&refused).unwrap().starts_with("HTTP/1."));
+    let setup = "ulimit -n 4000 && export AUTORADIO_LOG_LEVEL=h2=debug";
+    let mut daemon = Daemon::start_after(setup, writer.try_clone().unwrap(), writer);
+    // Each call logs its HTTP/2 frames, which take more than 1 KiB. A pipe holds 64 KiB.
+    for _ in 0..200 {
+        daemon.problems();
     }
     assert!(daemon.get("/healthz").unwrap().contains("200 OK"));
     assert!(Command::new("kill").arg(daemon.child.id().to_string()).status().unwrap().success());
@@ -115,7 +126,7 @@ fn unread_log_output_does_not_block_the_node() {
     let mut logged = String::new();
     reader.read_to_string(&mut logged).unwrap();
     assert!(
-        logged.contains("created") && logged.lines().filter(|line| line.contains("refused")).count() > 100,
+        logged.contains("created") && logged.lines().filter(|line| line.contains("h2::")).count() > 100,
         "{logged}"
     );
 }
@@ -227,9 +238,10 @@ fn file_from_another_editor_applies_and_its_typo_is_reported_until_corrected() {
     let export = format!("export AUTORADIO_ENVIRONMENT_FILES={}", path.display());
     let daemon = Daemon::start_after(&export, Stdio::null(), fs::File::create(&log).unwrap());
     let expected = "default:2: AUTORADIO_BWLIMT is ignored, because there is no such option; the closest match is AUTORADIO_BWLIMIT";
-    wait("the status shows the typo", || daemon.get("/status.json").filter(|status| status.contains(expected)));
+    wait("the status shows the typo", || daemon.problems().contains(expected).then_some(()));
+    assert!(!daemon.get("/status.json").unwrap().contains("BWLIMT"), "the public page must not show the typo");
     let is_logged = |line: &str| line.starts_with('{') && line.contains(expected);
     wait("it is logged as JSON", || fs::read_to_string(&log).unwrap().lines().any(is_logged).then_some(()));
     fs::write(&path, start).unwrap();
-    wait("the status is clear", || daemon.get("/status.json").filter(|status| !status.contains("BWLIMT")));
+    wait("the status is clear", || (!daemon.problems().contains("BWLIMT")).then_some(()));
 }

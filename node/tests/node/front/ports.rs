@@ -129,10 +129,14 @@ async fn icecast_accepts_sources_until_it_gives_up_its_port() {
     let title = "GET /admin/metadata?mode=updinfo&mount=/live&song=A%26B";
     until_status(200, icecast, title, &source_headers(&login.login)).await;
     hear(&mut listener, "StreamTitle='A&B'").await;
-    let status = page(icecast, "/status-json.xsl?mount=/live").await;
-    let source = &serde_json::from_str::<serde_json::Value>(&status).unwrap()["icestats"]["source"];
-    assert_eq!(source["listenurl"], format!("http://n0:{}/live", icecast.port()), "{status}");
-    assert_eq!(source["title"], "A&B", "{status}");
+    // Icecast updates its statistics in another thread, so they can lag behind the stream.
+    let source = eventually("Icecast's status has the title", async || {
+        let status = page(icecast, "/status-json.xsl?mount=/live").await;
+        let source = serde_json::from_str::<serde_json::Value>(&status).unwrap()["icestats"]["source"].take();
+        (source["title"] == "A&B").then_some(source)
+    })
+    .await;
+    assert_eq!(source["listenurl"], format!("http://n0:{}/live", icecast.port()), "{source}");
 
     let wrong = "Basic c291cmNlOndyb25n";
     for (path, login, reason) in
