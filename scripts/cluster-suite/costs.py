@@ -22,10 +22,10 @@ PEER_MEMORY_MB = 0.17
 # Bytes between nodes per byte of a copy of 128 kbit/s, with headers and acknowledgements.
 COPY_OVERHEAD = 1.2
 
-# Printed by `scripts/bench`: 0.81 CPU seconds per 1,000 listener-minutes, and 1.22 KiB. HLS takes 1.9 times the CPU.
+# Printed by `scripts/bench`: 0.81 CPU seconds per 1,000 listener-minutes, and 1.22 KiB. HLS takes 2.1 times the CPU.
 LISTENER_CPU_PERCENT = 0.00135
 LISTENER_MEMORY_MB = 0.00125
-HLS_CPU_FACTOR = 1.9
+HLS_CPU_FACTOR = 2.1
 
 # Not measured. What admission reserves for headers and retransmissions (node/placement/src/bandwidth.rs).
 LISTENER_OVERHEAD = 1.1
