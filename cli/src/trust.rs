@@ -185,6 +185,6 @@ mod tests {
     fn timeout_names_pending_nodes_and_advice() {
         let advice = "host3 was added but has never started. Start autoradio-node on that machine".to_owned();
         let text = timeout_message(&["host3".into()], &[advice], Duration::from_secs(120));
-        assert!(text.contains("waiting for host3.") && text.ends_with("start autoradio-node there.\n"), "{text}");
+        assert!(text.contains("waiting for host3.") && text.ends_with("on that machine.\n"), "{text}");
     }
 }

@@ -80,7 +80,7 @@ fn files(found: &Diagnostics) -> Finding {
             fix(most.saturating_mul(2)),
         )
     } else {
-        Finding::ok("files", format!("the open-file limit is {most}, but the node needs {wanted}"))
+        Finding::ok("files", format!("the open-file limit is {most}, and the node needs {wanted}"))
     }
 }
 

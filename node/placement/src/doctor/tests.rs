@@ -48,7 +48,7 @@ fn each_fault_of_a_machine_is_one_problem() {
     assert_eq!(problems(|_, _| {}), [""; 0]);
     assert_finds("host1: 9 s ahead", |it, _| it.clock_ms = (it.clock_ms.0 + 9_000, it.clock_ms.1 + 9_000));
     assert_finds("LimitNOFILE=8000", |it, _| it.open_files_max = 1_024);
-    assert_finds("8900 of 9000", |it, _| it.open_files = 8_900);
+    assert_finds("8900 files open, and the limit is 9000", |it, _| it.open_files = 8_900);
     assert_finds("100 MiB free", |it, _| it.disk_available_bytes = 100 << 20);
     assert_finds("Upgrade it to 2.4.4", |it, _| it.icecast = Some(Ok("Icecast 2.3.3-kh11".into())));
     assert_finds("expires in 2 days. Renew", |it, _| it.certificates[0].valid_s = Some((0, NOW_S + 200_000)));
