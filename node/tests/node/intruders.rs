@@ -92,7 +92,10 @@ async fn join_request_cannot_be_replayed() {
     assert_ne!(exporter, other);
     let mut theirs = JoinClient::new(theirs);
     let played = theirs.join(captured.clone()).await.unwrap_err();
-    assert!(played.code() == Code::PermissionDenied && played.message().contains("another connection"), "{played}");
+    assert!(
+        played.code() == Code::PermissionDenied && played.message().contains("a different TLS connection"),
+        "{played}"
+    );
     assert_eq!(node.context().raft.catalog().members.len(), 1, "nobody was added");
     let let_in = JoinClient::new(mine).join(captured.clone()).await.unwrap().into_inner();
     assert!(let_in.certificate.is_some());

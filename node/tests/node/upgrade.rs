@@ -133,7 +133,7 @@ async fn restart_all(services: &mut [Service], sources: &mut [Source]) {
             assert!(ended.len() <= 1, "down at the same time: {ended:?}");
             let ended = *ended.first()?;
             let waits = |index: &usize| {
-                *index == ended || services[*index].notifications.contains(&format!("restart (needs n{ended})"))
+                *index == ended || services[*index].notifications.contains(&format!("restart (depends on n{ended})"))
             };
             left.iter().all(waits).then_some(ended)
         })

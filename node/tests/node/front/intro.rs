@@ -261,7 +261,8 @@ async fn intro_that_cannot_play_is_reported_and_listeners_start_live() {
     admin(context).await.put_file(request).await.expect("the file is stored");
     let _source = on_air(context, "/a.mp3", "audio/mpeg", mp3("live").repeat(2_000)).await;
     let is_reported = async |text: &str| {
-        let has = |problem: &String| problem.contains("intro file:jingle.flac of /a.mp3") && problem.contains(text);
+        let has =
+            |problem: &String| problem.contains("file:jingle.flac as the intro of /a.mp3") && problem.contains(text);
         eventually(text, async || context.sources.problems.all().iter().any(has).then_some(())).await;
         assert!(listen(http_addr(context), "/a.mp3", "", 1).await.0.starts_with(&mp3("live")));
     };
