@@ -54,7 +54,7 @@ fn imported_password_works_and_events_cover_all_nodes() {
     let _events = cluster.testbed.spawn(Host::Node(1), "events", &[&radioctl, "--socket", &socket, "events"]);
     let wait_event =
         |text: &str| wait_until(text, TIMEOUT, || cluster.testbed.log("events").contains(text).then_some(()));
-    wait_event("host2: following");
+    wait_event("host2: receiving events");
     // A node announces no event for a source that was on air before the node reported ready.
     wait_until("both have reported twice", TIMEOUT, || {
         ["host1", "host2"].iter().all(|name| cluster.member(1, name)["uptime_s"].as_u64() >= Some(2)).then_some(())
