@@ -1,0 +1,1 @@
+//! An S3-compatible store for recordings and session exports.

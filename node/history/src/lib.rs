@@ -1,0 +1,1 @@
+//! Listener history, the play log and royalty reports.
