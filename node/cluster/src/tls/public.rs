@@ -66,6 +66,12 @@ impl CertificateBundle {
         Ok(Self { key: key.into(), ticket_secret, info: facts })
     }
 
+    /// The leaf certificate in DER form.
+    #[must_use]
+    pub fn leaf(&self) -> &[u8] {
+        self.key.cert.first().map_or(&[], |leaf| leaf.as_ref())
+    }
+
     /// Whether the certificate is valid for this host name or IP address.
     #[must_use]
     pub fn covers(&self, host: &str) -> bool {
