@@ -1,4 +1,4 @@
-//! Events, webhooks and the access log.
+//! Events, webhooks, the access log, and the observations for the listener history.
 //!
 //! Start with [`Reporter`], which receives a node's events and access log entries, and [`RequestRecord`], which
 //! accounts for one request. [`rules::Event`] defines the JSON that webhooks receive.
@@ -6,6 +6,7 @@
 mod access_log;
 mod context;
 mod events;
+pub mod history;
 pub mod http_client;
 mod metrics;
 mod request_accounting;
@@ -39,6 +40,8 @@ pub fn start(ctx: &Context) {
 pub struct Reporter {
     /// The channel on which this node announces events.
     pub events: Events,
+    /// Collects the observations for the listener history and the play log.
+    pub history: history::Observer,
     node: String,
     metrics: Arc<Metrics>,
     access_log: OnceLock<AccessLog>,
@@ -53,8 +56,8 @@ impl Reporter {
     /// Creates the reporter for the node named `node`. Client addresses are hashed unless `plain_addresses` is set.
     #[must_use]
     pub fn new(node: String, metrics: Arc<Metrics>, plain_addresses: bool) -> Self {
-        let (events, access_log, key, listeners) = Default::default();
-        Self { events, node, metrics, access_log, plain_addresses, key, listeners }
+        let (events, history, access_log, key, listeners) = Default::default();
+        Self { events, history, node, metrics, access_log, plain_addresses, key, listeners }
     }
 
     /// Starts writing the access log to `path`.

@@ -1,0 +1,13 @@
+//! The observations from which the listener history and the play log are built.
+//!
+//! Read [`Observer`] first: it collects a node's observations without ever waiting for a disk. [`Batch`] is the form in
+//! which the history store receives them.
+
+mod ledger;
+mod observer;
+mod records;
+#[cfg(test)]
+mod tests;
+
+pub use observer::{Identify, Observer, PartGuard};
+pub use records::{Batch, Client, Identity, Listening, Part, Play, Source, SourceKind, Subject, Way};

@@ -1,0 +1,159 @@
+//! The handle through which observations leave the audio path.
+
+use std::{
+    fmt,
+    hash::{BuildHasher, RandomState},
+    sync::{
+        Arc, Mutex, OnceLock, PoisonError,
+        atomic::{AtomicI64, Ordering},
+    },
+};
+
+use autoradio_machine::MountName;
+use jiff::Timestamp;
+
+use super::{
+    Batch, Client, Identity, Listening, Part, Play, Source, Subject, Way,
+    ledger::{Details, Entry, Ledger},
+};
+
+/// Supplies the facts about a listener that are too costly to look up on the audio path.
+pub trait Identify: Send + Sync {
+    /// Whether the cluster's hash key is known. Observations stay queued until it is.
+    fn is_ready(&self) -> bool;
+    /// Anonymizes a listener.
+    fn identity(&self, client: &Client) -> Identity;
+    /// The mount's current byte rate, or 0 if it is unknown.
+    fn bytes_per_s(&self, mount: &MountName) -> u32;
+}
+
+/// Collects a node's observations in a bounded queue. No method does IO or waits for a task that does. Cheap to clone.
+///
+/// The observer always tracks the open parts, but queues changes only between [`Self::start`] and [`Self::stop`].
+#[derive(Clone, Default)]
+pub struct Observer(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    ledger: Mutex<Ledger>,
+    identify: OnceLock<Box<dyn Identify>>,
+    /// The cluster's time minus this machine's time.
+    clock_offset_ms: AtomicI64,
+}
+
+impl fmt::Debug for Observer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Observer").finish_non_exhaustive()
+    }
+}
+
+impl Observer {
+    fn with<R>(&self, change: impl FnOnce(&mut Ledger) -> R) -> R {
+        change(&mut self.0.ledger.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// The time on the clock that dates all observations.
+    #[must_use]
+    pub fn now_ms(&self) -> u64 {
+        let now_ms = Timestamp::now().as_millisecond().saturating_add(self.0.clock_offset_ms.load(Ordering::Relaxed));
+        now_ms.try_into().unwrap_or(0)
+    }
+
+    /// Sets the clock to the cluster's time, so that the parts of different nodes line up.
+    pub fn set_clock(&self, now_ms: u64) {
+        let offset_ms = i64::try_from(now_ms).unwrap_or(i64::MAX).saturating_sub(Timestamp::now().as_millisecond());
+        self.0.clock_offset_ms.store(offset_ms, Ordering::Relaxed);
+    }
+
+    /// Installs the source of identities. Only the first call has an effect.
+    pub fn identify_with(&self, identify: impl Identify + 'static) {
+        self.0.identify.get_or_init(|| Box::new(identify));
+    }
+
+    /// Begins a new run, whose first batch reports all open parts again. No part of the run starts before `from_ms`.
+    ///
+    /// Pass 0 when the process starts, and [`Self::now_ms`] when the history is switched on. If a batch could not be
+    /// stored, pass the `alive_ms` of the last batch that was stored.
+    pub fn start(&self, from_ms: u64) {
+        let run = RandomState::new().hash_one(Timestamp::now()) >> 1;
+        self.with(|ledger| ledger.start_run(run, from_ms));
+    }
+
+    /// Ends the run, and discards the changes that were not drained.
+    pub fn stop(&self) {
+        self.with(Ledger::stop_run);
+    }
+
+    /// Takes the changes since the previous call. Returns `None` if no run is started or the hash key is not known yet.
+    ///
+    /// Each listener in the batch costs a hash and a country lookup, so call this outside the async runtime.
+    #[must_use]
+    pub fn drain(&self) -> Option<Batch> {
+        let identify = self.0.identify.get().filter(|identify| identify.is_ready())?;
+        let (changes, alive_ms) = self.with(|ledger| Some((ledger.take()?, self.now_ms())))?;
+        let parts = changes.entries.into_iter().map(|entry| anonymize(entry, identify.as_ref())).collect();
+        Some(Batch { run: changes.run, alive_ms, parts, lost: changes.lost })
+    }
+
+    /// Records that a listener has been receiving a mount since `start_ms`.
+    pub fn listening(&self, mount: &MountName, start_ms: u64, client: Client, way: Way) -> PartGuard {
+        self.open(mount, start_ms, Details::Listening { client, way, bytes: 0 })
+    }
+
+    /// Records that a mount has been playing a title since `start_ms`.
+    pub fn play(&self, mount: &MountName, start_ms: u64, play: Play) -> PartGuard {
+        self.open(mount, start_ms, Details::Play(Box::new(play)))
+    }
+
+    /// Records that a source has been on air since `start_ms`.
+    pub fn source(&self, mount: &MountName, start_ms: u64, source: Source) -> PartGuard {
+        self.open(mount, start_ms, Details::Source(Box::new(source)))
+    }
+
+    fn open(&self, mount: &MountName, start_ms: u64, details: Details) -> PartGuard {
+        let number = self.with(|ledger| ledger.open(mount.clone(), start_ms, details));
+        PartGuard { observer: self.clone(), number, bytes: 0, end_ms: None }
+    }
+}
+
+fn anonymize(Entry { number, mount, start_ms, end_ms, details }: Entry, identify: &dyn Identify) -> Part {
+    let subject = match details {
+        Details::Listening { client, way, bytes } => {
+            let (identity, bytes_per_s) = (identify.identity(&client), identify.bytes_per_s(&mount));
+            Subject::Listening(Listening { identity, way, bytes, bytes_per_s })
+        }
+        Details::Play(play) => Subject::Play(*play),
+        Details::Source(source) => Subject::Source(*source),
+    };
+    Part { number, mount, start_ms, end_ms, subject }
+}
+
+/// Guard for an open part. Dropping it ends the part.
+#[derive(Debug)]
+#[must_use]
+pub struct PartGuard {
+    observer: Observer,
+    number: u64,
+    bytes: u64,
+    end_ms: Option<u64>,
+}
+
+impl PartGuard {
+    /// Counts bytes that were sent to the listener. It takes no lock.
+    pub fn add_bytes(&mut self, bytes: u64) {
+        self.bytes = self.bytes.saturating_add(bytes);
+    }
+
+    /// Sets the end that is recorded when the guard is dropped, in place of the time of the drop.
+    pub fn set_end(&mut self, end_ms: u64) {
+        self.end_ms = Some(end_ms);
+    }
+}
+
+impl Drop for PartGuard {
+    fn drop(&mut self) {
+        let now_ms = self.observer.now_ms();
+        let end_ms = self.end_ms.map_or(now_ms, |end_ms| end_ms.min(now_ms));
+        self.observer.with(|ledger| ledger.close(self.number, end_ms, self.bytes));
+    }
+}

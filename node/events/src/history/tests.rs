@@ -1,0 +1,90 @@
+use autoradio_machine::MountName;
+
+use super::{ledger::ENDED_MAX, *};
+
+struct Anonymous;
+
+impl Identify for Anonymous {
+    fn is_ready(&self) -> bool {
+        true
+    }
+
+    fn identity(&self, _: &Client) -> Identity {
+        Identity { listener: 7, player: "VLC", country: None }
+    }
+
+    fn bytes_per_s(&self, _: &MountName) -> u32 {
+        16_000
+    }
+}
+
+fn started() -> Observer {
+    let observer = Observer::default();
+    observer.identify_with(Anonymous);
+    observer.start(0);
+    observer
+}
+
+fn listen(observer: &Observer, start_ms: u64) -> PartGuard {
+    let client = Client { ip: [192, 0, 2, 1].into(), user_agent: "VLC/3".into() };
+    observer.listening(&MountName::parse("/a").unwrap(), start_ms, client, Way::Http)
+}
+
+/// The start, the end and the bytes of each listener part in the next batch.
+fn drained(observer: &Observer) -> Vec<(u64, Option<u64>, u64)> {
+    let span = |part: Part| match part.subject {
+        Subject::Listening(listening) => Some((part.start_ms, part.end_ms, listening.bytes)),
+        _ => None,
+    };
+    observer.drain().unwrap().parts.into_iter().filter_map(span).collect()
+}
+
+#[test]
+fn part_is_reported_only_when_it_opens_and_when_it_ends() {
+    let observer = started();
+    let mut part = listen(&observer, 1_000);
+    assert_eq!(drained(&observer), [(1_000, None, 0)]);
+    part.add_bytes(500);
+    assert_eq!(drained(&observer), []);
+    part.set_end(3_000);
+    drop(part);
+    assert_eq!(drained(&observer), [(1_000, Some(3_000), 500)]);
+}
+
+#[test]
+fn new_run_reports_open_parts_again_without_the_earlier_time() {
+    let observer = started();
+    let mut part = listen(&observer, 1_000);
+    let first = observer.drain().unwrap();
+    observer.start(2_000);
+    let second = observer.drain().unwrap();
+    assert_ne!(first.run, second.run);
+    assert_eq!(second.parts[0].start_ms, 2_000);
+    part.add_bytes(400);
+    part.set_end(5_000);
+    drop(part);
+    assert_eq!(drained(&observer), [(2_000, Some(5_000), 300)]);
+}
+
+#[test]
+fn nothing_is_queued_while_history_is_off() {
+    let observer = started();
+    observer.stop();
+    let _stays = listen(&observer, 1_000);
+    drop(listen(&observer, 1_500));
+    assert_eq!(observer.drain(), None);
+    observer.start(2_000);
+    assert_eq!(drained(&observer), [(2_000, None, 0)]);
+}
+
+#[test]
+fn full_queue_drops_new_parts_but_not_the_ends_of_reported_parts() {
+    let observer = started();
+    let reported = listen(&observer, 1);
+    assert_eq!(drained(&observer).len(), 1);
+    (0..ENDED_MAX + 3).for_each(|_| drop(listen(&observer, 2)));
+    drop(reported);
+    let batch = observer.drain().unwrap();
+    assert_eq!((batch.parts.len(), batch.lost), (ENDED_MAX + 1, 3));
+    assert!(batch.parts.iter().any(|part| part.start_ms == 1 && part.end_ms.is_some()));
+}
