@@ -3,6 +3,7 @@
 //! The origin's [`Segmenter`] marks where segments begin, and the [`SegmentMark`]s are replicated with the frames. A
 //! [`Segment`] is built only from marks and frames, so it is byte-identical on every node.
 
+mod clock;
 mod id3;
 mod mark;
 pub mod playlist;

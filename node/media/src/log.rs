@@ -43,9 +43,10 @@ pub struct LogLimits {
 }
 
 impl Default for LogLimits {
-    /// 40 s covers the longest burst plus room for lagging listeners. 16 MiB is 40 s of video at 3 Mbit/s.
+    /// 48 s covers the six segments of an HLS playlist, one that is being replicated and the open one. 16 MiB is 48 s
+    /// of video at 2.8 Mbit/s.
     fn default() -> Self {
-        Self { duration_us_max: 40_000_000, bytes_max: 16 * 1024 * 1024 }
+        Self { duration_us_max: 48_000_000, bytes_max: 16 * 1024 * 1024 }
     }
 }
 
@@ -73,6 +74,8 @@ pub struct JoinPoint {
 /// The last few seconds of a mount's audio, stored as numbered frames in order of position.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MountLog {
+    /// A restored log gets the limits of this version, not those of the version that saved it.
+    #[serde(skip_deserializing)]
     limits: LogLimits,
     frames: Frames,
     /// The epochs of the retained frames, and epochs that have begun but have no frames yet.

@@ -22,4 +22,8 @@ pub struct SegmentMark {
     pub discontinuity: u64,
     /// The title at the start of the segment. Empty if there is none.
     pub title: Title,
+    /// The origin's wall-clock time at the start of the segment, as Unix time. `None` if the mark was set or forwarded
+    /// by an earlier version.
+    #[serde(default)]
+    pub wall_clock_ms: Option<u64>,
 }

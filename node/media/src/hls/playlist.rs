@@ -1,42 +1,80 @@
 //! Renders HLS media playlists and multivariant playlists.
 
+use jiff::Timestamp;
+
 use super::{SEGMENT_S, Segment, extension};
-use crate::track::rescale;
+use crate::{AudioCodec, track::rescale};
 
 /// The MIME type of HLS playlists.
 pub const CONTENT_TYPE: &str = "application/vnd.apple.mpegurl";
 
+/// The facts that a media playlist states about a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// The media sequence number.
+    pub number: u64,
+    /// The discontinuity sequence number.
+    pub discontinuity: u64,
+    /// The play time in flicks (1/705,600,000 s).
+    pub duration_flicks: u64,
+    /// The segment's start as Unix time, if known.
+    pub wall_clock_ms: Option<u64>,
+    /// The codec, which determines the file extension.
+    pub codec: AudioCodec,
+    /// The checksum of the segment. `None` marks a gap, which players must not request.
+    pub checksum: Option<u32>,
+    /// The checksum that names the initialization section of fragmented MP4.
+    pub init: Option<u32>,
+}
+
+impl From<&Segment> for Entry {
+    fn from(segment: &Segment) -> Self {
+        Self {
+            number: segment.mark.number,
+            discontinuity: segment.mark.discontinuity,
+            duration_flicks: segment.duration_flicks,
+            wall_clock_ms: segment.mark.wall_clock_ms,
+            codec: segment.track.codec,
+            checksum: Some(segment.checksum),
+            init: segment.init.as_ref().map(|(name, _)| *name),
+        }
+    }
+}
+
 /// Renders a media playlist of consecutive segments. `folder` is their relative URI, without a trailing slash.
 #[must_use]
 pub fn media(folder: &str, segments: &[Segment]) -> String {
-    let Some(first) = segments.first() else { return String::new() };
-    let ms = |segment: &Segment| rescale(segment.duration_flicks, 1_000);
-    let target_s = segments.iter().map(|segment| (ms(segment) + 500) / 1_000).fold(SEGMENT_S, u64::max);
-    let version = if first.init.is_some() { 6 } else { 3 };
+    render(folder, &segments.iter().map(Entry::from).collect::<Vec<_>>())
+}
+
+/// Renders a media playlist of entries with consecutive numbers.
+#[must_use]
+pub fn render(folder: &str, entries: &[Entry]) -> String {
+    let Some(first) = entries.first() else { return String::new() };
+    let rounded_s = |entry: &Entry| rescale(entry.duration_flicks, 2).div_ceil(2);
+    let target_s = entries.iter().map(rounded_s).fold(SEGMENT_S, u64::max);
+    let version = if entries.iter().any(|entry| entry.init.is_some()) { 6 } else { 3 };
     let mut out = format!(
         "#EXTM3U\n#EXT-X-VERSION:{version}\n#EXT-X-TARGETDURATION:{target_s}\n#EXT-X-MEDIA-SEQUENCE:{}\n\
          #EXT-X-DISCONTINUITY-SEQUENCE:{}\n",
-        first.mark.number, first.mark.discontinuity
+        first.number, first.discontinuity
     );
     let mut before = None;
-    for segment in segments {
-        let discontinuity = Some(segment.mark.discontinuity);
-        if before.is_some() && before != discontinuity {
+    for entry in entries {
+        let is_continuous = before == Some(entry.discontinuity);
+        if before.replace(entry.discontinuity).is_some() && !is_continuous {
             out += "#EXT-X-DISCONTINUITY\n";
         }
-        if let Some((name, _)) = segment.init.as_ref().filter(|_| before != discontinuity) {
+        if let Some(name) = entry.init.filter(|_| !is_continuous) {
             out += &format!("#EXT-X-MAP:URI=\"{folder}/{name}.mp4\"\n");
         }
-        let (us, extension) =
-            (rescale(segment.duration_flicks, 1_000_000), extension(segment.track.codec).unwrap_or_default());
-        out += &format!(
-            "#EXTINF:{}.{:06},\n{folder}/{}.{extension}?v={}\n",
-            us / 1_000_000,
-            us % 1_000_000,
-            segment.mark.number,
-            segment.checksum
-        );
-        before = discontinuity;
+        if let Some(date) = entry.wall_clock_ms.and_then(|ms| Timestamp::from_millisecond(ms.try_into().ok()?).ok()) {
+            out += &format!("#EXT-X-PROGRAM-DATE-TIME:{date:.3}\n");
+        }
+        let (us, extension) = (rescale(entry.duration_flicks, 1_000_000), extension(entry.codec).unwrap_or_default());
+        let (gap, query) = entry.checksum.map_or(("#EXT-X-GAP\n", String::new()), |sum| ("", format!("?v={sum}")));
+        let (whole, fraction, number) = (us / 1_000_000, us % 1_000_000, entry.number);
+        out += &format!("{gap}#EXTINF:{whole}.{fraction:06},\n{folder}/{number}.{extension}{query}\n");
     }
     out
 }
@@ -44,12 +82,25 @@ pub fn media(folder: &str, segments: &[Segment]) -> String {
 /// Renders a multivariant playlist from each variant's playlist URI and segments. Players start with the first variant.
 #[must_use]
 pub fn multivariant(variants: &[(String, Vec<Segment>)]) -> String {
-    let mut out = "#EXTM3U\n".to_owned();
+    let mut out = "#EXTM3U\n#EXT-X-INDEPENDENT-SEGMENTS\n".to_owned();
     for (uri, segments) in variants {
-        let bits_per_s =
-            |segment: &Segment| segment.data.len() as u64 * 8_000 / rescale(segment.duration_flicks, 1_000).max(1_000);
-        let (Some(peak), Some(last)) = (segments.iter().map(bits_per_s).max(), segments.last()) else { continue };
-        out += &format!("#EXT-X-STREAM-INF:BANDWIDTH={peak},CODECS=\"{}\"\n{uri}\n", last.track.codec_name());
+        let rate = |bytes: usize, flicks: u64| bytes as u64 * 8_000 / rescale(flicks, 1_000).max(1_000);
+        let Some(peak) = segments.iter().map(|it| rate(it.data.len(), it.duration_flicks)).max() else { continue };
+        let average =
+            rate(segments.iter().map(|it| it.data.len()).sum(), segments.iter().map(|it| it.duration_flicks).sum());
+        // After a format change, the playlist has several codecs, and CODECS must name them all.
+        let codecs: std::collections::BTreeSet<_> = segments.iter().map(sample_entry_name).collect();
+        let (codecs, average) = (Vec::from_iter(codecs).join(","), average.min(peak));
+        out += &format!("#EXT-X-STREAM-INF:BANDWIDTH={peak},AVERAGE-BANDWIDTH={average},CODECS=\"{codecs}\"\n{uri}\n");
     }
     out
+}
+
+/// The codec's name in `CODECS`. Apple's players need the exact spelling of the MP4 sample entry.
+fn sample_entry_name(segment: &Segment) -> String {
+    match segment.track.codec {
+        AudioCodec::Opus => "Opus".into(),
+        AudioCodec::Flac => "fLaC".into(),
+        AudioCodec::Mp3 | AudioCodec::Aac | AudioCodec::Vorbis => segment.track.codec_name(),
+    }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use autoradio_text::Title;
 
-use super::{SEGMENT_S, SegmentMark};
-use crate::{Container, Frame, FrameKind, MountLog, Track, demux::Demuxer, track::FLICKS_PER_S};
+use super::{SEGMENT_S, SegmentMark, clock::SegmentClock};
+use crate::{Container, Frame, FrameKind, MountLog, Track, demux::Demuxer, track::{FLICKS_PER_S, rescale}};
 
 const SEGMENT_FLICKS: u64 = SEGMENT_S * FLICKS_PER_S;
 
@@ -23,6 +23,7 @@ pub struct Segmenter {
     open: Option<(u64, Arc<Track>)>,
     discontinuity: u64,
     title: Title,
+    clock: SegmentClock,
 }
 
 impl Segmenter {
@@ -37,13 +38,16 @@ impl Segmenter {
             open: None,
             discontinuity: 0,
             title: log.title().unwrap_or_default(),
+            clock: SegmentClock::default(),
         };
         let Some(mark) = log.marks().next_back() else { return segmenter };
         // Do not continue a timeline that lags behind its segment numbers. Older versions wrote shorter segments, so
         // such a timeline would need months to catch up.
         let is_continuous = !was_off_air && mark.start_flicks / SEGMENT_FLICKS >= mark.number;
         if let Some((track, packets)) = log.packets_between(mark, None).filter(|_| is_continuous) {
-            segmenter.time_flicks = mark.start_flicks.saturating_add(track.duration_flicks(&packets));
+            let played_flicks = track.duration_flicks(&packets);
+            segmenter.time_flicks = mark.start_flicks.saturating_add(played_flicks);
+            segmenter.clock = SegmentClock::resume(mark.wall_clock_ms, played_flicks);
             (segmenter.open, segmenter.discontinuity) = (Some((mark.number, track)), mark.discontinuity);
         } else {
             // The mount was off air, or the open segment cannot be continued. Skip a segment number, so that the new
@@ -55,9 +59,13 @@ impl Segmenter {
         segmenter
     }
 
-    /// Processes the next frames and returns the marks of the segments that start in them.
-    pub fn push(&mut self, frames: &[Frame]) -> Vec<SegmentMark> {
+    /// Processes the next frames and returns the marks of the segments that start in them. `now_ms` is the Unix time
+    /// at which the frames arrived.
+    pub fn push(&mut self, frames: &[Frame], now_ms: u64) -> Vec<SegmentMark> {
         let mut marks = Vec::new();
+        // The last packet was produced just now, and earlier packets correspondingly earlier.
+        let batch_ms = frames.iter().map(|frame| u64::from(frame.duration_us)).sum::<u64>() / 1_000;
+        let (first_ms, mut offset_flicks) = (now_ms.saturating_sub(batch_ms), 0);
         for frame in frames {
             if frame.kind == FrameKind::Title {
                 self.title = Title::decode(&frame.data);
@@ -79,9 +87,13 @@ impl Segmenter {
                         start_flicks: self.time_flicks,
                         discontinuity: self.discontinuity,
                         title: self.title.clone(),
+                        wall_clock_ms: Some(self.clock.start_segment(first_ms + rescale(offset_flicks, 1_000))),
                     });
                 }
-                self.time_flicks = self.time_flicks.saturating_add(track.flicks(packet));
+                let flicks = track.flicks(packet);
+                self.time_flicks = self.time_flicks.saturating_add(flicks);
+                self.clock.advance(flicks);
+                offset_flicks += flicks;
             }
         }
         marks

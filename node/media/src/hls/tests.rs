@@ -10,6 +10,8 @@ use crate::{
 
 /// The timeline begins with segment 100.
 const START_S: u64 = 100 * SEGMENT_S;
+/// 2026-01-01 as Unix time.
+const START_MS: u64 = 1_767_225_600_000;
 
 /// Builds MP3 frames of 24 ms (48 kHz) or 36 ms (32 kHz), each containing its own number.
 fn mp3(numbers: std::ops::Range<u32>, is_48_khz: bool) -> Vec<Cut> {
@@ -27,8 +29,10 @@ fn send(log: &mut MountLog, epoch: u64, content_type: &str, title: &str, cuts: V
     let mut frames: Vec<_> =
         (!title.is_empty()).then(|| splicer.title_without_chain(&title.into())).into_iter().collect();
     frames.extend(cuts.into_iter().flat_map(|cut| splicer.push(cut)));
+    let mut now_ms = START_MS + log.frames().map(|frame| u64::from(frame.duration_us) / 1_000).sum::<u64>();
     for frame in frames {
-        let marks = segmenter.push(std::slice::from_ref(&frame));
+        now_ms += u64::from(frame.duration_us) / 1_000;
+        let marks = segmenter.push(std::slice::from_ref(&frame), now_ms);
         log.append(frame).unwrap();
         marks.into_iter().for_each(|mark| log.push_mark(mark));
     }
@@ -138,7 +142,7 @@ fn timeline_restarts_after_off_air_and_never_goes_back() {
     send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
     let frame = log.frames().next().unwrap();
     let first =
-        |start_s| Segmenter::new(&log, "audio/mpeg", start_s, true).push(std::slice::from_ref(&frame))[0].number;
+        |start_s| Segmenter::new(&log, "audio/mpeg", start_s, true).push(std::slice::from_ref(&frame), 0)[0].number;
     assert_eq!([first(10 * START_S), first(0)], [1_000, 103]);
 }
 
@@ -168,11 +172,14 @@ fn another_format_is_a_discontinuity() {
     #EXT-X-TARGETDURATION:6
     #EXT-X-MEDIA-SEQUENCE:100
     #EXT-X-DISCONTINUITY-SEQUENCE:0
+    #EXT-X-PROGRAM-DATE-TIME:2026-01-01T00:00:00.000Z
     #EXTINF:6.000000,
     a.hls/100.mp3?v=CHECKSUM
+    #EXT-X-PROGRAM-DATE-TIME:2026-01-01T00:00:06.000Z
     #EXTINF:1.200000,
     a.hls/101.mp3?v=CHECKSUM
     #EXT-X-DISCONTINUITY
+    #EXT-X-PROGRAM-DATE-TIME:2026-01-01T00:00:07.200Z
     #EXTINF:6.012000,
     a.hls/102.mp3?v=CHECKSUM
     ");
@@ -195,6 +202,7 @@ fn a_long_page_is_several_segments_and_a_new_song_is_no_discontinuity() {
     let [first, second] = &segments(&log)[..] else { panic!("{:?}", log.marks().collect::<Vec<_>>()) };
     assert_eq!([first.duration_flicks, second.duration_flicks], [SEGMENT_S * FLICKS_PER_S; 2]);
     assert_eq!((second.mark.packet, second.mark.frame, second.mark.discontinuity), (25, second.end, 0));
+    assert!(playlist::multivariant(&[("a".into(), segments(&log))]).contains("CODECS=\"Opus\""));
     assert!(first.init.is_some() && first.init == second.init);
     assert!(second.data.ends_with(&[b"mdat", &OPUS_40_MS.repeat(150)[..]].concat()));
     assert!(second.data.windows(6).any(|part| part == b"\x03Title"));

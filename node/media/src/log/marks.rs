@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::MountLog;
 use crate::{Frame, Position, Track, demux::Demuxer, hls::SegmentMark, track::Packet};
 
-/// Maximum number of segment marks in a log. A log normally holds seven, and more only if the source keeps changing its
+/// Maximum number of segment marks in a log. A log normally holds eight, and more only if the source keeps changing its
 /// format.
 const MARKS_MAX: usize = 64;
 

@@ -268,7 +268,7 @@ impl Writer {
         let segmenter = self
             .segmenter
             .get_or_insert_with(|| timeline::segmenter(self.claims.context(), &self.live, &self.origin.content_type));
-        let marks = segmenter.push(&frames);
+        let marks = segmenter.push(&frames, self.claims.context().peers.keyring().time().now_ms());
         if let Err(error) = self.live.append_marked(frames, &marks, None) {
             // The log has a newer epoch. The catalog will show that shortly, which ends this writer.
             tracing::debug!(mount = %self.live.name(), %error, "the mount log rejected frames");
