@@ -5,7 +5,11 @@ use std::sync::Arc;
 use autoradio_text::Title;
 
 use super::{SEGMENT_S, SegmentMark, clock::SegmentClock};
-use crate::{Container, Frame, FrameKind, MountLog, Track, demux::Demuxer, track::{FLICKS_PER_S, rescale}};
+use crate::{
+    Container, Frame, FrameKind, MountLog, Track,
+    demux::Demuxer,
+    track::{FLICKS_PER_S, rescale},
+};
 
 const SEGMENT_FLICKS: u64 = SEGMENT_S * FLICKS_PER_S;
 

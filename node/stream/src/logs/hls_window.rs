@@ -19,12 +19,17 @@ use tracing_mutex::stdsync::Mutex;
 
 use super::{ListenerHandle, LiveMount};
 
-/// The number of segments in a playlist. The log must be long enough for a node to build all of them on the first
-/// request.
-const LISTED_MAX: usize = 4;
+/// The number of segments in a playlist, as Apple's authoring rules require. The log must be long enough for a node to
+/// build all of them on the first request.
+const LISTED: usize = 6;
+/// The shortest playlist: three target durations (RFC 8216 §6.2.2). Format changes shorten segments, so a playlist may
+/// need more than [`LISTED`] of them.
+const LISTED_FLICKS_MIN: u64 = 3 * SEGMENT_S * FLICKS_PER_S;
+/// Players start this many segments before the end of a playlist.
+const START_FROM_END: usize = 3;
 /// The number of cached segments. A segment stays cached for one more playlist length after it leaves the playlist (RFC
 /// 8216 §6.2.2), and the newest segment is not listed yet.
-const KEPT_MAX: usize = 2 * LISTED_MAX + 2;
+const KEPT_MAX: usize = 2 * LISTED + 2;
 /// How long a new segment waits for replication to other nodes before it is listed anyway. The wait is safe because
 /// players still have two segments buffered.
 const OVERDUE_AFTER: Duration = Duration::from_secs(SEGMENT_S / 2);
@@ -42,6 +47,8 @@ pub struct MediaPlaylist {
     pub segments: Vec<Segment>,
     /// Whether this node's log was behind other nodes' logs when the playlist was built.
     pub is_behind: bool,
+    /// Whether a new player would start before a change of codec. Most players stop at such a change.
+    pub is_changing_codec: bool,
     /// The cached playlist text and the mount name that it was rendered for. The name matters because the playlist of a
     /// mount's AAC copy is requested under two names.
     playlist: OnceLock<(MountName, Bytes)>,
@@ -149,7 +156,7 @@ impl SegmentCache {
             }
             is_current
         });
-        self.replaced.truncate(LISTED_MAX);
+        self.replaced.truncate(LISTED);
         for mark in log.marks().rev().take(KEPT_MAX).filter(|mark| mark.number >= first) {
             if !self.segments.contains_key(&mark.number) {
                 let segment = Segment::of(log, mark.number).filter(|segment| fits_timeline(log, segment));
@@ -178,28 +185,43 @@ impl SegmentCache {
                 || before.iter().any(|old| old.mark.number == segment.mark.number && old.checksum != segment.checksum)
         };
         let mut listed: Vec<Segment> = Vec::new();
-        for (_, segment) in ready.take(LISTED_MAX) {
-            if contradicts(segment) || listed.last().is_some_and(|next| !is_followed_by(segment, next)) {
+        for (_, segment) in ready {
+            let is_full = listed.len() >= LISTED && is_long_enough(&listed);
+            if is_full || contradicts(segment) || listed.last().is_some_and(|next| !is_followed_by(segment, next)) {
                 break;
             }
             listed.push(segment.clone());
         }
         listed.reverse();
         let last = |segments: &[Segment]| segments.last().map(|segment| segment.mark.number);
-        if last(&listed) > last(before) {
-            self.listed = Arc::new(MediaPlaylist { segments: listed, is_behind, playlist: OnceLock::new() });
-        } else if is_behind != self.listed.is_behind {
-            self.listed = Arc::new(MediaPlaylist { segments: before.clone(), is_behind, playlist: OnceLock::new() });
+        // Packed audio needs a playlist of its own after MP4. Keep the old playlist until the new one is long enough.
+        let is_postponed = !is_long_enough(&listed)
+            && before.last().zip(listed.first()).is_some_and(|(old, new)| is_packed_after_mp4(old, new));
+        let is_newer = !is_postponed && last(&listed) > last(before);
+        let segments = if is_newer { &listed } else { before };
+        let start = &segments[segments.len().saturating_sub(START_FROM_END)..];
+        let is_changing_codec = is_postponed || start.windows(2).any(|two| two[0].track.codec != two[1].track.codec);
+        if is_newer || (is_behind, is_changing_codec) != (self.listed.is_behind, self.listed.is_changing_codec) {
+            let (segments, playlist) = (segments.clone(), OnceLock::new());
+            self.listed = Arc::new(MediaPlaylist { segments, is_behind, is_changing_codec, playlist });
         }
     }
 }
 
-/// Whether `next` may follow `segment` in one playlist. Players cannot switch codecs, and the discontinuity sequence
-/// can only increase.
+fn is_long_enough(segments: &[Segment]) -> bool {
+    segments.iter().map(|segment| segment.duration_flicks).sum::<u64>() >= LISTED_FLICKS_MIN
+}
+
+/// No tag ends the effect of `EXT-X-MAP`, so one playlist cannot list packed audio after fragmented MP4.
+fn is_packed_after_mp4(segment: &Segment, next: &Segment) -> bool {
+    segment.init.is_some() && next.init.is_none()
+}
+
+/// Whether `next` may follow `segment` in one playlist. The discontinuity sequence can only increase.
 fn is_followed_by(segment: &Segment, next: &Segment) -> bool {
     segment.mark.number + 1 == next.mark.number
         && segment.end == next.mark.frame
-        && segment.track.codec == next.track.codec
+        && !is_packed_after_mp4(segment, next)
         && matches!(next.mark.discontinuity.checked_sub(segment.mark.discontinuity), Some(0 | 1))
 }
 

@@ -65,11 +65,27 @@ pub(super) fn title_to_wire(title: &Title) -> Bytes {
 pub(super) fn mark_to_wire(mark: SegmentMark) -> peer::SegmentMark {
     let SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms } = mark;
     let title = title_to_wire(&title);
-    peer::SegmentMark { number, frame: Some(position_to_wire(frame)), packet, start_flicks, discontinuity, title, wall_clock_ms }
+    peer::SegmentMark {
+        number,
+        frame: Some(position_to_wire(frame)),
+        packet,
+        start_flicks,
+        discontinuity,
+        title,
+        wall_clock_ms,
+    }
 }
 
 pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
     let peer::SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms } = mark;
     let title = Title::decode(&title);
-    Some(SegmentMark { number, frame: position_from_wire(frame?), packet, start_flicks, discontinuity, title, wall_clock_ms })
+    Some(SegmentMark {
+        number,
+        frame: position_from_wire(frame?),
+        packet,
+        start_flicks,
+        discontinuity,
+        title,
+        wall_clock_ms,
+    })
 }

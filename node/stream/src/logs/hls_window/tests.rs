@@ -1,9 +1,11 @@
-use autoradio_media::{EpochStart, Frame, FrameKind, LogLimits, hls::Segmenter};
+use autoradio_media::{EpochStart, Frame, FrameKind, LogLimits, Parser, Splicer, hls::Segmenter};
 
 use super::*;
 
 /// MP3 frames of 24 ms.
 const FRAMES_PER_S: u64 = 42;
+/// 40 s of silence.
+const OPUS: &[u8] = include_bytes!("silence.opus");
 
 /// A node's log and window, and every playlist that it has served.
 struct Node {
@@ -26,7 +28,7 @@ impl Node {
         for index in 0..skipped + seconds * FRAMES_PER_S {
             let position = Position { epoch, seq: index.saturating_sub(skipped) };
             let frame = Frame { position, kind: FrameKind::Join, duration_us: 24_000, data: data.clone() };
-            let marks = segmenter.push(std::slice::from_ref(&frame));
+            let marks = segmenter.push(std::slice::from_ref(&frame), index * 24);
             if index < skipped {
                 continue;
             }
@@ -48,7 +50,7 @@ impl Node {
 
 #[test]
 fn log_is_long_enough_for_listed_pending_and_open_segments() {
-    assert!((LISTED_MAX as u64 + 2) * SEGMENT_S * 1_000_000 <= LogLimits::default().duration_us_max);
+    assert!((LISTED as u64 + 2) * SEGMENT_S * 1_000_000 <= LogLimits::default().duration_us_max);
 }
 
 #[test]
@@ -64,7 +66,7 @@ fn playlist_stays_valid_when_a_partition_heals() {
         assert_eq!(node.cache.segment(103, Some(old.checksum)), Some(old), "{other:?}");
         assert_eq!(node.cache.segment(103, Some(!old.checksum)), None);
         node.play(3, (other.0 + 2, other.1), 2 * FRAMES_PER_S, 30);
-        assert_eq!(node.listed(), [3, 4, 5, 6].map(|n| other.0 + n), "{other:?}");
+        assert!(node.listed().ends_with(&[3, 4, 5, 6].map(|n| other.0 + n)), "{other:?}");
 
         let mut checksums = BTreeMap::new();
         for segment in node.playlists.iter().flatten() {
@@ -89,4 +91,45 @@ fn playlist_starts_again_if_the_other_side_is_far_behind() {
     node.play(1, (100, 0), 0, 70);
     node.play(2, (50, 0), FRAMES_PER_S, 19);
     assert_eq!(node.listed(), [51, 52]);
+}
+
+/// Plays sources one after the other, each for some seconds, and returns every version of the playlist.
+fn playlists_of(sources: &[(&str, usize)]) -> Vec<Arc<MediaPlaylist>> {
+    let (mut node, mut playlists) = (Node::new(), Vec::new());
+    for (epoch, &(content_type, seconds)) in (1..).zip(sources) {
+        let stream = match content_type {
+            "audio/mpeg" => [&[0xff, 0xfb, 0x94, 0x44][..], &[0x55; 380]].concat().repeat(seconds * 42),
+            "audio/aac" => [0xff, 0xf1, 0x4c, 0x80, 0x01, 0x5f, 0xfc, 1, 2, 3].repeat(seconds * 47),
+            _ => OPUS.to_vec(),
+        };
+        let mut splicer = Splicer::new(epoch, content_type, &node.log);
+        let mut segmenter = Segmenter::new(&node.log, content_type, 100 * SEGMENT_S, false);
+        let continues = node.log.newest();
+        node.log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues }).unwrap();
+        for frame in Parser::new(content_type).push(&stream.into()).into_iter().flat_map(|cut| splicer.push(cut)) {
+            let marks = segmenter.push(std::slice::from_ref(&frame), 0);
+            node.log.append(frame).unwrap();
+            for mark in marks {
+                node.log.push_mark(mark);
+                node.cache.follow(&node.log, Instant::now());
+                node.cache.list(Instant::now(), false, |_, _| true);
+                playlists.push(node.cache.listed.clone());
+            }
+        }
+    }
+    playlists
+}
+
+#[test]
+fn playlist_keeps_three_target_durations_across_format_changes() {
+    let (mp3, aac, opus) = (("audio/mpeg", 40), ("audio/aac", 40), ("audio/ogg", 40));
+    let short = [("audio/aac", 1), ("audio/mpeg", 1)].repeat(4);
+    for sources in [vec![mp3, aac], vec![mp3, opus], vec![opus, mp3], [&[mp3], &short[..], &[aac]].concat()] {
+        let playlists = playlists_of(&sources);
+        let (full, last) = (&playlists[LISTED..], playlists.last().unwrap());
+        assert!(full.iter().all(|playlist| is_long_enough(&playlist.segments)), "{sources:?}");
+        assert!(full.iter().any(|playlist| playlist.is_changing_codec), "{sources:?}");
+        assert_eq!((last.segments.len(), last.is_changing_codec), (LISTED, false), "{sources:?}");
+        assert_ne!(last.segments[0].track.codec, full[0].segments[0].track.codec, "{sources:?}");
+    }
 }
