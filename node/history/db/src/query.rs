@@ -1,0 +1,195 @@
+//! The parameters and results of queries. Times are Unix milliseconds.
+
+use serde::{Deserialize, Serialize};
+
+use crate::record::{Source, Track};
+
+/// The largest number of rows in [`Stats`]. A leap year has 8,784 hours.
+pub const MAX_STATS_ROWS: usize = 10_000;
+/// The largest number of source sessions in one result.
+pub const MAX_SOURCE_ROWS: usize = 100_000;
+/// The largest number of entries in [`ReportSummary::incomplete`].
+pub const MAX_INCOMPLETE_ROWS: usize = 1000;
+/// The exclusive upper bounds of the classes in [`Figures::lengths`], in seconds. The last class has no bound.
+pub const LENGTH_BOUNDS_S: [u32; 7] = [60, 300, 900, 1800, 3600, 7200, 14_400];
+
+/// The mounts and the time range of a query.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Selection {
+    /// One mount's path, or `None` for all mounts.
+    pub mount: Option<String>,
+    /// The start of the range, inclusive.
+    pub from_ms: i64,
+    /// The end of the range, exclusive.
+    pub until_ms: i64,
+}
+
+/// The grouping of statistics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum By {
+    /// Hours of the local clock, with keys such as `2026-12-27T20:00+01:00`.
+    Hour,
+    /// Local days, with keys such as `2026-12-27`.
+    Day,
+    /// Local months, with keys such as `2026-12`.
+    Month,
+    /// Mount paths.
+    Mount,
+    /// Country codes. The key is empty for an unknown country.
+    Country,
+    /// Player families. The key is empty for an unknown player.
+    Player,
+}
+
+/// Audience figures for one period or group.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Figures {
+    /// The listening time of all sessions within the period.
+    pub listener_hours: f64,
+    /// The mean number of simultaneous listeners.
+    pub average: f64,
+    /// The highest number of simultaneous listeners.
+    pub peak: u64,
+    /// The number of distinct listeners.
+    pub unique: u64,
+    /// Whether `unique` is an estimate, with a standard error of 0.8 %.
+    pub unique_estimated: bool,
+    /// The sessions that started in the period.
+    pub sessions: u64,
+    /// The listening time divided by the number of sessions that were active in the period.
+    pub mean_session_s: f64,
+    /// The sessions that started in the period, counted by their whole length. See [`LENGTH_BOUNDS_S`].
+    pub lengths: [u64; 8],
+}
+
+/// One row of [`Stats`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct StatsRow {
+    /// The period or group. See [`By`].
+    pub key: String,
+    /// The start of the time that the row covers.
+    pub from_ms: i64,
+    /// The end of the time that the row covers.
+    pub until_ms: i64,
+    /// The row's figures.
+    pub figures: Figures,
+}
+
+/// Tells whether retention has removed data that a query needed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Coverage {
+    /// If set, the result is incomplete before this time, because the raw sessions are deleted.
+    pub expired_before_ms: Option<i64>,
+}
+
+/// Listener statistics.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Stats {
+    /// Periods in order of time, including empty ones, or groups in descending order of listener hours.
+    pub rows: Vec<StatsRow>,
+    /// The figures for the whole selection.
+    pub total: Figures,
+    /// Whether data was missing.
+    pub coverage: Coverage,
+}
+
+/// The listeners of one play.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Audience {
+    /// The sessions that received any part of the play.
+    pub listeners: u64,
+    /// The distinct listeners among those sessions.
+    pub unique: u64,
+    /// The listening time of those sessions during the play.
+    pub listened_ms: u64,
+    /// `listeners` by country code, in order of the code. The code is empty for an unknown country.
+    pub countries: Vec<(String, u64)>,
+}
+
+/// One play, merged across changes of origin.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlayRow {
+    /// The mount's path.
+    pub mount: String,
+    /// The start time.
+    pub start_ms: i64,
+    /// The end time, or the last heartbeat if `open` is set.
+    pub end_ms: i64,
+    /// Whether no end was recorded: the title is still on air, or its origin died.
+    pub open: bool,
+    /// The metadata.
+    pub track: Track,
+    /// `None` if the raw sessions of that time are deleted.
+    pub audience: Option<Audience>,
+}
+
+/// One source session, merged across reconnects and changes of origin.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceRow {
+    /// The mount's path.
+    pub mount: String,
+    /// The start time.
+    pub start_ms: i64,
+    /// The end time, or the last heartbeat if `open` is set.
+    pub end_ms: i64,
+    /// Whether no end was recorded: the source is still on air, or its origin died.
+    pub open: bool,
+    /// The DJ and the kind of source.
+    pub source: Source,
+}
+
+/// The layout of a report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReportKind {
+    /// SoundExchange's report of use, with actual total performances.
+    SoundExchange,
+    /// Listener hours, tracks per hour and performances for PPL, by mount and country.
+    Ppl,
+    /// A CSV file of plays with listeners per country.
+    Plays,
+}
+
+/// The parameters of a report.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportRequest {
+    /// The layout.
+    pub kind: ReportKind,
+    /// The report covers the plays that started in this selection.
+    pub selection: Selection,
+    /// The name of the service. SoundExchange requires it.
+    pub service: String,
+    /// SoundExchange's transmission category, a letter such as `A`.
+    pub category: char,
+    /// Restricts SoundExchange's performances to listeners in one country, such as `US`.
+    pub country: Option<String>,
+}
+
+/// The plays of one track on one mount that lack required fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IncompletePlay {
+    /// The mount's path.
+    pub mount: String,
+    /// The start of the first such play.
+    pub first_ms: i64,
+    /// The number of such plays.
+    pub plays: u64,
+    /// The known metadata.
+    pub track: Track,
+    /// The missing fields: `artist`, `title`, or `ISRC or album and label`.
+    pub missing: Vec<String>,
+}
+
+/// Describes a report that was written.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportSummary {
+    /// The customary name of the file.
+    pub file_name: String,
+    /// The number of plays in the period.
+    pub plays: u64,
+    /// The number of plays that lack required fields. The report includes them.
+    pub incomplete_plays: u64,
+    /// Those plays by track, in order of first play, up to [`MAX_INCOMPLETE_ROWS`].
+    pub incomplete: Vec<IncompletePlay>,
+    /// Whether data was missing.
+    pub coverage: Coverage,
+}

@@ -1,0 +1,147 @@
+//! The records that nodes write and copy to each other. Times are Unix milliseconds.
+
+use serde::{Deserialize, Serialize};
+
+/// Identifies one run of one node. A node picks a new random id each time it opens its database, so a restored
+/// or replaced file never reuses a sequence number.
+pub type WriterId = u64;
+
+/// The store cuts longer text at a character boundary.
+pub const MAX_TEXT_BYTES: usize = 1024;
+/// The largest number of records in a [`Batch`].
+pub const MAX_BATCH_RECORDS: usize = 5000;
+/// The start of the year 9000. Calendar arithmetic cannot overflow on earlier times.
+pub const MAX_TIME_MS: i64 = 221_845_392_000_000;
+
+/// A listener connection, a play or a source connection, as one node observed it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    /// Unique within the writer. Writing the same id again replaces the record.
+    pub id: u64,
+    /// The mount's path.
+    pub mount: String,
+    /// The start time.
+    pub start_ms: i64,
+    /// `None` while the record is open. An open record counts up to its writer's last heartbeat.
+    pub end_ms: Option<i64>,
+    /// The fields that depend on the kind of record.
+    pub detail: Detail,
+}
+
+/// The kind of a [`Record`], with the fields of that kind.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Detail {
+    /// A listener's connection to one node.
+    Connection(Connection),
+    /// A title on air.
+    Play(Track),
+    /// A source on air.
+    Source(Source),
+}
+
+/// A listener's connection to one node. Queries merge consecutive connections into sessions.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Connection {
+    /// The keyed hash that identifies the listener on every node.
+    pub listener: u64,
+    /// Identifies one player, such as a hash of an HLS session id. Connections of a listener that have the same
+    /// token are one session, however long they overlap.
+    pub token: Option<u64>,
+    /// The bytes sent. Only read once the record has ended.
+    pub bytes: u64,
+    /// The mount's data rate, from which the bytes of an open record are estimated.
+    pub bytes_per_second: u32,
+    /// The player family, such as `VLC`. Empty if unknown.
+    pub player: String,
+    /// The ISO 3166 country code. Empty if unknown.
+    pub country: String,
+    /// The way of listening, such as `http` or `hls`.
+    pub transport: String,
+}
+
+/// The metadata of a play. Unknown fields are empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Track {
+    /// The song's title, without the artist if the artist is known.
+    pub title: String,
+    /// The featured artist.
+    pub artist: String,
+    /// The album.
+    pub album: String,
+    /// The record label.
+    pub label: String,
+    /// The International Standard Recording Code.
+    pub isrc: String,
+}
+
+/// The source that feeds a mount.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Source {
+    /// The DJ's name. Empty if the source did not log in as a DJ.
+    pub dj: String,
+    /// The kind of source, such as `encoder` or `relay`.
+    pub kind: String,
+}
+
+/// How much of one writer's records a database holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriterState {
+    /// The writer.
+    pub writer: WriterId,
+    /// The name of the writer's node.
+    pub node: String,
+    /// The database has applied every change up to this sequence number.
+    pub seq: u64,
+    /// The database has everything that the writer wrote up to this time. Zero before the first heartbeat.
+    pub heartbeat_ms: i64,
+}
+
+/// One writer's changes in a range of sequence numbers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Batch {
+    /// The writer.
+    pub writer: WriterId,
+    /// The name of the writer's node.
+    pub node: String,
+    /// The range starts after this sequence number.
+    pub after: u64,
+    /// The last sequence number of the range.
+    pub through: u64,
+    /// The records with their sequence numbers, in order. Replaced and expired records leave holes.
+    pub records: Vec<(u64, Record)>,
+    /// The writer's last heartbeat. `None` if the sender has further records.
+    pub heartbeat_ms: Option<i64>,
+}
+
+/// A day whose raw sessions are deleted, so that only its totals remain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SealedDay {
+    /// The start of the day.
+    pub start_ms: i64,
+    /// The start of the next day.
+    pub end_ms: i64,
+    /// The listening time on all mounts. Of two copies of a day, the one with more listening time is more complete.
+    pub listened_ms: u64,
+}
+
+/// Limits on the age and size of the stored history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Retention {
+    /// How long raw sessions are kept.
+    pub sessions_ms: u64,
+    /// How long daily totals are kept. `None` keeps them forever.
+    pub totals_ms: Option<u64>,
+    /// The size limit of the database. The oldest raw records are deleted when it is 90 % full.
+    pub max_bytes: u64,
+}
+
+/// The outcome of one maintenance step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Upkeep {
+    /// Whether another step has work to do.
+    pub more: bool,
+    /// Whether this step deleted records before their time, because of the size limit.
+    pub pruned_for_size: bool,
+    /// Whether the database is over its size limit with nothing left to delete. Writes then fail.
+    pub full: bool,
+}
