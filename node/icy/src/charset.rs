@@ -73,6 +73,12 @@ pub(crate) fn to_text(bytes: &[u8], fallback: Option<&'static Encoding>) -> Stri
     }
 }
 
+/// Decodes bytes as UTF-8 if they are valid, else in the charset named `fallback` or a guessed one.
+#[must_use]
+pub fn decode(bytes: &[u8], fallback: Option<&str>) -> String {
+    to_text(bytes, fallback.and_then(|name| by_label(name.as_bytes())))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,9 +1,9 @@
-//! Builds requests to other servers and parses their responses, in HTTP or SHOUTcast's `ICY 200 OK` form.
+//! Parses the responses of other servers, in HTTP or SHOUTcast's `ICY 200 OK` form.
 
 use std::collections::BTreeMap;
 
 use autoradio_text::Title;
-use url::{Position, Url};
+use url::Url;
 
 use crate::{
     charset::{self, to_text},
@@ -122,19 +122,6 @@ pub fn parse_response(bytes: &[u8]) -> ResponseHeadResult {
     }
 }
 
-/// Builds a GET request for `url` that asks for inline titles.
-#[must_use]
-pub fn request(url: &Url) -> String {
-    let target = &url[Position::BeforePath..Position::AfterQuery];
-    let host = &url[Position::BeforeHost..Position::AfterPort];
-    let authorization = authorization(url).map_or_else(String::new, |value| format!("Authorization: {value}\r\n"));
-    format!(
-        "GET {target} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: autoradio/{}\r\nAccept: */*\r\nIcy-MetaData: 1\r\n{authorization}\
-         Connection: close\r\n\r\n",
-        env!("CARGO_PKG_VERSION")
-    )
-}
-
 /// The `Authorization` value for the credentials in the URL, if it has any.
 #[must_use]
 pub fn authorization(url: &Url) -> Option<String> {
@@ -194,15 +181,10 @@ mod tests {
     }
 
     #[test]
-    fn a_request_has_the_urls_credentials() {
-        let url = Url::parse("https://us%40er:p%3Aw@radio.example:8443/live.mp3?token=secret#x").unwrap();
-        let request = request(&url);
-        assert!(
-            request.starts_with("GET /live.mp3?token=secret HTTP/1.1\r\nHost: radio.example:8443\r\n"),
-            "{request}"
-        );
-        assert!(request.contains("\r\nAuthorization: Basic dXNAZXI6cDp3\r\n"));
-        assert!(!super::request(&Url::parse("http://a/").unwrap()).contains("Authorization"));
+    fn credentials_in_a_url_are_percent_decoded() {
+        let url = Url::parse("https://us%40er:p%3Aw@radio.example:8443/live.mp3").unwrap();
+        assert_eq!(authorization(&url).as_deref(), Some("Basic dXNAZXI6cDp3"));
+        assert_eq!(authorization(&Url::parse("http://a/").unwrap()), None);
     }
 
     #[test]

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    error::FetchError,
     fetch::{Fetch, Station},
     pull::{HEALTHY_AFTER, NextStep, OpenStream, Puller, relay_of},
 };
@@ -27,13 +28,15 @@ const FLAC_STALL_TIMEOUT: Duration = Duration::from_secs(35);
 const HLS_LEAD_MAX: Duration = Duration::from_secs(5);
 /// An on-demand relay runs this long without listeners, because players often connect twice and listeners come back.
 const NO_LISTENER_TIMEOUT: Duration = Duration::from_secs(15);
+/// After a stream has failed, the next one must last this long before the failure leaves the status.
+const RECOVERED_AFTER: Duration = Duration::from_secs(5);
 /// How often the connection is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 impl Puller<'_> {
     /// Copies a stream into the mount's log until it ends or a better one is found.
     pub(super) async fn copy_stream(&mut self, (at, fetch): OpenStream) -> NextStep {
-        let Fetch { station, mut bytes, titles, title_sender: told, copy_task: _copying } = fetch;
+        let Fetch { station, mut bytes, titles, title_sender: told, mut failure, copy_task: _copying } = fetch;
         let ctx = self.ctx().clone();
         let seat = SourceControl {
             priority: RELAY_PRIORITY,
@@ -89,9 +92,27 @@ impl Puller<'_> {
                     ended,
                     EndReason::Closed | EndReason::ReadFailed(_) | EndReason::TimedOut | EndReason::Unplayable(_)
                 );
-                if should_retry { NextStep::Retry } else { NextStep::Stop }
+                if !should_retry {
+                    return NextStep::Stop;
+                }
+                self.report_end(&station, &ended, failure.try_recv().ok(), began.elapsed());
+                NextStep::Retry
             }
         }
+    }
+
+    /// Shows in the status why a stream ended. A connection that merely drops after a healthy run is not reported,
+    /// because the relay reconnects at once.
+    fn report_end(&mut self, station: &Station, ended: &EndReason, failure: Option<FetchError>, lasted: Duration) {
+        let reason = match (ended, failure) {
+            (EndReason::Unplayable(why), _) => FetchError::from(why.clone()).to_string(),
+            (EndReason::TimedOut, None) => "the station stopped sending audio".to_owned(),
+            (_, None | Some(FetchError::Io(_))) if lasted >= HEALTHY_AFTER => return,
+            (_, Some(error)) => error.to_string(),
+            (_, None) => format!("the station ended the stream after {} s", lasted.as_secs()),
+        };
+        self.has_stream_failed = true;
+        self.show_failure(Some(&format!("{}: {reason}", station.url)));
     }
 
     /// Monitors the stream from the URL at index `at`. Returns when a better stream is found or the relay is no longer
@@ -99,8 +120,12 @@ impl Puller<'_> {
     async fn monitor(&self, at: usize, station: &Station) -> NextStep {
         let (mut last_listener, mut failback) = (Instant::now(), self.failback.clone());
         let mut failback_at = Instant::now() + failback.next_delay();
+        let mut recovered_at = self.has_stream_failed.then(|| Instant::now() + RECOVERED_AFTER);
         loop {
             sleep(POLL_INTERVAL).await;
+            if recovered_at.take_if(|at| Instant::now() >= *at && self.is_playing()).is_some() {
+                self.show_failure(None);
+            }
             let catalog = self.ctx().raft.catalog();
             if relay_of(&catalog, self.name).as_ref() != Some(&self.relay) {
                 return NextStep::Stop;
@@ -134,6 +159,11 @@ impl Puller<'_> {
                 failback_at = Instant::now() + failback.next_delay();
             }
         }
+    }
+
+    /// Whether the relay is on air and receives audio.
+    fn is_playing(&self) -> bool {
+        self.live.source().is_some_and(|source| source.priority == RELAY_PRIORITY && source.idle < HLS_STALL_TIMEOUT)
     }
 
     /// Whether the stream has been idle for longer than is normal for its kind.

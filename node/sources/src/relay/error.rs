@@ -1,6 +1,6 @@
 //! The errors of fetching a relay's URL.
 
-use autoradio_stream::origin::BodyError;
+use autoradio_media::UnplayableError;
 
 /// Why a URL delivered no stream.
 #[derive(Debug, thiserror::Error)]
@@ -38,13 +38,28 @@ pub(super) enum FetchError {
     /// The playlist has nothing playable.
     #[error("{0}")]
     Playlist(String),
-    /// Reading or writing failed.
-    #[error(transparent)]
-    Body(#[from] BodyError),
+    /// A size limit was exceeded.
+    #[error("{what} is larger than the limit of {} KiB", .bytes_max / 1024)]
+    TooLarge { what: &'static str, bytes_max: usize },
+    /// The response does not contain the requested byte range.
+    #[error("the server did not send the requested byte range")]
+    WrongRange,
+    /// The audio is in a format that can only be played from its beginning.
+    #[error("the station sends {0}, which a relay cannot play; use the URL of an MP3, AAC, Ogg, FLAC or HLS stream")]
+    FileFormat(String),
+    /// The station uses a feature that relays lack.
+    #[error("{0}")]
+    Unsupported(String),
+    /// The connection broke, or the body's chunks or compression are damaged.
+    #[error("cannot read the response: {0}")]
+    Io(#[from] std::io::Error),
 }
 
-impl From<std::io::Error> for FetchError {
-    fn from(error: std::io::Error) -> Self {
-        Self::Body(error.into())
+impl From<UnplayableError> for FetchError {
+    fn from(error: UnplayableError) -> Self {
+        match error {
+            UnplayableError::FileFormat(name) => Self::FileFormat(name),
+            UnplayableError::NoFrames => Self::NotAudio("data that is not MP3, AAC, Ogg, WebM or FLAC".into()),
+        }
     }
 }

@@ -1,35 +1,36 @@
 //! Follows a URL through playlists to a stream, and delivers the stream's audio and titles.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_icy::response::parse_title;
-use autoradio_media::icy::{IcyExtractor, Part};
+use autoradio_media::Container;
 use autoradio_text::{Title, redact};
-use bytes::Bytes;
 use tokio::{
-    io::{AsyncWriteExt, DuplexStream, duplex},
-    sync::mpsc,
-    time::timeout,
+    io::{DuplexStream, duplex},
+    sync::{mpsc, oneshot},
+    time::{Instant, sleep_until, timeout, timeout_at},
 };
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use url::Url;
 
+pub(super) use super::sink::FetchSink;
 use super::{
+    audio::{Audio, CopyEnd},
     client::{Client, UpstreamResponse},
     error::FetchError,
     hls::{Hls, StartAt},
+    rules::{BodyKind, PlaylistContents},
 };
-use crate::relay::rules::{PlaylistContents, is_playlist};
 
 /// The maximum number of URLs requested for one stream, including nested playlists and entries that fail.
-const STEPS_MAX: usize = 10;
-/// The timeout from the first request to the first audio.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
-/// The timeout from the response head to the first audio.
+const REQUESTS_MAX: usize = 20;
+/// The maximum number of playlists that lead to a stream. An ASX that names a PLS that names an HLS stream needs four.
+const NESTING_MAX: usize = 5;
+/// The timeout from the first request to the first audio. It allows for two playlist entries that do not respond.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
+/// The timeout from the start of a body to the first audio frame.
 const FIRST_AUDIO_TIMEOUT: Duration = Duration::from_secs(5);
+/// The minimum time between the starts of two files, so that a tiny file does not cause a flood of requests.
+const FILE_INTERVAL: Duration = Duration::from_secs(1);
 /// The size of the pipe to the mount's log. The pipe has room for the data of two reads.
 const PIPE_BYTES: usize = 64 * 1024;
 /// The size of the pipe for an HLS relay, whose audio is written in real time. It holds about a tenth of a second of
@@ -52,16 +53,9 @@ pub(super) struct Station {
 }
 
 impl Station {
-    fn of(response: &UpstreamResponse, is_segmented: bool) -> Self {
-        let content_type = match response.head.content_type() {
-            // These are only defaults; the parser detects the real format. Most HLS segments are AAC, and Icecast
-            // assumes MP3 if no type is given.
-            _ if is_segmented => "audio/aac".into(),
-            missing if missing.is_empty() => "audio/mpeg".into(),
-            declared => declared,
-        };
+    fn of(response: &UpstreamResponse, content_type: &str, is_segmented: bool) -> Self {
         let (url, address) = (redact::bare_url(response.url.as_str()), response.from.to_string());
-        Self { url, address, content_type, ice: response.head.ice(), is_segmented }
+        Self { url, address, content_type: content_type.into(), ice: response.head.ice(), is_segmented }
     }
 }
 
@@ -73,12 +67,21 @@ pub(super) struct Fetch {
     /// Sends titles that are set by a title update request rather than by the upstream stream. Relays accept such
     /// updates like any other source.
     pub(super) title_sender: mpsc::Sender<Title>,
+    /// Holds the reason once `bytes` has ended, if the stream failed.
+    pub(super) failure: oneshot::Receiver<FetchError>,
     /// The task that fills `bytes`. Dropping it closes the connection.
     pub(super) copy_task: AbortOnDropHandle<()>,
 }
 
+/// A stream that is ready to be copied.
+enum Stream {
+    /// The audio, and the URL that was requested for it.
+    Direct(Box<Audio>, Url),
+    Segmented(Box<Hls>, Station),
+}
+
 enum Step {
-    Stream(Fetch),
+    Stream(Stream),
     Urls(Vec<Url>),
 }
 
@@ -90,104 +93,111 @@ impl Fetch {
         url: &str,
         start: StartAt,
     ) -> Result<Self, FetchError> {
-        let first = Url::parse(url).map_err(|error| FetchError::Url(error.to_string()))?;
-        let follow = async {
-            let (mut next, mut why) = (VecDeque::from([first]), FetchError::RedirectLoop);
-            for _ in 0..STEPS_MAX {
-                let Some(url) = next.pop_front() else { break };
-                match step(client, tasks, &url, start).await {
-                    Ok(Step::Stream(fetch)) => return Ok(fetch),
-                    Ok(Step::Urls(urls)) => urls.into_iter().rev().for_each(|url| next.push_front(url)),
-                    Err(error) => why = error,
-                }
+        let url = Url::parse(url).map_err(|error| FetchError::Url(error.to_string()))?;
+        let client = client.for_attempt(&url);
+        Ok(match resolve(&client, &url, start).await? {
+            Stream::Segmented(hls, station) => Self::new(&client, tasks, station, |sink| hls.run(sink)),
+            Stream::Direct(audio, entry) => {
+                let station = Station::of(&audio.response, &audio.content_type, false);
+                Self::new(&client, tasks, station, |sink| copy(client.clone(), url, (audio, entry), sink))
             }
-            Err(why)
-        };
-        timeout(OPEN_TIMEOUT, follow).await.map_err(|_| FetchError::TimedOut { what: "the stream to start" })?
+        })
     }
 
-    fn new<F>(tasks: &TaskTracker, station: Station, copy: impl FnOnce(FetchSink) -> F) -> Self
+    fn new<F>(client: &Client, tasks: &TaskTracker, station: Station, copy: impl FnOnce(FetchSink) -> F) -> Self
     where
         F: Future<Output = ()> + Send + 'static,
     {
         let (bytes, pipe) = duplex(if station.is_segmented { HLS_PIPE_BYTES } else { PIPE_BYTES });
         let (title_sender, titles) = mpsc::channel(TITLES_MAX);
-        let copy_task =
-            AbortOnDropHandle::new(tasks.spawn(copy(FetchSink { pipe, title_sender: title_sender.clone() })));
-        Self { station, bytes, titles, title_sender, copy_task }
+        let (failure_sender, failure) = oneshot::channel();
+        let sink = FetchSink::new(pipe, title_sender.clone(), failure_sender, client.charset.clone());
+        let copy_task = AbortOnDropHandle::new(tasks.spawn(copy(sink)));
+        Self { station, bytes, titles, title_sender, failure, copy_task }
     }
 }
 
-async fn step(client: &Client, tasks: &TaskTracker, url: &Url, start: StartAt) -> Result<Step, FetchError> {
-    let mut response = client.get(url).await?;
-    let content_type = response.head.content_type();
-    if is_playlist(&content_type, response.url.path()) {
-        return match response.playlist().await? {
-            PlaylistContents::Urls(urls) => Ok(Step::Urls(urls)),
-            PlaylistContents::Media(list) => {
-                let hls = Hls::open(client.clone(), response.url.clone(), list, start).await?;
-                Ok(Step::Stream(Fetch::new(tasks, Station::of(&response, true), |sink| hls.run(sink))))
-            }
-        };
+/// Finds the first stream behind `url`. Files that were played are skipped until the playlist has nothing after them.
+async fn resolve(client: &Client, url: &Url, start: StartAt) -> Result<Stream, FetchError> {
+    let deadline = Instant::now() + OPEN_TIMEOUT;
+    if let Some(stream) = first_stream(client, url, start, deadline).await? {
+        return Ok(stream);
     }
-    let may_be_audio = content_type.is_empty()
-        || ["audio/", "video/"].iter().any(|family| content_type.starts_with(family))
-        || ["application/ogg", "application/octet-stream"].contains(&content_type.as_str());
-    if !may_be_audio {
-        return Err(FetchError::NotAudio(content_type));
-    }
-    let first = timeout(FIRST_AUDIO_TIMEOUT, response.next())
-        .await
-        .map_err(|_| FetchError::TimedOut { what: "the first audio" })??;
-    let first = first.ok_or_else(|| FetchError::NotAudio("an empty response".into()))?;
-    let icy = response.head.metaint_bytes().map(IcyExtractor::new);
-    let station = Station::of(&response, false);
-    Ok(Step::Stream(Fetch::new(tasks, station, |sink| copy(response, first, icy, sink))))
+    client.played_files.clear();
+    let stream = first_stream(client, url, start, deadline).await?;
+    stream.ok_or_else(|| FetchError::Playlist("the playlist lists no stream".into()))
 }
 
-/// The sending side of a [`Fetch`].
-pub(super) struct FetchSink {
-    pipe: DuplexStream,
-    title_sender: mpsc::Sender<Title>,
-}
-
-impl FetchSink {
-    /// Writes audio, waiting while the pipe is full. Returns false once the reader is gone.
-    pub(super) async fn write_audio(&mut self, bytes: &Bytes) -> bool {
-        self.pipe.write_all(bytes).await.is_ok()
-    }
-}
-
-/// Copies a response body to `sink` until the body ends, and separates the ICY titles from the audio.
-async fn copy(mut response: UpstreamResponse, first: Bytes, mut icy: Option<IcyExtractor>, mut sink: FetchSink) {
-    let mut next = Ok(Some(first));
-    let mut title = None;
-    loop {
-        let bytes = match next {
-            Ok(Some(bytes)) => bytes,
-            Ok(None) => return,
-            Err(error) => {
-                return tracing::debug!(url = redact::bare_url(response.url.as_str()), %error, "the upstream stream ended");
-            }
-        };
-        let parts = icy.as_mut().map_or_else(|| vec![Part::Audio(bytes.clone())], |icy| icy.push(&bytes));
-        for part in parts {
-            match part {
-                Part::Audio(sound) => {
-                    if !sink.write_audio(&sound).await {
-                        return;
-                    }
-                }
-                Part::Block(block) => {
-                    let new_title = parse_title(&block, None).filter(|said| title.as_ref() != Some(said));
-                    if let Some(new_title) = new_title {
-                        title = Some(new_title.clone());
-                        // If the queue is full, this title is dropped. Later titles replace it anyway.
-                        let _sent = sink.title_sender.try_send(new_title);
-                    }
-                }
-            }
+/// Tries the entries of nested playlists in order. The error is that of the first entry after the played files. Returns
+/// `None` if there is no such entry.
+async fn first_stream(
+    client: &Client,
+    url: &Url,
+    start: StartAt,
+    deadline: Instant,
+) -> Result<Option<Stream>, FetchError> {
+    let (mut stack, mut first_error, mut requests) = (vec![(url.clone(), 0)], None, 0);
+    while let Some((url, depth)) = stack.pop() {
+        if depth > 0 && client.played_files.contains(&url) {
+            first_error = None;
+            continue;
         }
-        next = response.next().await;
+        if requests == REQUESTS_MAX {
+            return Err(first_error.unwrap_or(FetchError::RedirectLoop));
+        }
+        requests += 1;
+        match timeout_at(deadline, step(client, url, start)).await {
+            Ok(Ok(Step::Stream(stream))) => return Ok(Some(stream)),
+            Ok(Ok(Step::Urls(_))) if depth == NESTING_MAX => {
+                first_error = first_error.or(Some(FetchError::RedirectLoop))
+            }
+            Ok(Ok(Step::Urls(urls))) => stack.extend(urls.into_iter().rev().map(|url| (url, depth + 1))),
+            Ok(Err(error)) => first_error = first_error.or(Some(error)),
+            Err(_) => return Err(first_error.unwrap_or(FetchError::TimedOut { what: "the stream to start" })),
+        }
+    }
+    first_error.map_or(Ok(None), Err)
+}
+
+/// Requests one URL, and decides by the bytes of the response whether it is a playlist or audio.
+async fn step(client: &Client, url: Url, start: StartAt) -> Result<Step, FetchError> {
+    let no_audio = |_| FetchError::TimedOut { what: "the first audio" };
+    let mut response = client.get(&url).await?;
+    let kind = timeout(FIRST_AUDIO_TIMEOUT, response.kind()).await.map_err(no_audio)??;
+    if kind != BodyKind::Text {
+        let audio = timeout(FIRST_AUDIO_TIMEOUT, Audio::open(response, kind)).await.map_err(no_audio)??;
+        return Ok(Step::Stream(Stream::Direct(Box::new(audio), url)));
+    }
+    match response.playlist().await? {
+        PlaylistContents::Urls(urls) => Ok(Step::Urls(urls)),
+        PlaylistContents::Media(list) => {
+            // Most HLS segments are AAC. The parser detects the real format.
+            let station = Station::of(&response, "audio/aac", true);
+            let hls = Hls::open(client.clone(), response.url.clone(), list, start).await?;
+            Ok(Step::Stream(Stream::Segmented(Box::new(hls), station)))
+        }
+    }
+}
+
+/// Copies a stream to `sink`. After a file, it continues with the next stream behind `url` if that has the same
+/// container. Otherwise the relay reconnects, and so reaches that stream.
+async fn copy(client: Client, url: Url, (mut audio, mut entry): (Box<Audio>, Url), mut sink: FetchSink) {
+    loop {
+        let next_at = Instant::now() + FILE_INTERVAL;
+        match audio.copy_to(&mut sink).await {
+            Ok(CopyEnd::FileComplete) => client.played_files.record(&entry),
+            Ok(CopyEnd::Interrupted) => return,
+            Err(error) => return sink.fail(error),
+        }
+        sleep_until(next_at).await;
+        // Unparsed formats have no known duration, so nothing would slow their repetition down to real time.
+        let container = Some(Container::of_mime(&audio.content_type)).filter(|it| *it != Container::Bytes);
+        match resolve(&client, &url, StartAt::Usual).await {
+            Ok(Stream::Direct(next, next_entry)) if Some(Container::of_mime(&next.content_type)) == container => {
+                (audio, entry) = (next, next_entry);
+            }
+            Ok(_) => return,
+            Err(error) => return sink.fail(error),
+        }
     }
 }

@@ -4,21 +4,30 @@
 //! - `reconciler` decides which node fetches a mount.
 //! - `pull`, `connection` and `takeover` write the stream to the mount's log.
 //! - `choice` picks one of the URLs, and `fetch` follows it to the audio.
-//! - `hls` and `stalled_playlists` handle HLS streams.
-//! - `client` makes the HTTP requests.
+//! - `audio` reads streams and files, and `hls` reads HLS streams. Both write to a `sink`.
+//! - `client` makes the HTTP requests: `dial` connects, `exchange` runs hyper, and `response` decodes the body.
 
+mod audio;
 mod choice;
 mod client;
 #[cfg(test)]
 mod client_tests;
 mod connection;
+mod cookies;
+mod dial;
 mod error;
+mod exchange;
 mod fetch;
 mod hls;
 mod index;
+#[cfg(test)]
+mod mock;
+mod played_files;
 mod pull;
 mod reconciler;
+mod response;
 pub mod rules;
+mod sink;
 mod stalled_playlists;
 mod takeover;
 

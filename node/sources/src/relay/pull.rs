@@ -56,6 +56,9 @@ pub(super) struct Puller<'a> {
     pub(super) claimed: Option<u64>,
     /// The index of a URL that failed soon after connecting. It is tried last.
     pub(super) failed_url: Option<usize>,
+    /// Whether the last stream failed after it was opened. The reason then stays in the status until a stream has
+    /// proved itself on air.
+    pub(super) has_stream_failed: bool,
     pub(super) stall_timeout: Duration,
     pub(super) failback: Backoff,
 }
@@ -68,15 +71,18 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationTo
     let (raft, allow_private) = (ctx.raft.clone(), relay.allow_private);
     let address_filter =
         move |host: &str, ip| if allow_private { Ok(()) } else { check_destination(&raft.catalog(), host, ip) };
+    let (raft, mount) = (ctx.raft.clone(), name.clone());
+    let charset = move || raft.catalog().mounts.get(&mount)?.charset.clone();
     let mut puller = Puller {
         claims,
         name,
         live: ctx.logs.open(name, &catalog),
-        client: Client::new(address_filter),
+        client: Client::new(address_filter).with_charset(charset),
         relay,
         stop: stop.clone(),
         claimed: None,
         failed_url: None,
+        has_stream_failed: false,
         stall_timeout: STALL_TIMEOUT.0,
         failback: Backoff::new(FAILBACK_BACKOFF.0, FAILBACK_BACKOFF.1),
     };
@@ -117,7 +123,10 @@ impl Puller<'_> {
             };
             let began = Instant::now();
             let failure = found.as_ref().err().map(String::as_str);
-            self.ctx().logs.shows().set_relay_failure(self.name, &self.relay, failure);
+            if failure.is_some() || !self.has_stream_failed {
+                self.has_stream_failed = false;
+                self.show_failure(failure);
+            }
             let after = match found {
                 Ok(found) => {
                     last_logged.clear();
@@ -161,6 +170,11 @@ impl Puller<'_> {
                 return;
             }
         }
+    }
+
+    /// Sets or clears the reason that `radioctl status` shows for this relay.
+    pub(super) fn show_failure(&self, reason: Option<&str>) {
+        self.ctx().logs.shows().set_relay_failure(self.name, &self.relay, reason);
     }
 
     /// Whether this node should still relay the mount.

@@ -1,13 +1,14 @@
-//! Parses the playlists of upstream stations.
+//! Parses the playlists of upstream stations: M3U, PLS, ASX and XSPF. HLS playlists are passed on to `hls`.
 
-use quick_xml::{Reader, events::Event};
 use url::Url;
 
-use super::hls::{self, MediaPlaylist};
+use super::{
+    hls::{self, MediaPlaylist},
+    xml_playlist,
+};
 
-/// The maximum number of URLs taken from a playlist. Stations list only a few servers, and a relay tries at most this
-/// many in one round.
-const URLS_MAX: usize = 8;
+/// The maximum number of URLs taken from a playlist. Stations list a few servers, or the files of a programme.
+pub const ENTRIES_MAX: usize = 256;
 
 /// The contents of a playlist.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,144 +19,163 @@ pub enum PlaylistContents {
     Media(MediaPlaylist),
 }
 
-/// MIME types of playlists.
-const TYPES: [&str; 12] = [
-    "audio/x-mpegurl",
-    "audio/mpegurl",
-    "application/x-mpegurl",
-    "application/mpegurl",
-    "application/vnd.apple.mpegurl",
-    "application/vnd.apple.mpegurl.audio",
-    "audio/x-scpls",
-    "audio/scpls",
-    "application/pls+xml",
-    "application/pls",
-    "application/x-scpls",
-    "application/xspf+xml",
-];
-/// File extensions that identify a playlist when the server sends a generic content type.
-const EXTENSIONS: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
-
-/// Whether a response with this content type and path is a playlist.
-#[must_use]
-pub fn is_playlist(content_type: &str, path: &str) -> bool {
-    let path = path.to_ascii_lowercase();
-    let is_generic = content_type.is_empty()
-        || content_type.starts_with("text/")
-        || ["application/octet-stream", "binary/octet-stream", "application/xml"].contains(&content_type);
-    TYPES.contains(&content_type) || (is_generic && EXTENSIONS.iter().any(|extension| path.ends_with(extension)))
+#[derive(Clone, Copy)]
+enum Format {
+    M3u,
+    /// PLS and the INI form of ASX. The entries' keys are this word and a number.
+    Ini(&'static str),
+    Xml,
 }
 
-/// Parses a playlist that was fetched from `base`. The format (M3U, HLS, PLS or XSPF) is detected from the text.
+/// The lines that are not blank. Old Macintosh programs end lines with a carriage return alone.
+fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty())
+}
+
+fn format_of(text: &str) -> Option<Format> {
+    let first = lines(text).next()?;
+    if first.starts_with('<') {
+        return xml_playlist::is_playlist(text).then_some(Format::Xml);
+    }
+    let entry = lines(text).find(|line| !line.starts_with(['#', ';'])).unwrap_or_default();
+    if entry.eq_ignore_ascii_case("[playlist]") {
+        Some(Format::Ini("file"))
+    } else if entry.eq_ignore_ascii_case("[reference]") {
+        Some(Format::Ini("ref"))
+    } else {
+        // An M3U playlist needs no header, but a message such as "Not found" must not be requested as a relative URL.
+        let is_path = entry.contains(['/', '.']) && !entry.contains([' ', '"', '<', '{']) && !entry.ends_with('.');
+        (first.starts_with('#') || is_path || lines(text).any(is_absolute)).then_some(Format::M3u)
+    }
+}
+
+/// Whether the line starts with a scheme and `://`.
+fn is_absolute(line: &str) -> bool {
+    line.split_once("://").is_some_and(|(scheme, _)| scheme.chars().all(|c| c.is_ascii_alphanumeric()))
+}
+
+/// Whether the text is a playlist rather than a web page or a message.
+#[must_use]
+pub fn is_playlist(text: &str) -> bool {
+    format_of(text).is_some()
+}
+
+/// Parses a playlist that was fetched from `base`. The format is detected from the text.
 ///
 /// # Errors
 /// The playlist has nothing playable.
 pub fn read_playlist(text: &str, base: &Url) -> Result<PlaylistContents, String> {
     let text = text.trim_start_matches('\u{feff}').trim_start();
-    if text.contains("#EXT-X-STREAM-INF") || text.contains("#EXT-X-MEDIA:") {
-        return listed(hls::variants(text, base));
-    }
-    if text.contains("#EXT-X-") {
-        return MediaPlaylist::parse(text, base).map(PlaylistContents::Media);
-    }
-    let lines = text.lines().map(str::trim);
-    let urls: Vec<String> = if text.starts_with('<') {
-        locations(text)
-    } else if text.get(..10).is_some_and(|start| start.eq_ignore_ascii_case("[playlist]")) {
-        let is_file = |name: &str| name.len() > 4 && name.get(..4).is_some_and(|f| f.eq_ignore_ascii_case("file"));
-        let entries = lines.filter_map(|line| line.split_once('='));
-        entries.filter(|(name, _)| is_file(name)).map(|(_, url)| url.trim().to_owned()).collect()
-    } else {
-        lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect()
+    let has_tag = |tags: &[&str]| lines(text).any(|line| tags.iter().any(|tag| line.starts_with(tag)));
+    let entries: Vec<String> = match format_of(text) {
+        Some(Format::M3u) if has_tag(&["#EXT-X-STREAM-INF", "#EXT-X-MEDIA:"]) => {
+            return listed(hls::variants(text, base));
+        }
+        // A list of streams may carry other HLS tags, such as `#EXT-X-VERSION`.
+        Some(Format::M3u) if has_tag(&["#EXT-X-TARGETDURATION", "#EXT-X-MEDIA-SEQUENCE"]) => {
+            return MediaPlaylist::parse(text, base).map(PlaylistContents::Media);
+        }
+        Some(Format::M3u) => {
+            lines(text).filter(|line| !line.starts_with('#')).take(ENTRIES_MAX).map(str::to_owned).collect()
+        }
+        Some(Format::Ini(key)) => numbered_values(text, key),
+        Some(Format::Xml) => xml_playlist::entries(text, ENTRIES_MAX),
+        None => Vec::new(),
     };
-    listed(urls.iter().filter_map(|url| join(base, url)).collect())
+    let urls: Vec<Url> = entries.iter().filter_map(|entry| join(base, entry)).collect();
+    match entries.iter().find_map(|entry| Url::parse(entry).ok()) {
+        Some(other) if urls.is_empty() => {
+            Err(format!("the playlist lists only {}:// URLs; a relay supports http:// and https://", other.scheme()))
+        }
+        _ => listed(urls),
+    }
+}
+
+/// The values of the keys `File1`, `File2` and so on, in the order of their numbers.
+fn numbered_values(text: &str, key: &str) -> Vec<String> {
+    let entry = |line: &str| {
+        let (name, value) = line.split_once('=')?;
+        let (word, number) = name.trim().split_at_checked(key.len())?;
+        let value = value.trim().trim_matches('"');
+        (word.eq_ignore_ascii_case(key) && !value.is_empty())
+            .then(|| (number.parse().unwrap_or(u32::MAX), value.to_owned()))
+    };
+    let mut entries: Vec<(u32, String)> = lines(text).filter_map(entry).take(ENTRIES_MAX).collect();
+    entries.sort_by_key(|(number, _)| *number);
+    entries.into_iter().map(|(_, value)| value).collect()
 }
 
 fn listed(mut urls: Vec<Url>) -> Result<PlaylistContents, String> {
-    urls.truncate(URLS_MAX);
+    urls.truncate(ENTRIES_MAX);
     if urls.is_empty() { Err("the playlist lists no stream".into()) } else { Ok(PlaylistContents::Urls(urls)) }
 }
 
-/// Resolves a playlist entry against `base`. `None` unless the result is an HTTP or HTTPS URL.
+/// Resolves a playlist entry against `base`. `None` unless the result is an HTTP or HTTPS URL. Some playlists write
+/// `icy://` for a SHOUTcast server, which speaks HTTP.
 pub(super) fn join(base: &Url, url: &str) -> Option<Url> {
-    base.join(url).ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host())
-}
-
-/// The contents of the `<location>` elements of an XSPF playlist.
-fn locations(text: &str) -> Vec<String> {
-    let (mut reader, mut found, mut within) = (Reader::from_str(text), Vec::new(), false);
-    loop {
-        match reader.read_event() {
-            Ok(Event::Start(tag)) => {
-                within = tag.local_name().as_ref() == "location";
-                if within {
-                    found.push(String::new());
-                }
-            }
-            Ok(Event::Text(part)) if within => {
-                if let Some(url) = found.last_mut() {
-                    url.push_str(part.trim());
-                }
-            }
-            // Decode only `&amp;`, because no other entity occurs in URLs.
-            Ok(Event::GeneralRef(name)) if within && &*name == "amp" => {
-                if let Some(url) = found.last_mut() {
-                    url.push('&');
-                }
-            }
-            Ok(Event::End(_)) => within = false,
-            Ok(Event::Eof) | Err(_) => return found,
-            Ok(_) => {}
-        }
-    }
+    let shoutcast = url.strip_prefix("icy://").or_else(|| url.strip_prefix("icyx://"));
+    let joined = shoutcast.map_or_else(|| base.join(url), |rest| Url::parse(&format!("http://{rest}")));
+    joined.ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn urls(text: &str) -> Vec<String> {
-        match read_playlist(text, &Url::parse("http://radio.example/lists/a.m3u").unwrap()) {
-            Ok(PlaylistContents::Urls(urls)) => urls.iter().map(Url::to_string).collect(),
-            other => panic!("{other:?}"),
-        }
+    fn read(text: &str) -> Result<PlaylistContents, String> {
+        read_playlist(text, &Url::parse("http://radio.example/lists/a").unwrap())
     }
 
     #[test]
     fn each_format_is_parsed() {
-        let two = ["http://one.example:8000/live.mp3", "http://radio.example/two.mp3?a=1&b=2"];
+        let expected = ["http://one.example:8000/live.mp3", "http://radio.example/two?a=1&b=2"];
         for text in [
-            "#EXTM3U\r\n#EXTINF:-1,One\r\nhttp://one.example:8000/live.mp3\r\n\r\n/two.mp3?a=1&b=2\r\n",
-            "http://one.example:8000/live.mp3\n../two.mp3?a=1&b=2\nfile:///etc/passwd",
-            "[playlist]\nNumberOfEntries=2\nFile1=http://one.example:8000/live.mp3\nTitle1=One\nfile2=/two.mp3?a=1&b=2\n",
-            "<?xml version=\"1.0\"?><playlist xmlns=\"http://xspf.org/ns/0/\"><title>x</title><trackList><track>\
-             <location>http://one.example:8000/live.mp3</location><title>y</title></track><track><location>\
-             /two.mp3?a=1&amp;b=2</location></track></trackList></playlist>",
+            "#EXTM3U\r\n#EXTINF:-1,One\r\nONE\r\n\r\n/two?a=1&b=2\r\n",
+            "#EXTM3U\n#EXT-X-VERSION:3\n#EXTINF:-1,One\nONE\n/two?a=1&b=2",
+            "ONE\r../two?a=1&b=2\rfile:///music/a.mp3",
+            "icy://one.example:8000/live.mp3\n/two?a=1&b=2",
+            "[playlist]\nNumberOfEntries=2\nFile1=ONE\nTitle1=One\nfile2=/two?a=1&b=2\n",
+            "; a comment\n[Playlist]\nFile10 = \"/two?a=1&b=2\"\nFile3=\nFile2=ONE\n",
+            "[Reference]\r\nRef1=ONE\r\nRef2=/two?a=1&b=2\r\n",
+            "<?xml version=\"1.0\"?><playlist xmlns=\"http://xspf.org/ns/0/\"><location>/self</location><trackList>\
+             <track><location>\n ONE\n</location><title>y</title></track><track><location>/two?a=1&amp;b&#61;2\
+             </location></track></trackList></playlist>",
+            "<playlist><trackList><track><title>R & B</title><location><![CDATA[ONE]]></location></track>\
+             <track><location>/two?a=1&b=2</location></track></trackList></playlist>",
+            "<ASX VERSION=3.0><Title>R & B</TITLE><MoreInfo href=\"/about\"/><Entry><REF HREF = 'ONE'></entry>\
+             <!-- <ref href=\"/old\"/> --><EntryRef href=\"/two?a=1&b=2\" /></asx>",
+            "<!-- x --><asx><entry><title>I <3 it's on</title><ref href=\"mms://one.example/a\"/><ref href=ONE />\
+             <ref href=\" /two?a=1&amp;b=2 \"/>",
         ] {
-            assert_eq!(urls(text), two, "{text}");
+            let Ok(PlaylistContents::Urls(urls)) = read(&text.replace("ONE", expected[0])) else { panic!("{text}") };
+            assert_eq!(urls.iter().map(Url::as_str).collect::<Vec<_>>(), expected, "{text}");
         }
-        assert!(read_playlist("#EXTM3U\n", &Url::parse("http://a/").unwrap()).is_err());
     }
 
     #[test]
-    fn master_playlist_orders_audio_first_then_by_bandwidth() {
-        let text = "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=64000,CODECS=\"mp4a.40.2\"\nlow.m3u8\n\
-                    #EXT-X-STREAM-INF:AVERAGE-BANDWIDTH=1,BANDWIDTH=128000\nhigh.m3u8\n";
-        assert_eq!(urls(text), ["http://radio.example/lists/high.m3u8", "http://radio.example/lists/low.m3u8"]);
-        let text = format!("{text}#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"a,b\",URI=\"sound.m3u8\"\n");
-        assert_eq!(urls(&text)[0], "http://radio.example/lists/sound.m3u8");
+    fn pages_and_messages_are_not_playlists() {
+        for text in [
+            "",
+            "Not found",
+            "Stream is offline.",
+            "{\"url\":\"http://a.example/\"}",
+            "<!DOCTYPE html><html><body>\nhttp://a.example/\n<playlist></body>",
+            "<?xml version=\"1.0\"?><Error><Code>AccessDenied</Code></Error>",
+        ] {
+            assert!(!is_playlist(text), "{text}");
+        }
+        assert!(is_playlist("live.mp3\n") && is_playlist("Our stream:\nhttp://a.example/live"));
     }
 
     #[test]
-    fn playlists_are_detected_by_type_or_extension() {
-        for (content_type, path, is) in [
-            ("audio/x-scpls", "/listen", true),
-            ("audio/mpeg", "/live.m3u", false),
-            ("text/plain", "/live.PLS", true),
-            ("text/html", "/", false),
-            ("application/vnd.apple.mpegurl", "/x", true),
-        ] {
-            assert_eq!(is_playlist(content_type, path), is, "{content_type} {path}");
-        }
+    fn playlist_without_a_usable_entry_gives_the_reason() {
+        assert_eq!(read("#EXTM3U\n"), Err("the playlist lists no stream".into()));
+        assert!(read("<asx><entry><ref href='mms://a.example/x'/></entry></asx>").unwrap_err().contains("only mms://"));
+    }
+
+    #[test]
+    fn number_of_entries_is_bounded() {
+        let Ok(PlaylistContents::Urls(urls)) = read(&"/a.mp3\n".repeat(1000)) else { panic!() };
+        assert_eq!(urls.len(), ENTRIES_MAX);
     }
 }
