@@ -11,6 +11,9 @@ use serde_json::Value;
 
 use crate::duration;
 
+/// The placeholder of settings whose values are URLs.
+const URL: &str = "URL";
+
 /// The options of `create-mount` and `edit-mount`.
 pub(crate) type Settings = Options<MountSettings>;
 /// The options of `create-transcoding-mount` and `edit-transcoding-mount`.
@@ -81,6 +84,10 @@ fn options(setting: &Setting) -> Vec<Arg> {
         Kind::Flag => option.action(ArgAction::SetTrue),
         Kind::Text(placeholder) => option.value_name(placeholder),
         Kind::Choice(choices) => option.value_name("NAME").value_parser(PossibleValuesParser::new(choices)),
+        Kind::List(URL, _) => {
+            let option = option.help(format!("{help} [comma-separated; a comma inside a URL is kept]"));
+            option.value_name(URL).action(ArgAction::Append).value_parser(|list: &str| Ok::<_, String>(split_urls(list)))
+        }
         Kind::List(placeholder, _) => {
             let option = option.help(format!("{help} [comma-separated]"));
             option.value_name(placeholder).action(ArgAction::Append).value_delimiter(',')
@@ -91,6 +98,20 @@ fn options(setting: &Setting) -> Vec<Arg> {
         }
         Kind::Group([]) | Kind::Section(_) => return Vec::new(),
     }]
+}
+
+/// Splits a list at each comma that is followed by a scheme and `://`. `\,` is a comma that never splits the list. No
+/// valid URL contains a backslash.
+fn split_urls(list: &str) -> Vec<String> {
+    let mut urls: Vec<String> = Vec::new();
+    for part in list.split(',') {
+        let starts_url = part.trim_start().split_once("://").is_some_and(|(scheme, _)| scheme.chars().all(char::is_alphabetic));
+        match urls.last_mut() {
+            Some(url) if url.ends_with('\\') || !starts_url => *url = format!("{},{part}", url.strip_suffix('\\').unwrap_or(url)),
+            _ => urls.push(part.trim_start().to_owned()),
+        }
+    }
+    urls
 }
 
 fn boolean(option: Arg) -> Arg {
@@ -110,6 +131,7 @@ fn given_value(setting: &Setting, matches: &ArgMatches) -> Option<Value> {
         Kind::Switch | Kind::OptionalBool => (*matches.get_one::<bool>(name)?).into(),
         Kind::Flag => matches.get_flag(name).then_some(true)?.into(),
         Kind::Text(_) | Kind::Choice(_) => matches.get_one::<String>(name)?.as_str().into(),
+        Kind::List(URL, _) => matches.get_many::<Vec<String>>(name)?.flatten().cloned().collect(),
         Kind::List(..) => matches.get_many::<String>(name)?.cloned().collect(),
         Kind::Group(members) => given_value(members.first()?, matches).map(|_| given_values(members, matches))?,
         Kind::Section(_) => return None,
@@ -195,6 +217,19 @@ mod tests {
             parse("--source /a --format vorbis --quality -1 --samplerate 48000").unwrap();
         assert_eq!((transcode.codec.as_str(), transcode.quality), ("vorbis", Some(-1)));
         assert_eq!((transcode.source.as_str(), transcode.samplerate_hz), ("/a", Some(48_000)));
+    }
+
+    #[test]
+    fn comma_separates_relay_urls_only_before_a_scheme() {
+        for (line, expected) in [
+            ("--relay http://a/1,https://b/2 --relay http://c", &["http://a/1", "https://b/2", "http://c"][..]),
+            ("--relay http://a/i/x_,64,128,.csmil/a.m3u8,http://b", &["http://a/i/x_,64,128,.csmil/a.m3u8", "http://b"]),
+            ("--relay http://a/?ids=1,2&next=http://b,", &["http://a/?ids=1,2&next=http://b,"]),
+            (r"--relay http://a/?via=x\,http://b", &["http://a/?via=x,http://b"]),
+            ("--relay http://a,ftp://b", &["http://a", "ftp://b"]),
+        ] {
+            assert_eq!(parse::<MountSettings>(line).unwrap().relay.unwrap().urls, expected, "{line}");
+        }
     }
 
     #[test]

@@ -119,7 +119,7 @@ fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
 
 fn options<T: Args>(table: &Table) -> Result<T, Mistake> {
     let command = T::augment_args(Command::new("mount").no_binary_name(true).disable_help_flag(true));
-    // A file uses TOML arrays for lists, so a comma in a URL must not split it.
+    // A file uses TOML arrays for lists, so a comma must not split a value.
     let command = command.mut_args(|option| option.value_delimiter(None));
     let mut words = Vec::new();
     for (key, value) in table {
@@ -138,6 +138,7 @@ fn options<T: Args>(table: &Table) -> Result<T, Mistake> {
                 Value::Boolean(is_set) if !option.get_action().takes_values() => {
                     words.extend(is_set.then(|| format!("--{key}")));
                 }
+                value if key == "relay" => words.push(format!("--relay={}", text(&key, value)?.replace(',', "\\,"))),
                 value => words.push(format!("--{key}={}", text(&key, value)?)),
             }
         }
@@ -168,13 +169,13 @@ mod tests {
     #[test]
     fn help_example_and_all_value_types_are_parsed() {
         let mut file: Vec<_> = HELP.lines().filter(|line| line.starts_with("  ")).collect();
-        file.push("['/r']\nrelay = ['http://a.test/1,2']\nrelay_on_demand = true\nallow-private = false\nhold = '2m'");
+        file.push("['/r']\nrelay = ['http://a.test/1,http://2']\nrelay_on_demand = true\nallow-private = false\nhold = '2m'");
         let mounts = read(file.join("\n").as_bytes()).unwrap();
         let [live, low, relayed] = [0, 1, 2].map(|n| mounts[n].settings.clone().unwrap());
         assert_eq!((live.title.unwrap(), live.fallback), ("Radio X".into(), vec!["silence".into()]));
         assert_eq!((low.transcode.unwrap().bitrate_kbit_per_s, relayed.hold_ms), (Some(64), Some(120_000)));
         let relay = relayed.relay.unwrap();
-        assert_eq!((relay.urls, relay.on_demand, relay.allow_private), (vec!["http://a.test/1,2".into()], true, false));
+        assert_eq!((relay.urls, relay.on_demand, relay.allow_private), (vec!["http://a.test/1,http://2".into()], true, false));
     }
 
     #[test]

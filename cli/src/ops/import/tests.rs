@@ -75,14 +75,14 @@ fn version_2_5() {
             <option name="password" value="secret"/></role>
           <role type="anonymous" match-method="source,put" deny-all="*"/></authentication></mount>
         <mount><mount-name>/relay</mount-name><relay><on-demand>true</on-demand>
-          <upstream type="normal"><uri>http://a.test/1</uri></upstream>
+          <upstream type="normal"><uri>http://a.test/1,2</uri></upstream>
           <upstream type="normal"><server>b.test</server></upstream>
           <upstream type="default"><port>81</port><mount>/2</mount></upstream></relay></mount>"#;
     let (logins, settings, notes) = imported(file, &["/studio"]);
     assert_eq!(logins, ["/live dj:secret", "/relay source:", "/studio source:"]);
     assert!(!notes.contains("/relay:") && notes.contains("/studio: the encoder needs"), "{notes}");
     let relay = settings[1].relay.clone().unwrap();
-    assert_eq!(relay.urls, ["http://a.test/1", "http://b.test:81/2"]);
+    assert_eq!(relay.urls, ["http://a.test/1,2", "http://b.test:81/2"]);
     assert!(relay.on_demand && !relay.allow_private && notes.contains("is replaced"), "{notes}");
 }
 
