@@ -86,7 +86,10 @@ fn options(setting: &Setting) -> Vec<Arg> {
         Kind::Choice(choices) => option.value_name("NAME").value_parser(PossibleValuesParser::new(choices)),
         Kind::List(URL, _) => {
             let option = option.help(format!("{help} [comma-separated; a comma inside a URL is kept]"));
-            option.value_name(URL).action(ArgAction::Append).value_parser(|list: &str| Ok::<_, String>(split_urls(list)))
+            option
+                .value_name(URL)
+                .action(ArgAction::Append)
+                .value_parser(|list: &str| Ok::<_, String>(split_urls(list)))
         }
         Kind::List(placeholder, _) => {
             let option = option.help(format!("{help} [comma-separated]"));
@@ -105,9 +108,12 @@ fn options(setting: &Setting) -> Vec<Arg> {
 fn split_urls(list: &str) -> Vec<String> {
     let mut urls: Vec<String> = Vec::new();
     for part in list.split(',') {
-        let starts_url = part.trim_start().split_once("://").is_some_and(|(scheme, _)| scheme.chars().all(char::is_alphabetic));
+        let starts_url =
+            part.trim_start().split_once("://").is_some_and(|(scheme, _)| scheme.chars().all(char::is_alphabetic));
         match urls.last_mut() {
-            Some(url) if url.ends_with('\\') || !starts_url => *url = format!("{},{part}", url.strip_suffix('\\').unwrap_or(url)),
+            Some(url) if url.ends_with('\\') || !starts_url => {
+                *url = format!("{},{part}", url.strip_suffix('\\').unwrap_or(url))
+            }
             _ => urls.push(part.trim_start().to_owned()),
         }
     }
@@ -223,7 +229,10 @@ mod tests {
     fn comma_separates_relay_urls_only_before_a_scheme() {
         for (line, expected) in [
             ("--relay http://a/1,https://b/2 --relay http://c", &["http://a/1", "https://b/2", "http://c"][..]),
-            ("--relay http://a/i/x_,64,128,.csmil/a.m3u8,http://b", &["http://a/i/x_,64,128,.csmil/a.m3u8", "http://b"]),
+            (
+                "--relay http://a/i/x_,64,128,.csmil/a.m3u8,http://b",
+                &["http://a/i/x_,64,128,.csmil/a.m3u8", "http://b"],
+            ),
             ("--relay http://a/?ids=1,2&next=http://b,", &["http://a/?ids=1,2&next=http://b,"]),
             (r"--relay http://a/?via=x\,http://b", &["http://a/?via=x,http://b"]),
             ("--relay http://a,ftp://b", &["http://a", "ftp://b"]),

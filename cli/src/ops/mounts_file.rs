@@ -169,13 +169,18 @@ mod tests {
     #[test]
     fn help_example_and_all_value_types_are_parsed() {
         let mut file: Vec<_> = HELP.lines().filter(|line| line.starts_with("  ")).collect();
-        file.push("['/r']\nrelay = ['http://a.test/1,http://2']\nrelay_on_demand = true\nallow-private = false\nhold = '2m'");
+        file.push(
+            "['/r']\nrelay = ['http://a.test/1,http://2']\nrelay_on_demand = true\nallow-private = false\nhold = '2m'",
+        );
         let mounts = read(file.join("\n").as_bytes()).unwrap();
         let [live, low, relayed] = [0, 1, 2].map(|n| mounts[n].settings.clone().unwrap());
         assert_eq!((live.title.unwrap(), live.fallback), ("Radio X".into(), vec!["silence".into()]));
         assert_eq!((low.transcode.unwrap().bitrate_kbit_per_s, relayed.hold_ms), (Some(64), Some(120_000)));
         let relay = relayed.relay.unwrap();
-        assert_eq!((relay.urls, relay.on_demand, relay.allow_private), (vec!["http://a.test/1,http://2".into()], true, false));
+        assert_eq!(
+            (relay.urls, relay.on_demand, relay.allow_private),
+            (vec!["http://a.test/1,http://2".into()], true, false)
+        );
     }
 
     #[test]

@@ -49,7 +49,7 @@ impl Client {
         }
     }
 
-    /// Sets the charset for titles and playlists that are not UTF-8.
+    /// Sets the charset for titles, headers and playlists that are not UTF-8.
     pub(super) fn with_charset(self, charset: impl Fn() -> Option<String> + Send + Sync + 'static) -> Self {
         Self { charset: Arc::new(charset), ..self }
     }
@@ -114,7 +114,7 @@ impl Client {
             }
         }
         let request = request.body(Empty::new()).map_err(|error| FetchError::Url(error.to_string()))?;
-        let (head, body) = exchange(connection, request).await?;
+        let (head, body) = exchange(connection, request, (self.charset)().as_deref()).await?;
         Ok(UpstreamResponse::new(head, url.clone(), from, body, self.charset.clone()))
     }
 

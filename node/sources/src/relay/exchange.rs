@@ -30,10 +30,12 @@ const ICY_METADATA: (&[u8], &[u8]) = (b"\nIcy-Metadata:", b"\nIcy-MetaData:");
 /// A response body. Dropping it closes the connection.
 pub(super) type BodyStream = BoxStream<'static, io::Result<Bytes>>;
 
-/// Sends the request, and returns the final response. Informational responses are skipped.
+/// Sends the request, and returns the final response. Informational responses are skipped. Headers that are not
+/// UTF-8, such as a station's name, are decoded in `header_charset`.
 pub(super) async fn exchange(
     connection: Box<dyn Connection>,
     request: Request<Empty<Bytes>>,
+    header_charset: Option<&str>,
 ) -> Result<(ResponseHead, BodyStream), FetchError> {
     let io = IcyAdapter { connection, head: Head::NotRequested(None) };
     let handshake = http1::Builder::new()
@@ -55,8 +57,8 @@ pub(super) async fn exchange(
     });
     let (parts, body) = response.await.map_err(head_error)?.into_parts();
     let headers = parts.headers.iter();
-    let headers =
-        headers.map(|(name, value)| (name.to_string(), charset::decode(value.as_bytes(), None).trim().into()));
+    let headers = headers
+        .map(|(name, value)| (name.to_string(), charset::decode(value.as_bytes(), header_charset).trim().into()));
     let head = ResponseHead { status: parts.status.as_u16(), headers: headers.collect() };
     let mut body = BodyDataStream::new(body);
     let body = stream::poll_fn(move |cx| {

@@ -96,3 +96,13 @@ pub(super) async fn read_all(fetch: &mut Fetch) -> Vec<u8> {
     fetch.bytes.read_to_end(&mut bytes).await.unwrap();
     bytes
 }
+
+/// The error message of a URL that cannot be opened.
+pub(super) async fn reason(url: &str) -> String {
+    open(&client(), url).await.err().expect("the URL is unplayable").to_string()
+}
+
+/// Twenty MP3 frames that are filled with `mark`.
+pub(super) fn mp3(mark: u8) -> Vec<u8> {
+    [&[0xff, 0xfb, 0x90, 0x44, 0, 0][..], &[mark; 411]].concat().repeat(20)
+}

@@ -18,10 +18,14 @@ mod dial;
 mod error;
 mod exchange;
 mod fetch;
+#[cfg(test)]
+mod fetch_tests;
 mod hls;
 mod index;
 #[cfg(test)]
 mod mock;
+#[cfg(test)]
+mod nginx_tests;
 mod played_files;
 mod pull;
 mod reconciler;
