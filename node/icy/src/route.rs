@@ -5,7 +5,7 @@ pub mod table;
 use crate::paths::STREAM_PREFIX;
 use crate::{head::RequestHead, paths::encoded_path, target::percent_encode};
 use autoradio_machine::{MountName, is_built_in_path};
-use autoradio_text::Title;
+use autoradio_text::{Tags, Title};
 
 use crate::paths;
 use table::Handler;
@@ -195,7 +195,10 @@ pub fn title(head: &RequestHead) -> Option<Title> {
         (None, Some(artist), Some(title)) => format!("{artist} - {title}"),
         (None, one, other) => one.or(other).unwrap_or_default().to_owned(),
     };
-    let title = Title::new(&title, named("url").unwrap_or_default());
+    let [url, artist, song, album, isrc] =
+        ["url", "artist", "title", "album", "isrc"].map(|name| named(name).unwrap_or_default());
+    let label = Tags::LABEL_NAMES.into_iter().find_map(named).unwrap_or_default();
+    let title = Title::new(&title, url).with_tags(Tags { artist, title: song, album, label, isrc });
     head.parameter("song").or(head.parameter("title")).map(|_| title)
 }
 

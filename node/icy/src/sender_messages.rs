@@ -125,6 +125,9 @@ pub fn sender_of(head: &RequestHead) -> Option<SenderTurn> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
+    /// Whether the node can read the tags of a title. Earlier releases would show them to listeners.
+    #[serde(skip_serializing_if = "is_default")]
+    pub takes_tags: bool,
     /// The sequence number of the first chunk that the node does not have. The first report takes this number from the
     /// mount log; it is `None` if the log has no audio from this sender.
     #[serde(skip_serializing_if = "is_default")]

@@ -68,7 +68,7 @@ impl OggSplice {
             log.frames().next_back().is_some_and(|last| last.kind == FrameKind::Continue && is_last_page(&last.data));
         if let Some(header) = header.filter(|_| joint == SpliceKind::Continued && !splice.has_ended) {
             let streams = streams(&header.data);
-            splice.title = streams.iter().find_map(Stream::title).unwrap_or_default();
+            splice.title = streams.iter().find_map(Stream::title).unwrap_or_default().without_url();
             splice.lanes = streams.into_iter().map(LogicalStream::in_log).collect();
             let after = |frame: &Frame| frame.position > header.position;
             let is_audio = |frame: &Frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
@@ -177,7 +177,7 @@ impl OggSplice {
         let end = self.matched(&new, false).filter(|_| new.len() == 1).and_then(|lanes| lanes.first()?.last_page());
         let from_zero = end.is_some() || std::mem::take(&mut self.has_ended);
         self.lanes.clear();
-        self.title = new.iter().find_map(Stream::title).unwrap_or_default();
+        self.title = new.iter().find_map(Stream::title).unwrap_or_default().without_url();
         let is_unsafe = self.titles && new.iter().any(Stream::has_unsafe_title);
         for stream in new {
             let serial = self.unused_serial(stream.serial);

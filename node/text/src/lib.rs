@@ -12,4 +12,4 @@ pub mod sanitize;
 pub mod shell;
 mod title;
 
-pub use title::Title;
+pub use title::{Tags, Title};

@@ -6,15 +6,18 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::sanitize::{is_control_or_separator, is_unsafe};
 
+mod tags;
 #[cfg(test)]
 mod tests;
 
-/// Separates the text from the URL in the encoded form (ASCII's unit separator).
+pub use tags::Tags;
+
+/// Separates the text, the URL and the tags in the encoded form (ASCII's unit separator).
 const SEPARATOR: char = '\u{1f}';
 /// The replacement for a quote character that a player would mistake for the start or end of an ICY field.
 const APOSTROPHE: char = '\u{2019}';
 
-/// A song title with an optional URL (ICY's `StreamUrl`). Cheap to clone.
+/// A song title with an optional URL (ICY's `StreamUrl`) and optional [`Tags`]. Cheap to clone.
 ///
 /// Every constructor cleans its input, including deserialization. The text and the URL have no control or bidirectional
 /// characters, contain neither `';` nor `='`, and are at most [`Title::MAX_BYTES`] long each.
@@ -39,11 +42,38 @@ impl Title {
     pub fn decode(encoded: &[u8]) -> Self {
         let encoded = String::from_utf8_lossy(encoded);
         let (text, url) = split(&encoded);
-        Self::new(text, url)
+        Self::new(text, url).with_tags(given_tags(&encoded))
     }
 
-    /// Returns the encoded title: the text, followed by U+001F and the URL if there is a URL. Frames, messages between
-    /// nodes and handover state use this form.
+    /// The same title with these tags, which are cleaned. An ISRC that is not valid is dropped.
+    #[must_use]
+    pub fn with_tags(&self, tags: Tags<'_>) -> Self {
+        let (text, url) = split(&self.0);
+        let mut fields = tags.clean_fields();
+        // Most sources send only an artist and a title. Their titles keep the form that earlier releases can read.
+        let implied = Tags::default().completed_from(text);
+        let given = Tags::from_fields(fields.iter().map(String::as_str)).completed_from(text);
+        if (given.artist, given.title) == (implied.artist, implied.title) {
+            fields[..2].fill(String::new());
+        }
+        let encoded = format!("{text}{SEPARATOR}{url}{SEPARATOR}{}", fields.join(&SEPARATOR.to_string()));
+        Self(encoded.trim_end_matches(SEPARATOR).into())
+    }
+
+    /// The recording's tags. An artist or a title that the source did not supply is taken from the text.
+    #[must_use]
+    pub fn tags(&self) -> Tags<'_> {
+        given_tags(&self.0).completed_from(self.text())
+    }
+
+    /// The same title with only its text and URL. Earlier releases would take tags for a part of the URL.
+    #[must_use]
+    pub fn without_tags(&self) -> Self {
+        self.with_tags(Tags::default())
+    }
+
+    /// Returns the encoded title: the text, the URL and the tags, separated by U+001F and without empty fields at the
+    /// end. Frames, messages between nodes and handover state use this form.
     #[must_use]
     pub fn encoded(&self) -> &str {
         &self.0
@@ -64,10 +94,10 @@ impl Title {
     /// The same title with only its text.
     #[must_use]
     pub fn without_url(&self) -> Self {
-        if self.url().is_empty() { self.clone() } else { Self(self.text().into()) }
+        if self.0.contains(SEPARATOR) { Self(self.text().into()) } else { self.clone() }
     }
 
-    /// Whether the title has neither text nor URL.
+    /// Whether the title has no text, no URL and no tags.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -75,7 +105,12 @@ impl Title {
 }
 
 fn split(encoded: &str) -> (&str, &str) {
-    encoded.split_once(SEPARATOR).unwrap_or((encoded, ""))
+    let mut fields = encoded.split(SEPARATOR);
+    (fields.next().unwrap_or_default(), fields.next().unwrap_or_default())
+}
+
+fn given_tags(encoded: &str) -> Tags<'_> {
+    Tags::from_fields(encoded.split(SEPARATOR).skip(2))
 }
 
 /// Line breaks and other control characters become one space; bidirectional controls are removed.

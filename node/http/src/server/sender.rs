@@ -91,6 +91,7 @@ async fn report(
     loop {
         ticks.tick().await;
         let mut report = Report { alone: should_sender_leave(&ctx.view.now()), ..reports.value() };
+        report.takes_tags = count == 0;
         if count % REPORTS_PER_NODE_LIST == 0 {
             let view = ctx.view.now();
             report.node = view.catalog.members.get(&view.me).map(|me| me.name.clone()).unwrap_or_default();

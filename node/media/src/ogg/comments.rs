@@ -2,20 +2,23 @@
 
 use std::borrow::Cow;
 
-use autoradio_text::{Title, sanitize::is_unsafe};
+use autoradio_text::{Tags, Title, sanitize::is_unsafe};
 
 use crate::text::on_one_line;
 
 const VENDOR: &str = "autoradio";
-const ARTIST: &[u8] = b"artist=";
-const TITLE: &[u8] = b"title=";
+const ARTIST: &str = "artist";
+const TITLE: &str = "title";
 
-/// Returns `ARTIST - TITLE`, or whichever of the two is set.
+/// Returns `ARTIST - TITLE`, or whichever of the two is set, with the recording's tags.
 pub(crate) fn title_of(comments: &[u8]) -> Option<Title> {
     let last = |name| values(comments, name).last().map(|value| on_one_line(&value)).unwrap_or_default();
     let (artist, title) = (last(ARTIST), last(TITLE));
     let dash = if artist.is_empty() || title.is_empty() { "" } else { " - " };
-    Some(Title::new(&format!("{artist}{dash}{title}"), "")).filter(|title| !title.is_empty())
+    let text = Some(Title::new(&format!("{artist}{dash}{title}"), "")).filter(|text| !text.is_empty())?;
+    let label = Tags::LABEL_NAMES.into_iter().map(last).find(|label| !label.is_empty()).unwrap_or_default();
+    let (album, isrc) = (last("album"), last("isrc"));
+    Some(text.with_tags(Tags { artist: &artist, title: &title, album: &album, label: &label, isrc: &isrc }))
 }
 
 /// Whether the artist or title is unsafe to send to players: it is too long, or contains control or bidirectional
@@ -25,14 +28,15 @@ pub(super) fn has_unsafe_title(comments: &[u8]) -> bool {
     all.any(|value| value.len() > Title::MAX_BYTES || value.contains(is_unsafe))
 }
 
-/// The values of the fields that begin with `name`.
-fn values<'a>(mut comments: &'a [u8], name: &'static [u8]) -> impl Iterator<Item = Cow<'a, str>> {
+/// The values of the fields that are called `name`.
+fn values<'a>(mut comments: &'a [u8], name: &'static str) -> impl Iterator<Item = Cow<'a, str>> {
     let after_vendor = take_string(&mut comments).and_then(|_| comments.split_first_chunk());
     let (count, mut fields) = after_vendor.map_or((0, &[][..]), |(count, fields)| (u32::from_le_bytes(*count), fields));
     // If the count is too large, iteration stops at the end of the data.
     (0..count).map_while(move |_| take_string(&mut fields)).filter_map(move |field| {
         let (start, value) = field.split_at_checked(name.len())?;
-        start.eq_ignore_ascii_case(name).then(|| String::from_utf8_lossy(value))
+        let value = value.strip_prefix(b"=").filter(|_| start.eq_ignore_ascii_case(name.as_bytes()))?;
+        Some(String::from_utf8_lossy(value))
     })
 }
 

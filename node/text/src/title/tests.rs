@@ -34,6 +34,37 @@ fn strings_and_bytes_of_earlier_releases_are_cleaned_when_read() {
     assert_eq!(rmp_serde::to_vec(&Title::new("a", "/b")).unwrap(), b"\xa4a\x1f/b");
 }
 
+#[test]
+fn tags_survive_encoding_and_stay_out_of_the_text_and_the_url() {
+    let tags = Tags { artist: "A - B", title: "C", album: "D\u{1f}\nE", label: &"é".repeat(200), isrc: "us-rc1-76-07839" };
+    let title = Title::decode(Title::new("A - B - C", "/u").with_tags(tags).encoded().as_bytes());
+    assert_eq!((title.text(), title.url()), ("A - B - C", "/u"));
+    assert_eq!(title.tags(), Tags { album: "D E", label: &"é".repeat(128), isrc: "USRC17607839", ..tags });
+    assert_eq!((title.without_tags().encoded(), title.without_url().encoded()), ("A - B - C\u{1f}/u", "A - B - C"));
+}
+
+#[test]
+fn missing_artist_and_title_come_from_the_text() {
+    for (text, given, expected) in [
+        ("A - B - C", ("", ""), ("A", "B - C")),
+        ("Jingle", ("", ""), ("", "Jingle")),
+        ("A - B", ("", "A - B"), ("A", "B")),
+        ("A - B - C", ("A - B", ""), ("A - B", "C")),
+        ("A - B - C", ("", "C"), ("A - B", "C")),
+        ("Song", ("A", ""), ("A", "Song")),
+        ("A", ("A", ""), ("A", "")),
+    ] {
+        let title = Title::from(text).with_tags(Tags { artist: given.0, title: given.1, ..Tags::default() });
+        assert_eq!((title.tags().artist, title.tags().title), expected, "{text} {given:?}");
+    }
+}
+
+#[test]
+fn redundant_tags_and_an_invalid_isrc_are_not_encoded() {
+    let tags = Tags { artist: "A", title: "B", isrc: "not known", ..Tags::default() };
+    assert_eq!(Title::from("A - B").with_tags(tags).encoded(), "A - B");
+}
+
 proptest! {
     #[test]
     fn every_title_is_clean_and_survives_encoding(
