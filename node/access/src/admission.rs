@@ -91,9 +91,14 @@ impl Access {
     /// Icecast servers does not interrupt them.
     #[must_use]
     pub fn is_banned(&self, ip: IpAddr, user_agent: &str) -> bool {
-        let is_local =
-            || ip.to_canonical().is_loopback() || self.0.ctx.config.own_addresses.contains(&ip.to_canonical());
-        self.0.bans.load().contains(ip, user_agent) && !(user_agent.starts_with("Icecast") && is_local())
+        self.0.bans.load().contains(ip, user_agent) && !self.is_local_icecast(ip, user_agent)
+    }
+
+    /// Whether this client is a relay of the local Icecast.
+    #[must_use]
+    pub fn is_local_icecast(&self, ip: IpAddr, user_agent: &str) -> bool {
+        let ip = ip.to_canonical();
+        user_agent.starts_with("Icecast") && (ip.is_loopback() || self.0.ctx.config.own_addresses.contains(&ip))
     }
 
     /// Whether the mount, or a mount from which it is derived, has access rules.

@@ -4,6 +4,7 @@
 //! describes a request. `docs/streaming/access.md` describes the rules for users.
 
 mod admission;
+mod anonymizer;
 mod applicant;
 mod backend;
 mod context;
@@ -18,6 +19,7 @@ mod rules;
 mod sessions;
 
 pub use admission::{Access, Screening};
+pub use anonymizer::{Anonymizer, SecretError};
 pub use applicant::Applicant;
 pub use context::{Config, Context};
 pub use denial::Denial;

@@ -1,4 +1,5 @@
-//! Accounts for one request: updates the metrics, announces listener events and writes the access log line.
+//! Accounts for one request: updates the metrics, announces listener events, reports the listener to the history and
+//! writes the access log line.
 
 use std::{
     net::IpAddr,
@@ -13,7 +14,10 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Reporter;
-use crate::rules::{Details, Event};
+use crate::{
+    history::{Client, PartGuard, Way},
+    rules::{Details, Event},
+};
 
 /// Header values are truncated to this many characters, because the node stores them for tens of thousands of
 /// listeners. A browser's user agent is about half as long.
@@ -34,6 +38,12 @@ pub struct RequestRecord {
     status: Option<u16>,
     sent_bytes: u64,
     listener: Option<(u64, MountName)>,
+    /// Not handed over, because only plain streams are.
+    #[serde(skip)]
+    way: Way,
+    /// The listener's part in the history. The next process begins a part of its own.
+    #[serde(skip)]
+    part: Option<PartGuard>,
 }
 
 impl RequestRecord {
@@ -58,7 +68,16 @@ impl RequestRecord {
             status: None,
             sent_bytes: 0,
             listener: None,
+            way: Way::Http,
+            part: None,
         }
+    }
+
+    /// Sets the way of listening for the history. Call it before [`Self::start_listening`].
+    #[must_use]
+    pub fn by(mut self, way: Way) -> Self {
+        self.way = way;
+        self
     }
 
     /// The client's `User-Agent`, truncated.
@@ -88,6 +107,7 @@ impl RequestRecord {
             reporter.metrics.listener_wait.observe(self.age());
             self.listener = Some((reporter.listener_id(), mount.clone()));
             self.announce(Topic::ListenerIn, Details::default());
+            self.begin_part();
         }
         self
     }
@@ -97,11 +117,30 @@ impl RequestRecord {
         self.announce(Topic::ListenerOut, Details::default());
         self.listener = self.reporter.as_ref().map(|reporter| (reporter.listener_id(), mount.clone()));
         self.announce(Topic::ListenerIn, Details::default());
+        self.begin_part();
+    }
+
+    /// Ends the listener's part in the history, and begins one on the current mount.
+    fn begin_part(&mut self) {
+        self.part = None;
+        let (Some(reporter), Some((_, mount))) = (&self.reporter, &self.listener) else { return };
+        let client = Client { ip: self.from, user_agent: self.user_agent.clone() };
+        self.part = Some(reporter.history.listening(mount, reporter.history.now_ms(), client, self.way));
+    }
+
+    /// Records that an HLS listener fetched a segment. If no fetch follows, the history ends the session `grace` later.
+    pub fn record_fetch(&mut self, bytes: u64, grace: Duration) {
+        let (Some(reporter), Some(part)) = (&self.reporter, &mut self.part) else { return };
+        part.add_bytes(bytes);
+        part.set_end(reporter.history.now_ms().saturating_add(grace.as_millis() as u64));
     }
 
     /// Counts audio bytes sent to the listener.
     pub fn record_sent(&mut self, bytes: u64) {
         self.sent_bytes += bytes;
+        if let Some(part) = &mut self.part {
+            part.add_bytes(bytes);
+        }
         let Some(reporter) = &self.reporter else { return };
         reporter.metrics.sent_bytes_total.inc_by(bytes);
     }
@@ -109,12 +148,13 @@ impl RequestRecord {
     /// Marks the request as handed over. The next process reports the end of the request, so this record reports
     /// nothing.
     pub fn hand_over(&mut self) {
-        self.reporter = None;
+        (self.reporter, self.part) = (None, None);
     }
 
     /// Resumes a record that the previous process handed over.
     pub fn resume(&mut self, reporter: &Arc<Reporter>) {
         self.reporter = Some(reporter.clone());
+        self.begin_part();
     }
 
     fn age(&self) -> Duration {

@@ -5,6 +5,7 @@
 mod bandwidth;
 mod context;
 pub mod handover;
+mod history;
 pub mod hls;
 mod https_ports;
 mod metrics;

@@ -2,6 +2,7 @@
 
 use std::{io, net::IpAddr, time::Duration};
 
+use autoradio_machine::MountName;
 use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::{sync::watch, task::spawn_blocking, time::timeout};
 
@@ -53,6 +54,21 @@ impl Icecast {
             }
         }
         failure.map_or(Ok(count), Err)
+    }
+
+    /// Lists the listeners of all mounts.
+    ///
+    /// # Errors
+    /// Icecast did not list its mounts, or the listeners of one of them.
+    pub async fn listeners(&self) -> io::Result<Vec<(MountName, listing::Listener)>> {
+        let (mounts, mut all) = (self.target.admin("listmounts", &[]).await?, Vec::new());
+        for (path, _) in listing::paths_with_listeners(&mounts).map_err(io::Error::other)? {
+            let Some(mount) = listing::mount_of(&path) else { continue };
+            let clients = self.target.admin("listclients", &[("mount", path.as_str())]).await?;
+            let listeners = spawn_blocking(move || listing::listeners(&clients)).await?.map_err(io::Error::other)?;
+            all.extend(listeners.into_iter().map(|listener| (mount.clone(), listener)));
+        }
+        Ok(all)
     }
 
     async fn disconnect_at(&self, path: &str, selected: &(impl Fn(IpAddr, &str) -> bool + Sync)) -> io::Result<usize> {

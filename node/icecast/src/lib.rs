@@ -39,6 +39,7 @@ pub use admin::IcecastResponse;
 pub(crate) use feed::{FeedItem, StreamStart, Tap};
 pub use handle::Icecast;
 pub use inlet::{Inlet, Inlets};
+pub use rules::listing::Listener;
 
 use std::path::Path;
 

@@ -89,7 +89,9 @@ fn parse_query(raw: &[u8], fallback: Option<&'static Encoding>) -> Vec<(String, 
         })
         .collect();
     let declared = pairs.iter().find(|(name, _)| name == b"charset").and_then(|(_, value)| charset::by_label(value));
-    let is_title = |name: &[u8]| matches!(name, b"song" | b"artist" | b"title" | b"album" | b"label" | b"organization" | b"publisher");
+    let is_title = |name: &[u8]| {
+        matches!(name, b"song" | b"artist" | b"title" | b"album" | b"label" | b"organization" | b"publisher")
+    };
     // Detect the charset on all these fields together, because more text makes detection more reliable.
     let words: Vec<&[u8]> = pairs.iter().filter(|(name, _)| is_title(name)).map(|(_, value)| &value[..]).collect();
     let title_charset = charset::detect(&words.join(&b' '), declared, fallback);

@@ -151,7 +151,9 @@ fn programme<'a>(view: &'a ClusterView, logs: &LogHolders<'_>, name: &MountName)
     }
 }
 
-fn kind_of<'a>(mount: &Mount, origin: &'a Origin) -> (Kind, &'a str) {
+/// The kind of source that holds a claim, and the name of its DJ, fallback or transcoder input.
+#[must_use]
+pub fn kind_of<'a>(mount: &Mount, origin: &'a Origin) -> (Kind, &'a str) {
     if origin.is_fallback() {
         (Kind::Fallback, &origin.user_agent)
     } else if origin.is_relay() {

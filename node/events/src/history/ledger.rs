@@ -54,6 +54,10 @@ impl Ledger {
         self.run.is_some()
     }
 
+    pub(super) fn has_listeners(&self) -> bool {
+        self.open.values().chain(&self.ended).any(|entry| matches!(entry.details, Details::Listening { .. }))
+    }
+
     /// Begins a run. Its first batch reports every open part again, from `from_ms` on.
     pub(super) fn start_run(&mut self, run: u64, from_ms: u64) {
         (self.run, self.run_start_ms, self.reported_number) = (Some(run), from_ms, 0);

@@ -19,10 +19,10 @@ use super::{
 
 /// Supplies the facts about a listener that are too costly to look up on the audio path.
 pub trait Identify: Send + Sync {
-    /// Whether the cluster's hash key is known. Observations stay queued until it is.
+    /// Whether the cluster's hash key is known. Until it is, a listener's part keeps all changes queued.
     fn is_ready(&self) -> bool;
-    /// Anonymizes a listener.
-    fn identity(&self, client: &Client) -> Identity;
+    /// Anonymizes a listener. Returns `None` for a client that is not a listener, such as a node's own relay.
+    fn identity(&self, client: &Client) -> Option<Identity>;
     /// The mount's current byte rate, or 0 if it is unknown.
     fn bytes_per_s(&self, mount: &MountName) -> u32;
 }
@@ -84,14 +84,17 @@ impl Observer {
         self.with(Ledger::stop_run);
     }
 
-    /// Takes the changes since the previous call. Returns `None` if no run is started or the hash key is not known yet.
+    /// Takes the changes since the previous call. Returns `None` if no run is started, or a listener awaits the hash key.
     ///
     /// Each listener in the batch costs a hash and a country lookup, so call this outside the async runtime.
     #[must_use]
     pub fn drain(&self) -> Option<Batch> {
-        let identify = self.0.identify.get().filter(|identify| identify.is_ready())?;
-        let (changes, alive_ms) = self.with(|ledger| Some((ledger.take()?, self.now_ms())))?;
-        let parts = changes.entries.into_iter().map(|entry| anonymize(entry, identify.as_ref())).collect();
+        let identify = self.0.identify.get().map(AsRef::as_ref).filter(|identify| identify.is_ready());
+        let (changes, alive_ms) = self.with(|ledger| {
+            let must_wait = identify.is_none() && ledger.has_listeners();
+            if must_wait { None } else { Some((ledger.take()?, self.now_ms())) }
+        })?;
+        let parts = changes.entries.into_iter().filter_map(|entry| anonymize(entry, identify)).collect();
         Some(Batch { run: changes.run, alive_ms, parts, lost: changes.lost })
     }
 
@@ -116,16 +119,19 @@ impl Observer {
     }
 }
 
-fn anonymize(Entry { number, mount, start_ms, end_ms, details }: Entry, identify: &dyn Identify) -> Part {
+fn anonymize(
+    Entry { number, mount, start_ms, end_ms, details }: Entry,
+    identify: Option<&dyn Identify>,
+) -> Option<Part> {
     let subject = match details {
         Details::Listening { client, way, bytes } => {
-            let (identity, bytes_per_s) = (identify.identity(&client), identify.bytes_per_s(&mount));
+            let (identity, bytes_per_s) = (identify?.identity(&client)?, identify?.bytes_per_s(&mount));
             Subject::Listening(Listening { identity, way, bytes, bytes_per_s })
         }
         Details::Play(play) => Subject::Play(*play),
         Details::Source(source) => Subject::Source(*source),
     };
-    Part { number, mount, start_ms, end_ms, subject }
+    Some(Part { number, mount, start_ms, end_ms, subject })
 }
 
 /// Guard for an open part. Dropping it ends the part.

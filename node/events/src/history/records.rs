@@ -83,9 +83,10 @@ pub struct Client {
 }
 
 /// A way of listening.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Way {
     /// The plain stream from the node's HTTP server.
+    #[default]
     Http,
     /// HLS.
     Hls,

@@ -9,8 +9,8 @@ impl Identify for Anonymous {
         true
     }
 
-    fn identity(&self, _: &Client) -> Identity {
-        Identity { listener: 7, player: "VLC", country: None }
+    fn identity(&self, _: &Client) -> Option<Identity> {
+        Some(Identity { listener: 7, player: "VLC", country: None })
     }
 
     fn bytes_per_s(&self, _: &MountName) -> u32 {
@@ -87,4 +87,15 @@ fn full_queue_drops_new_parts_but_not_the_ends_of_reported_parts() {
     let batch = observer.drain().unwrap();
     assert_eq!((batch.parts.len(), batch.lost), (ENDED_MAX + 1, 3));
     assert!(batch.parts.iter().any(|part| part.start_ms == 1 && part.end_ms.is_some()));
+}
+
+#[test]
+fn listeners_stay_queued_until_they_can_be_anonymized() {
+    let observer = Observer::default();
+    observer.start(0);
+    assert_eq!(drained(&observer), []);
+    let _part = listen(&observer, 1_000);
+    assert_eq!(observer.drain(), None);
+    observer.identify_with(Anonymous);
+    assert_eq!(drained(&observer), [(1_000, None, 0)]);
 }

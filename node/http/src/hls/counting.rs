@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_cluster::peer::Lane;
-use autoradio_events::RequestRecord;
+use autoradio_events::{RequestRecord, history::Way};
 use autoradio_machine::{MountName, NodeId};
 use autoradio_proto::peer::{Fetch, Fetches, ListenersReply, ListenersRequest, listeners_request::Action};
 use autoradio_runtime::aligned;
@@ -54,8 +54,9 @@ pub(crate) fn count(ctx: &Context, mount: &MountName, fetches: Vec<Fetch>) {
             // Apply the per-address listener limit to HLS too, because HLS requests are even cheaper for a client than
             // open streams.
             let permit = ctx.listener_slots.acquire(ip).ok()?;
-            let visit = RequestRecord::begin_session(&ctx.reporter, ip, user_agent).start_listening(mount, false);
-            Some(Box::new((permit, ctx.logs.listen(mount, &catalog), ListenerGaugeGuard::new(&ctx.metrics), visit)))
+            let visit =
+                RequestRecord::begin_session(&ctx.reporter, ip, user_agent).by(Way::Hls).start_listening(mount, false);
+            Some((visit, Box::new((permit, ctx.logs.listen(mount, &catalog), ListenerGaugeGuard::new(&ctx.metrics)))))
         });
     }
 }

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use autoradio_events::RequestRecord;
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::hls::SEGMENT_S;
 use autoradio_proto::peer::{Fetch, ListenerInfo, ListenersReply};
@@ -23,6 +24,9 @@ use crate::{
 
 /// A listener that has fetched nothing for this long has left, because its player's buffer would be empty by then.
 const LISTENER_TIMEOUT: Duration = Duration::from_secs(3 * SEGMENT_S);
+/// How long a listener is taken to have listened after their last fetch. A player fetches one segment per segment
+/// duration, so it stops halfway between two fetches on average.
+const LISTENING_AFTER_FETCH: Duration = Duration::from_millis(SEGMENT_S * 500);
 /// How long bandwidth stays reserved for a new player that has not fetched a segment yet. A real player fetches a
 /// segment right after its first playlist, so a slower client is only polling playlists.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(SEGMENT_S);
@@ -79,6 +83,7 @@ struct CountedListener {
     user_agent: String,
     since: Instant,
     last_fetch: Instant,
+    visit: RequestRecord,
     _guards: Box<dyn Send>,
 }
 
@@ -146,19 +151,22 @@ impl HlsListeners {
     }
 
     /// Records an HLS request from a client group that this node is responsible for counting. If the listener is new,
-    /// the `guards` callback creates the guards that are held until the listener leaves. If the callback returns
+    /// the `guards` callback creates its record and the guards that are held until it leaves. If the callback returns
     /// `None`, the listener is not counted.
     pub(crate) fn count(
         &self,
         mount: &MountName,
         fetch: Fetch,
-        guards: impl FnOnce(IpAddr, &str) -> Option<Box<dyn Send>>,
+        guards: impl FnOnce(IpAddr, &str) -> Option<(RequestRecord, Box<dyn Send>)>,
     ) {
-        let (Fetch { household: group, segment, ip, user_agent }, now) = (fetch, Instant::now());
+        let (Fetch { household: group, segment, ip, user_agent }, bytes, now) = (fetch, 0, Instant::now());
         let Ok(ip) = ip.parse() else { return };
-        let Some(key) = self.lock().record_fetch((mount.clone(), client_group_of(group)), segment, now) else { return };
-        let Some(_guards) = guards(ip, &user_agent) else { return };
-        let counted = CountedListener { _guards, ip, user_agent, since: now, last_fetch: now };
+        let Some(key) = self.lock().record_fetch((mount.clone(), client_group_of(group)), (segment, bytes), now) else {
+            return;
+        };
+        let Some((mut visit, _guards)) = guards(ip, &user_agent) else { return };
+        visit.record_fetch(bytes, LISTENING_AFTER_FETCH);
+        let counted = CountedListener { _guards, visit, ip, user_agent, since: now, last_fetch: now };
         let _former = self.lock().counted.insert(key, counted);
     }
 
@@ -203,13 +211,16 @@ impl HlsListeners {
 impl Tables {
     /// Records a client group's fetch. Returns the listener's key if the fetch reveals a new listener that should be
     /// counted.
-    fn record_fetch(&mut self, group: Key, segment: u64, now: Instant) -> Option<Key> {
+    fn record_fetch(&mut self, group: Key, (segment, bytes): (u64, u64), now: Instant) -> Option<Key> {
         let is_full = self.counted.len().max(self.fetch_counts.len()) >= ENTRIES_MAX;
         if self.kicked.contains_key(&group) || (is_full && !self.fetch_counts.contains_key(&group)) {
             return None;
         }
         let key = (group.0.clone(), group.1 + self.fetch_counts.entry(group.clone()).or_default().record(segment));
-        let known = self.counted.get_mut(&key).map(|counted| counted.last_fetch = now);
+        let known = self.counted.get_mut(&key).map(|counted| {
+            counted.last_fetch = now;
+            counted.visit.record_fetch(bytes, LISTENING_AFTER_FETCH);
+        });
         (known.is_none() && !is_full).then_some(key)
     }
 

@@ -66,6 +66,7 @@ pub fn start(
     inlets: Option<Inlets>,
 ) -> Vec<SocketAddr> {
     let addresses = listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
+    crate::history::start(context, inlets.as_ref().map(|inlets| inlets.icecast().clone()));
     if let Some(inlets) = &inlets {
         icecast_bans::start(context, inlets.icecast().clone());
     }

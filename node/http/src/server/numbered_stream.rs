@@ -112,7 +112,7 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
     let nodes = playlist::urls_with_own_last(ctx, &request.client, &mount);
     let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()).with_grant(permit.pass.grant()));
     let (_counted, _handover_token) = (ListenerGaugeGuard::new(&ctx.metrics), ctx.handover.stream());
-    request.visit = request.visit.start_listening(&mount, false);
+    request.visit = request.visit.by(autoradio_events::history::Way::WebPlayer).start_listening(&mount, false);
     let mut unsent = request.start_stream(&file_head(&date::now(), CONTENT_TYPE, None, Caching::Never, false))?;
     unsent.extend(format!("{}\n", serde_json::json!({ "nodes": nodes })).bytes());
     let kicked = async {

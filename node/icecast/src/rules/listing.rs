@@ -12,10 +12,15 @@ const NO_USER_AGENT: &str = "Unknown";
 
 /// A listener of Icecast.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Listener {
-    pub(crate) id: String,
-    pub(crate) from: IpAddr,
-    pub(crate) agent: String,
+pub struct Listener {
+    /// Icecast's id for the connection.
+    pub id: String,
+    /// The listener's address.
+    pub from: IpAddr,
+    /// The listener's `User-Agent`.
+    pub agent: String,
+    /// The age of the connection in seconds.
+    pub connected_s: u64,
 }
 
 /// Counts each mount's listeners on Icecast. One listener per relay is subtracted, because the HTTP server already
@@ -45,6 +50,11 @@ pub(crate) fn paths_with_listeners(listing: &str) -> Result<Vec<(String, u32)>, 
     Ok(paths)
 }
 
+/// The mount that Icecast serves to listeners at `path`.
+pub(crate) fn mount_of(path: &str) -> Option<MountName> {
+    mount_at(path).map(|(mount, _)| mount)
+}
+
 /// The listeners of one path.
 pub(crate) fn listeners(listing: &str) -> Result<Vec<Listener>, String> {
     let listener = |mut fields: BTreeMap<String, String>| {
@@ -52,6 +62,7 @@ pub(crate) fn listeners(listing: &str) -> Result<Vec<Listener>, String> {
             id: fields.remove("id")?,
             from: fields.get("ip")?.parse::<IpAddr>().ok()?.to_canonical(),
             agent: fields.remove("useragent").filter(|agent| agent != NO_USER_AGENT).unwrap_or_default(),
+            connected_s: fields.get("connected").and_then(|seconds| seconds.trim().parse().ok()).unwrap_or(0),
         })
     };
     Ok(records(listing, "listener")?.into_iter().filter_map(listener).collect())
@@ -116,10 +127,14 @@ mod tests {
     #[test]
     fn listeners_are_read_in_both_dialects() {
         let listing = "<icestats><source mount=\"/a\"><Listeners>2</Listeners>\
-            <listener><IP>::ffff:192.0.2.1</IP><UserAgent>a &amp; &#xE9;</UserAgent><ID>7</ID></listener>\
+            <listener><IP>::ffff:192.0.2.1</IP><UserAgent>a &amp; &#xE9;</UserAgent><Connected>12</Connected><ID>7</ID></listener>\
             <listener id=\"8\"><id>8</id><ip>192.0.2.1</ip><useragent>Unknown</useragent></listener></source></icestats>";
-        let listener =
-            |id: &str, agent: &str| Listener { id: id.into(), from: [192, 0, 2, 1].into(), agent: agent.into() };
-        assert_eq!(listeners(listing).unwrap(), [listener("7", "a & é"), listener("8", "")]);
+        let listener = |id: &str, agent: &str, connected_s| Listener {
+            id: id.into(),
+            from: [192, 0, 2, 1].into(),
+            agent: agent.into(),
+            connected_s,
+        };
+        assert_eq!(listeners(listing).unwrap(), [listener("7", "a & é", 12), listener("8", "", 0)]);
     }
 }

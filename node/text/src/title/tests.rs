@@ -36,7 +36,8 @@ fn strings_and_bytes_of_earlier_releases_are_cleaned_when_read() {
 
 #[test]
 fn tags_survive_encoding_and_stay_out_of_the_text_and_the_url() {
-    let tags = Tags { artist: "A - B", title: "C", album: "D\u{1f}\nE", label: &"é".repeat(200), isrc: "us-rc1-76-07839" };
+    let tags =
+        Tags { artist: "A - B", title: "C", album: "D\u{1f}\nE", label: &"é".repeat(200), isrc: "us-rc1-76-07839" };
     let title = Title::decode(Title::new("A - B - C", "/u").with_tags(tags).encoded().as_bytes());
     assert_eq!((title.text(), title.url()), ("A - B - C", "/u"));
     assert_eq!(title.tags(), Tags { album: "D E", label: &"é".repeat(128), isrc: "USRC17607839", ..tags });

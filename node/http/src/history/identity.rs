@@ -1,0 +1,67 @@
+//! Identifies listeners for the history, and keeps the hash key and the history's clock current.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_access::{Access, Anonymizer};
+use autoradio_events::history::{Client, Identify, Identity};
+use autoradio_machine::MountName;
+use autoradio_media::MountLog;
+use autoradio_runtime::aligned;
+use autoradio_stream::logs::MountLogs;
+
+use super::player_family;
+use crate::context::Context;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The start of the user agent of a node's relays and checks.
+const OWN_AGENT_PREFIX: &str = "autoradio/";
+
+struct Identities {
+    anonymizer: Arc<Anonymizer>,
+    access: Access,
+    logs: MountLogs,
+}
+
+impl Identify for Identities {
+    fn is_ready(&self) -> bool {
+        self.anonymizer.has_secret()
+    }
+
+    fn identity(&self, Client { ip, user_agent }: &Client) -> Option<Identity> {
+        if user_agent.starts_with(OWN_AGENT_PREFIX) || self.access.is_local_icecast(*ip, user_agent) {
+            return None;
+        }
+        let listener = self.anonymizer.hash(*ip, user_agent)?;
+        Some(Identity { listener, player: player_family::of(user_agent), country: self.anonymizer.country(*ip) })
+    }
+
+    fn bytes_per_s(&self, mount: &MountName) -> u32 {
+        self.logs.get(mount).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s) / 8)
+    }
+}
+
+pub(super) fn start(ctx: &Context) {
+    let anonymizer = Arc::new(Anonymizer::new(ctx.access.clone()));
+    let identities = Identities { anonymizer: anonymizer.clone(), access: ctx.access.clone(), logs: ctx.logs.clone() };
+    ctx.reporter.history.identify_with(identities);
+    ctx.supervisor.supervise("history key loader", (ctx.clone(), anonymizer), |(ctx, anonymizer), stop| {
+        Box::pin(async move {
+            stop.run_until_cancelled(keep_current(ctx, anonymizer)).await;
+        })
+    });
+}
+
+async fn keep_current(ctx: &Context, anonymizer: &Anonymizer) {
+    loop {
+        ctx.reporter.history.set_clock(ctx.peers.keyring().time().now_ms());
+        // The secret is created with the first stream, so a cluster that serves only the etcd API gets no extra key.
+        if !anonymizer.load_secret()
+            && ctx.raft.is_leader()
+            && ctx.raft.with_catalog(|catalog| !catalog.origins.is_empty())
+            && let Err(error) = anonymizer.create_secret().await
+        {
+            tracing::info!(%error, "cannot create the secret that anonymizes listeners; will retry");
+        }
+        aligned::sleep(POLL_INTERVAL).await;
+    }
+}

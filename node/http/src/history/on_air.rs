@@ -1,0 +1,200 @@
+//! Records the plays and source sessions of the mounts whose origin is this node.
+//!
+//! Every node that has a mount's log notes when the title began. A new origin reports the play from that time on, so the
+//! play is complete even if the previous origin died before its record was copied.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use autoradio_events::history::{Observer, PartGuard, Play, Source, SourceKind};
+use autoradio_machine::{Fallback, Mount, MountName, Origin};
+use autoradio_media::{FrameKind, MountLog};
+use autoradio_placement::playing::{Kind, kind_of};
+use autoradio_runtime::aligned;
+use autoradio_text::{Title, redact, sanitize};
+
+use crate::context::Context;
+
+/// How often the logs are checked. A title that is replaced within this time may not be recorded.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a mount may have no audio before its title counts as played anew. A failover takes less time.
+const INTERRUPTION_MS_MAX: u64 = 30_000;
+
+/// The state of a mount's log at one poll.
+struct Sample {
+    /// When the newest frame arrived.
+    audio_ms: u64,
+    /// The title, or an empty title while the fallback `silence` plays.
+    title: Title,
+    /// The mount's source, if it is connected to this node.
+    source: Option<Source>,
+    /// When that source connected.
+    connected_ms: Option<u64>,
+}
+
+/// What this node remembers about a mount between polls.
+#[derive(Default)]
+struct Tracker {
+    title: Title,
+    title_start_ms: u64,
+    audio_ms: u64,
+    play: Option<PartGuard>,
+    source: Option<(Source, PartGuard)>,
+}
+
+/// The mount that is polled, and the period since the previous poll.
+struct Poll<'a> {
+    history: &'a Observer,
+    mount: &'a MountName,
+    previous_ms: u64,
+    now_ms: u64,
+}
+
+impl Tracker {
+    /// `title_age_ms` returns the play time of the audio that follows the title in the log.
+    fn update(&mut self, poll: &Poll<'_>, sample: Sample, title_age_ms: impl FnOnce() -> u64) {
+        let recent = |time_ms: u64| time_ms.max(poll.previous_ms).min(poll.now_ms);
+        let was_interrupted = sample.audio_ms.saturating_sub(self.audio_ms) > INTERRUPTION_MS_MAX;
+        if sample.title != self.title || was_interrupted {
+            let changed_ms = recent(sample.audio_ms.saturating_sub(title_age_ms()));
+            end(self.play.take(), changed_ms);
+            (self.title, self.title_start_ms) = (sample.title, changed_ms);
+        }
+        if sample.source.as_ref() != self.source.as_ref().map(|(source, _)| source) {
+            let changed_ms = recent(sample.connected_ms.unwrap_or(poll.now_ms));
+            end(self.source.take().map(|(_, part)| part), changed_ms);
+            self.source = sample.source.map(|it| (it.clone(), poll.history.source(poll.mount, changed_ms, it)));
+        }
+        if self.source.is_none() {
+            end(self.play.take(), self.audio_ms);
+        } else if self.play.is_none() && !self.title.text().is_empty() {
+            self.play = Some(poll.history.play(poll.mount, self.title_start_ms, play_of(&self.title)));
+        }
+        self.audio_ms = sample.audio_ms;
+    }
+
+    /// Ends the open parts with the last frame, because the mount has no audio any more.
+    fn go_off_air(&mut self, audio_ms: u64) {
+        end(self.play.take(), audio_ms);
+        end(self.source.take().map(|(_, part)| part), audio_ms);
+    }
+}
+
+fn end(part: Option<PartGuard>, end_ms: u64) {
+    if let Some(mut part) = part {
+        part.set_end(end_ms);
+    }
+}
+
+pub(super) fn start(ctx: &Context) {
+    ctx.supervisor.supervise("play log", ctx.clone(), |ctx, stop| {
+        Box::pin(async move {
+            let (mut trackers, mut previous_ms) = (BTreeMap::new(), ctx.reporter.history.now_ms());
+            while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
+                previous_ms = poll_logs(ctx, &mut trackers, previous_ms);
+            }
+        })
+    });
+}
+
+/// Updates the tracker of each mount that has a log on this node. Returns the time of the poll.
+fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previous_ms: u64) -> u64 {
+    let (history, catalog, silence) = (&ctx.reporter.history, ctx.raft.catalog(), Fallback::Silence.to_string());
+    let now_ms = history.now_ms();
+    trackers.retain(|mount, _| ctx.logs.get(mount).is_some());
+    for live in ctx.logs.all() {
+        let (mount, Some(idle)) = (live.name(), live.idle_for()) else { continue };
+        let (tracker, audio_ms) =
+            (trackers.entry(mount.clone()).or_default(), now_ms.saturating_sub(idle.as_millis() as u64));
+        let claim = catalog.origins.get(mount).filter(|_| live.live());
+        let Some((claim, settings)) = claim.zip(catalog.mounts.get(mount)) else {
+            tracker.go_off_air(audio_ms);
+            continue;
+        };
+        // Until the claim's first frame arrives, the log's title belongs to the previous source.
+        if live.newest().is_none_or(|newest| newest.epoch < claim.epoch) {
+            continue;
+        }
+        let origin = &*claim.origin;
+        let is_silence = origin.is_fallback() && origin.user_agent == silence;
+        let sample = Sample {
+            audio_ms,
+            title: live.with_log(MountLog::title).filter(|_| !is_silence).unwrap_or_default(),
+            source: (origin.node == ctx.raft.node_id()).then(|| source_of(settings, origin)),
+            connected_ms: origin.since_ms,
+        };
+        tracker.update(&Poll { history, mount, previous_ms, now_ms }, sample, || live.with_log(title_age_ms));
+    }
+    now_ms
+}
+
+fn title_age_ms(log: &MountLog) -> u64 {
+    let since_title = log.frames().rev().take_while(|frame| frame.kind != FrameKind::Title);
+    since_title.map(|frame| u64::from(frame.duration_us)).sum::<u64>() / 1_000
+}
+
+fn source_of(mount: &Mount, origin: &Origin) -> Source {
+    let (kind, agent) = match kind_of(mount, origin) {
+        (Kind::Transcoder, input) => (SourceKind::Transcoder, input),
+        (Kind::Fallback, name) => (SourceKind::Fallback, name),
+        (Kind::Relay, _) => (SourceKind::Relay, origin.user_agent.as_str()),
+        (Kind::Dj, _) => (SourceKind::Dj, origin.user_agent.as_str()),
+        (Kind::Source | Kind::Nothing, _) => (SourceKind::Source, origin.user_agent.as_str()),
+    };
+    Source { kind, dj: origin.dj.clone(), agent: sanitize::line(&redact::urls_in(agent)) }
+}
+
+fn play_of(title: &Title) -> Play {
+    let tags = title.tags();
+    Play {
+        text: title.text().to_owned(),
+        artist: tags.artist.to_owned(),
+        title: tags.title.to_owned(),
+        album: tags.album.to_owned(),
+        label: tags.label.to_owned(),
+        isrc: tags.isrc.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_events::history::{Part, Subject};
+
+    use super::*;
+
+    /// Polls once a second. A step is the second, the title, the title's age in ms, and whether this node is the origin.
+    /// Returns each play's text, start and end.
+    fn plays(steps: &[(u64, &str, u64, bool)]) -> Vec<(String, u64, Option<u64>)> {
+        let (history, mount, mut tracker) = (Observer::default(), MountName::parse("/a").unwrap(), Tracker::default());
+        history.start(0);
+        for &(second, title, age_ms, is_origin) in steps {
+            let now_ms = second * 1_000;
+            let source = is_origin.then(|| Source { kind: SourceKind::Dj, dj: "ann".into(), agent: String::new() });
+            let sample = Sample { audio_ms: now_ms, title: title.into(), source, connected_ms: None };
+            let poll = Poll { history: &history, mount: &mount, previous_ms: now_ms - 1_000, now_ms };
+            tracker.update(&poll, sample, || age_ms);
+        }
+        let play = |part: Part| match part.subject {
+            Subject::Play(play) => Some((play.text, part.start_ms, part.end_ms)),
+            _ => None,
+        };
+        history.drain().unwrap().parts.into_iter().filter_map(play).collect()
+    }
+
+    #[test]
+    fn play_ends_exactly_where_the_next_begins() {
+        let found = plays(&[(101, "A", 400, true), (102, "A", 1_400, true), (103, "B", 250, true), (104, "", 0, true)]);
+        assert_eq!(found, [("A".into(), 100_600, Some(102_750)), ("B".into(), 102_750, Some(104_000))]);
+    }
+
+    #[test]
+    fn new_origin_reports_the_play_from_its_start() {
+        let found = plays(&[(101, "A", 400, false), (102, "A", 1_400, false), (107, "A", 100, true)]);
+        assert_eq!(found, [("A".into(), 100_600, None)]);
+    }
+
+    #[test]
+    fn same_title_after_a_long_interruption_is_a_new_play() {
+        let found = plays(&[(101, "A", 400, false), (200, "A", 300, true)]);
+        assert_eq!(found, [("A".into(), 199_700, None)]);
+    }
+}
