@@ -6,6 +6,7 @@
 mod clock;
 mod id3;
 mod mark;
+mod opus_writer;
 pub mod playlist;
 mod segment;
 mod segmenter;
@@ -13,6 +14,7 @@ mod segmenter;
 mod tests;
 
 pub use mark::SegmentMark;
+pub use opus_writer::OpusWriter;
 pub use segment::{Segment, extension};
 pub use segmenter::Segmenter;
 

@@ -1,6 +1,7 @@
 //! Renders HLS media playlists and multivariant playlists.
 
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
 use super::{SEGMENT_S, Segment, extension};
 use crate::{AudioCodec, track::rescale};
@@ -9,7 +10,7 @@ use crate::{AudioCodec, track::rescale};
 pub const CONTENT_TYPE: &str = "application/vnd.apple.mpegurl";
 
 /// The facts that a media playlist states about a segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The media sequence number.
     pub number: u64,
