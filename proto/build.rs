@@ -4,9 +4,11 @@
 const INTERNAL: [&str; 2] = ["proto/peer.proto", "proto/keep.proto"];
 
 /// Services on the client port (2379), which also offers them through reflection and as JSON.
-const CLIENTS: [&str; 13] = [
+const CLIENTS: [&str; 15] = [
     "proto/admin.proto",
     "proto/ops.proto",
+    "proto/history.proto",
+    "proto/recordings.proto",
     "proto/etcd/mvccpb.proto",
     "proto/etcd/authpb.proto",
     "proto/etcd/kv.proto",

@@ -35,7 +35,18 @@ Settings:
                     whether a node without a majority rejects new sources
   extra-http-ports  further ports on which every node serves HTTP, such as 8000,8080
   directory         URL of the YP directory that lists the --public mounts
-  country-database  path, on each node, of the mmdb file that country rules use";
+  country-database  path, on each node, of the mmdb file that country rules and statistics use
+  acme-eab          KEY_ID:HMAC_KEY for a CA that requires external account binding (a secret)
+  timezone          time zone of the days in statistics and reports, such as Europe/Berlin
+  history           whether listener sessions, titles and source sessions are recorded
+  history-retention how long individual sessions are kept, such as 400d or forever
+  history-totals-retention
+                    how long daily totals are kept
+  archive           s3://BUCKET/PREFIX for finished recordings and daily session exports
+  archive-endpoint  URL of the archive's server, unless it is Amazon S3
+  archive-region    region of the archive's bucket
+  archive-credentials
+                    KEY_ID:SECRET for the archive (a secret)";
 
 /// Manage an autoradio cluster through any of its nodes.
 #[derive(Debug, Parser)]
@@ -336,7 +347,7 @@ pub(crate) enum ClusterCommand {
     Set {
         /// The setting's name, as shown by cluster show
         name: String,
-        /// The new value
+        /// The new value. For a secret, give - and pass the value on standard input
         value: String,
     },
     /// Reset a setting to its default

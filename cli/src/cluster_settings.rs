@@ -1,12 +1,14 @@
 //! `cluster show`, `cluster set` and `cluster unset`.
 
+use std::path::Path;
+
 use autoradio_proto::admin::{ListSettingsRequest, SetSettingRequest, SettingInfo};
 use serde::Serialize;
 
 use crate::{
     command::{Admin, Outcome, Session},
     error::{CliError, Effect},
-    render, sanitize,
+    login, render, sanitize,
 };
 
 /// A cluster setting in JSON output.
@@ -39,6 +41,19 @@ impl From<SettingInfo> for Setting {
     }
 }
 
+/// Reads a secret from standard input, because other users of the machine can see a command's arguments.
+fn read_value(name: &str, argument: &str) -> Result<String, CliError> {
+    let is_secret = autoradio_machine::Setting::from_name(name).is_ok_and(autoradio_machine::Setting::is_secret);
+    match argument {
+        "-" if is_secret => login::password_from_file(Path::new("-")),
+        _ if is_secret && !argument.is_empty() => Err(CliError::Usage(format!(
+            "{name} is a secret, and other users can see a command's arguments. \
+             Put KEY_ID:SECRET into a file and run: radioctl cluster set {name} - < FILE"
+        ))),
+        _ => Ok(argument.to_owned()),
+    }
+}
+
 impl Session {
     pub(crate) async fn settings(&self) -> Result<Outcome, CliError> {
         let call = async |mut admin: Admin| admin.list_settings(ListSettingsRequest {}).await;
@@ -49,7 +64,7 @@ impl Session {
 
     /// Changes a setting for all nodes. An empty value selects the default.
     pub(crate) async fn set_setting(&self, name: &str, value: &str) -> Result<Outcome, CliError> {
-        let request = SetSettingRequest { name: name.into(), value: value.into() };
+        let request = SetSettingRequest { name: name.into(), value: read_value(name, value)? };
         let call = async |mut admin: Admin| admin.set_setting(request).await;
         let info = self.call(&format!("cluster set {name}"), Effect::Changes, call).await?;
         let message = || format!("{} is now {} on all nodes.\n", sanitize::line(&info.name), render::setting(&info));

@@ -7,6 +7,11 @@ const DURATION_MAX: Duration = Duration::from_secs(366 * 86_400);
 
 /// Parses `500ms`, `30s`, `2m`, `1h` or `1d`. Fractions are allowed.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
+    let duration = parse_any(text)?;
+    if duration > DURATION_MAX { Err("the duration must be at most one year".into()) } else { Ok(duration) }
+}
+
+fn parse_any(text: &str) -> Result<Duration, String> {
     let text = text.trim();
     let split = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, unit) = text.split_at(split);
@@ -20,8 +25,12 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
         other => return Err(format!("unknown unit {other:?}: expected a duration such as 500ms, 30s, 2m or 1h")),
     };
     let number: f64 = number.parse().map_err(|_| String::from("expected a duration such as 500ms, 30s, 2m or 1h"))?;
-    let duration = Duration::try_from_secs_f64(number * unit_s).map_err(|error| error.to_string())?;
-    if duration > DURATION_MAX { Err("the duration must be at most one year".into()) } else { Ok(duration) }
+    Duration::try_from_secs_f64(number * unit_s).map_err(|error| error.to_string())
+}
+
+/// Like [`parse`], but returns whole seconds, and accepts more than a year.
+pub(crate) fn parse_s(text: &str) -> Result<u32, String> {
+    u32::try_from(parse_any(text)?.as_secs()).map_err(|_| "the duration is too long".into())
 }
 
 /// Like [`parse`], but returns milliseconds.

@@ -77,6 +77,7 @@ fn options(setting: &Setting) -> Vec<Arg> {
         Arg::new(setting.name).long(setting.name).aliases(setting.alias).required(setting.is_required).help(&help);
     vec![match setting.kind {
         Kind::Duration(_) => option.value_name("TIME").value_parser(duration::parse_ms),
+        Kind::LongDuration(_) => option.value_name("TIME").value_parser(duration::parse_s),
         Kind::Count(_) | Kind::Number(_) => option.value_name("NUMBER").value_parser(value_parser!(u32)),
         Kind::Integer => option.value_name("NUMBER").value_parser(value_parser!(i32)).allow_hyphen_values(true),
         Kind::Switch => boolean(option).num_args(0..=1).require_equals(true).default_missing_value("true"),
@@ -132,7 +133,9 @@ fn given_values(settings: &[Setting], matches: &ArgMatches) -> Value {
 fn given_value(setting: &Setting, matches: &ArgMatches) -> Option<Value> {
     let name = setting.name;
     Some(match setting.kind {
-        Kind::Duration(_) | Kind::Count(_) | Kind::Number(_) => (*matches.get_one::<u32>(name)?).into(),
+        Kind::Duration(_) | Kind::LongDuration(_) | Kind::Count(_) | Kind::Number(_) => {
+            (*matches.get_one::<u32>(name)?).into()
+        }
         Kind::Integer => (*matches.get_one::<i32>(name)?).into(),
         Kind::Switch | Kind::OptionalBool => (*matches.get_one::<bool>(name)?).into(),
         Kind::Flag => matches.get_flag(name).then_some(true)?.into(),

@@ -17,6 +17,7 @@ pub mod priority;
 pub mod process;
 mod progress;
 mod rate;
+mod records;
 mod restart;
 mod service;
 pub mod status;

@@ -19,6 +19,7 @@ fn display(setting: &Setting, object: &Value) -> Option<String> {
     let Some(value) = setting.value_in(object) else { return setting.shown_when_unset.map(Into::into) };
     let text = match setting.kind {
         Kind::Duration(_) => duration::show(Duration::from_millis(value.as_u64()?)),
+        Kind::LongDuration(_) => duration::show(Duration::from_secs(value.as_u64()?)),
         Kind::Count(_) => count(value.as_u64()?.try_into().ok()?),
         Kind::Number(_) | Kind::Integer | Kind::OptionalBool => value.to_string(),
         Kind::Switch => if value.as_bool()? { "yes" } else { "no" }.into(),

@@ -12,12 +12,27 @@ use tonic::Status;
 
 use super::{context::Context, error::from_raft, service::view_now};
 
+/// A setting's value without secrets.
+fn shown(setting: Setting, value: &str) -> String {
+    if setting.is_secret() && !value.is_empty() { redact::HIDDEN.into() } else { redact::urls_in(value) }
+}
+
+/// Looks up a time zone, and returns its name as the database spells it.
+fn known_time_zone(name: &str) -> Result<String, Status> {
+    let zone = jiff::tz::TimeZone::get(name).map_err(|_| {
+        Status::invalid_argument(format!(
+            "timezone {name:?} is not in this node's time zone database; timedatectl list-timezones lists the names"
+        ))
+    })?;
+    Ok(zone.iana_name().unwrap_or(name).to_owned())
+}
+
 /// Describes a setting. The stored value overrides this node's options, which override the default.
 fn info(setting: Setting, stored: &Settings, options: &Settings) -> SettingInfo {
     let configured = stored.get(&setting).or_else(|| options.get(&setting));
     SettingInfo {
         name: setting.name().into(),
-        value: redact::urls_in(in_force(setting, configured)),
+        value: shown(setting, in_force(setting, configured)),
         default: default_of(setting).into(),
         is_default: configured.is_none_or(String::is_empty),
     }
@@ -34,12 +49,15 @@ pub(super) fn list(raft: &RaftHandle) -> ListSettingsReply {
 /// Changes a setting for all nodes. An empty value selects the default.
 pub(super) async fn set(context: &Context, caller: &Requester, name: &str, value: &str) -> Result<SettingInfo, Status> {
     let setting = Setting::from_name(name).map_err(Status::invalid_argument)?;
-    let redacted = redact::urls_in(value);
+    let redacted = shown(setting, value);
     if redact::is_redacted(value) {
         return Err(Status::invalid_argument(format!("{name} {redacted:?} is redacted: give the complete URL")));
     }
-    let value =
+    let mut value =
         setting.parse(value).map_err(|reason| Status::invalid_argument(format!("{name} {redacted:?}: {reason}")))?;
+    if setting == Setting::Timezone && !value.is_empty() {
+        value = known_time_zone(&value)?;
+    }
     if setting == Setting::ExtraHttpPorts {
         let view = view_now(context);
         let mut ports = value.split(',').filter_map(|port| port.parse().ok());

@@ -1,9 +1,9 @@
 //! Cluster-wide settings. The value stored in the cluster takes precedence. A cluster that was created by an earlier
 //! release may have no stored value; the node's own option then applies, or else the default.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
-use autoradio_machine::{DEFAULT_LB_POLICY, LbPolicy, Level, Setting, Settings, time_ms};
+use autoradio_machine::{DEFAULT_LB_POLICY, FOREVER, LbPolicy, Level, Setting, Settings, time_ms};
 use autoradio_text::{redact, shell};
 
 /// The settings in force.
@@ -40,6 +40,52 @@ pub struct ClusterSettings {
     pub directory: String,
     /// The path of the IP-to-country database (an mmdb file) for country rules; empty if no database is set.
     pub country_database: String,
+    /// The key for external account binding. Its secret is the HMAC key in base64 or base64url, with or without padding.
+    pub acme_eab: Option<KeyPair>,
+    /// The IANA name of the time zone in which days begin and end.
+    pub timezone: String,
+    /// Whether listener sessions, titles and source sessions are recorded.
+    pub history: bool,
+    /// How long individual sessions are kept; `None` for ever.
+    pub history_retention: Option<Duration>,
+    /// How long daily totals are kept; `None` for ever.
+    pub history_totals_retention: Option<Duration>,
+    /// The store for finished recordings and session exports, if one is set.
+    pub archive: Option<ArchiveSettings>,
+}
+
+/// The location of an S3-compatible store, and the key for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ArchiveSettings {
+    /// `s3://BUCKET` or `s3://BUCKET/PREFIX`.
+    pub url: String,
+    /// The server's URL; empty for Amazon S3.
+    pub endpoint: String,
+    /// The bucket's region.
+    pub region: String,
+    /// The access key, if one is set.
+    pub credentials: Option<KeyPair>,
+}
+
+/// A key id with its secret. The `Debug` output shows neither.
+#[derive(Clone, PartialEq, Eq)]
+pub struct KeyPair {
+    /// The key's id.
+    pub id: String,
+    /// The secret.
+    pub secret: String,
+}
+
+impl KeyPair {
+    fn parse(text: &str) -> Option<Self> {
+        text.split_once(':').map(|(id, secret)| Self { id: id.into(), secret: secret.into() })
+    }
+}
+
+impl fmt::Debug for KeyPair {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("KeyPair(hidden)")
+    }
 }
 
 impl Default for ClusterSettings {
@@ -72,6 +118,17 @@ impl ClusterSettings {
             extra_http_ports: text(Setting::ExtraHttpPorts).split(',').filter_map(|port| port.parse().ok()).collect(),
             directory: text(Setting::Directory).to_owned(),
             country_database: text(Setting::CountryDatabase).to_owned(),
+            acme_eab: KeyPair::parse(text(Setting::AcmeEab)),
+            timezone: text(Setting::Timezone).to_owned(),
+            history: text(Setting::History) != "false",
+            history_retention: time_ms(text(Setting::HistoryRetention)).map(Duration::from_millis),
+            history_totals_retention: time_ms(text(Setting::HistoryTotalsRetention)).map(Duration::from_millis),
+            archive: Some(text(Setting::Archive)).filter(|url| !url.is_empty()).map(|url| ArchiveSettings {
+                url: url.to_owned(),
+                endpoint: text(Setting::ArchiveEndpoint).to_owned(),
+                region: text(Setting::ArchiveRegion).to_owned(),
+                credentials: KeyPair::parse(text(Setting::ArchiveCredentials)),
+            }),
         }
     }
 
@@ -91,14 +148,22 @@ pub const fn default_of(setting: Setting) -> &'static str {
         | Setting::AcmeEmail
         | Setting::ExtraHttpPorts
         | Setting::Directory
-        | Setting::CountryDatabase => "",
+        | Setting::CountryDatabase
+        | Setting::AcmeEab
+        | Setting::Archive
+        | Setting::ArchiveEndpoint
+        | Setting::ArchiveCredentials => "",
+        Setting::ArchiveRegion => "us-east-1",
+        Setting::Timezone => "UTC",
+        Setting::HistoryRetention => "400d",
+        Setting::HistoryTotalsRetention => FOREVER,
         Setting::AcmeDirectory => "https://acme-v02.api.letsencrypt.org/directory",
         Setting::Hsts => "0s",
         Setting::DnsTtl | Setting::DnsNegativeTtl => "10s",
         Setting::DnsNsTtl => "1h",
         Setting::Hold => "30s",
         Setting::LbPolicy => DEFAULT_LB_POLICY,
-        Setting::Autopilot => "true",
+        Setting::Autopilot | Setting::History => "true",
         Setting::SourcesNeedMajority => "false",
     }
 }

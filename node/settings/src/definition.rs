@@ -11,6 +11,8 @@ use serde_json::Value;
 pub enum Kind {
     /// A duration such as `30s`, stored in milliseconds.
     Duration(RangeInclusive<u32>),
+    /// A duration that can be too long for [`Kind::Duration`], stored in seconds.
+    LongDuration(RangeInclusive<u32>),
     /// A quantity, displayed with its digits in groups of three.
     Count(RangeInclusive<u32>),
     /// A non-negative number that is not a quantity, such as an id. Its digits are not grouped.

@@ -9,7 +9,9 @@ use autoradio_text::redact;
 use serde::de::{DeserializeOwned, IntoDeserializer, value::Error};
 
 use crate::{
-    Kind::{Choice, Count, Duration, Flag, Group, Integer, List, Number, OptionalBool, Section, Switch, Text},
+    Kind::{
+        Choice, Count, Duration, Flag, Group, Integer, List, LongDuration, Number, OptionalBool, Section, Switch, Text,
+    },
     Setting,
     stored::{Stored, mount_settings},
 };
@@ -138,6 +140,8 @@ mount_settings! {
         "How long a listener may stay connected",
     )
     .default("no limit"),
+    record_s: Setting::new("record", LongDuration(Mount::RECORD_S), "Record the mount, and keep the recordings for this long"),
+    rewind_s: Setting::new("rewind", LongDuration(Mount::REWIND_S), "How far HLS listeners can go back in time"),
     relay: Setting::new("relay", Group(RELAY), "Pull the stream from another server"),
     transcode: Setting::new("transcode", Section(TRANSCODE), "Produce the stream by transcoding another mount"),
 }

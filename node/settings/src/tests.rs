@@ -27,7 +27,9 @@ fn example(setting: &Setting) -> Value {
         _ => "text",
     };
     match &setting.kind {
-        Kind::Duration(range) | Kind::Count(range) | Kind::Number(range) => json!(range.start()),
+        Kind::Duration(range) | Kind::LongDuration(range) | Kind::Count(range) | Kind::Number(range) => {
+            json!(range.start())
+        }
         Kind::Integer => json!(1),
         Kind::Switch | Kind::OptionalBool | Kind::Flag => json!(true),
         Kind::Text(placeholder) => json!(text(placeholder)),
@@ -74,8 +76,9 @@ fn groups_list_every_field_of_their_message() {
 #[test]
 fn names_follow_from_field_names() {
     for setting in ALL {
-        assert_eq!(setting.name, setting.field.trim_end_matches("_ms").replace('_', "-"));
+        assert_eq!(setting.name, setting.field.trim_end_matches("_ms").trim_end_matches("_s").replace('_', "-"));
         assert_eq!(setting.field.ends_with("_ms"), matches!(setting.kind, Kind::Duration(_)), "{}", setting.name);
+        assert_eq!(setting.field.ends_with("_s"), matches!(setting.kind, Kind::LongDuration(_)), "{}", setting.name);
     }
 }
 
@@ -87,7 +90,7 @@ fn documented_limits_are_enforced() {
             apply(&mut mount, only(setting, value)).and_then(|()| mount.check()).is_ok()
         };
         let (inside, outside): (Vec<Value>, Vec<Value>) = match &setting.kind {
-            Kind::Duration(range) | Kind::Count(range) | Kind::Number(range) => {
+            Kind::Duration(range) | Kind::LongDuration(range) | Kind::Count(range) | Kind::Number(range) => {
                 let beyond = [range.start().checked_sub(1), range.end().checked_add(1)];
                 (
                     vec![json!(range.start()), json!(range.end())],

@@ -52,6 +52,10 @@ fn mount_row(setting: &Setting, prefix: &str) -> String {
     let time = |ms: &u32| format_time((*ms).into());
     let (kind, limits) = match &setting.kind {
         Kind::Duration(range) => ("duration".into(), Some(format!("{} to {}", time(range.start()), time(range.end())))),
+        Kind::LongDuration(range) => {
+            let [min, max] = [range.start(), range.end()].map(|seconds| format_time(u64::from(*seconds) * 1_000));
+            ("duration".into(), Some(format!("{min} to {max}")))
+        }
         Kind::Count(range) | Kind::Number(range) => ("number".into(), Some(numbers(range))),
         Kind::Integer => ("number".into(), None),
         Kind::Switch | Kind::OptionalBool | Kind::Flag => ("boolean".into(), None),

@@ -1,7 +1,7 @@
 //! The `Setup` service on the admin socket, which `autoradio-node init` and `join` call.
 
 use autoradio_cluster::trust::{JoinToken, TokenError};
-use autoradio_machine::{Setting, hex_id};
+use autoradio_machine::{Level, Setting, hex_id};
 use autoradio_proto::admin::{
     InitRequest, JoinRequest, SettingValue, SetupReply, StateReply, StateRequest, setup_server::Setup,
 };
@@ -19,6 +19,9 @@ impl SetupService {
     async fn set_up(&self, start: Start, values: Vec<SettingValue>) -> Result<Response<SetupReply>, Status> {
         let checked = |SettingValue { name, value }| {
             let setting = Setting::from_name(&name)?;
+            if setting.level() > Level::FIRST {
+                return Err(format!("{name} cannot be set yet; use radioctl cluster set once the node is running"));
+            }
             Ok((setting, setting.parse(&value)?))
         };
         let overrides =

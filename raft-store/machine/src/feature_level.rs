@@ -37,8 +37,11 @@ impl Level {
     /// settings for extra ports, the directory and the country database. Earlier versions would serve a protected mount
     /// to everybody.
     pub const FIFTH: Self = Self(5);
+    /// Adds a station's own DNS records, recording and rewind, and the cluster settings for history, the archive and
+    /// external account binding. Earlier versions would ignore the records, and would not record.
+    pub const SIXTH: Self = Self(6);
     /// The highest level that this version supports.
-    pub const LATEST: Self = Self::FIFTH;
+    pub const LATEST: Self = Self::SIXTH;
 
     /// The level after this one.
     #[must_use]

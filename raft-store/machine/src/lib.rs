@@ -29,6 +29,7 @@ mod listening;
 mod machine;
 mod member;
 mod mount;
+mod mount_name;
 mod mount_rights;
 mod mvcc;
 mod new_cluster;
@@ -86,7 +87,8 @@ pub use listening::{
 };
 pub use machine::{LeaseInfo, Machine};
 pub use member::{MEMBERS_PREFIX, Member, PublicFace};
-pub use mount::{MOUNTS_PREFIX, Mount, MountName};
+pub use mount::Mount;
+pub use mount_name::{MOUNTS_PREFIX, MountName};
 pub use mount_rights::Right;
 pub use origin::{
     FALLBACK_PRIORITY, ORIGINS_PREFIX, Origin, RELAY_PRIORITY, SenderTurn, claim_origin, origin_key, release_origin,
@@ -98,7 +100,7 @@ pub use reserved::{RESERVED_FOLDERS, RESERVED_PAGES, RESERVED_SUFFIXES, is_built
 pub use response::{ApplyResult, Response};
 pub use rules::Rules;
 pub use schema::changes_configuration;
-pub use setting::{SETTINGS_PREFIX, Setting, Settings, format_time, time_ms};
+pub use setting::{FOREVER, SETTINGS_PREFIX, Setting, Settings, format_time, time_ms};
 pub use snapshot::SnapshotError;
 pub use span::Span;
 pub use transcode::{Codec, StereoMode, TRANSCODER_PRIORITY, Transcode};

@@ -1,18 +1,12 @@
-//! A mount's name and configuration, stored as JSON under `autoradio/mounts/PATH`.
+//! A mount's configuration, stored as JSON under `autoradio/mounts/PATH`.
 
-use std::{collections::BTreeMap, fmt, ops::RangeInclusive, str::FromStr, sync::Arc};
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Dj, Fallback, FileName, Level, Relay, Takeover, Transcode, format_time, values};
+use crate::{Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode, format_time, values};
 
-/// A mount's key is this prefix followed by its name: `autoradio/mounts/live.ogg`.
-pub const MOUNTS_PREFIX: &str = "autoradio/mounts";
-
-/// Maximum length of a mount's name. Longer names do not fit the output of etcd's tools or the settings of many
-/// encoders.
-const NAME_BYTES_MAX: usize = 255;
 /// Maximum length of a mount's title, description, genre and URL, which are sent in HTTP headers.
 const TEXT_BYTES_MAX: usize = 1_024;
 const USERNAME_BYTES_MAX: usize = 64;
@@ -43,9 +37,8 @@ const FIFTH_LEVEL_FIELDS: [&str; 15] = [
     "max_listen_time_ms",
 ];
 
-/// A mount's path, such as `/live.ogg`. It is always valid, because [`MountName::parse`] is the only constructor.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-pub struct MountName(Arc<str>);
+/// The fields that need [`Level::SIXTH`].
+const SIXTH_LEVEL_FIELDS: [&str; 2] = ["record_s", "rewind_s"];
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,6 +155,12 @@ pub struct Mount {
     /// How long a listener may stay connected. `None` means no limit.
     #[serde(default, skip_serializing_if = "is_default")]
     pub max_listen_time_ms: Option<u32>,
+    /// How long recordings of the mount are kept. `None` turns recording off, unless `rewind_s` is set.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub record_s: Option<u32>,
+    /// How far HLS listeners can go back in time. `None` keeps recordings private.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub rewind_s: Option<u32>,
     /// The DJs who may send in addition to `username`, by name.
     #[serde(default)]
     pub djs: BTreeMap<String, Dj>,
@@ -171,72 +170,6 @@ pub struct Mount {
     /// The revision at which the mount's password last changed. Sources that logged in earlier are disconnected.
     #[serde(default)]
     pub logins_from: u64,
-}
-
-impl MountName {
-    /// Checks the syntax of a name. A new mount must also pass [`MountName::check_not_reserved`].
-    ///
-    /// # Errors
-    /// A message that names the violated rule.
-    pub fn parse(name: &str) -> Result<Self, String> {
-        if !name.starts_with('/') {
-            return Err(format!("{name:?} must start with a slash: /live.mp3"));
-        }
-        if name.len() > NAME_BYTES_MAX {
-            return Err(format!("is {} bytes long; the limit is {NAME_BYTES_MAX}", name.len()));
-        }
-        let is_forbidden =
-            |c: char| c.is_control() || c.is_whitespace() || matches!(c, '?' | '#' | '%' | '\\' | '"' | '<' | '>');
-        if let Some(c) = name.chars().find(|c| is_forbidden(*c)) {
-            return Err(format!("must not contain {c:?}; use letters, digits and .-_"));
-        }
-        for segment in name[1..].split('/') {
-            match segment {
-                "" => return Err("must not have an empty path segment; use a name such as /show/live.mp3".into()),
-                "." | ".." => return Err(format!("must not contain the path segment {segment:?}")),
-                _ => {}
-            }
-        }
-        Ok(Self(name.into()))
-    }
-
-    /// The name as text.
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-
-    /// The mount's key in the store.
-    #[must_use]
-    pub fn key(&self) -> Bytes {
-        Bytes::from(format!("{MOUNTS_PREFIX}{}", self.0))
-    }
-
-    /// Parses the name from a key that starts with `prefix`, such as the key of a mount or an origin.
-    pub(crate) fn from_key(prefix: &str, key: &[u8]) -> Result<Self, String> {
-        let name = key.strip_prefix(prefix.as_bytes()).ok_or("is not the key of a mount")?;
-        Self::parse(std::str::from_utf8(name).map_err(|_| "is not UTF-8")?)
-    }
-}
-
-impl FromStr for MountName {
-    type Err = String;
-
-    fn from_str(name: &str) -> Result<Self, String> {
-        Self::parse(name)
-    }
-}
-
-impl fmt::Display for MountName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for MountName {
-    fn deserialize<D: serde::Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-        Self::parse(&String::deserialize(d)?).map_err(serde::de::Error::custom)
-    }
 }
 
 impl Mount {
@@ -252,6 +185,10 @@ impl Mount {
     pub const FALLBACK_AFTER_MS: RangeInclusive<u32> = 500..=60_000;
     /// The valid values of `silence_after_ms`. Silence of less than a second is a normal pause.
     pub const SILENCE_AFTER_MS: RangeInclusive<u32> = 1_000..=3_600_000;
+    /// The valid values of `record_s`: one minute to ten years.
+    pub const RECORD_S: RangeInclusive<u32> = 60..=3_650 * 86_400;
+    /// The valid values of `rewind_s`. Players download the whole playlist again and again, so it covers at most a day.
+    pub const REWIND_S: RangeInclusive<u32> = 60..=86_400;
     /// The maximum length of `fallback`.
     pub const FALLBACKS_MAX: usize = 8;
     /// The maximum length of `variants`.
@@ -288,7 +225,9 @@ impl Mount {
     #[must_use]
     pub fn level(&self) -> Level {
         let fields = values::object(self);
-        if FIFTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+        if SIXTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+            Level::SIXTH
+        } else if FIFTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::FIFTH
         } else if self.files().next().is_some() {
             Level::SECOND
@@ -321,7 +260,12 @@ impl Mount {
         mount.check()?;
         let fields: values::Object = serde_json::from_slice(json).map_err(|e| e.to_string())?;
         let (mut known, stored) = (values::object(&mount), serde_json::from_slice::<values::Object>(stored).ok());
-        known.extend(FIFTH_LEVEL_FIELDS.map(|field| (field.to_owned(), serde_json::Value::Null)));
+        known.extend(
+            FIFTH_LEVEL_FIELDS
+                .into_iter()
+                .chain(SIXTH_LEVEL_FIELDS)
+                .map(|field| (field.to_owned(), serde_json::Value::Null)),
+        );
         let is_kept = |name, value| stored.as_ref().is_some_and(|stored| stored.get(name) == Some(value));
         match fields.iter().find(|(name, value)| !known.contains_key(*name) && !is_kept(*name, *value)) {
             Some((unknown, _)) => {
@@ -349,6 +293,8 @@ impl Mount {
         check_duration("fallback_after_ms", self.fallback_after_ms, Self::FALLBACK_AFTER_MS)?;
         check_duration("silence_after_ms", self.silence_after_ms, Self::SILENCE_AFTER_MS)?;
         check_duration("source_timeout_ms", self.source_timeout_ms, Self::SOURCE_TIMEOUT_MS)?;
+        check_long_duration("record_s", self.record_s, Self::RECORD_S)?;
+        check_long_duration("rewind_s", self.rewind_s, Self::REWIND_S)?;
         if self.sid == Some(0) {
             return Err("sid must be at least 1".into());
         }
@@ -403,11 +349,20 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 pub(crate) fn check_duration(field: &str, ms: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), String> {
-    if ms.is_none_or(|ms| valid.contains(&ms)) {
+    check_time(field, ms, valid, 1)
+}
+
+fn check_long_duration(field: &str, seconds: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), String> {
+    check_time(field, seconds, valid, 1_000)
+}
+
+fn check_time(field: &str, value: Option<u32>, valid: RangeInclusive<u32>, unit_ms: u64) -> Result<(), String> {
+    if value.is_none_or(|value| valid.contains(&value)) {
         return Ok(());
     }
     let (min, max) = valid.into_inner();
-    Err(format!("{field} must be {min} to {max} ({} to {})", format_time(min.into()), format_time(max.into())))
+    let [shortest, longest] = [min, max].map(|value| format_time(u64::from(value) * unit_ms));
+    Err(format!("{field} must be {min} to {max} ({shortest} to {longest})"))
 }
 
 fn check_text(field: &str, text: Option<&str>) -> Result<(), String> {
@@ -436,19 +391,6 @@ pub(crate) fn check_hash(hash: &str) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn mount_names_are_validated() {
-        for good in ["/live.ogg", "/a/b/c", "/über.mp3", "/administration.mp3", "/_streams", "/a.m3u.mp3"] {
-            assert_eq!(MountName::parse(good).unwrap().as_str(), good);
-        }
-        let long = format!("/{}", "x".repeat(255));
-        for bad in
-            ["", "/", "live", "/a//b", "/a/", "/../a", "/a/./b", "/a b", "/a\n", "/a?b", "/a%20", "/a\u{7f}", &long]
-        {
-            assert!(MountName::parse(bad).is_err(), "{bad:?}");
-        }
-    }
 
     #[test]
     fn invalid_settings_are_rejected() {

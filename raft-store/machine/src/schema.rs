@@ -8,7 +8,7 @@ use crate::{
     file::{NAMES, RENDITIONS},
     job::TRANSCODERS_PREFIX,
     member::MEMBERS_PREFIX,
-    mount::MOUNTS_PREFIX,
+    mount_name::MOUNTS_PREFIX,
     mvcc::Mvcc,
     origin::{ORIGINS_PREFIX, origin_key},
 };

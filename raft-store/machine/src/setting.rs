@@ -1,42 +1,21 @@
 //! Cluster settings, stored as text under `autoradio/cluster/NAME`: `etcdctl put autoradio/cluster/hold 2m`.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    num::NonZeroU16,
-};
+mod parse;
+
+use std::{collections::BTreeMap, fmt};
 
 use bytes::Bytes;
+
+use parse::{
+    ARCHIVE_BYTES_MAX, DNS_NS_TTL_MS_MAX, DNS_TTL_MS_MAX, DOMAIN_BYTES_MAX, EXTRA_PORTS_MAX, HOLD_MS_MAX, HSTS_MS_MAX,
+    KEY_PAIR_BYTES_MAX, NAME_BYTES_MAX, NAMESERVERS_MAX, PATH_BYTES_MAX, RETENTION_MS_MAX, WORD_BYTES_MAX,
+};
+pub use parse::{FOREVER, format_time, time_ms};
 
 use crate::{LbPolicy, Level, relay};
 
 /// A setting's key is this prefix followed by its name.
 pub const SETTINGS_PREFIX: &str = "autoradio/cluster/";
-
-/// Maximum length of the domain. A node's name is prepended to it, and the result must fit DNS's limit of 253 bytes.
-const DOMAIN_BYTES_MAX: usize = 200;
-/// Maximum number of nameservers. All of them must fit in one DNS response with their addresses, and domain registries
-/// accept no more.
-const NAMESERVERS_MAX: usize = 8;
-/// Maximum value of `hold`. Players do not wait longer, and a mount uses memory while it holds its listeners.
-const HOLD_MS_MAX: u64 = HOUR_MS;
-/// Maximum HSTS `max-age`: two years, the longest commonly recommended value.
-const HSTS_MS_MAX: u64 = 730 * DAY_MS;
-/// Maximum length of the ACME email address and of the ACME directory URL. RFC 5321 sets this limit for email
-/// addresses.
-const WORD_BYTES_MAX: usize = 254;
-/// Maximum number of extra HTTP ports. Every node keeps a socket open for each, and hands it over at a restart.
-const EXTRA_PORTS_MAX: usize = 16;
-/// Maximum length of a file's path: Linux's `PATH_MAX`, without the final zero byte.
-const PATH_BYTES_MAX: usize = 4_095;
-const DNS_TTL_MS_MAX: u64 = HOUR_MS;
-const DNS_NS_TTL_MS_MAX: u64 = 7 * DAY_MS;
-const SECOND_MS: u64 = 1_000;
-const MINUTE_MS: u64 = 60 * SECOND_MS;
-const HOUR_MS: u64 = 60 * MINUTE_MS;
-const DAY_MS: u64 = 24 * HOUR_MS;
-/// Units of time, largest first.
-const UNITS: [(&str, u64); 5] = [("d", DAY_MS), ("h", HOUR_MS), ("m", MINUTE_MS), ("s", SECOND_MS), ("ms", 1)];
 
 /// A setting that must be the same on all nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,6 +50,24 @@ pub enum Setting {
     Directory,
     /// The path, on each node, of the mmdb file that maps addresses to countries.
     CountryDatabase,
+    /// The key id and HMAC key for external account binding.
+    AcmeEab,
+    /// The time zone in which days begin and end.
+    Timezone,
+    /// Whether listener sessions, titles and source sessions are recorded.
+    History,
+    /// How long individual sessions are kept.
+    HistoryRetention,
+    /// How long daily totals are kept.
+    HistoryTotalsRetention,
+    /// The S3 bucket and prefix for finished recordings and session exports.
+    Archive,
+    /// The URL of the archive's server.
+    ArchiveEndpoint,
+    /// The region of the archive's bucket.
+    ArchiveRegion,
+    /// The access key id and secret key for the archive.
+    ArchiveCredentials,
 }
 
 /// Values in the form that [`Setting::parse`] returns. An empty value explicitly selects the default. A missing entry
@@ -79,7 +76,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 24] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -95,6 +92,15 @@ impl Setting {
         Self::ExtraHttpPorts,
         Self::Directory,
         Self::CountryDatabase,
+        Self::AcmeEab,
+        Self::Timezone,
+        Self::History,
+        Self::HistoryRetention,
+        Self::HistoryTotalsRetention,
+        Self::Archive,
+        Self::ArchiveEndpoint,
+        Self::ArchiveRegion,
+        Self::ArchiveCredentials,
     ];
 
     /// The lowest feature level at which the setting may be stored.
@@ -102,8 +108,23 @@ impl Setting {
     pub const fn level(self) -> Level {
         match self {
             Self::ExtraHttpPorts | Self::Directory | Self::CountryDatabase => Level::FIFTH,
+            Self::AcmeEab
+            | Self::Timezone
+            | Self::History
+            | Self::HistoryRetention
+            | Self::HistoryTotalsRetention
+            | Self::Archive
+            | Self::ArchiveEndpoint
+            | Self::ArchiveRegion
+            | Self::ArchiveCredentials => Level::SIXTH,
             _ => Level::FIRST,
         }
+    }
+
+    /// Whether the value is a secret, which no output, log or audit entry may show.
+    #[must_use]
+    pub const fn is_secret(self) -> bool {
+        matches!(self, Self::AcmeEab | Self::ArchiveCredentials)
     }
 
     /// The setting's name, as used in its key, in radioctl and in the daemon's option.
@@ -125,6 +146,15 @@ impl Setting {
             Self::ExtraHttpPorts => "extra-http-ports",
             Self::Directory => "directory",
             Self::CountryDatabase => "country-database",
+            Self::AcmeEab => "acme-eab",
+            Self::Timezone => "timezone",
+            Self::History => "history",
+            Self::HistoryRetention => "history-retention",
+            Self::HistoryTotalsRetention => "history-totals-retention",
+            Self::Archive => "archive",
+            Self::ArchiveEndpoint => "archive-endpoint",
+            Self::ArchiveRegion => "archive-region",
+            Self::ArchiveCredentials => "archive-credentials",
         }
     }
 
@@ -146,7 +176,16 @@ impl Setting {
             Self::SourcesNeedMajority => "Reject new sources on a node that cannot reach a majority",
             Self::ExtraHttpPorts => "Further ports on which every node serves HTTP, such as those of a former Icecast",
             Self::Directory => "YP directory that lists the public mounts. Without it, no mount is announced",
-            Self::CountryDatabase => "Path, on each node, of the mmdb file that country rules use",
+            Self::CountryDatabase => "Path, on each node, of the mmdb file that country rules and statistics use",
+            Self::AcmeEab => "Key id and HMAC key for a CA that requires external account binding",
+            Self::Timezone => "Time zone of the days in statistics and reports",
+            Self::History => "Record listener sessions, titles and source sessions",
+            Self::HistoryRetention => "How long individual listener sessions are kept",
+            Self::HistoryTotalsRetention => "How long daily listener totals are kept",
+            Self::Archive => "S3 bucket and prefix for finished recordings and daily session exports",
+            Self::ArchiveEndpoint => "URL of the archive's server. Without it, Amazon S3 is used",
+            Self::ArchiveRegion => "Region of the archive's bucket",
+            Self::ArchiveCredentials => "Access key id and secret key for the archive",
         }
     }
 
@@ -161,13 +200,22 @@ impl Setting {
             Self::DnsNsTtl => ttl(DNS_NS_TTL_MS_MAX),
             Self::Hold => ("duration", format!("0s to {}", format_time(HOLD_MS_MAX))),
             Self::LbPolicy => ("list of filters, then a policy", String::new()),
-            Self::Autopilot | Self::SourcesNeedMajority => ("boolean", String::new()),
+            Self::Autopilot | Self::SourcesNeedMajority | Self::History => ("boolean", String::new()),
             Self::AcmeEmail => ("email address", format!("{WORD_BYTES_MAX} bytes")),
             Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
             Self::Hsts => ("duration", format!("0s to {}", format_time(HSTS_MS_MAX))),
             Self::ExtraHttpPorts => ("list of ports", format!("{EXTRA_PORTS_MAX} items")),
             Self::Directory => ("http or https URL", format!("{} bytes", relay::URL_BYTES_MAX)),
             Self::CountryDatabase => ("absolute path", format!("{PATH_BYTES_MAX} bytes")),
+            Self::AcmeEab => ("secret KEY_ID:HMAC_KEY", format!("{KEY_PAIR_BYTES_MAX} bytes")),
+            Self::Timezone => ("IANA time zone", format!("{NAME_BYTES_MAX} bytes")),
+            Self::HistoryRetention | Self::HistoryTotalsRetention => {
+                ("duration", format!("1d to {}, whole days; or {FOREVER}", format_time(RETENTION_MS_MAX)))
+            }
+            Self::Archive => ("s3 URL", format!("{ARCHIVE_BYTES_MAX} bytes")),
+            Self::ArchiveEndpoint => ("http or https URL", format!("{WORD_BYTES_MAX} bytes")),
+            Self::ArchiveRegion => ("name", format!("{NAME_BYTES_MAX} bytes")),
+            Self::ArchiveCredentials => ("secret KEY_ID:SECRET", format!("{KEY_PAIR_BYTES_MAX} bytes")),
         }
     }
 
@@ -204,21 +252,28 @@ impl Setting {
             return Ok(String::new());
         }
         match self {
-            Self::Domain => domain(text),
-            Self::Nameservers => nameservers(text),
-            Self::DnsTtl | Self::DnsNegativeTtl => ttl(text, DNS_TTL_MS_MAX),
-            Self::DnsNsTtl => ttl(text, DNS_NS_TTL_MS_MAX),
-            Self::Hold => time(text, HOLD_MS_MAX),
+            Self::Domain => parse::domain(text),
+            Self::Nameservers => parse::nameservers(text),
+            Self::DnsTtl | Self::DnsNegativeTtl => parse::ttl(text, DNS_TTL_MS_MAX),
+            Self::DnsNsTtl => parse::ttl(text, DNS_NS_TTL_MS_MAX),
+            Self::Hold => parse::time(text, HOLD_MS_MAX),
             Self::LbPolicy => {
                 text.parse().map(|policy: LbPolicy| policy.to_string()).map_err(|error| error.to_string())
             }
-            Self::Autopilot | Self::SourcesNeedMajority => switch(text),
-            Self::AcmeEmail => email(text),
-            Self::AcmeDirectory => directory(text),
-            Self::Hsts => time(text, HSTS_MS_MAX),
-            Self::ExtraHttpPorts => ports(text),
-            Self::Directory => yp_directory(text),
-            Self::CountryDatabase => absolute_path(text),
+            Self::Autopilot | Self::SourcesNeedMajority | Self::History => parse::switch(text),
+            Self::AcmeEmail => parse::email(text),
+            Self::AcmeDirectory => parse::directory(text),
+            Self::Hsts => parse::time(text, HSTS_MS_MAX),
+            Self::ExtraHttpPorts => parse::ports(text),
+            Self::Directory => parse::yp_directory(text),
+            Self::CountryDatabase => parse::absolute_path(text),
+            Self::AcmeEab => parse::account_binding(text),
+            Self::Timezone => parse::time_zone(text),
+            Self::Archive => parse::archive(text),
+            Self::ArchiveEndpoint => parse::archive_endpoint(text),
+            Self::ArchiveRegion => parse::region(text),
+            Self::ArchiveCredentials => parse::key_pair(text),
+            Self::HistoryRetention | Self::HistoryTotalsRetention => parse::retention(text),
         }
     }
 
@@ -231,114 +286,6 @@ impl Setting {
 impl fmt::Display for Setting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
-    }
-}
-
-/// Checks a DNS name and returns it in lower case, without the trailing dot.
-fn dns_name(text: &str) -> Option<String> {
-    let name = text.trim().trim_end_matches('.').to_ascii_lowercase();
-    // The limits on labels are from RFC 1035 §2.3.4.
-    let is_valid = |label: &str| {
-        (1..=63).contains(&label.len()) && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_')
-    };
-    (name.len() <= DOMAIN_BYTES_MAX && name.split('.').all(is_valid)).then_some(name)
-}
-
-fn domain(text: &str) -> Result<String, String> {
-    dns_name(text).ok_or_else(|| "give a domain name, such as radio.example.com".into())
-}
-
-fn is_word(text: &str) -> bool {
-    text.len() <= WORD_BYTES_MAX && text.bytes().all(|b| b.is_ascii_graphic())
-}
-
-fn email(text: &str) -> Result<String, String> {
-    // Accept only a single plain address, because it becomes a `mailto:` URL, which must have exactly one recipient.
-    let is_valid =
-        |(user, host): (&str, &str)| !user.is_empty() && !user.contains([':', ',', '?']) && dns_name(host).is_some();
-    let is_valid = is_word(text) && text.split_once('@').is_some_and(is_valid);
-    is_valid.then(|| text.to_owned()).ok_or_else(|| "give one email address, such as dj@example.org".into())
-}
-
-fn directory(text: &str) -> Result<String, String> {
-    let is_valid = is_word(text) && text.strip_prefix("https://").is_some_and(|rest| !rest.is_empty());
-    is_valid
-        .then(|| text.to_owned())
-        .ok_or_else(|| "give an https URL, such as https://ca.example.org/directory".into())
-}
-
-fn yp_directory(text: &str) -> Result<String, String> {
-    let invalid = || "give an http or https URL, such as https://dir.xiph.org/cgi-bin/yp-cgi".into();
-    relay::is_http_url(text).then(|| text.to_owned()).ok_or_else(invalid)
-}
-
-fn absolute_path(text: &str) -> Result<String, String> {
-    let is_valid = text.starts_with('/') && text.len() <= PATH_BYTES_MAX && !text.chars().any(char::is_control);
-    let invalid = || "give an absolute path, such as /var/lib/GeoIP/GeoLite2-Country.mmdb".into();
-    is_valid.then(|| text.to_owned()).ok_or_else(invalid)
-}
-
-/// Sorts a list of ports and removes duplicates.
-fn ports(text: &str) -> Result<String, String> {
-    let ports: Result<BTreeSet<NonZeroU16>, _> = text.split(',').map(|port| port.trim().parse()).collect();
-    match ports {
-        Ok(ports) if ports.len() <= EXTRA_PORTS_MAX => {
-            Ok(ports.iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
-        }
-        Ok(_) => Err(format!("give at most {EXTRA_PORTS_MAX} ports")),
-        Err(_) => Err("give ports from 1 to 65535, such as 8000 or 8000,8080".into()),
-    }
-}
-
-fn nameservers(text: &str) -> Result<String, String> {
-    let names: Option<Vec<String>> = text.split(',').map(dns_name).collect();
-    match names {
-        Some(names) if names.len() <= NAMESERVERS_MAX => Ok(names.join(",")),
-        Some(_) => Err(format!("give at most {NAMESERVERS_MAX} names")),
-        None => Err("give node names or full DNS names, such as host1,host2 or ns1.example.com".into()),
-    }
-}
-
-/// Parses a duration such as `30s`, `2m` or `500ms` into milliseconds. A number without a unit is in seconds.
-#[must_use]
-pub fn time_ms(text: &str) -> Option<u64> {
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let unit = text.get(digits.len()..).filter(|unit| !unit.is_empty()).unwrap_or("s");
-    let (_, unit_ms) = UNITS.into_iter().find(|(name, _)| *name == unit)?;
-    // Check for digits first, because `parse` alone would accept a leading `+`.
-    digits.bytes().all(|b| b.is_ascii_digit()).then(|| digits.parse::<u64>().ok()?.checked_mul(unit_ms)).flatten()
-}
-
-fn time(text: &str, max_ms: u64) -> Result<String, String> {
-    match time_ms(text) {
-        Some(ms) if ms <= max_ms => Ok(format_time(ms)),
-        Some(_) => Err(format!("must be at most {}", format_time(max_ms))),
-        None => Err("give a duration, such as 30s, 2m or 500ms".into()),
-    }
-}
-
-fn ttl(text: &str, max_ms: u64) -> Result<String, String> {
-    match time_ms(text) {
-        // Require whole seconds, which are the unit of DNS. Reject 0, because some resolvers treat that TTL as an
-        // error.
-        Some(ms) if (SECOND_MS..=max_ms).contains(&ms) && ms.is_multiple_of(SECOND_MS) => Ok(format_time(ms)),
-        Some(_) => Err(format!("give whole seconds, from 1s to {}", format_time(max_ms))),
-        None => Err("give a duration, such as 10s or 5m".into()),
-    }
-}
-
-/// Formats a duration in the largest unit that divides it. This is the inverse of [`time_ms`].
-#[must_use]
-pub fn format_time(ms: u64) -> String {
-    let fitting = UNITS.into_iter().find(|(_, unit_ms)| ms > 0 && ms.is_multiple_of(*unit_ms));
-    fitting.map_or_else(|| "0s".into(), |(name, unit_ms)| format!("{}{name}", ms / unit_ms))
-}
-
-fn switch(text: &str) -> Result<String, String> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "on" | "yes" | "1" => Ok("true".into()),
-        "false" | "off" | "no" | "0" => Ok("false".into()),
-        _ => Err("give true or false".into()),
     }
 }
 
@@ -361,6 +308,10 @@ mod tests {
             (Setting::Autopilot, "off", "false"),
             (Setting::Hold, " ", ""),
             (Setting::ExtraHttpPorts, "8080, 8000,8080", "8000,8080"),
+            (Setting::HistoryRetention, "48h", "2d"),
+            (Setting::HistoryTotalsRetention, "Forever", "forever"),
+            (Setting::Archive, "s3://radio/main/", "s3://radio/main"),
+            (Setting::ArchiveCredentials, "id : a/b+c\r\n", "id:a/b+c"),
         ] {
             let parsed = setting.parse(given).expect(given);
             assert_eq!(parsed, canonical, "{setting} {given}");
@@ -386,6 +337,11 @@ mod tests {
             (Setting::Autopilot, "perhaps"),
             (Setting::AcmeEmail, "a@b,c@d"),
             (Setting::AcmeDirectory, "http://ca"),
+            (Setting::HistoryRetention, "400"),
+            (Setting::Timezone, "../etc/passwd"),
+            (Setting::Archive, "s3://id:secret@radio"),
+            (Setting::Archive, "s3://radio/../other"),
+            (Setting::AcmeEab, "id:not*base64"),
         ]
         .map(|(setting, text)| format!("{setting} {text}: {}", setting.parse(text).expect_err(text)));
         insta::assert_snapshot!(errors.join("\n"), @r"
@@ -404,6 +360,11 @@ mod tests {
         autopilot perhaps: give true or false
         acme-email a@b,c@d: give one email address, such as dj@example.org
         acme-directory http://ca: give an https URL, such as https://ca.example.org/directory
+        history-retention 400: give whole days from 1d to 36500d, such as 400d, or forever
+        timezone ../etc/passwd: give an IANA time zone, such as Europe/Berlin or UTC
+        archive s3://id:secret@radio: must not contain credentials; set them with radioctl cluster set archive-credentials -
+        archive s3://radio/../other: give s3://BUCKET or s3://BUCKET/PREFIX, in at most 200 letters, digits and ._-
+        acme-eab id:not*base64: the HMAC key is not base64url; copy it exactly as the CA shows it
         ");
     }
 

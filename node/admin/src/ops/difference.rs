@@ -18,7 +18,7 @@ pub(super) fn difference(old: &Mount, new: &Mount) -> Vec<SettingChange> {
     let change = |name: &String| {
         let [old, new] =
             [&old, &new].map(|all| all.get(name).map(|value| redacted(name, value.clone())).unwrap_or_default());
-        SettingChange { name: name.trim_end_matches("_ms").replace('_', "-"), old, new }
+        SettingChange { name: name.trim_end_matches("_ms").trim_end_matches("_s").replace('_', "-"), old, new }
     };
     names.into_iter().map(change).collect()
 }
@@ -44,6 +44,9 @@ fn redacted(name: &str, mut value: Value) -> String {
 }
 
 fn format_value(name: &str, value: &Value) -> String {
+    if let Some(seconds) = value.as_u64().filter(|_| name.ends_with("_s")) {
+        return autoradio_machine::format_time(seconds.saturating_mul(1_000));
+    }
     match (value, value.as_u64().filter(|_| name.ends_with("_ms"))) {
         (_, Some(ms)) if ms % 1_000 == 0 => format!("{}s", ms / 1_000),
         (_, Some(ms)) => format!("{ms}ms"),

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 
 use super::{
-    Inspector, ReplicationService,
+    Inspector, RecordsService, ReplicationService,
     accept::{Incoming, accept},
     service::PeerService,
 };
@@ -62,7 +62,7 @@ pub fn serve(
     raft: RaftHandle,
     loads: Loads,
     replication: Arc<dyn ReplicationService>,
-    inspector: Arc<dyn Inspector>,
+    node: Arc<impl Inspector + RecordsService>,
     limits: ConnectionLimiter,
     stop: CancellationToken,
 ) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
@@ -72,7 +72,14 @@ pub fn serve(
             node_id: raft.node_id(),
             excludes_earlier_releases: raft.consensus().is_upgraded_from_first_release,
         };
-        let service = PeerService { raft: raft.clone(), loads, replication, inspector, stop: stop.clone() };
+        let service = PeerService {
+            raft: raft.clone(),
+            loads,
+            replication,
+            inspector: node.clone(),
+            records: node,
+            stop: stop.clone(),
+        };
         let peer = PeerServer::new(service)
             .max_decoding_message_size(MESSAGE_MAX_BYTES)
             .max_encoding_message_size(MESSAGE_MAX_BYTES);

@@ -5,16 +5,18 @@ use std::{sync::Arc, time::Duration};
 use autoradio_machine::{Command, NodeId};
 use autoradio_proto::peer::{
     AnnouncementsRequest, Call, CertifyReply, CertifyRequest, CertifyServerRequest, ExamineReply, ExamineRequest,
-    HandOverReply, HandOverRequest, HeadReply, HeadRequest, KeepAliveReply, KeepAliveRequest, LeaseLeftReply,
-    LeaseLeftRequest, ListenersReply, ListenersRequest, LoadReport, ProposeReply, ProposeRequest, RaftReply,
-    RaftRequest, ReadIndexReply, ReadIndexRequest, SealingKeyReply, SealingKeyRequest, SetTitleReply, SetTitleRequest,
-    SubscribeRequest, peer_server::Peer,
+    HandOverReply, HandOverRequest, HeadReply, HeadRequest, HistoryRequest, KeepAliveReply, KeepAliveRequest,
+    LeaseLeftReply, LeaseLeftRequest, ListenersReply, ListenersRequest, LoadReport, ProposeReply, ProposeRequest,
+    RaftReply, RaftRequest, ReadIndexReply, ReadIndexRequest, RecordingReply, RecordingRequest, SealingKeyReply,
+    SealingKeyRequest, SetTitleReply, SetTitleRequest, SubscribeRequest, peer_server::Peer,
 };
 use autoradio_store::{ConsensusError, ProposalResult, RpcKind};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Announcements, BatchStream, Inspector, ReplicationService, calls::CallServer};
+use super::{
+    Announcements, BatchStream, HistoryReplies, Inspector, RecordsService, ReplicationService, calls::CallServer,
+};
 use crate::{
     membership::{certificates, incoming_reports::ReportReceiver, removed_member},
     peer::{CallFrom, Loads, stream::ConnectionInfo, wire},
@@ -40,6 +42,7 @@ pub(super) struct PeerService {
     pub(super) loads: Loads,
     pub(super) replication: Arc<dyn ReplicationService>,
     pub(super) inspector: Arc<dyn Inspector>,
+    pub(super) records: Arc<dyn RecordsService>,
     pub(super) stop: CancellationToken,
 }
 
@@ -108,6 +111,7 @@ impl Peer for PeerService {
     type SubscribeStream = BatchStream;
     type ReportStream = ReportReceiver;
     type AnnouncementsStream = Announcements;
+    type HistoryStream = HistoryReplies;
 
     async fn calls(&self, request: Request<Streaming<Call>>) -> Result<Response<CallServer>, Status> {
         let from = self.admit(&request)?;
@@ -200,6 +204,16 @@ impl Peer for PeerService {
     async fn listeners(&self, request: Request<ListenersRequest>) -> Result<Response<ListenersReply>, Status> {
         self.admit(&request)?;
         Ok(Response::new(self.replication.listeners(request.into_inner()).await?))
+    }
+
+    async fn history(&self, request: Request<HistoryRequest>) -> Result<Response<Self::HistoryStream>, Status> {
+        let from = self.admit(&request)?;
+        Ok(Response::new(self.records.history(from, request.into_inner())))
+    }
+
+    async fn recording(&self, request: Request<RecordingRequest>) -> Result<Response<RecordingReply>, Status> {
+        self.admit(&request)?;
+        self.records.recording(request.into_inner()).await.map(Response::new)
     }
 
     async fn set_title(&self, request: Request<SetTitleRequest>) -> Result<Response<SetTitleReply>, Status> {

@@ -114,6 +114,9 @@ fn key_change(level: Level, event: &Event) -> Change {
             }
             None => ("key", plain()),
         },
+        Ok(KeyKind::Setting(Some(setting))) if setting.is_secret() => {
+            return Change { action: "setting changed".into(), target: setting.to_string(), ..Change::default() };
+        }
         Ok(KeyKind::Setting(Some(setting))) => {
             let text = |kv: &KeyValue| {
                 let value = String::from_utf8_lossy(&kv.value);
