@@ -86,7 +86,7 @@ impl Sessions {
         let end_ms = seen_ms.midpoint(now_ms);
         for ((mount, ..), (start_ms, mut part)) in gone {
             let bits_per_s = ctx.logs.get(&mount).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
-            part.add_bytes(end_ms.saturating_sub(start_ms) * u64::from(bits_per_s) / 8_000);
+            part.add_bytes(end_ms.saturating_sub(start_ms) * bits_per_s / 8_000);
             part.set_end(end_ms);
         }
         (self.counts, self.listed_ms, self.confirmed_ms) = (counts, now_ms, now_ms);

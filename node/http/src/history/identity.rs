@@ -36,7 +36,8 @@ impl Identify for Identities {
     }
 
     fn bytes_per_s(&self, mount: &MountName) -> u32 {
-        self.logs.get(mount).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s) / 8)
+        let bits_per_s = self.logs.get(mount).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
+        u32::try_from(bits_per_s / 8).unwrap_or(u32::MAX)
     }
 }
 
