@@ -12,6 +12,8 @@ use autoradio_placement::{
 use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 
+use crate::rules::RenewalState;
+
 /// The node state that the certificate tasks use. Cheap to clone.
 #[derive(Clone)]
 pub struct Context {
@@ -32,6 +34,8 @@ pub struct Context {
 pub struct Problems {
     pub(crate) loading: watch::Sender<Option<String>>,
     pub(crate) ordering: watch::Sender<Option<String>>,
+    /// The failures and the back-off from when this node was last the leader.
+    pub(crate) renewal: watch::Sender<RenewalState>,
 }
 
 impl Context {

@@ -3,6 +3,10 @@
 use std::time::Duration;
 
 use autoradio_cluster::{membership::MemberRequestError, raft::RaftError, tls::TlsError, trust::TrustError};
+use autoradio_text::redact;
+
+/// Maximum length of an error in the status. The text may come from the CA.
+const SUMMARY_CHARS_MAX: usize = 600;
 
 /// A failure to order or load a certificate.
 #[derive(Debug, thiserror::Error)]
@@ -27,8 +31,14 @@ pub(crate) enum Error {
     NotPropagated(String),
     #[error("the certificate order timed out after {0:?}")]
     TimedOut(Duration),
-    #[error("the new certificate is already due for renewal; check the voters' clocks")]
-    AlreadyDue,
+    #[error("the last order was interrupted by a change of the leader or of the settings")]
+    Interrupted,
+    #[error("acme-eab is not a key id and a base64 HMAC key, separated by a colon; set it again")]
+    InvalidEab,
+    #[error("the CA needs a valid external account binding ({0}); set acme-eab to the credentials from the CA")]
+    EabRejected(String),
+    #[error("the CA's renewal window does not end after its start")]
+    EmptyWindow,
     #[error(transparent)]
     Tls(#[from] TlsError),
     #[error(transparent)]
@@ -39,6 +49,13 @@ pub(crate) enum Error {
     Json(#[from] serde_json::Error),
     #[error(transparent)]
     Task(#[from] tokio::task::JoinError),
+}
+
+impl Error {
+    /// The message as one bounded line without secrets, for the status, the store and the log.
+    pub(crate) fn summary(&self) -> String {
+        redact::urls_in(&self.to_string()).chars().filter(|c| !c.is_control()).take(SUMMARY_CHARS_MAX).collect()
+    }
 }
 
 impl From<instant_acme::Error> for Error {

@@ -6,11 +6,18 @@
 mod acme;
 mod certificate_reload;
 mod context;
+mod details;
 mod error;
+mod report;
+mod rules;
+mod state_store;
 mod store;
 
 use autoradio_runtime::supervisor::Supervisor;
 pub use context::{Context, Problems};
+pub use details::CertificateDetails;
+pub use report::{AcmeReport, RenewError, Report};
+pub use rules::{DelegationCheck, RenewalState, RenewalWindow};
 
 /// Keeps `ctx.certificate` up to date until the node stops.
 pub fn start(ctx: &Context, supervisor: &Supervisor) {

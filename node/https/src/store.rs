@@ -8,7 +8,7 @@ use autoradio_cluster::{
     tls::CertificateBundle,
     trust::{SealingKey, TlsMode},
 };
-use autoradio_machine::{Command, DeleteRequest, PutRequest, RangeRequest};
+use autoradio_machine::{Command, DeleteRequest, KeyValue, PutRequest, RangeRequest};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -60,8 +60,12 @@ impl<'a> Secrets<'a> {
 }
 
 pub(crate) fn get(raft: &RaftHandle, key: &'static str) -> Option<Bytes> {
+    entry(raft, key).map(|entry| entry.value)
+}
+
+pub(crate) fn entry(raft: &RaftHandle, key: &'static str) -> Option<KeyValue> {
     let request = RangeRequest { key: key.into(), ..RangeRequest::default() };
-    Some(raft.read(|machine| machine.range(&request)).ok()?.kvs.into_iter().next()?.value)
+    raft.read(|machine| machine.range(&request)).ok()?.kvs.into_iter().next()
 }
 
 pub(crate) async fn put(raft: &RaftHandle, key: &'static str, value: String) -> Result<(), Error> {

@@ -1,20 +1,26 @@
-//! An HTTP client for the certificate authority. Unlike instant-acme's own client, it has timeouts and a size limit.
+//! An HTTP client for the certificate authority. Unlike instant-acme's own client, it has timeouts and a size limit,
+//! and it honours `Retry-After` in error responses.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::Arc, time::{Duration, SystemTime}};
 
 use autoradio_cluster::tls::provider;
+use autoradio_watched::WatchExt;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::{Request, Response, client::conn::http1, header::HOST};
+use hyper::{HeaderMap, Method, Request, Response, client::conn::http1, header::{DATE, HOST, RETRY_AFTER, USER_AGENT}};
 use hyper_util::rt::TokioIo;
-use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
+use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient, Problem};
 use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};
+use serde::de::DeserializeOwned;
 use tokio::{
     net::{TcpStream, lookup_host},
-    time::timeout,
+    sync::watch,
+    time::{Instant, sleep_until, timeout},
 };
 use tokio_rustls::TlsConnector;
+
+use crate::rules::RETRY_AFTER_MAX_S;
 
 /// Timeout for one request to the CA, including the response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
@@ -23,17 +29,56 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum size of a response from the CA. The largest real response is a certificate chain of a few kilobytes.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
+/// The longest `Retry-After` that is waited for within an order. A longer one ends the attempt.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// An HTTPS client that opens a connection per request. An order takes only about a dozen requests, once every two
 /// months.
 #[derive(Clone)]
-pub(super) struct Client(TlsConnector);
+pub(super) struct Client {
+    connector: TlsConnector,
+    /// The delay in the last response's `Retry-After`, in seconds.
+    last_retry_after_s: watch::Sender<Option<i64>>,
+    /// No request is sent before this time, which comes from the `Retry-After` of an error response.
+    paused_until: watch::Sender<Instant>,
+}
 
 impl Client {
+    /// Creates a client that trusts the system's CA certificates.
+    pub(super) async fn new() -> Result<Self, crate::error::Error> {
+        Ok(Self {
+            connector: tokio::task::spawn_blocking(Self::connector).await??,
+            last_retry_after_s: watch::Sender::new(None),
+            paused_until: watch::Sender::new(Instant::now()),
+        })
+    }
+
+    /// The delay in the last response's `Retry-After`, in seconds.
+    pub(super) fn last_retry_after_s(&self) -> Option<i64> {
+        self.last_retry_after_s.value()
+    }
+
+    /// The number of seconds that the CA wants the next attempt to wait, after an attempt has ended with `error`.
+    pub(super) fn demanded_wait_s(&self, error: &crate::error::Error) -> Option<i64> {
+        if matches!(error, crate::error::Error::Acme(error) if matches!(**error, Error::Timeout(Some(_)))) {
+            return self.last_retry_after_s();
+        }
+        let left = self.paused_until.value().checked_duration_since(Instant::now())?;
+        // Add a second for each of the two times that are rounded down: this one and the caller's current time.
+        i64::try_from(left.as_secs() + 2).ok()
+    }
+
+    /// Fetches a resource that needs no account.
+    pub(super) async fn get_json<T: DeserializeOwned>(&self, url: &str) -> Result<T, Error> {
+        let agent = concat!("autoradio/", env!("CARGO_PKG_VERSION"));
+        let request = Request::get(url).header(USER_AGENT, agent).body(BodyWrapper::default())?;
+        Ok(serde_json::from_slice(self.exchange(request).await?.body())?)
+    }
+
     /// Loads the system's CA certificates. Blocks on disk IO.
-    pub(super) fn with_system_roots() -> Result<Self, crate::error::Error> {
+    fn connector() -> Result<TlsConnector, crate::error::Error> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         if roots.is_empty() {
@@ -42,22 +87,53 @@ impl Client {
         let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let config =
             builder.map_err(|error| Error::Other(error.into()))?.with_root_certificates(roots).with_no_client_auth();
-        Ok(Self(Arc::new(config).into()))
+        Ok(Arc::new(config).into())
     }
 
-    async fn send(self, mut request: Request<BodyWrapper<Bytes>>) -> Result<BytesResponse, BoxError> {
+    /// Sends a request once the CA allows it. Only a POST can return an error status, with an ACME problem as its body.
+    async fn exchange(&self, request: Request<BodyWrapper<Bytes>>) -> Result<Response<Bytes>, Error> {
+        let (uri, is_post) = (request.uri().clone(), request.method() == Method::POST);
+        let failed = |why: String| Error::Other(format!("request to {uri} failed: {why}").into());
+        let paused_until = self.paused_until.value();
+        if paused_until > Instant::now() + PAUSE_MAX {
+            return Err(failed("the CA is busy or has reached a rate limit, and sent Retry-After".into()));
+        }
+        sleep_until(paused_until).await;
+        let response = timeout(REQUEST_TIMEOUT, self.send(request)).await.unwrap_or_else(|late| Err(late.into()));
+        let mut response = response.map_err(|error| failed(error.to_string()))?;
+        let (status, delay_s) = (response.status(), retry_after_s(response.headers(), SystemTime::now()));
+        self.last_retry_after_s.send_replace(delay_s);
+        // Pass on only the bounded value, because instant-acme panics on a huge one.
+        match delay_s {
+            Some(delay_s) => response.headers_mut().insert(RETRY_AFTER, delay_s.into()),
+            None => response.headers_mut().remove(RETRY_AFTER),
+        };
+        if status.is_success() {
+            return Ok(response);
+        }
+        if let Some(delay_s) = delay_s {
+            self.paused_until.send_replace(Instant::now() + Duration::from_secs(delay_s.unsigned_abs()));
+        }
+        match serde_json::from_slice::<Problem>(response.body()) {
+            Ok(_) if is_post => Ok(response),
+            Ok(problem) => Err(failed(format!("HTTP {status}: {problem}"))),
+            Err(_) => Err(failed(format!("HTTP {status}"))),
+        }
+    }
+
+    async fn send(&self, mut request: Request<BodyWrapper<Bytes>>) -> Result<Response<Bytes>, BoxError> {
         let uri = request.uri().clone();
         let authority = uri.authority().filter(|_| uri.scheme_str() == Some("https")).ok_or("not an https:// URL")?;
         let host = authority.host().trim_matches(['[', ']']);
         let stream = connect(host, authority.port_u16().unwrap_or(443)).await?;
-        let stream = self.0.connect(ServerName::try_from(host.to_owned())?, stream).await?;
+        let stream = self.connector.connect(ServerName::try_from(host.to_owned())?, stream).await?;
         request.headers_mut().insert(HOST, authority.as_str().parse()?);
         *request.uri_mut() = uri.path_and_query().map_or("/", |path| path.as_str()).parse()?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         let response = async {
             let (head, body) = sender.send_request(request).await?.into_parts();
             let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await?.to_bytes();
-            Ok(Response::from_parts(head, Full::new(body)).into())
+            Ok(Response::from_parts(head, body))
         };
         tokio::select! {
             biased;
@@ -65,6 +141,19 @@ impl Client {
             Err(error) = connection => Err(error.into()),
         }
     }
+}
+
+/// Parses `Retry-After` (RFC 9110 §10.2.3) into a bounded number of seconds. A date is compared with the response's own
+/// `Date`, so that a wrong local clock has no effect.
+fn retry_after_s(headers: &HeaderMap, now: SystemTime) -> Option<i64> {
+    let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
+    let seconds = if !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit()) {
+        value.parse().unwrap_or(u64::MAX)
+    } else {
+        let sent = headers.get(DATE).and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
+        httpdate::parse_http_date(value).ok()?.duration_since(sent.unwrap_or(now)).unwrap_or_default().as_secs()
+    };
+    Some(i64::try_from(seconds).unwrap_or(i64::MAX).min(RETRY_AFTER_MAX_S))
 }
 
 async fn connect(host: &str, port: u16) -> std::io::Result<TcpStream> {
@@ -81,10 +170,26 @@ async fn connect(host: &str, port: u16) -> std::io::Result<TcpStream> {
 
 impl HttpClient for Client {
     fn request(&self, request: Request<BodyWrapper<Bytes>>) -> BoxFuture<'static, Result<BytesResponse, Error>> {
-        let (client, uri) = (self.clone(), request.uri().clone());
-        Box::pin(async move {
-            let response = timeout(REQUEST_TIMEOUT, client.send(request)).await.unwrap_or_else(|late| Err(late.into()));
-            response.map_err(|error| Error::Other(format!("request to {uri} failed: {error}").into()))
-        })
+        let client = self.clone();
+        Box::pin(async move { Ok(client.exchange(request).await?.map(Full::new).into()) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date_and_is_bounded() {
+        let parse = |value: &str, date: &str| {
+            let headers = [(RETRY_AFTER, value.parse().unwrap()), (DATE, date.parse().unwrap())];
+            retry_after_s(&HeaderMap::from_iter(headers), SystemTime::UNIX_EPOCH)
+        };
+        assert_eq!(parse("120", ""), Some(120));
+        assert_eq!(parse("99999999999999999999999", ""), Some(RETRY_AFTER_MAX_S));
+        assert_eq!(parse("Thu, 01 Jan 1970 01:00:00 GMT", ""), Some(3_600));
+        assert_eq!(parse("Thu, 01 Jan 1970 01:00:00 GMT", "Thu, 01 Jan 1970 00:59:00 GMT"), Some(60));
+        assert_eq!(parse("Thu, 01 Jan 1970 01:00:00 GMT", "Fri, 02 Jan 1970 00:00:00 GMT"), Some(0));
+        assert_eq!(["", "-5", "soon"].map(|value| parse(value, "")), [None; 3]);
     }
 }

@@ -5,18 +5,19 @@ use std::time::Duration;
 use autoradio_machine::ACME_CHALLENGE_KEY;
 use autoradio_runtime::backoff::Backoff;
 use instant_acme::{
-    AuthorizationStatus, ChallengeStatus, ChallengeType, Error as AcmeError, Identifier, NewOrder, Order, OrderStatus,
+    Account, AuthorizationStatus, CertificateIdentifier, ChallengeStatus, ChallengeType, Error as AcmeError, Identifier, NewOrder, Order, OrderStatus,
     RetryPolicy,
 };
 
 use super::{
-    AcmeConfig,
     account::account,
+    config::AcmeConfig,
+    http::Client,
     nonce::{insist, is_problem},
     propagation,
 };
 use crate::{
-    Context,
+    context::Context,
     error::Error,
     store::{self, ACCOUNT_KEY, Secrets, StoredCertificate},
 };
@@ -28,20 +29,26 @@ const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::f
 const FETCH_ATTEMPTS: u32 = 5;
 /// Initial and maximum delay between attempts to download the certificate.
 const FETCH_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
+/// The time until resolvers have dropped the delegation check's test record. It exceeds the TTL of challenge records.
+const TEST_RECORD_EXPIRY: Duration = Duration::from_secs(2);
 const NO_DNS: AcmeError = AcmeError::Str("no dns-01 challenge was offered");
 
-pub(super) async fn order(
+/// Creates an order and publishes its challenges. Nothing up to here counts as a failed validation.
+pub(super) async fn prepare(
     ctx: &Context,
     secrets: &Secrets<'_>,
+    client: &Client,
     config: &AcmeConfig,
-) -> Result<StoredCertificate, Error> {
-    let account = account(secrets, config).await?;
-    let names = [config.domain.clone(), format!("*.{}", config.domain)].map(Identifier::Dns);
-    let new = NewOrder::new(&names);
-    let order = insist!(account.new_order(&new));
+    replaces: Option<CertificateIdentifier<'static>>,
+) -> Result<Order, Error> {
+    let order = match account(secrets, client, config).await {
+        Ok(account) => create(&account, &config.domain, replaces).await.map_err(Error::from),
+        Err(error) => Err(error),
+    };
     // Treat `unauthorized` like a missing account, because the CA returns it for a deactivated account (RFC 8555
     // §7.3.6).
-    if order.as_ref().is_err_and(|error| is_problem(error, "accountDoesNotExist") || is_problem(error, "unauthorized"))
+    if let Err(Error::Acme(error)) = &order
+        && (is_problem(error, "accountDoesNotExist") || is_problem(error, "unauthorized"))
     {
         store::delete(&ctx.raft, ACCOUNT_KEY).await?;
     }
@@ -49,9 +56,38 @@ pub(super) async fn order(
     let values = insist!(challenges(&mut order))?;
     if !values.is_empty() {
         store::put(&ctx.raft, ACME_CHALLENGE_KEY, values.join("\n")).await?;
-        propagation::wait(&ctx.view.now(), &values).await?;
-        mark_ready(&mut order).await?;
+        // The CA may use the same resolver as the delegation check, which may have cached the test record.
+        let (propagated, ()) = tokio::join!(propagation::wait(ctx, &values), tokio::time::sleep(TEST_RECORD_EXPIRY));
+        propagated?;
     }
+    Ok(order)
+}
+
+/// Creates an order. Naming the certificate that it replaces exempts it from some rate limits (RFC 9773 §5).
+async fn create(
+    account: &Account,
+    domain: &str,
+    replaces: Option<CertificateIdentifier<'static>>,
+) -> Result<Order, AcmeError> {
+    let names = [domain.to_owned(), format!("*.{domain}")].map(Identifier::Dns);
+    if let Some(replaces) = replaces {
+        let replacement = NewOrder::new(&names).replaces(replaces);
+        match insist!(account.new_order(&replacement)) {
+            // The CA rejects the field if an interrupted order has used it, or if the account has changed.
+            Err(error) if !is_problem(&error, "rateLimited") => {
+                let error = Error::from(error).summary();
+                tracing::info!(error, "the CA did not accept the order as a replacement; placing a plain order");
+            }
+            result => return result,
+        }
+    }
+    let plain = NewOrder::new(&names);
+    insist!(account.new_order(&plain))
+}
+
+/// Has the CA validate a prepared order, and downloads the certificate.
+pub(super) async fn complete(mut order: Order, config: &AcmeConfig) -> Result<StoredCertificate, Error> {
+    mark_ready(&mut order).await?;
     let status = insist!(order.poll_ready(&POLLING));
     if order.state().status == OrderStatus::Invalid {
         return Err(Error::ValidationFailed(insist!(failure_detail(&mut order))?));
@@ -61,6 +97,7 @@ pub(super) async fn order(
     let (mut tries, mut backoff) = (1..FETCH_ATTEMPTS, Backoff::new(FETCH_BACKOFF.0, FETCH_BACKOFF.1));
     let chain_pem = loop {
         match insist!(order.poll_certificate(&POLLING)) {
+            Err(error @ AcmeError::Timeout(Some(_))) => return Err(error.into()),
             Err(_) if tries.next().is_some() => tokio::time::sleep(backoff.next_delay()).await,
             fetched => break fetched?,
         }

@@ -1,29 +1,22 @@
 //! Waits until all of the zone's name servers serve the ACME challenge. The CA may query any of the servers, and does
 //! not retry.
 
-use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
-    time::Duration,
-};
+use std::{net::SocketAddr, time::Duration};
 
 use autoradio_placement::{
     ClusterView,
     host::{nameservers, node_host},
 };
 use futures_util::future::try_join_all;
-use hickory_proto::{
-    op::{Message, Query},
-    rr::{Name, RData, RecordType},
-};
+use hickory_proto::rr::RecordType;
 use tokio::{
-    net::{UdpSocket, lookup_host},
+    net::lookup_host,
     time::{Instant, sleep, timeout},
 };
 
-use crate::error::Error;
+use super::dns_query::{PORT, challenge_name, query, texts};
+use crate::{context::Context, error::Error};
 
-/// The port on which name servers are queried. Resolvers only use the standard port.
-const PORT: u16 = 53;
 /// How long to wait for a name server that responds but does not serve the ACME challenge record yet.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
 /// A server that does not respond for this long is skipped, because the CA's resolver will skip it too. A dead node
@@ -34,8 +27,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Waits until every address of every name server either serves all `values` or is unreachable.
-pub(super) async fn wait(view: &ClusterView, values: &[String]) -> Result<(), Error> {
-    let name = format!("_acme-challenge.{}.", view.settings.domain);
+pub(super) async fn wait(ctx: &Context, values: &[String]) -> Result<(), Error> {
+    let view = &ctx.view.now();
+    let name = challenge_name(&view.settings.domain);
     let mut waits = Vec::new();
     for host in nameservers(view) {
         for address in addresses(view, &host).await {
@@ -64,7 +58,7 @@ async fn addresses(view: &ClusterView, host: &str) -> Vec<SocketAddr> {
 async fn wait_for(server: String, address: SocketAddr, name: &str, values: &[String]) -> Result<(), Error> {
     let (began, mut last_response) = (Instant::now(), Instant::now());
     loop {
-        match timeout(RESPONSE_TIMEOUT, query_txt(address, name)).await.ok().flatten() {
+        match query_txt(address, name).await {
             Some(given) if values.iter().all(|value| given.contains(value)) => return Ok(()),
             Some(_) if began.elapsed() >= PROPAGATION_TIMEOUT => return Err(Error::NotPropagated(server)),
             Some(_) => last_response = Instant::now(),
@@ -84,25 +78,14 @@ async fn wait_for(server: String, address: SocketAddr, name: &str, values: &[Str
 
 /// Queries the name's TXT records. Returns `None` without an authoritative response.
 async fn query_txt(server: SocketAddr, name: &str) -> Option<Vec<String>> {
-    let mut question = Message::query();
-    question.add_query(Query::query(Name::from_ascii(name).ok()?, RecordType::TXT));
-    let any: IpAddr = if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let socket = UdpSocket::bind((any, 0)).await.ok()?;
-    socket.connect(server).await.ok()?;
-    socket.send(&question.to_vec().ok()?).await.ok()?;
-    let mut packet = [0; 512];
-    let length = socket.recv(&mut packet).await.ok()?;
-    let answer = Message::from_vec(&packet[..length]).ok()?;
-    let texts = answer.answers.iter().filter_map(|record| match &record.data {
-        RData::TXT(text) => Some(text.to_string()),
-        _ => None,
-    });
-    (answer.metadata.id == question.metadata.id && answer.metadata.authoritative).then(|| texts.collect())
+    let response = query(server, name, RecordType::TXT, RESPONSE_TIMEOUT).await.ok()?;
+    response.metadata.authoritative.then(|| texts(&response))
 }
 
 #[cfg(test)]
 mod tests {
-    use hickory_proto::rr::{Record, rdata::TXT};
+    use hickory_proto::{op::Message, rr::{RData, Record, rdata::TXT}};
+    use tokio::net::UdpSocket;
 
     use super::*;
 

@@ -1,0 +1,79 @@
+//! The cluster's ACME settings.
+
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use instant_acme::ExternalAccountKey;
+use ring::digest::{SHA256, digest};
+
+use crate::{context::Context, error::Error};
+
+/// The settings that an order uses. This type has no `Debug`, because `eab` is a secret.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct AcmeConfig {
+    pub(super) domain: String,
+    pub(super) email: String,
+    pub(super) directory: String,
+    /// The external account binding as `KEY_ID:HMAC_KEY`; empty for none.
+    eab: String,
+}
+
+impl AcmeConfig {
+    /// Returns the settings if this node must renew the certificate: it is the leader, and `acme-email` is set.
+    pub(super) fn active(ctx: &Context) -> Option<Self> {
+        let settings = ctx.view.now().settings.clone();
+        (ctx.raft.is_leader() && !settings.acme_email.is_empty()).then(|| Self {
+            domain: settings.domain.clone(),
+            email: settings.acme_email.clone(),
+            directory: settings.acme_directory.clone(),
+            eab: settings.acme_eab.clone(),
+        })
+    }
+
+    /// Identifies the domain and the CA in the stored state.
+    pub(super) fn target_hash(&self) -> String {
+        hash(&self.domain, &self.directory)
+    }
+
+    /// Identifies the account's settings in the stored state.
+    pub(super) fn account_hash(&self) -> String {
+        hash(&self.email, &self.eab)
+    }
+
+    /// The key id of the external account binding; empty for none.
+    pub(super) fn eab_key_id(&self) -> &str {
+        self.eab.rsplit_once(':').map_or("", |(key_id, _)| key_id)
+    }
+
+    /// The key that binds a new ACME account to a customer account at the CA (RFC 8555 §7.3.4).
+    pub(super) fn external_account(&self) -> Result<Option<ExternalAccountKey>, Error> {
+        if self.eab.is_empty() {
+            return Ok(None);
+        }
+        let (key_id, key) = self.eab.rsplit_once(':').ok_or(Error::InvalidEab)?;
+        Ok(Some(ExternalAccountKey::new(key_id.into(), &decode_key(key).ok_or(Error::InvalidEab)?)))
+    }
+}
+
+/// Decodes an HMAC key. RFC 8555 recommends base64url, but some CAs add padding or use the standard alphabet.
+fn decode_key(text: &str) -> Option<Vec<u8>> {
+    let text = text.trim_end_matches('=').replace('+', "-").replace('/', "_");
+    URL_SAFE_NO_PAD.decode(text).ok().filter(|key| !key.is_empty())
+}
+
+fn hash(first: &str, second: &str) -> String {
+    URL_SAFE_NO_PAD.encode(digest(&SHA256, format!("{first}\n{second}").as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hmac_key_is_accepted_in_both_base64_alphabets() {
+        for text in ["-_8", "+/8", "-_8=", "+/8="] {
+            assert_eq!(decode_key(text), Some(vec![0xfb, 0xff]), "{text}");
+        }
+        for text in ["", "=", "a", "a b"] {
+            assert_eq!(decode_key(text), None, "{text}");
+        }
+    }
+}
