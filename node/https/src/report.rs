@@ -63,7 +63,7 @@ impl Context {
             let lifetime = certificate.as_ref().filter(|own| own.serial == state.serial).map(|own| own.lifetime);
             let failure = state.problem(lifetime, now_s);
             AcmeReport {
-                directory: redact::urls_in(&settings.acme_directory).to_string(),
+                directory: redact::urls_in(&settings.acme_directory),
                 renewal_s: lifetime.map(|lifetime| state.renewal_s(lifetime)),
                 next_attempt_s: failure.as_ref().map(|_| state.next_attempt_s(lifetime).max(now_s)),
                 problem: self.missing_prerequisite().map(|error| error.to_string()).or(failure),

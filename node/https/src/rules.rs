@@ -217,8 +217,8 @@ impl RenewalState {
     #[must_use]
     pub fn renewal_s(&self, lifetime: Lifetime) -> i64 {
         match &self.window {
-            Some(window) => window.chosen_s.min(lifetime.not_after_s - length_s(lifetime) / 10),
-            None => lifetime.not_after_s - third_s(lifetime),
+            Some(window) => window.chosen_s.min(lifetime.not_after_s - lifetime.length_s() / 10),
+            None => lifetime.renewal_s(),
         }
     }
 
@@ -261,12 +261,8 @@ impl RenewalState {
     }
 }
 
-fn length_s(lifetime: Lifetime) -> i64 {
-    lifetime.not_after_s.saturating_sub(lifetime.not_before_s)
-}
-
 fn third_s(lifetime: Lifetime) -> i64 {
-    length_s(lifetime) / 3
+    lifetime.length_s() / 3
 }
 
 #[cfg(test)]

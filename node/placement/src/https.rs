@@ -29,14 +29,16 @@ const DAY_S: i64 = 24 * 60 * 60;
 const WARNING_MAX_S: i64 = 28 * DAY_S;
 
 impl Lifetime {
-    fn length_s(self) -> i64 {
+    /// The length of the period.
+    #[must_use]
+    pub fn length_s(self) -> i64 {
         self.not_after_s.saturating_sub(self.not_before_s)
     }
 
-    /// Whether renewal is due, which is after two thirds of the period.
+    /// When renewal is due unless the CA names a time, which is after two thirds of the period.
     #[must_use]
-    pub fn is_due(self, now_s: i64) -> bool {
-        self.not_after_s.saturating_sub(now_s) <= self.length_s() / 3
+    pub fn renewal_s(self) -> i64 {
+        self.not_after_s.saturating_sub(self.length_s() / 3)
     }
 
     /// Returns an expiry warning if the certificate is near the end of its validity period (at most the last quarter),
@@ -50,7 +52,7 @@ impl Lifetime {
             left_s => format!("expires in {} days", left_s / DAY_S),
         };
         Some(format!(
-            "its HTTPS certificate {when}; renew the certificate files, or check the acme-email setting and the leader's log"
+            "its HTTPS certificate {when}; renew the certificate files, or see radioctl cert show"
         ))
     }
 }
@@ -62,7 +64,7 @@ mod tests {
     #[test]
     fn renewal_comes_first_and_a_warning_weeks_before_the_end() {
         let days = |days| Lifetime { not_before_s: 0, not_after_s: days * DAY_S };
-        assert!(!days(90).is_due(60 * DAY_S - 1) && days(90).is_due(60 * DAY_S));
+        assert_eq!(days(90).renewal_s(), 60 * DAY_S);
         assert_eq!(
             [days(90).warning(67 * DAY_S), days(6).warning(4 * DAY_S), days(365).warning(330 * DAY_S)],
             [None, None, None]

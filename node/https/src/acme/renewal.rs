@@ -74,7 +74,7 @@ impl<'a> Renewer<'a> {
         // Save first: a leader that cannot store its back-off must not order.
         self.save().await?;
         if self.state.next_attempt_s(lifetime) <= self.ctx.now_s() {
-            let is_issued = self.attempt(current.as_ref()).await?;
+            let is_issued = self.attempt(current.as_ref()).await;
             self.observe_certificate();
             self.save().await?;
             if is_issued {
@@ -127,13 +127,19 @@ impl<'a> Renewer<'a> {
     }
 
     /// Orders a certificate, and records a failure in the state. Returns whether a new certificate was stored.
-    async fn attempt(&mut self, current: Option<&CertificateDetails>) -> Result<bool, Error> {
-        let client = Client::new().await?;
-        let directory = redact::urls_in(&self.config.directory).to_string();
+    async fn attempt(&mut self, current: Option<&CertificateDetails>) -> bool {
+        let directory = redact::urls_in(&self.config.directory);
         tracing::info!(domain = self.config.domain, directory, "ordering a certificate");
-        let Err(error) = self.order(&client, current).await else { return Ok(true) };
-        self.state.attempt_failed(error.summary(), client.demanded_wait_s(&error), self.ctx.now_s());
-        Ok(false)
+        let (error, retry_after_s) = match Client::new().await {
+            Ok(client) => {
+                let Err(error) = self.order(&client, current).await else { return true };
+                let retry_after_s = client.demanded_wait_s(&error);
+                (error, retry_after_s)
+            }
+            Err(error) => (error, None),
+        };
+        self.state.attempt_failed(error.summary(), retry_after_s, self.ctx.now_s());
+        false
     }
 
     async fn order(&mut self, client: &Client, current: Option<&CertificateDetails>) -> Result<(), Error> {
