@@ -1,5 +1,5 @@
 //! Parses this node's own `/metrics` page. The statsd output and `docs/reference/metrics.md` are derived from that
-//! page, so each metric is defined only once. This module does no IO.
+//! page, so each metric is defined only once. Also converts the page to Prometheus' older format. This module does no IO.
 
 /// A metric, with its values.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ pub struct Sample<'a> {
     pub value: u64,
 }
 
-/// Parses the Prometheus text format.
+/// Parses the OpenMetrics text format.
 #[must_use]
 pub fn read(text: &str) -> Vec<Metric<'_>> {
     let mut metrics: Vec<Metric<'_>> = Vec::new();
@@ -45,4 +45,36 @@ fn sample(line: &str) -> Option<Sample<'_>> {
     let labels = series.split_once('{').and_then(|(_, labels)| labels.strip_suffix("\"}")).unwrap_or_default();
     let labels = labels.split("\",").filter_map(|label| label.split_once("=\"")).collect();
     Some(Sample { labels, value: value.parse().ok()? })
+}
+
+/// Converts OpenMetrics text to Prometheus' text format 0.0.4. In that format, a counter's `HELP` and `TYPE` lines use
+/// the name of its samples, which ends in `_total`, and there is no end marker.
+#[must_use]
+pub fn to_prometheus_text(open_metrics: &str) -> String {
+    let counter = |line: &'_ str| Some(line.strip_prefix("# TYPE ")?.strip_suffix(" counter")?.to_owned());
+    let mut text = String::with_capacity(open_metrics.len());
+    let mut lines = open_metrics.lines().filter(|line| *line != "# EOF" && !line.starts_with("# UNIT ")).peekable();
+    while let Some(line) = lines.next() {
+        // A metric's `HELP` line directly precedes its `TYPE` line.
+        let type_line = if line.starts_with("# HELP ") { lines.peek().copied().unwrap_or_default() } else { line };
+        match counter(type_line) {
+            Some(name) => text.push_str(&line.replacen(&format!(" {name} "), &format!(" {name}_total "), 1)),
+            None => text.push_str(line),
+        }
+        text.push('\n');
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counters_are_declared_under_their_sample_names() {
+        let gauge = "# HELP b_total A counter\n# TYPE b_total gauge\nb_total 2\n";
+        let open_metrics = format!("# HELP a Is a count.\n# TYPE a counter\na_total{{x=\"y\"}} 1\n{gauge}# EOF\n");
+        let expected = format!("# HELP a_total Is a count.\n# TYPE a_total counter\na_total{{x=\"y\"}} 1\n{gauge}");
+        assert_eq!(to_prometheus_text(&open_metrics), expected);
+    }
 }
