@@ -206,12 +206,17 @@ make_programmes() {
 
 part_remove() {
     step "removing keeps the data, purging deletes it"
+    run 3 'install -D /usr/share/doc/autoradio-server/examples/send.env /etc/autoradio/send/left.env'
+    run 3 'echo LISTEN=127.0.0.1:8101 >>/etc/autoradio/send/left.env && systemctl enable --now autoradio-send@left'
+    await 3 'ss -Hltn sport = 8101' 8101
     run 3 'apt-get remove autoradio-server && ! pgrep --uid autoradio && ls -d /var/lib/autoradio/raft /etc/default/autoradio'
+    run 3 '! pgrep --exact radioctl && rm -r /etc/autoradio/send && ls /etc/logrotate.d/autoradio-server'
     run 3 'apt-get install autoradio-server'
     all_healthy
     lose_all
     together 'apt-get purge autoradio-server' 1 2 3
     run 3 '! pgrep --uid autoradio && ss -Hltun && find /etc /var/lib /var/log /run -maxdepth 2 -name autoradio' '^$'
+    run 3 'find /etc/systemd -name "autoradio-send*"' '^$'
 }
 
 lose_all() {
