@@ -33,7 +33,7 @@ pub(crate) enum Error {
     TimedOut(Duration),
     #[error("the last order was interrupted by a change of the leader or of the settings")]
     Interrupted,
-    #[error("acme-eab is not a key id and a base64 HMAC key, separated by a colon; set it again")]
+    #[error("the HMAC key in acme-eab is not valid base64; copy it exactly as the CA shows it")]
     InvalidEab,
     #[error("the CA needs a valid external account binding ({0}); set acme-eab to the credentials from the CA")]
     EabRejected(String),

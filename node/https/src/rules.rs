@@ -242,7 +242,8 @@ impl RenewalState {
         } else if !self.last_error.is_empty() {
             Some(self.last_error.clone())
         } else {
-            let text = "each new certificate is due for renewal too soon; check the voters' clocks and the CA's notices";
+            let text =
+                "each new certificate is due for renewal too soon; check the voters' clocks and the CA's notices";
             (now_s < self.early_renewal_hold_s(lifetime)).then(|| text.into())
         }
     }

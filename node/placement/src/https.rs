@@ -51,9 +51,7 @@ impl Lifetime {
             left_s if left_s < 2 * DAY_S => format!("expires in {} h", left_s / 3_600),
             left_s => format!("expires in {} days", left_s / DAY_S),
         };
-        Some(format!(
-            "its HTTPS certificate {when}; renew the certificate files, or see radioctl cert show"
-        ))
+        Some(format!("its HTTPS certificate {when}; renew the certificate files, or see radioctl cert show"))
     }
 }
 

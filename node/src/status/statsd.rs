@@ -17,7 +17,11 @@ use tokio::{
     time::{MissedTickBehavior, interval, timeout},
 };
 
-use super::{ByLabel, exposition::{self, Metric, Sample}, router::MetricsPage};
+use super::{
+    ByLabel,
+    exposition::{self, Metric, Sample},
+    router::MetricsPage,
+};
 use crate::{config::Statsd, context::Context};
 
 /// statsd's default flush interval.
@@ -197,7 +201,8 @@ mod tests {
         let client = StatsdClient::from_sink("", sink);
         let mut round = || {
             let odd = "# HELP autoradio_m M.\n# TYPE autoradio_m gauge\nautoradio_m{mount=\"/b,}:|.ogg\"} 4\n";
-            sent = send(&client, "a", &metrics.render(|_| {}, odd, &Default::default()), &metrics.events, &sent).unwrap();
+            sent =
+                send(&client, "a", &metrics.render(|_| {}, odd, &Default::default()), &metrics.events, &sent).unwrap();
             lines.try_iter().map(|line| String::from_utf8(line).unwrap() + "\n").collect::<String>()
         };
         metrics.dns.queries_total.inc_by(7);

@@ -25,7 +25,8 @@ struct StoredAccount {
 /// The account outlives a new email address and the removal of `acme-eab`, because some CAs accept a binding only once.
 pub(super) async fn account(secrets: &Secrets<'_>, client: &Client, config: &AcmeConfig) -> Result<Account, Error> {
     let builder = || Account::builder_with_http(Box::new(client.clone()));
-    let (directory, email, eab_key_id) = (config.directory.clone(), config.email.clone(), config.eab_key_id().to_owned());
+    let (directory, email, eab_key_id) =
+        (config.directory.clone(), config.email.clone(), config.eab_key_id().to_owned());
     let contact = format!("mailto:{email}");
     let contacts = [contact.as_str()];
     let stored = || {

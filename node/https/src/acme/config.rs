@@ -1,19 +1,20 @@
 //! The cluster's ACME settings.
 
+use autoradio_placement::settings::KeyPair;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use instant_acme::ExternalAccountKey;
 use ring::digest::{SHA256, digest};
 
 use crate::{context::Context, error::Error};
 
-/// The settings that an order uses. This type has no `Debug`, because `eab` is a secret.
+/// The settings that an order uses.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct AcmeConfig {
     pub(super) domain: String,
     pub(super) email: String,
     pub(super) directory: String,
-    /// The external account binding as `KEY_ID:HMAC_KEY`; empty for none.
-    eab: String,
+    /// The external account binding's key id and HMAC key.
+    eab: Option<KeyPair>,
 }
 
 impl AcmeConfig {
@@ -35,21 +36,18 @@ impl AcmeConfig {
 
     /// Identifies the account's settings in the stored state.
     pub(super) fn account_hash(&self) -> String {
-        hash(&self.email, &self.eab)
+        hash(&self.email, &self.eab.as_ref().map(|eab| format!("{}:{}", eab.id, eab.secret)).unwrap_or_default())
     }
 
     /// The key id of the external account binding; empty for none.
     pub(super) fn eab_key_id(&self) -> &str {
-        self.eab.rsplit_once(':').map_or("", |(key_id, _)| key_id)
+        self.eab.as_ref().map_or("", |eab| eab.id.as_str())
     }
 
     /// The key that binds a new ACME account to a customer account at the CA (RFC 8555 §7.3.4).
     pub(super) fn external_account(&self) -> Result<Option<ExternalAccountKey>, Error> {
-        if self.eab.is_empty() {
-            return Ok(None);
-        }
-        let (key_id, key) = self.eab.rsplit_once(':').ok_or(Error::InvalidEab)?;
-        Ok(Some(ExternalAccountKey::new(key_id.into(), &decode_key(key).ok_or(Error::InvalidEab)?)))
+        let Some(eab) = &self.eab else { return Ok(None) };
+        Ok(Some(ExternalAccountKey::new(eab.id.clone(), &decode_key(&eab.secret).ok_or(Error::InvalidEab)?)))
     }
 }
 

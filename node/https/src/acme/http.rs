@@ -1,14 +1,21 @@
 //! An HTTP client for the certificate authority. Unlike instant-acme's own client, it has timeouts and a size limit,
 //! and it honours `Retry-After` in error responses.
 
-use std::{sync::Arc, time::{Duration, SystemTime}};
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use autoradio_cluster::tls::provider;
 use autoradio_watched::WatchExt;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::{HeaderMap, Method, Request, Response, client::conn::http1, header::{DATE, HOST, RETRY_AFTER, USER_AGENT}};
+use hyper::{
+    HeaderMap, Method, Request, Response,
+    client::conn::http1,
+    header::{DATE, HOST, RETRY_AFTER, USER_AGENT},
+};
 use hyper_util::rt::TokioIo;
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient, Problem};
 use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};

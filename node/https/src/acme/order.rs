@@ -5,8 +5,8 @@ use std::time::Duration;
 use autoradio_machine::ACME_CHALLENGE_KEY;
 use autoradio_runtime::backoff::Backoff;
 use instant_acme::{
-    Account, AuthorizationStatus, CertificateIdentifier, ChallengeStatus, ChallengeType, Error as AcmeError, Identifier, NewOrder, Order, OrderStatus,
-    RetryPolicy,
+    Account, AuthorizationStatus, CertificateIdentifier, ChallengeStatus, ChallengeType, Error as AcmeError,
+    Identifier, NewOrder, Order, OrderStatus, RetryPolicy,
 };
 
 use super::{

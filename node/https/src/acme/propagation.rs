@@ -84,7 +84,10 @@ async fn query_txt(server: SocketAddr, name: &str) -> Option<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
-    use hickory_proto::{op::Message, rr::{RData, Record, rdata::TXT}};
+    use hickory_proto::{
+        op::Message,
+        rr::{RData, Record, rdata::TXT},
+    };
     use tokio::net::UdpSocket;
 
     use super::*;

@@ -111,7 +111,8 @@ impl<'a> Renewer<'a> {
     async fn poll_renewal_info(&mut self, current: &CertificateDetails) {
         let now_s = self.ctx.now_s();
         // RFC 9773 §4.3 forbids requests for an expired certificate.
-        let is_due = (self.state.next_poll_s.max(self.state.retry_after_s)..current.lifetime.not_after_s).contains(&now_s);
+        let is_due =
+            (self.state.next_poll_s.max(self.state.retry_after_s)..current.lifetime.not_after_s).contains(&now_s);
         let Some(id) = current.renewal_id.as_ref().filter(|_| is_due) else { return };
         let (window, retry_after_s) = match Client::new().await {
             Ok(client) => (renewal_info::fetch(&client, &self.config.directory, id).await, client.last_retry_after_s()),
