@@ -27,6 +27,11 @@ async fn etcd_metrics_are_served_with_our_own() {
     ] {
         assert_eq!(read(name).await, value, "{name}");
     }
+    let page = request(at, "GET", "/metrics", "", "").await.body;
+    let counters: Vec<_> =
+        page.lines().filter(|line| line.starts_with("# TYPE ") && line.ends_with(" counter")).collect();
+    assert!(counters.contains(&"# TYPE autoradio_dns_queries_total counter"), "{page}");
+    assert!(counters.iter().all(|line| line.ends_with("_total counter")), "format 0.0.4 declares the samples' name");
     let number = async |name: &str| read(name).await.parse::<u64>().expect("it is a number");
     assert!(number("etcd_mvcc_db_total_size_in_bytes").await > 0);
     // Only the clients' keys are counted.
