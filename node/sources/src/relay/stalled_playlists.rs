@@ -1,7 +1,9 @@
-//! Remembers HLS playlists that stopped updating without an end tag, because their station went off the air.
+//! Remembers HLS playlists that stopped updating without an end tag, because their station went off the air. It also
+//! remembers where a stream changed its codec. A new connection must not replay the segments before either point.
 
 use std::{
     collections::VecDeque,
+    ops::Range,
     sync::{Arc, Mutex},
 };
 
@@ -16,23 +18,43 @@ const UNPOISONED: &str = "the playlist lock is never poisoned";
 
 /// A playlist's URL without its query, and its last segment's number and URL. The segment's URL is needed because some
 /// servers number every playlist from zero.
-type PlaylistEnd = (String, (u64, String));
+type PlaylistEnd = (String, (u64, Location));
+/// See [`Segment::location`].
+type Location = (String, Option<Range<u64>>);
 
 /// The HLS playlists that stalled: their last segment was played, and no new segment appeared. Clones share the state.
 #[derive(Clone, Debug, Default)]
-pub(super) struct StalledPlaylists(Arc<Mutex<VecDeque<PlaylistEnd>>>);
+pub(super) struct StalledPlaylists {
+    ends: Arc<Mutex<VecDeque<PlaylistEnd>>>,
+    /// The first segment after the most recent change of codec.
+    format_change: Arc<Mutex<Option<(u64, Location)>>>,
+}
 
 impl StalledPlaylists {
+    /// Records that `segment` has another codec than the segment before it.
+    pub(super) fn record_format_change(&self, segment: &Segment) {
+        *self.format_change.lock().expect(UNPOISONED) = Some((segment.sequence, segment.location()));
+    }
+
+    /// Returns the segment that was recorded as a change of codec, unless it is before `earliest`. The record is used
+    /// only once.
+    pub(super) fn format_change<'a>(&self, list: &'a MediaPlaylist, earliest: &Segment) -> Option<&'a Segment> {
+        let changed = self.format_change.lock().expect(UNPOISONED).clone()?;
+        let segment = list.segments.iter().find(|it| (it.sequence, it.location()) == changed)?;
+        *self.format_change.lock().expect(UNPOISONED) = None;
+        Some(segment).filter(|segment| segment.sequence >= earliest.sequence)
+    }
+
     /// Records that no segment followed this version of the playlist.
     pub(super) fn record(&self, url: &Url, list: &MediaPlaylist) {
         if let Some(end) = playlist_end(url, list) {
-            add(&mut self.0.lock().expect(UNPOISONED), end);
+            add(&mut self.ends.lock().expect(UNPOISONED), end);
         }
     }
 
     /// Whether the playlist is unchanged since it was recorded. Opening it again would replay its last segments.
     pub(super) fn is_stalled(&self, url: &Url, list: &MediaPlaylist) -> bool {
-        playlist_end(url, list).is_some_and(|end| self.0.lock().expect(UNPOISONED).contains(&end))
+        playlist_end(url, list).is_some_and(|end| self.ends.lock().expect(UNPOISONED).contains(&end))
     }
 
     /// Returns the first segment that has appeared since the playlist was recorded as stalled, ignoring segments before
@@ -44,8 +66,8 @@ impl StalledPlaylists {
         earliest: &'a Segment,
     ) -> Option<&'a Segment> {
         let url = redact::bare_url(url.as_str());
-        let (_, (_, noted)) = self.0.lock().expect(UNPOISONED).iter().find(|(of, _)| *of == url)?.clone();
-        let is_new = |segment: &&Segment| redact::bare_url(segment.url.as_str()) != noted;
+        let (_, (_, noted)) = self.ends.lock().expect(UNPOISONED).iter().find(|(of, _)| *of == url)?.clone();
+        let is_new = |segment: &&Segment| segment.location() != noted;
         // Compare segments by URL, because some servers number each playlist from zero.
         list.segments.iter().rev().take_while(|segment| segment.sequence >= earliest.sequence).take_while(is_new).last()
     }
@@ -60,7 +82,7 @@ fn add(all: &mut VecDeque<PlaylistEnd>, end: PlaylistEnd) {
 
 fn playlist_end(url: &Url, list: &MediaPlaylist) -> Option<PlaylistEnd> {
     let last = list.segments.last()?;
-    Some((redact::bare_url(url.as_str()), (last.sequence, redact::bare_url(last.url.as_str()))))
+    Some((redact::bare_url(url.as_str()), (last.sequence, last.location())))
 }
 
 #[cfg(test)]
@@ -100,6 +122,6 @@ mod tests {
             "a different segment with the same number"
         );
         (0..100).for_each(|at| lists.record(&url(&format!("http://a.example/{at}")), &list(7)));
-        assert_eq!(lists.0.lock().unwrap().len(), LISTS_MAX);
+        assert_eq!(lists.ends.lock().unwrap().len(), LISTS_MAX);
     }
 }

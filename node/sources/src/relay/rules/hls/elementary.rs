@@ -1,0 +1,129 @@
+//! Turns the samples of a container into a stream that a mount can carry: ADTS, MPEG audio, Ogg Opus or native FLAC.
+
+use autoradio_media::{Parser, hls::OpusWriter};
+
+use super::SegmentError;
+
+const ADTS_HEADER_BYTES: usize = 7;
+/// The length field of an ADTS header has 13 bits.
+const ADTS_FRAME_BYTES_MAX: usize = (1 << 13) - 1;
+/// How much of a segment is parsed to recognize its frames.
+const PROBE_BYTES: usize = 16 * 1024;
+
+/// The format of the audio that is taken from a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    /// AAC in ADTS frames.
+    Adts,
+    /// MP3 or MP2.
+    Mpeg,
+    /// Ogg pages.
+    Ogg,
+    /// Native FLAC.
+    Flac,
+}
+
+impl Format {
+    /// Recognizes audio that needs no conversion. It may start in the middle of a frame.
+    pub(super) fn of(audio: &[u8]) -> Result<Self, SegmentError> {
+        let probe = bytes::Bytes::copy_from_slice(audio.get(..PROBE_BYTES).unwrap_or(audio));
+        let is_mostly = |content_type| {
+            let mut parser = Parser::new(content_type);
+            let cuts = [parser.push(&probe), parser.finish()];
+            cuts.iter().flatten().map(|cut| cut.data.len()).sum::<usize>() > probe.len() / 2
+        };
+        match audio {
+            [] => Err(SegmentError::NotAudio("empty")),
+            [b'O', b'g', b'g', b'S', ..] => Ok(Self::Ogg),
+            [b'f', b'L', b'a', b'C', ..] => Ok(Self::Flac),
+            _ if is_mostly("audio/aac") => Ok(Self::Adts),
+            _ if is_mostly("audio/mpeg") => Ok(Self::Mpeg),
+            [0x0b, 0x77, ..] => Err(SegmentError::Codec("AC-3 or E-AC-3".into())),
+            _ if probe.trim_ascii_start().starts_with(b"<") => Err(SegmentError::NotAudio("a web page")),
+            _ if probe.starts_with(b"#EXTM3U") => Err(SegmentError::NotAudio("a playlist")),
+            _ => Err(SegmentError::NotAudio("not MPEG-TS, MP4, AAC or MP3")),
+        }
+    }
+}
+
+/// A codec, with the parameters that its stream format needs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Codec {
+    /// The fields of the `AudioSpecificConfig`.
+    Aac { object_type: u8, rate_index: u8, channels: u8 },
+    Mpeg,
+    /// The `OpusHead` packet.
+    Opus(Vec<u8>),
+    /// The `STREAMINFO` block.
+    Flac([u8; 34]),
+}
+
+impl Codec {
+    /// Checks that ADTS can describe the configuration (ISO 14496-3 §1.A.2).
+    pub(super) fn aac(object_type: u8, rate_index: u8, channels: u8) -> Result<Self, SegmentError> {
+        let object_type = match object_type {
+            1..=4 => object_type,
+            // ADTS signals HE-AAC implicitly, as AAC-LC at the core's sample rate.
+            5 | 29 => 2,
+            42 => return Err(SegmentError::Codec("xHE-AAC".into())),
+            other => return Err(SegmentError::Codec(format!("MPEG-4 audio object type {other}"))),
+        };
+        if rate_index > 12 || !(1..=7).contains(&channels) {
+            return Err(SegmentError::Codec("AAC with a custom sample rate or channel layout".into()));
+        }
+        Ok(Self::Aac { object_type, rate_index, channels })
+    }
+
+    /// Builds `OpusHead` (RFC 7845 §5.1). `mapping` is the channel mapping family and its table.
+    pub(super) fn opus(channels: u8, pre_skip: u16, gain: i16, mapping: &[u8]) -> Self {
+        let (pre_skip, rate, gain) = (pre_skip.to_le_bytes(), 48_000u32.to_le_bytes(), gain.to_le_bytes());
+        Self::Opus([&b"OpusHead\x01"[..], &[channels], &pre_skip, &rate, &gain, mapping].concat())
+    }
+}
+
+/// Writes the samples of consecutive segments as one stream. Headers are written whenever the codec changes.
+#[derive(Debug, Default)]
+pub(super) struct StreamWriter {
+    codec: Option<Codec>,
+    opus: Option<OpusWriter>,
+    serial: u32,
+}
+
+impl StreamWriter {
+    /// Appends the samples to `out`, and returns their format.
+    pub(super) fn write(&mut self, codec: &Codec, samples: &[&[u8]], out: &mut Vec<u8>) -> Format {
+        let is_new = self.codec.replace(codec.clone()).as_ref() != Some(codec);
+        match *codec {
+            Codec::Aac { object_type, rate_index, channels } => {
+                for sample in samples.iter().filter(|it| it.len() + ADTS_HEADER_BYTES <= ADTS_FRAME_BYTES_MAX) {
+                    let length = (sample.len() + ADTS_HEADER_BYTES) as u64;
+                    let [profile, rate, channels] = [object_type - 1, rate_index, channels].map(u64::from);
+                    // Sync word, MPEG-4, no checksum; then the variable fields; then "variable bit rate", one block.
+                    let header = 0xfff1 << 40 | profile << 38 | rate << 34 | channels << 30 | length << 13 | 0x1ffc;
+                    out.extend(header.to_be_bytes().iter().skip(1).chain(*sample));
+                }
+                Format::Adts
+            }
+            Codec::Mpeg => {
+                out.extend(samples.concat());
+                Format::Mpeg
+            }
+            Codec::Opus(ref head) => {
+                if is_new {
+                    self.serial = self.serial.wrapping_add(1);
+                    self.opus = None;
+                }
+                self.opus.get_or_insert_with(|| OpusWriter::start(head, self.serial, out)).write(samples, out);
+                Format::Ogg
+            }
+            Codec::Flac(info) => {
+                if is_new {
+                    // The marker, and the header of the last metadata block: STREAMINFO, 34 bytes.
+                    out.extend(b"fLaC\x80\0\0\x22".iter().chain(&info));
+                }
+                out.extend(samples.concat());
+                Format::Flac
+            }
+        }
+    }
+}
