@@ -70,4 +70,3 @@ pub use sender_protocol::{NumberedItem, SenderProtocolError, StreamItem};
 pub use silence::Silence;
 pub use splice::{SpliceKind, Splicer};
 pub use track::{AudioCodec, FLICKS_PER_S, Track};
-pub use ts::SegmentReader;

@@ -62,7 +62,8 @@ impl Loader {
     pub(super) async fn load(&mut self, segment: &Segment, timeout: Duration) -> Result<Audio, FetchError> {
         // Report encryption that cannot be decrypted first, because the other errors would hide this reason.
         segment.media.encryption.clone()?;
-        let is_known = |init: &&Resource| self.init.as_ref().is_some_and(|it| (&it.url, &it.range) == (&init.url, &init.range));
+        let is_known =
+            |init: &&Resource| self.init.as_ref().is_some_and(|it| (&it.url, &it.range) == (&init.url, &init.range));
         if let Some(init) = segment.init.as_ref().filter(|init| !is_known(init)) {
             let download = self.download(init, timeout).await?;
             self.demux(move |demuxer| {

@@ -50,7 +50,11 @@ impl Format {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Codec {
     /// The fields of the `AudioSpecificConfig`.
-    Aac { object_type: u8, rate_index: u8, channels: u8 },
+    Aac {
+        object_type: u8,
+        rate_index: u8,
+        channels: u8,
+    },
     Mpeg,
     /// The `OpusHead` packet.
     Opus(Vec<u8>),

@@ -4,10 +4,14 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SegmentError {
     /// The samples are encrypted, or only a DRM system can obtain the key.
-    #[error("the HLS stream is encrypted with {0}, which a relay cannot decrypt; ask the station for a stream without it")]
+    #[error(
+        "the HLS stream is encrypted with {0}, which a relay cannot decrypt; ask the station for a stream without it"
+    )]
     Protected(&'static str),
     /// No mount format can carry the codec.
-    #[error("the HLS stream's audio is {0}; a relay needs AAC, MP3, Opus or FLAC, so try another of the station's URLs")]
+    #[error(
+        "the HLS stream's audio is {0}; a relay needs AAC, MP3, Opus or FLAC, so try another of the station's URLs"
+    )]
     Codec(String),
     /// The segment has only video or data.
     #[error("the HLS stream has no audio track; use the URL of its multivariant playlist or of an audio rendition")]

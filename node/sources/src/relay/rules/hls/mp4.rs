@@ -101,7 +101,8 @@ impl Movie {
     /// Finds the first audio track that a mount can carry.
     fn parse(moov: &[u8]) -> Result<Self, SegmentError> {
         let defaults = children(moov, *b"mvex").flat_map(|mvex| children(mvex, *b"trex"));
-        let defaults = defaults.map(|mut body| Trex::decode_body(&mut body).map(|it| (it.track_id, it.default_sample_size)));
+        let defaults =
+            defaults.map(|mut body| Trex::decode_body(&mut body).map(|it| (it.track_id, it.default_sample_size)));
         let sample_bytes: BTreeMap<_, _> = defaults.collect::<Result<_, _>>()?;
         let is_audio = |trak: &&[u8]| {
             descendant(trak, &[b"mdia", b"hdlr"]).and_then(|handler| handler.get(8..12)) == Some(b"soun".as_slice())

@@ -84,7 +84,9 @@ fn plain_key_is_used_when_drm_is_offered_too() {
 
 #[test]
 fn default_rendition_is_chosen_and_other_languages_never() {
-    let media = |group, language, rest| format!("#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"{group}\",LANGUAGE=\"{language}\",{rest}\n");
+    let media = |group, language, rest| {
+        format!("#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"{group}\",LANGUAGE=\"{language}\",{rest}\n")
+    };
     let variant = |group, rate| format!("#EXT-X-STREAM-INF:BANDWIDTH={rate},AUDIO=\"{group}\"\n{group}\n");
     let french = [media("lo", "fr", "URI=\"lo-fr\""), media("hi", "fr", "AUTOSELECT=YES,URI=\"hi-fr\"")].concat();
     let rest = [french, variant("lo", 1), variant("hi", 2)].concat();

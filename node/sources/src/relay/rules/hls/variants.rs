@@ -32,7 +32,8 @@ pub(in super::super) fn variants(text: &str, base: &Url) -> Vec<Url> {
         }
     }
     variants.sort_by_cached_key(|(attributes, _)| rank(attributes));
-    let variants: Vec<_> = variants.into_iter().map(|(attributes, uri)| (attribute(attributes, "AUDIO"), uri)).collect();
+    let variants: Vec<_> =
+        variants.into_iter().map(|(attributes, uri)| (attribute(attributes, "AUDIO"), uri)).collect();
     let mut renditions: Vec<_> = renditions.into_iter().map(Rendition::parse).collect();
     renditions.sort_by_key(|it| (!it.is_default, !it.is_automatic));
 
