@@ -20,6 +20,7 @@ pub mod fallback;
 pub mod fixture;
 pub mod followers;
 pub mod health;
+pub mod history;
 pub mod host;
 pub mod https;
 pub mod isolation;

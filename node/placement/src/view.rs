@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     claims::ClaimReports,
+    history::HistoryLoad,
     https::HttpsLoad,
     link::Link,
     playing::ChangeTimes,
@@ -118,6 +119,9 @@ pub struct Load {
     pub dns: String,
     /// The state of the node's HTTPS server.
     pub https: HttpsLoad,
+    /// The state of the node's listener history. Earlier releases have no history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub history: Option<HistoryLoad>,
     /// Whether the node is ready for listeners: its HTTP ports are bound, it has caught up, and it is not stopping.
     pub ready: bool,
     /// Whether the node refuses changes because its disk is full.
