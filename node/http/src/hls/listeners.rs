@@ -159,7 +159,7 @@ impl HlsListeners {
         fetch: Fetch,
         guards: impl FnOnce(IpAddr, &str) -> Option<(RequestRecord, Box<dyn Send>)>,
     ) {
-        let (Fetch { household: group, segment, ip, user_agent }, bytes, now) = (fetch, 0, Instant::now());
+        let (Fetch { household: group, segment, ip, user_agent, bytes }, now) = (fetch, Instant::now());
         let Ok(ip) = ip.parse() else { return };
         let Some(key) = self.lock().record_fetch((mount.clone(), client_group_of(group)), (segment, bytes), now) else {
             return;

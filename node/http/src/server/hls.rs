@@ -110,7 +110,13 @@ pub(crate) async fn serve(
         ctx.reporter.count_sent(body.len() as u64);
         ctx.hls.queue_fetch(
             &mount,
-            Fetch { household: client_group, segment, ip: ip.to_canonical().to_string(), user_agent },
+            Fetch {
+                household: client_group,
+                segment,
+                ip: ip.to_canonical().to_string(),
+                user_agent,
+                bytes: body.len() as u64,
+            },
         );
     }
     Ok(())
