@@ -1,0 +1,52 @@
+use std::net::Ipv4Addr;
+
+use autoradio_placement::settings::{ArchiveSettings, KeyPair};
+use bytes::Bytes;
+
+use crate::{ArchiveError, Archives, Listing, Object, garage::Garage};
+
+#[tokio::test]
+async fn objects_are_stored_listed_and_deleted_across_an_outage() {
+    let Some(mut garage) = Garage::start(Ipv4Addr::LOCALHOST.into()) else { return };
+    let archive = Archives::default().get(&garage.settings()).await.unwrap();
+    let (key, data) = ("rec/%2Fü+a&b/1.bin", Bytes::from_iter((0..100_000_u32).map(|n| n as u8)));
+    archive.put(key, data.clone()).await.unwrap();
+
+    garage.stop();
+    assert!(matches!(archive.get(key).await, Err(ArchiveError::Failed(_))));
+    garage.restart();
+
+    assert_eq!(archive.get(key).await.unwrap(), data);
+    assert_eq!(archive.get_range(key, 5..9).await.unwrap(), data[5..9]);
+    assert_eq!(archive.list("rec").await.unwrap(), Listing { objects: vec![], folders: vec!["%2Fü+a&b".into()] });
+    assert_eq!(archive.list("rec/%2Fü+a&b").await.unwrap().objects, [Object { name: "1.bin".into(), bytes: 100_000 }]);
+    archive.delete(key).await.unwrap();
+    archive.delete(key).await.unwrap();
+    assert_eq!(archive.size(key).await.unwrap(), None);
+    assert!(archive.get(key).await.unwrap_err().is_not_found());
+    assert!(matches!(archive.get("a/../../b").await, Err(ArchiveError::InvalidKey(_))));
+}
+
+#[tokio::test]
+async fn wrong_settings_are_explained_without_the_credentials() {
+    let Some(garage) = Garage::start(Ipv4Addr::LOCALHOST.into()) else { return };
+    let (good, archives) = (garage.settings(), Archives::default());
+    let key = good.credentials.clone().unwrap();
+    let with_key = |id: &str, secret: &str| ArchiveSettings {
+        credentials: Some(KeyPair { id: id.into(), secret: secret.into() }),
+        ..good.clone()
+    };
+    for (settings, advice) in [
+        (ArchiveSettings { credentials: None, ..good.clone() }, "cluster set archive-credentials"),
+        (with_key(&key.id, "wrongsecret"), "check archive-credentials"),
+        (with_key("GKwrongid", &key.secret), "check archive-credentials"),
+        (ArchiveSettings { url: "s3://other".into(), ..good.clone() }, "bucket does not exist"),
+        (ArchiveSettings { region: "us-east-1".into(), ..good.clone() }, "archive-region"),
+    ] {
+        let put = async { archives.get(&settings).await?.put("a", Bytes::from("a")).await };
+        let error = put.await.unwrap_err();
+        let shown = format!("{error} {error:?} {archives:?}");
+        assert!(shown.contains(advice), "{shown}");
+        assert!([&key.id, &key.secret, "wrongsecret", "GKwrongid"].iter().all(|it| !shown.contains(it)), "{shown}");
+    }
+}
