@@ -1,6 +1,7 @@
 //! A source's titles: those set by request, those embedded in the audio, and the initial title.
 
 use autoradio_icy::response::parse_title;
+use autoradio_machine::Level;
 use autoradio_media::{
     StreamItem,
     icy::{IcyExtractor, Part},
@@ -9,6 +10,7 @@ use autoradio_text::Title;
 use bytes::Bytes;
 
 use super::Pump;
+use crate::Context;
 
 impl Pump {
     /// Extracts an ICY metadata block after every `bytes` bytes of audio. `None` means that the stream has no such
@@ -35,8 +37,9 @@ impl Pump {
     }
 
     pub(super) fn set_title(&mut self, title: &Title) {
+        let title = self.claims.context().readable_title(title);
         self.title = Some(title.clone());
-        self.enqueue([StreamItem::Title(title.clone())]);
+        self.enqueue([StreamItem::Title(title)]);
     }
 
     /// The title to show until this source sends one, if the log's current title belongs to another source.
@@ -45,5 +48,14 @@ impl Pump {
         shows.record_claim(mount, self.epoch, &self.origin);
         let (newest, logged) = self.live.with_log(|log| log.newest().zip(log.title()))?;
         shows.first_title(mount, newest.epoch).filter(|title| title.text() != logged.text())
+    }
+}
+
+impl Context {
+    /// The title in a form that every node can read. Nodes below feature level 6 would show tags to listeners.
+    pub(crate) fn readable_title(&self, title: &Title) -> Title {
+        let plain = title.without_tags();
+        let has_tags = plain != *title;
+        if has_tags && self.raft.read(|machine| machine.require_level(Level::SIXTH)).is_ok() { title.clone() } else { plain }
     }
 }
