@@ -56,6 +56,10 @@ impl Context {
     pub(crate) fn readable_title(&self, title: &Title) -> Title {
         let plain = title.without_tags();
         let has_tags = plain != *title;
-        if has_tags && self.raft.read(|machine| machine.require_level(Level::SIXTH)).is_ok() { title.clone() } else { plain }
+        if has_tags && self.raft.read(|machine| machine.require_level(Level::SIXTH)).is_ok() {
+            title.clone()
+        } else {
+            plain
+        }
     }
 }

@@ -1,0 +1,106 @@
+//! The output of `-o csv`: RFC 4180 in UTF-8, with a header row.
+
+use std::io;
+
+use autoradio_text::sanitize;
+
+use crate::views::{Figures, Play, Plays, SessionLengths, Stats};
+
+/// Writes one row per period or group. There is no row for the total, so that a spreadsheet can sum the columns.
+///
+/// # Errors
+/// The output cannot be written.
+pub fn stats_csv(stats: &Stats, out: impl io::Write) -> io::Result<()> {
+    let length_name = |it: &SessionLengths| match it.until_s {
+        Some(until_s) => format!("sessions_{}_to_{until_s}_s", it.from_s),
+        None => format!("sessions_from_{}_s", it.from_s),
+    };
+    let names = "from until listener_hours average_listeners peak_listeners unique_listeners unique_is_estimate sessions \
+        mean_session_s";
+    let header = [stats.by.name()].into_iter().chain(names.split(' ').map(String::from));
+    let classes = &stats.total.session_lengths;
+    let row = |row: &Figures| {
+        let mut cells = vec![
+            text(row.key.as_ref()),
+            row.from.clone(),
+            row.until.clone(),
+            row.listener_hours.to_string(),
+            row.average_listeners.to_string(),
+            number(row.peak_listeners),
+            number(row.unique_listeners),
+            row.unique_is_estimate.to_string(),
+            row.sessions.to_string(),
+            row.mean_session_s.to_string(),
+        ];
+        cells.extend((0..classes.len()).map(|at| number(row.session_lengths.get(at).map(|it| it.sessions))));
+        cells
+    };
+    write(out, header.chain(classes.iter().map(length_name)).collect(), stats.rows.iter().map(row))
+}
+
+/// Writes one row per play.
+///
+/// # Errors
+/// The output cannot be written.
+pub fn plays_csv(plays: &Plays, out: impl io::Write) -> io::Result<()> {
+    let header = "start length_s text artist title album label isrc dj listeners unique_listeners";
+    let row = |play: &Play| {
+        let tags = [&play.artist, &play.title, &play.album, &play.label, &play.isrc, &play.dj];
+        let mut cells = vec![play.start.clone(), play.length_s.to_string(), text(Some(&play.text))];
+        cells.extend(tags.map(|tag| text(tag.as_ref())));
+        cells.extend([play.listeners, play.unique_listeners].map(number));
+        cells
+    };
+    write(out, header.split(' ').map(String::from).collect(), plays.plays.iter().map(row))
+}
+
+fn write(mut out: impl io::Write, header: Vec<String>, rows: impl Iterator<Item = Vec<String>>) -> io::Result<()> {
+    // The csv crate would hide the kind of an IO error, and the caller must recognize a closed pipe.
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    [header].into_iter().chain(rows).try_for_each(|row| writer.write_record(row))?;
+    out.write_all(&writer.into_inner().map_err(|error| error.into_error())?)?;
+    out.flush()
+}
+
+/// A cell with text from users. An apostrophe keeps a spreadsheet from evaluating the text as a formula.
+fn text(value: Option<&String>) -> String {
+    let line = sanitize::line(value.map_or("", String::as_str));
+    if line.trim_start().starts_with(['=', '+', '-', '@']) { format!("'{line}") } else { line }
+}
+
+fn number(value: Option<u64>) -> String {
+    value.map(|number| number.to_string()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_proto::admin::{PlayInfo, SessionLengthCount, StatsRow};
+
+    use super::*;
+    use crate::{Coverage, Grouping, calendar::tests::berlin};
+
+    #[test]
+    fn titles_stay_text() {
+        let (text, artist, album) = ("=1+1, \"x\"".into(), "@a\nb".into(), "-Ü".into());
+        let play = PlayInfo { length_ms: 1_500, text, artist, album, listeners: Some(3), ..PlayInfo::default() };
+        let (coverage, [mount, from, until]) = (Coverage::of([].into_iter()), <[String; 3]>::default());
+        let mut out = Vec::new();
+        plays_csv(&Plays { coverage, mount, from, until, plays: vec![Play::new(play, &berlin())] }, &mut out).unwrap();
+        let row = "1970-01-01T01:00:00+01:00,1.5,\"'=1+1, \"\"x\"\"\",'@a\u{fffd}b,,'-Ü,,,,3,";
+        assert_eq!(String::from_utf8(out).unwrap().lines().nth(1), Some(row));
+    }
+
+    #[test]
+    fn each_range_of_session_lengths_has_a_column() {
+        let session_lengths =
+            [(0, 4), (60, 1)].map(|(from_s, sessions)| SessionLengthCount { from_s, sessions }).into();
+        let row = StatsRow { key: "DE".into(), listened_ms: 5_400_000, session_lengths, ..StatsRow::default() };
+        let [row, total] = [row.clone(), row].map(|row| Figures::new(row, &berlin()));
+        let (coverage, mut out) = (Coverage::of([].into_iter()), Vec::new());
+        stats_csv(&Stats { coverage, mount: None, by: Grouping::Country, rows: vec![row], total }, &mut out).unwrap();
+        let text = String::from_utf8(out).unwrap();
+        assert!(text.starts_with("country,from,until,listener_hours,"), "{text}");
+        assert!(text.contains(",mean_session_s,sessions_0_to_60_s,sessions_from_60_s\nDE,"), "{text}");
+        assert!(text.ends_with(",1.5,0,,,false,0,0,4,1\n"), "{text}");
+    }
+}

@@ -1,0 +1,143 @@
+//! The commands `stats`, `history` and `report`. Results go to standard output, and notices to standard error.
+
+use std::io::{self, Write};
+
+use autoradio_history_cli::{
+    Calendar, Coverage, Figures, HistoryArgs, HistoryCommand, Play, Plays, Report, ReportArgs, ReportKind, Stats,
+    StatsArgs, TimeError, plays_csv, stats_csv,
+};
+use autoradio_proto::admin::{CalendarRequest, history_client::HistoryClient};
+use tokio::time::Instant;
+use tonic::{Response, Status, Streaming};
+
+use crate::{
+    args::Output,
+    command::{Connection, Outcome, RESPONSE_BYTES_MAX, Session},
+    error::{CliError, Effect},
+    exit::Exit,
+    render, sanitize,
+};
+
+type Client = HistoryClient<Connection>;
+
+impl From<TimeError> for CliError {
+    fn from(error: TimeError) -> Self {
+        Self::Usage(error.to_string())
+    }
+}
+
+impl Session {
+    pub(crate) async fn history(&self, command: &HistoryCommand) -> Result<Outcome, CliError> {
+        match command {
+            HistoryCommand::Stats(args) => self.stats(args).await,
+            HistoryCommand::History(args) => self.plays(args).await,
+            HistoryCommand::Report(args) => self.report(args).await,
+        }
+    }
+
+    /// Connects, and fetches the cluster's time and time zone.
+    pub(crate) async fn calendar(&self, what: &str) -> Result<(Client, Calendar), CliError> {
+        let deadline = Instant::now() + self.timeout;
+        let mut client =
+            HistoryClient::new(self.connect(deadline).await?).max_decoding_message_size(RESPONSE_BYTES_MAX);
+        let reply = self.await_response(what, Effect::Reads, deadline, client.calendar(CalendarRequest {})).await?;
+        Ok((client, Calendar::new(&reply.timezone, reply.now_ms)?))
+    }
+
+    /// Reads a whole stream, and passes each message to `inspect` first. The timeout applies to each message.
+    async fn collect<T>(
+        &self,
+        what: &str,
+        call: impl Future<Output = Result<Response<Streaming<T>>, Status>>,
+        mut inspect: impl FnMut(&mut T) -> io::Result<()>,
+    ) -> Result<Vec<T>, CliError> {
+        let deadline = || Instant::now() + self.timeout;
+        let (mut stream, mut messages) =
+            (self.await_response(what, Effect::Reads, deadline(), call).await?, Vec::new());
+        loop {
+            let next = async { stream.message().await.map(Response::new) };
+            let Some(mut message) = self.await_response(what, Effect::Reads, deadline(), next).await? else {
+                return Ok(messages);
+            };
+            inspect(&mut message).map_err(CliError::Output)?;
+            messages.push(message);
+        }
+    }
+
+    async fn stats(&self, args: &StatsArgs) -> Result<Outcome, CliError> {
+        let (mut client, calendar) = self.calendar("stats").await?;
+        let mut replies = self.collect("stats", client.stats(args.request(&calendar)?), |_| Ok(())).await?;
+        let total = replies.iter_mut().find_map(|reply| reply.total.take());
+        let total = total.ok_or_else(|| CliError::Incomplete { what: "stats".into(), lacks: "the total" })?;
+        let range = [total.from_ms, total.until_ms].map(|time_ms| calendar.local(time_ms));
+        let stats = Stats {
+            coverage: Coverage::of(replies.iter_mut().filter_map(|reply| reply.coverage.take())),
+            mount: args.mount.clone(),
+            by: args.by,
+            rows: replies.into_iter().flat_map(|reply| reply.rows).map(|row| Figures::new(row, &calendar)).collect(),
+            total: Figures::new(total, &calendar),
+        };
+        let text = || render::stats(&stats, &range, self.style);
+        self.show_history(&stats, &stats.coverage, text, || stats_csv(&stats, io::stdout()))
+    }
+
+    async fn plays(&self, args: &HistoryArgs) -> Result<Outcome, CliError> {
+        let what = format!("history {}", args.mount);
+        let (mut client, calendar) = self.calendar(&what).await?;
+        let request = args.request(&calendar)?;
+        let range = [request.from_ms, request.until_ms];
+        let mut replies = self.collect(&what, client.plays(request), |_| Ok(())).await?;
+        let plays = Plays {
+            coverage: Coverage::of(replies.iter_mut().filter_map(|reply| reply.coverage.take())),
+            mount: args.mount.clone(),
+            from: calendar.rfc3339(range[0]),
+            until: calendar.rfc3339(range[1]),
+            plays: replies.into_iter().flat_map(|reply| reply.plays).map(|play| Play::new(play, &calendar)).collect(),
+        };
+        let text = || render::plays(&plays, range, &calendar, self.style);
+        self.show_history(&plays, &plays.coverage, text, || plays_csv(&plays, io::stdout()))
+    }
+
+    fn show_history(
+        &self,
+        result: &impl serde::Serialize,
+        coverage: &Coverage,
+        text: impl FnOnce() -> String,
+        write_csv: impl FnOnce() -> io::Result<()>,
+    ) -> Result<Outcome, CliError> {
+        match self.output {
+            Output::Csv => write_csv().map_err(CliError::Output)?,
+            _ => crate::print(&self.format_outcome(text, || result).text)?,
+        }
+        notify(&render::incomplete_result(coverage))
+    }
+
+    async fn report(&self, args: &ReportArgs) -> Result<Outcome, CliError> {
+        if let Some(option) = args.unused_option() {
+            return Err(CliError::Usage(format!("{option} applies only to the report soundexchange: omit it")));
+        }
+        if self.output == Output::Csv && args.kind == ReportKind::Soundexchange {
+            return Err(CliError::Usage("SoundExchange's layout is not CSV: omit -o csv, or use report plays".into()));
+        }
+        let (mut client, calendar) = self.calendar("report").await?;
+        let request = args.request(&calendar)?;
+        let (month, is_json) = (request.month.clone(), self.output == Output::Json);
+        let replies = self
+            .collect("report", client.report(request), |reply| match is_json {
+                true => Ok(()),
+                false => io::stdout().write_all(&std::mem::take(&mut reply.data)),
+            })
+            .await?;
+        let report = Report::new(month, &replies, &calendar)
+            .ok_or_else(|| CliError::Incomplete { what: "report".into(), lacks: "the end of the file" })?;
+        crate::print(&self.format_outcome(String::new, || &report).text)?;
+        let summary = if is_json { String::new() } else { render::report_summary(&report) };
+        notify(&(summary + &render::incomplete_result(&report.coverage)))
+    }
+}
+
+/// Ends a command whose result is already printed. Notices come last, so that a long result does not hide them.
+fn notify(notices: &str) -> Result<Outcome, CliError> {
+    write!(io::stderr(), "{}", sanitize::lines(notices)).map_err(CliError::Output)?;
+    Ok(Outcome { text: String::new(), exit: Exit::Ok })
+}
