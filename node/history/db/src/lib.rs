@@ -1,9 +1,26 @@
 //! The SQLite store for listener history, with its queries and reports.
+//!
+//! A [`Store`] writes this node's [`Record`]s and applies the [`Batch`]es of other nodes. A [`Reader`] runs queries
+//! and produces batches. Both block on the disk, so the caller runs them on threads of their own.
+//! `docs/architecture/history.md` describes the design.
 
+mod encoding;
 mod error;
+mod queries;
 mod query;
+mod reader;
 mod record;
+mod rules;
+mod store;
+mod tables;
+mod upkeep;
 
 pub use error::{Error, Result};
 pub use query::*;
+pub use reader::{Interrupter, Reader};
 pub use record::*;
+pub use rules::{
+    calendar::{day_range, month_range},
+    text::spreadsheet_text,
+};
+pub use store::{Store, set_aside};

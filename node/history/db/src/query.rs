@@ -2,10 +2,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::record::{Source, Track};
+use crate::{
+    error::{Error, Result},
+    record::{MAX_TIME_MS, Source, Track},
+};
 
 /// The largest number of rows in [`Stats`]. A leap year has 8,784 hours.
 pub const MAX_STATS_ROWS: usize = 10_000;
+/// The longest time range of a query, in days.
+pub const MAX_RANGE_DAYS: i64 = 36_600;
+/// The largest number of different tracks in a SoundExchange report.
+pub const MAX_REPORT_TRACKS: usize = 200_000;
 /// The largest number of source sessions in one result.
 pub const MAX_SOURCE_ROWS: usize = 100_000;
 /// The largest number of entries in [`ReportSummary::incomplete`].
@@ -22,6 +29,21 @@ pub struct Selection {
     pub from_ms: i64,
     /// The end of the range, exclusive.
     pub until_ms: i64,
+}
+
+impl Selection {
+    pub(crate) fn check(&self) -> Result<()> {
+        let problem = if self.from_ms < 0 || self.until_ms > MAX_TIME_MS {
+            "the time range must lie between the years 1970 and 9000"
+        } else if self.until_ms < self.from_ms {
+            "the time range ends before it starts"
+        } else if (self.until_ms - self.from_ms) / 86_400_000 > MAX_RANGE_DAYS {
+            "the time range is longer than 100 years: choose a shorter one"
+        } else {
+            return Ok(());
+        };
+        Err(Error::Invalid(problem.to_owned()))
+    }
 }
 
 /// The grouping of statistics.

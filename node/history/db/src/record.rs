@@ -2,8 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Identifies one run of one node. A node picks a new random id each time it opens its database, so a restored
-/// or replaced file never reuses a sequence number.
+use crate::{encoding, error::Result};
+
+/// Identifies one run of one node. A node picks a new random id at least each time it opens its database, so a
+/// restored or replaced file never reuses a sequence number.
 pub type WriterId = u64;
 
 /// The store cuts longer text at a character boundary.
@@ -28,6 +30,25 @@ pub struct Record {
     pub detail: Detail,
 }
 
+impl Record {
+    /// Returns a copy whose text and times are within the limits, and that does not end before it starts.
+    pub(crate) fn bounded(&self) -> Self {
+        let mut record = self.clone();
+        record.start_ms = self.start_ms.clamp(0, MAX_TIME_MS);
+        record.end_ms = self.end_ms.map(|end| end.clamp(record.start_ms, MAX_TIME_MS));
+        let texts = match &mut record.detail {
+            Detail::Connection(c) => vec![&mut c.player, &mut c.country, &mut c.transport],
+            Detail::Play(t) => vec![&mut t.text, &mut t.title, &mut t.artist, &mut t.album, &mut t.label, &mut t.isrc],
+            Detail::Source(s) => vec![&mut s.dj, &mut s.kind, &mut s.agent],
+        };
+        for text in texts.into_iter().chain([&mut record.mount]) {
+            let end = (0..=MAX_TEXT_BYTES).rev().find(|end| text.is_char_boundary(*end.min(&text.len())));
+            text.truncate(end.unwrap_or(0));
+        }
+        record
+    }
+}
+
 /// The kind of a [`Record`], with the fields of that kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Detail {
@@ -44,9 +65,6 @@ pub enum Detail {
 pub struct Connection {
     /// The keyed hash that identifies the listener on every node.
     pub listener: u64,
-    /// Identifies one player, such as a hash of an HLS session id. Connections of a listener that have the same
-    /// token are one session, however long they overlap.
-    pub token: Option<u64>,
     /// The bytes sent. Only read once the record has ended.
     pub bytes: u64,
     /// The mount's data rate, from which the bytes of an open record are estimated.
@@ -62,6 +80,8 @@ pub struct Connection {
 /// The metadata of a play. Unknown fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Track {
+    /// The text that players showed, usually `Artist - Title`.
+    pub text: String,
     /// The song's title, without the artist if the artist is known.
     pub title: String,
     /// The featured artist.
@@ -81,10 +101,12 @@ pub struct Source {
     pub dj: String,
     /// The kind of source, such as `encoder` or `relay`.
     pub kind: String,
+    /// The encoder's user agent, or the name of the input.
+    pub agent: String,
 }
 
 /// How much of one writer's records a database holds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriterState {
     /// The writer.
     pub writer: WriterId,
@@ -94,6 +116,12 @@ pub struct WriterState {
     pub seq: u64,
     /// The database has everything that the writer wrote up to this time. Zero before the first heartbeat.
     pub heartbeat_ms: i64,
+    /// The time of the writer's first heartbeat.
+    pub started_ms: i64,
+    /// The number of records that the writer had to drop.
+    pub lost: u64,
+    /// Whether the writer stopped in an orderly way.
+    pub ended: bool,
 }
 
 /// One writer's changes in a range of sequence numbers.
@@ -111,6 +139,24 @@ pub struct Batch {
     pub records: Vec<(u64, Record)>,
     /// The writer's last heartbeat. `None` if the sender has further records.
     pub heartbeat_ms: Option<i64>,
+    /// The time of the writer's first heartbeat.
+    pub started_ms: i64,
+    /// The number of records that the writer had to drop.
+    pub lost: u64,
+    /// Whether the writer stopped in an orderly way.
+    pub ended: bool,
+}
+
+impl Batch {
+    /// Encodes the batch for another node, with a format version and a checksum.
+    pub fn encode(&self) -> Result<Vec<u8>> {
+        encoding::encode(self)
+    }
+
+    /// Decodes the output of [`Batch::encode`].
+    pub fn decode(bytes: &[u8]) -> Result<Self> {
+        encoding::decode_received(bytes)
+    }
 }
 
 /// A day whose raw sessions are deleted, so that only its totals remain.

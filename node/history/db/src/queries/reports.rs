@@ -1,0 +1,267 @@
+//! The royalty reports. `docs/architecture/history.md` defines their figures.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::{BufWriter, Write},
+};
+
+use jiff::tz::TimeZone;
+use rusqlite::Connection;
+
+use super::{plays, stats};
+use crate::{
+    error::{Error, Result},
+    query::{
+        Coverage, IncompletePlay, MAX_INCOMPLETE_ROWS, MAX_REPORT_TRACKS, PlayRow, ReportKind, ReportRequest,
+        ReportSummary, Selection,
+    },
+    record::Track,
+    rules::{
+        calendar::{self, HOUR_MS},
+        text::{soundexchange_text, spreadsheet_text},
+        totals::{Dimension, Grouping},
+    },
+};
+
+const SOUNDEXCHANGE_HEADER: [&str; 8] = [
+    "NAME_OF_SERVICE",
+    "TRANSMISSION_CATEGORY",
+    "FEATURED_ARTIST",
+    "SOUND_RECORDING_TITLE",
+    "ISRC",
+    "ALBUM_TITLE",
+    "MARKETING_LABEL",
+    "ACTUAL_TOTAL_PERFORMANCES",
+];
+const PPL_HEADER: [&str; 6] =
+    ["mount", "country", "listener_hours", "percent_of_listener_hours", "average_tracks_per_hour", "performances"];
+const PLAYS_HEADER: [&str; 12] = [
+    "mount",
+    "start",
+    "length_s",
+    "artist",
+    "title",
+    "album",
+    "label",
+    "isrc",
+    "missing",
+    "listeners",
+    "unique_listeners",
+    "listener_hours",
+];
+
+/// Listening time in milliseconds, by country.
+type Countries = BTreeMap<String, u64>;
+
+struct Report<'a> {
+    db: &'a Connection,
+    request: &'a ReportRequest,
+    zone: &'a TimeZone,
+}
+
+pub(crate) fn report(
+    db: &Connection,
+    request: &ReportRequest,
+    zone: &TimeZone,
+    output: &mut dyn Write,
+) -> Result<ReportSummary> {
+    request.selection.check()?;
+    let report = Report { db, request, zone };
+    let summary = match request.kind {
+        ReportKind::SoundExchange => report.soundexchange(output)?,
+        ReportKind::Ppl => report.ppl(output)?,
+        ReportKind::Plays => report.plays(output)?,
+    };
+    Ok(ReportSummary { file_name: report.file_name()?, ..summary })
+}
+
+fn missing_fields(track: &Track, kind: ReportKind) -> Vec<String> {
+    let lacks = |text: &str| text.trim().is_empty();
+    let unidentified = lacks(&track.isrc) && (lacks(&track.album) || lacks(&track.label));
+    let checks = [
+        ("artist", lacks(&track.artist)),
+        ("title", lacks(&track.title)),
+        ("ISRC or album and label", unidentified && kind == ReportKind::SoundExchange),
+    ];
+    checks.into_iter().filter(|(_, missing)| *missing).map(|(field, _)| field.to_owned()).collect()
+}
+
+fn country_label(code: &str) -> String {
+    if code.is_empty() { "unknown".to_owned() } else { spreadsheet_text(code).into_owned() }
+}
+
+fn hours(time_ms: u64) -> f64 {
+    time_ms as f64 / HOUR_MS as f64
+}
+
+impl Report<'_> {
+    fn file_name(&self) -> Result<String> {
+        let ReportRequest { kind, selection, service, category, .. } = self.request;
+        let first = calendar::date_at(selection.from_ms, self.zone)?;
+        let last = calendar::date_at(selection.from_ms.max(selection.until_ms - 1), self.zone)?;
+        Ok(match kind {
+            ReportKind::SoundExchange => {
+                let service: String = service.chars().filter(char::is_ascii_alphanumeric).take(100).collect();
+                let (first, last) = (first.strftime("%d%m%Y"), last.strftime("%d%m%Y"));
+                format!(
+                    "{service}{first}-{last}_{category}.txt",
+                    service = service.to_uppercase(),
+                    category = category.to_ascii_uppercase()
+                )
+            }
+            ReportKind::Ppl => format!("ppl_{first}_{last}.csv"),
+            ReportKind::Plays => format!("plays_{first}_{last}.csv"),
+        })
+    }
+
+    /// Passes each play to `visit`, and lists those that lack required fields.
+    fn each_play(&self, mut visit: impl FnMut(&PlayRow) -> Result<()>) -> Result<ReportSummary> {
+        let mut summary = ReportSummary::default();
+        let mut listed: BTreeMap<(String, Track), usize> = BTreeMap::new();
+        let coverage = plays::each_play(self.db, &self.request.selection, false, |play| {
+            visit(&play)?;
+            summary.plays += 1;
+            let missing = missing_fields(&play.track, self.request.kind);
+            if missing.is_empty() {
+                return Ok(());
+            }
+            summary.incomplete_plays += 1;
+            let key = (play.mount, play.track);
+            if let Some(index) = listed.get(&key) {
+                summary.incomplete[*index].plays += 1;
+            } else if listed.len() < MAX_INCOMPLETE_ROWS {
+                let (mount, track) = key.clone();
+                listed.insert(key, summary.incomplete.len());
+                summary.incomplete.push(IncompletePlay { mount, first_ms: play.start_ms, plays: 1, track, missing });
+            }
+            Ok(())
+        })?;
+        Ok(ReportSummary { coverage, ..summary })
+    }
+
+    fn listening_by_mount(&self, selection: &Selection) -> Result<(BTreeMap<String, Countries>, Coverage)> {
+        let mut mounts: BTreeMap<String, Countries> = BTreeMap::new();
+        let grouping = Grouping { per_mount: true, dimension: Dimension::Country };
+        let coverage = stats::each_period(self.db, selection, (&[grouping], false), self.zone, |period| {
+            for group in period.groups {
+                *mounts.entry(group.mount).or_default().entry(group.value).or_default() += group.totals.listened_ms;
+            }
+        })?;
+        Ok((mounts, coverage))
+    }
+
+    fn soundexchange(&self, output: &mut dyn Write) -> Result<ReportSummary> {
+        let ReportRequest { service, category, country, .. } = self.request;
+        if service.trim().is_empty() {
+            return Err(Error::Invalid("a SoundExchange report needs the name of the service".to_owned()));
+        }
+        if !category.is_ascii_alphabetic() {
+            return Err(Error::Invalid("the transmission category must be a letter, such as A".to_owned()));
+        }
+        let counts = |code: &str| country.as_ref().is_none_or(|only| only.eq_ignore_ascii_case(code));
+        let mut tracks: BTreeMap<String, u64> = BTreeMap::new();
+        let summary = self.each_play(|PlayRow { track, audience, .. }| {
+            let fields = [&track.artist, &track.title, &track.isrc, &track.album, &track.label];
+            let countries = audience.iter().flat_map(|audience| &audience.countries);
+            let performances: u64 = countries.filter(|(code, _)| counts(code)).map(|(_, count)| count).sum();
+            *tracks.entry(fields.map(|text| soundexchange_text(text)).join("|")).or_default() += performances;
+            if tracks.len() > MAX_REPORT_TRACKS {
+                let message = format!("more than {MAX_REPORT_TRACKS} different tracks: report one mount at a time");
+                return Err(Error::Invalid(message));
+            }
+            Ok(())
+        })?;
+        let mut output = BufWriter::new(output);
+        writeln!(output, "{}", SOUNDEXCHANGE_HEADER.map(soundexchange_text).join("|"))?;
+        let (service, category) = (soundexchange_text(service), soundexchange_text(&category.to_string()));
+        for (track, performances) in tracks {
+            writeln!(output, "{service}|{category}|{track}|{performances}")?;
+        }
+        output.flush()?;
+        Ok(summary)
+    }
+
+    fn ppl(&self, output: &mut dyn Write) -> Result<ReportSummary> {
+        let selection = &self.request.selection;
+        // The number of plays and their time on air, by mount.
+        let mut aired: BTreeMap<String, (u64, u64)> = BTreeMap::new();
+        let summary = self.each_play(|play| {
+            let (plays, length_ms) = aired.entry(play.mount.clone()).or_default();
+            *plays += 1;
+            *length_ms += play.end_ms.abs_diff(play.start_ms);
+            Ok(())
+        })?;
+        let (mounts, _) = self.listening_by_mount(selection)?;
+        let mut csv = csv::Writer::from_writer(output);
+        csv.write_record(PPL_HEADER)?;
+        let mut all: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
+        for (mount, countries) in &mounts {
+            let (plays, length_ms) = aired.get(mount).copied().unwrap_or_default();
+            let tracks_per_hour = if length_ms == 0 { 0.0 } else { plays as f64 / hours(length_ms) };
+            let mut own = BTreeMap::new();
+            for (country, listened_ms) in countries {
+                let figures = (hours(*listened_ms), hours(*listened_ms) * tracks_per_hour);
+                own.insert(country.as_str(), figures);
+                let sum = all.entry(country).or_default();
+                *sum = (sum.0 + figures.0, sum.1 + figures.1);
+            }
+            write_ppl_rows(&mut csv, mount, &own)?;
+        }
+        write_ppl_rows(&mut csv, "all", &all)?;
+        csv.flush()?;
+        Ok(summary)
+    }
+
+    fn plays(&self, output: &mut dyn Write) -> Result<ReportSummary> {
+        // The last play may reach beyond the selection, and have listeners from further countries there.
+        let selection = &self.request.selection;
+        let reach = Selection { until_ms: selection.until_ms + plays::MARGIN_MS, ..selection.clone() };
+        let (mounts, _) = self.listening_by_mount(&reach)?;
+        let countries: BTreeSet<String> = mounts.into_values().flat_map(Countries::into_keys).collect();
+        let mut csv = csv::Writer::from_writer(output);
+        let columns = countries.iter().map(|code| format!("listeners_{}", country_label(code)));
+        csv.write_record(PLAYS_HEADER.map(str::to_owned).into_iter().chain(columns))?;
+        let summary = self.each_play(|play| {
+            let track = &play.track;
+            csv.write_field(spreadsheet_text(&play.mount).as_bytes())?;
+            csv.write_field(calendar::local_time(play.start_ms, self.zone)?)?;
+            csv.write_field(format!("{:.1}", (play.end_ms - play.start_ms) as f64 / 1000.0))?;
+            for text in [&track.artist, &track.title, &track.album, &track.label, &track.isrc] {
+                csv.write_field(spreadsheet_text(text).as_bytes())?;
+            }
+            csv.write_field(missing_fields(track, ReportKind::Plays).join(" and "))?;
+            let Some(audience) = &play.audience else {
+                return Ok(csv.write_record(std::iter::repeat_n("", 3 + countries.len()))?);
+            };
+            csv.write_field(audience.listeners.to_string())?;
+            csv.write_field(audience.unique.to_string())?;
+            csv.write_field(format!("{:.4}", hours(audience.listened_ms)))?;
+            let mut counts = audience.countries.iter().filter(|(code, _)| countries.contains(code)).peekable();
+            let mut count_of = |code: &String| counts.next_if(|(own, _)| own == code).map_or(0, |(_, count)| *count);
+            Ok(csv.write_record(countries.iter().map(|code| count_of(code).to_string()))?)
+        })?;
+        csv.flush()?;
+        Ok(summary)
+    }
+}
+
+/// Writes the total of a mount and a row for each country. The values are listener hours and performances.
+fn write_ppl_rows(
+    csv: &mut csv::Writer<&mut dyn Write>,
+    mount: &str,
+    countries: &BTreeMap<&str, (f64, f64)>,
+) -> Result<()> {
+    let total = countries.values().fold((0.0, 0.0), |sum, own| (sum.0 + own.0, sum.1 + own.1));
+    let ratio = |part: f64, whole: f64| if whole > 0.0 { part / whole } else { 0.0 };
+    for (country, (hours, performances)) in [(&"all", &total)].into_iter().chain(countries) {
+        csv.write_record([
+            spreadsheet_text(mount).into_owned(),
+            country_label(country),
+            format!("{hours:.4}"),
+            format!("{:.2}", 100.0 * ratio(*hours, total.0)),
+            format!("{:.2}", ratio(*performances, *hours)),
+            format!("{performances:.0}"),
+        ])?;
+    }
+    Ok(())
+}

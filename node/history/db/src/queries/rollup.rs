@@ -1,0 +1,67 @@
+//! Computes totals from raw connections, and compares them with the totals of other nodes.
+
+use rusqlite::Connection;
+
+use crate::{
+    error::Result,
+    query::Selection,
+    record::{MAX_TIME_MS, SealedDay},
+    rules::{
+        names::Names,
+        sessions::{LOOKAHEAD_MS, LOOKBACK_MS, Merger, Sink},
+        totals::{Dimension, Group, Grouping, Tally},
+    },
+    tables::{
+        days::{self, MAX_DAY_MS, State},
+        scan,
+    },
+};
+
+/// Merges the connections that touch a range, and passes the sessions to `sink`.
+pub(crate) fn merge(db: &Connection, range: &Selection, names: &mut Names, sink: &mut impl Sink) -> Result<()> {
+    let mut merger = Merger::default();
+    scan::connections(db, range, names, |span, _| {
+        merger.push(span, sink);
+        Ok(())
+    })?;
+    merger.finish(sink);
+    Ok(())
+}
+
+/// Returns the groups of each period between consecutive `bounds`.
+pub(crate) fn periods(
+    db: &Connection,
+    bounds: &[i64],
+    groupings: &[Grouping],
+    mount: Option<&str>,
+) -> Result<Vec<Vec<Group>>> {
+    let [from_ms, .., until_ms] = bounds else { return Ok(Vec::new()) };
+    let mount = mount.map(str::to_owned);
+    let range = Selection { mount, from_ms: from_ms - LOOKBACK_MS, until_ms: until_ms + LOOKAHEAD_MS };
+    let (mut names, mut tally) = (Names::default(), Tally::new(bounds, groupings));
+    merge(db, &range, &mut names, &mut tally)?;
+    Ok(tally.finish(&names))
+}
+
+/// Returns the groups of one period, for all mounts.
+pub(crate) fn period(db: &Connection, from_ms: i64, until_ms: i64, groupings: &[Grouping]) -> Result<Vec<Group>> {
+    Ok(periods(db, &[from_ms, until_ms], groupings, None)?.pop().unwrap_or_default())
+}
+
+/// Whether another node's sealed day holds more listening time than this node has for that time.
+pub(crate) fn is_missing(db: &Connection, offered: &SealedDay) -> Result<bool> {
+    let SealedDay { start_ms, end_ms, listened_ms } = *offered;
+    let valid = (0..MAX_TIME_MS).contains(&start_ms) && (start_ms + 1..=start_ms + MAX_DAY_MS).contains(&end_ms);
+    if !valid || listened_ms == 0 || end_ms <= days::expiry(db)?.totals_ms {
+        return Ok(false);
+    }
+    let mut stored = days::stored(db, start_ms, end_ms)?;
+    stored.retain(|day| day.state == State::Sealed || (day.start_ms, day.end_ms) == (start_ms, end_ms));
+    let own_ms = if stored.is_empty() {
+        let overall = Grouping { per_mount: false, dimension: Dimension::All };
+        Group::overall_ms(&period(db, start_ms, end_ms, &[overall])?)
+    } else {
+        stored.iter().map(|day| days::listened_ms(db, day)).sum::<Result<u64>>()?
+    };
+    Ok(listened_ms > own_ms)
+}

@@ -1,0 +1,151 @@
+//! Listener statistics. Whole days come from the daily totals, and everything else from raw connections.
+
+use std::collections::BTreeMap;
+
+use jiff::tz::TimeZone;
+use rusqlite::Connection;
+
+use super::rollup;
+use crate::{
+    error::{Error, Result},
+    query::{By, Coverage, MAX_STATS_ROWS, Selection, Stats, StatsRow},
+    rules::{
+        calendar::{self, DAY_MS, HOUR_MS},
+        totals::{Dimension, Group, Grouping, Totals},
+    },
+    tables::days::{self, Day, State},
+};
+
+/// The totals of an hour or a day, or of the part of it that lies in the selection.
+pub(crate) struct Period {
+    pub label: String,
+    pub from_ms: i64,
+    pub until_ms: i64,
+    pub groups: Vec<Group>,
+}
+
+/// Passes the totals of each day, or of each hour, to `visit` in order of time.
+pub(crate) fn each_period(
+    db: &Connection,
+    selection: &Selection,
+    (groupings, hourly): (&[Grouping], bool),
+    zone: &TimeZone,
+    mut visit: impl FnMut(Period),
+) -> Result<Coverage> {
+    let mount = selection.mount.as_deref();
+    let totals_ms = days::expiry(db)?.totals_ms;
+    let mut expired_before_ms = (selection.from_ms < totals_ms).then_some(totals_ms);
+    for day in days::covering(db, selection.from_ms, selection.until_ms, zone)? {
+        let (from_ms, until_ms) = (day.start_ms.max(selection.from_ms), day.end_ms.min(selection.until_ms));
+        let whole = (from_ms, until_ms) == (day.start_ms, day.end_ms) && !hourly;
+        if day.state == State::Sealed && !whole {
+            expired_before_ms = expired_before_ms.max(Some(day.end_ms));
+            // A sealed day cannot be split. It counts for the range that contains its middle.
+            if hourly || !(from_ms..until_ms).contains(&day.start_ms.midpoint(day.end_ms)) {
+                continue;
+            }
+        }
+        if day.state == State::Sealed || (day.state == State::Cached && whole) {
+            let groups = days::groups(db, &day, groupings, mount)?;
+            visit(Period { label: day.date, from_ms: day.start_ms, until_ms: day.end_ms, groups });
+            continue;
+        }
+        let (labels, bounds) = divide(&day, from_ms, until_ms, hourly.then_some(zone))?;
+        let mut computed = match day.state {
+            State::Expired => Vec::new().into_iter(),
+            _ => rollup::periods(db, &bounds, groupings, mount)?.into_iter(),
+        };
+        for (label, range) in labels.into_iter().zip(bounds.windows(2)) {
+            visit(Period { label, from_ms: range[0], until_ms: range[1], groups: computed.next().unwrap_or_default() });
+        }
+    }
+    Ok(Coverage { expired_before_ms })
+}
+
+/// Returns the labels and bounds of the periods in a part of a day.
+fn divide(day: &Day, from_ms: i64, until_ms: i64, hours_of: Option<&TimeZone>) -> Result<(Vec<String>, Vec<i64>)> {
+    let Some(zone) = hours_of else { return Ok((vec![day.date.clone()], vec![from_ms, until_ms])) };
+    let (mut labels, mut bounds, mut time_ms) = (Vec::new(), vec![from_ms], from_ms);
+    while time_ms < until_ms {
+        let (label, end_ms) = calendar::hour_at(time_ms, zone)?;
+        time_ms = end_ms.min(until_ms);
+        labels.push(label);
+        bounds.push(time_ms);
+    }
+    Ok((labels, bounds))
+}
+
+/// The sum of consecutive periods.
+#[derive(Default)]
+struct Sum {
+    range: Option<(i64, i64)>,
+    totals: Totals,
+}
+
+impl Sum {
+    fn add(&mut self, period: &Period, totals: Option<&Totals>) {
+        if let Some(totals) = totals {
+            self.totals.append(totals, self.range.is_none());
+        }
+        self.range = Some((self.range.map_or(period.from_ms, |range| range.0), period.until_ms));
+    }
+
+    fn into_row(self, key: String) -> StatsRow {
+        let (from_ms, until_ms) = self.range.unwrap_or_default();
+        StatsRow { key, from_ms, until_ms, figures: self.totals.into_figures(until_ms - from_ms) }
+    }
+}
+
+fn check_rows(selection: &Selection, by: By) -> Result<()> {
+    let (row_ms, unit) = match by {
+        By::Hour => (HOUR_MS, "hours"),
+        By::Day => (DAY_MS, "days"),
+        _ => return Ok(()),
+    };
+    if (selection.until_ms - selection.from_ms) / row_ms < MAX_STATS_ROWS as i64 {
+        return Ok(());
+    }
+    Err(Error::Invalid(format!(
+        "the time range has more than {MAX_STATS_ROWS} {unit}: choose a shorter range or group by month"
+    )))
+}
+
+pub(crate) fn stats(db: &Connection, selection: &Selection, by: By, zone: &TimeZone) -> Result<Stats> {
+    selection.check()?;
+    check_rows(selection, by)?;
+    let overall = Grouping { per_mount: selection.mount.is_some(), dimension: Dimension::All };
+    let detail = match by {
+        By::Hour | By::Day | By::Month => None,
+        By::Mount => Some(Grouping { per_mount: true, ..overall }),
+        By::Country => Some(Grouping { dimension: Dimension::Country, ..overall }),
+        By::Player => Some(Grouping { dimension: Dimension::Player, ..overall }),
+    };
+    let groupings: Vec<Grouping> = [overall].into_iter().chain(detail.filter(|detail| *detail != overall)).collect();
+    let is_in = |grouping: Grouping, group: &Group| {
+        group.dimension == grouping.dimension && group.mount.is_empty() != grouping.per_mount
+    };
+    let (mut rows, mut total) = (Vec::new(), Sum::default());
+    let mut current: Option<(String, Sum)> = None;
+    let mut groups: BTreeMap<String, Totals> = BTreeMap::new();
+    let coverage = each_period(db, selection, (&groupings, by == By::Hour), zone, |period| {
+        let all = period.groups.iter().find(|group| is_in(overall, group)).map(|group| &group.totals);
+        if let Some(detail) = detail {
+            for group in period.groups.iter().filter(|group| is_in(detail, group)) {
+                let key = if by == By::Mount { &group.mount } else { &group.value };
+                groups.entry(key.clone()).or_default().append(&group.totals, total.range.is_none());
+            }
+        } else {
+            let month = period.label.rsplit_once('-').filter(|_| by == By::Month);
+            let key = month.map_or(period.label.as_str(), |(month, _)| month);
+            rows.extend(current.take_if(|(old, _)| old != key).map(|(old, sum)| sum.into_row(old)));
+            current.get_or_insert_with(|| (key.to_owned(), Sum::default())).1.add(&period, all);
+        }
+        total.add(&period, all);
+    })?;
+    rows.extend(current.map(|(key, sum)| sum.into_row(key)));
+    if detail.is_some() {
+        rows.extend(groups.into_iter().map(|(key, totals)| Sum { range: total.range, totals }.into_row(key)));
+        rows.sort_by(|a, b| b.figures.listener_hours.total_cmp(&a.figures.listener_hours));
+    }
+    Ok(Stats { rows, total: total.into_row(String::new()).figures, coverage })
+}

@@ -1,0 +1,177 @@
+//! The reading side of the database.
+
+use std::{
+    fs,
+    io::{self, Write},
+    path::Path,
+};
+
+use jiff::tz::TimeZone;
+use rusqlite::{Connection, InterruptHandle};
+
+use crate::{
+    encoding,
+    error::{Error, Result},
+    queries::{export, plays, reports, rollup, stats},
+    query::{By, Coverage, PlayRow, ReportRequest, ReportSummary, Selection, SourceRow, Stats},
+    record::{Batch, MAX_BATCH_RECORDS, MAX_TIME_MS, SealedDay, WriterId, WriterState},
+    rules::totals::Grouping,
+    tables::{
+        days::{self, State},
+        records::{self, Kind},
+        scan, schema, writers,
+    },
+};
+
+/// A batch ends with the record that reaches this size.
+const MAX_BATCH_BYTES: usize = 1 << 20;
+
+/// A read-only connection to a history database. Each method reads one snapshot, and never blocks the writer.
+pub struct Reader {
+    db: Connection,
+}
+
+/// Cancels a [`Reader`]'s running query from another thread.
+pub struct Interrupter(InterruptHandle);
+
+impl Interrupter {
+    /// Makes the running SQL statement fail with [`Error::Interrupted`]. It has no effect between statements.
+    pub fn interrupt(&self) {
+        self.0.interrupt();
+    }
+}
+
+impl Reader {
+    /// Opens a database that a [`Store`](crate::Store) has created.
+    pub fn open(path: impl AsRef<Path>) -> Result<Self> {
+        Ok(Self { db: schema::open_read_only(path.as_ref())? })
+    }
+
+    /// Returns a handle that cancels this reader's queries.
+    pub fn interrupter(&self) -> Interrupter {
+        Interrupter(self.db.get_interrupt_handle())
+    }
+
+    fn snapshot<T>(&self, read: impl FnOnce(&Connection) -> Result<T>) -> Result<T> {
+        let transaction = self.db.unchecked_transaction()?;
+        read(&transaction)
+    }
+
+    /// Lists the writers whose records the database holds.
+    pub fn writers(&self) -> Result<Vec<WriterState>> {
+        writers::all(&self.db)
+    }
+
+    /// Returns a writer's next records after a sequence number, or `None` if the database does not have the writer's
+    /// records up to that number.
+    pub fn batch(&self, writer: WriterId, after: u64, max_records: usize) -> Result<Option<Batch>> {
+        self.snapshot(|db| {
+            let Some(state) = writers::get(db, writer)?.filter(|state| state.seq >= after) else { return Ok(None) };
+            let (mut records, mut bytes) = (Vec::new(), 0);
+            let complete = records::after(db, writer, after, |seq, record| {
+                let fits = records.len() < max_records.clamp(1, MAX_BATCH_RECORDS) && bytes < MAX_BATCH_BYTES;
+                if fits {
+                    bytes += encoding::encode(&record)?.len();
+                    records.push((seq, record));
+                }
+                Ok(fits)
+            })?;
+            Ok(Some(Batch {
+                writer,
+                node: state.node,
+                after,
+                through: records.last().filter(|_| !complete).map_or(state.seq, |(seq, _)| *seq),
+                records,
+                heartbeat_ms: complete.then_some(state.heartbeat_ms),
+                started_ms: state.started_ms,
+                lost: state.lost,
+                ended: complete && state.ended,
+            }))
+        })
+    }
+
+    /// Lists the days of which only totals remain.
+    pub fn sealed_days(&self) -> Result<Vec<SealedDay>> {
+        days::sealed(&self.db)
+    }
+
+    /// Returns those of another node's sealed days that are more complete than this node's data.
+    pub fn missing_days(&self, offered: &[SealedDay]) -> Result<Vec<SealedDay>> {
+        self.snapshot(|db| {
+            let checked = offered.iter().map(|day| Ok(rollup::is_missing(db, day)?.then_some(*day)));
+            checked.filter_map(Result::transpose).collect()
+        })
+    }
+
+    /// Encodes the totals of the sealed day that starts at `start_ms`, for [`Store::import_day`](crate::Store::import_day).
+    pub fn export_day(&self, start_ms: i64) -> Result<Option<Vec<u8>>> {
+        self.snapshot(|db| {
+            let time_ms = start_ms.clamp(0, MAX_TIME_MS);
+            let day = days::stored(db, time_ms, time_ms + 1)?.pop();
+            let day = day.filter(|day| day.start_ms == start_ms && day.state == State::Sealed);
+            day.map(|day| encoding::encode(&(&day, days::groups(db, &day, &Grouping::all(), None)?))).transpose()
+        })
+    }
+
+    /// Computes listener statistics. Averages include all of the range, so it should not end in the future.
+    pub fn stats(&self, selection: &Selection, by: By, zone: &TimeZone) -> Result<Stats> {
+        self.snapshot(|db| stats::stats(db, selection, by, zone))
+    }
+
+    /// Passes each play that touches the selection to `visit`, oldest first, with the audience of the whole play.
+    pub fn plays(&self, selection: &Selection, mut visit: impl FnMut(PlayRow) -> io::Result<()>) -> Result<Coverage> {
+        self.snapshot(|db| plays::each_play(db, selection, true, |play| Ok(visit(play)?)))
+    }
+
+    /// Returns the source sessions that touch the selection, oldest first.
+    pub fn sources(&self, selection: &Selection) -> Result<Vec<SourceRow>> {
+        self.snapshot(|db| plays::sources(db, selection))
+    }
+
+    /// Writes a royalty report.
+    pub fn report(&self, request: &ReportRequest, zone: &TimeZone, output: &mut dyn Write) -> Result<ReportSummary> {
+        self.snapshot(|db| reports::report(db, request, zone, output))
+    }
+
+    /// Writes the listener sessions of a range as CSV, cut at its bounds, and returns their number.
+    pub fn export_sessions(&self, from_ms: i64, until_ms: i64, output: &mut dyn Write) -> Result<u64> {
+        self.snapshot(|db| export::sessions(db, from_ms, until_ms, output))
+    }
+
+    /// Returns the first time that has listeners and whose raw sessions have not expired.
+    pub fn first_ms(&self) -> Result<Option<i64>> {
+        self.snapshot(|db| scan::first_ms(db, Kind::Connection, days::raw_from_ms(db)?))
+    }
+
+    /// Returns the size of the database, without its write-ahead log.
+    pub fn size_bytes(&self) -> Result<u64> {
+        Ok(schema::size(&self.db)?.0)
+    }
+
+    /// Reads the whole file, and verifies its structure, its indexes and all checksums.
+    pub fn check(&self) -> Result<()> {
+        // Cached pages would hide damage on the disk.
+        self.db.execute_batch("PRAGMA shrink_memory")?;
+        self.snapshot(|db| {
+            let verdict: String = db.query_row("PRAGMA integrity_check(1)", [], |row| row.get(0))?;
+            if verdict != "ok" {
+                return Err(Error::Damaged(verdict.replace('\n', " ")));
+            }
+            records::check(db)?;
+            days::check(db)
+        })
+    }
+
+    /// Writes a consistent copy of the database to a new file, while the store keeps writing.
+    pub fn backup(&self, destination: &Path) -> Result<()> {
+        let invalid = || Error::Invalid(format!("the backup path {} is not valid UTF-8", destination.display()));
+        let absolute = std::path::absolute(destination)?;
+        let name = absolute.to_str().ok_or_else(invalid)?;
+        let file = fs::File::create_new(destination)?;
+        if let Err(error) = self.db.execute("VACUUM INTO ?", [name]) {
+            fs::remove_file(destination)?;
+            return Err(error.into());
+        }
+        Ok(file.sync_all()?)
+    }
+}

@@ -1,0 +1,67 @@
+//! Counts the listeners of each play.
+
+use std::collections::BTreeMap;
+
+use super::{
+    names::{Name, Names},
+    sessions::{Segment, Sink},
+};
+use crate::query::Audience;
+
+struct Slot {
+    index: usize,
+    start_ms: i64,
+    end_ms: i64,
+    /// The latest end of this play and all earlier ones. Plays overlap if a partitioned cluster had two origins.
+    reach_ms: i64,
+    audience: Audience,
+    countries: BTreeMap<Name, u64>,
+}
+
+#[derive(Default)]
+pub(crate) struct Audiences {
+    mounts: BTreeMap<Name, Vec<Slot>>,
+    /// The latest end of each listener's segments on each mount.
+    listened_until: BTreeMap<(Name, u64), i64>,
+}
+
+impl Audiences {
+    /// Adds a play under the caller's index. Plays must arrive in order of start time.
+    pub(crate) fn add_play(&mut self, index: usize, mount: Name, start_ms: i64, end_ms: i64) {
+        let slots = self.mounts.entry(mount).or_default();
+        let reach_ms = slots.last().map_or(end_ms, |last| last.reach_ms.max(end_ms));
+        let (audience, countries) = Default::default();
+        slots.push(Slot { index, start_ms, end_ms, reach_ms, audience, countries });
+    }
+
+    pub(crate) fn finish(self, names: &Names) -> impl Iterator<Item = (usize, Audience)> {
+        self.mounts.into_values().flatten().map(|slot| {
+            let mut countries: Vec<_> =
+                slot.countries.into_iter().map(|(name, count)| (names.text(name).to_owned(), count)).collect();
+            countries.sort();
+            (slot.index, Audience { countries, ..slot.audience })
+        })
+    }
+}
+
+impl Sink for Audiences {
+    fn segment(&mut self, segment: &Segment) {
+        let span = &segment.span;
+        let Some(slots) = self.mounts.get_mut(&span.mount) else { return };
+        let until_ms = self.listened_until.entry((span.mount, span.listener)).or_insert(i64::MIN);
+        let first = slots.partition_point(|slot| slot.reach_ms <= segment.start_ms);
+        for slot in slots[first..].iter_mut().take_while(|slot| slot.start_ms < span.end_ms) {
+            let listened_ms = segment.within_ms(slot.start_ms, slot.end_ms);
+            if listened_ms == 0 {
+                continue;
+            }
+            slot.audience.listened_ms += listened_ms;
+            slot.audience.unique += u64::from(*until_ms <= slot.start_ms);
+            if segment.is_first_after(slot.start_ms) {
+                slot.audience.listeners += 1;
+                *slot.countries.entry(span.country).or_default() += 1;
+            }
+        }
+        *until_ms = span.end_ms.max(*until_ms);
+    }
+}

@@ -1,0 +1,10 @@
+//! Merging and counting, without IO.
+
+pub(crate) mod audience;
+pub(crate) mod calendar;
+pub(crate) mod names;
+pub(crate) mod sessions;
+pub(crate) mod text;
+pub(crate) mod timeline;
+pub(crate) mod totals;
+pub(crate) mod uniques;

@@ -1,0 +1,155 @@
+//! Merges listener connections into sessions.
+//!
+//! The merger reads connections in order of start time, so its result does not depend on the order in which they were
+//! stored. It only holds the sessions that a later connection can still continue.
+
+use std::{cmp::Reverse, collections::BTreeMap, collections::BinaryHeap};
+
+use super::{
+    calendar::{HOUR_MS, MINUTE_MS},
+    names::Name,
+};
+use crate::record::WriterId;
+
+/// The longest pause within a session. Triton Digital uses the same value.
+const MAX_PAUSE_MS: i64 = 3 * MINUTE_MS;
+/// The longest overlap of a session's connections on two nodes. It allows for clock skew and for HLS segments.
+const MAX_OVERLAP_MS: i64 = 10_000;
+/// The longest overlap on one node, where a player may reconnect just before it closes the old connection.
+const MAX_LOCAL_OVERLAP_MS: i64 = 2000;
+/// A scan starts this long before a period, to find the sessions that continue into it.
+pub(crate) const LOOKBACK_MS: i64 = HOUR_MS;
+/// A scan ends this long after a period, to find the length class of each session that started in it.
+pub(crate) const LOOKAHEAD_MS: i64 = 4 * HOUR_MS + 5 * MINUTE_MS;
+
+/// A connection, with the writer's heartbeat as its end if it is open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Span {
+    pub start_ms: i64,
+    pub end_ms: i64,
+    pub writer: WriterId,
+    pub mount: Name,
+    pub listener: u64,
+    pub bytes: u64,
+    pub player: Name,
+    pub country: Name,
+    pub transport: Name,
+}
+
+/// The part of a connection that does not overlap the previous connection of its session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Segment {
+    pub start_ms: i64,
+    pub session: u64,
+    /// The end of the session's previous segment.
+    pub previous_end_ms: Option<i64>,
+    pub span: Span,
+}
+
+impl Segment {
+    /// The listening time within a range.
+    pub(crate) fn within_ms(&self, from_ms: i64, until_ms: i64) -> u64 {
+        (self.span.end_ms.min(until_ms) - self.start_ms.max(from_ms)).max(0) as u64
+    }
+
+    /// Whether no earlier segment of the session reaches into the time after `from_ms`.
+    pub(crate) fn is_first_after(&self, from_ms: i64) -> bool {
+        self.previous_end_ms.is_none_or(|end_ms| end_ms <= from_ms)
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Session {
+    /// Unique within one scan.
+    pub id: u64,
+    pub first: Span,
+    pub last: Span,
+}
+
+/// Receives the output of a [`Merger`].
+pub(crate) trait Sink {
+    /// Segments arrive in order of start time.
+    fn segment(&mut self, segment: &Segment);
+    /// A session arrives after all of its segments.
+    fn session(&mut self, _session: &Session) {}
+}
+
+/// Mount, listener, end time and session id.
+type Key = (Name, u64, i64, u64);
+
+#[derive(Default)]
+pub(crate) struct Merger {
+    live: BTreeMap<Key, Session>,
+    /// Segments wait here if an overlap moved their start past the current connection's.
+    pending: BinaryHeap<Reverse<Segment>>,
+    sessions: u64,
+    swept_ms: i64,
+}
+
+impl Merger {
+    pub(crate) fn push(&mut self, span: Span, sink: &mut impl Sink) {
+        if span.end_ms <= span.start_ms {
+            return;
+        }
+        self.flush(span.start_ms, sink);
+        if span.start_ms - self.swept_ms > MAX_PAUSE_MS {
+            self.sweep(span.start_ms, sink);
+        }
+        let previous = self.predecessor(&span).and_then(|key| self.live.remove(&key));
+        self.sessions += u64::from(previous.is_none());
+        let session = previous.map_or(Session { id: self.sessions, first: span, last: span }, |previous| Session {
+            last: span,
+            ..previous
+        });
+        let previous_end_ms = previous.map(|previous| previous.last.end_ms);
+        let start_ms = previous_end_ms.map_or(span.start_ms, |end_ms| end_ms.max(span.start_ms));
+        let segment = Segment { start_ms, session: session.id, previous_end_ms, span };
+        if start_ms == span.start_ms {
+            sink.segment(&segment);
+        } else {
+            self.pending.push(Reverse(segment));
+        }
+        self.live.insert((span.mount, span.listener, span.end_ms, session.id), session);
+    }
+
+    pub(crate) fn finish(mut self, sink: &mut impl Sink) {
+        self.flush(i64::MAX, sink);
+        self.sweep(i64::MAX, sink);
+    }
+
+    /// Finds the session whose end is closest to the start of the connection, among those that it may continue.
+    fn predecessor(&self, span: &Span) -> Option<Key> {
+        let at = |offset_ms: i64| (span.mount, span.listener, span.start_ms + offset_ms, 0);
+        let paused = self.live.range(at(-MAX_PAUSE_MS)..at(1)).next_back();
+        let overlapping =
+            self.live.range(at(1)..at(MAX_OVERLAP_MS + 1)).find(|(_, session)| is_handover(&session.last, span));
+        let closest = paused.into_iter().chain(overlapping).min_by_key(|(key, _)| key.2.abs_diff(span.start_ms));
+        closest.map(|(key, _)| *key)
+    }
+
+    fn flush(&mut self, now_ms: i64, sink: &mut impl Sink) {
+        while let Some(Reverse(segment)) = self.pending.peek().filter(|next| next.0.start_ms <= now_ms) {
+            sink.segment(segment);
+            self.pending.pop();
+        }
+    }
+
+    fn sweep(&mut self, now_ms: i64, sink: &mut impl Sink) {
+        self.swept_ms = now_ms;
+        self.live.retain(|_, session| {
+            let live = session.last.end_ms + MAX_PAUSE_MS >= now_ms;
+            if !live {
+                sink.session(session);
+            }
+            live
+        });
+    }
+}
+
+/// Whether two overlapping connections belong to one player. Connections that overlap for most of their length are
+/// parallel players, however short they are.
+fn is_handover(old: &Span, new: &Span) -> bool {
+    let overlap_ms = old.end_ms - new.start_ms;
+    let limit_ms = if old.writer == new.writer { MAX_LOCAL_OVERLAP_MS } else { MAX_OVERLAP_MS };
+    overlap_ms <= limit_ms && 2 * overlap_ms <= (old.end_ms - old.start_ms).min(new.end_ms - new.start_ms)
+}

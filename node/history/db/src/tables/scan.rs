@@ -1,0 +1,131 @@
+//! Streams the records that touch a time range, in order of start time.
+
+use std::sync::LazyLock;
+
+use rusqlite::{Connection, OptionalExtension, Row, params};
+
+use super::records::{self, CLASS_BOUNDS_MS, Kind};
+use crate::{
+    error::{Error, Result},
+    query::Selection,
+    record::{MAX_TIME_MS, Source, Track},
+    rules::{
+        names::Names,
+        sessions::Span,
+        timeline::{Entry, Subject},
+    },
+};
+
+/// The first column after those that all kinds share.
+const OWN: usize = 6;
+
+/// One statement per kind. SQLite merges the sorted index ranges of the length classes, so it needs no sorting.
+static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| {
+    let own = [
+        "listener, bytes, bytes_per_second, player, country, transport",
+        "text, title, artist, album, label, isrc",
+        "dj, source_kind, agent",
+    ];
+    own.map(|columns| {
+        let heartbeat = "max(start_ms, (SELECT heartbeat_ms FROM writers WHERE writers.id = records.writer))";
+        let open = (heartbeat, MAX_TIME_MS);
+        let classes = [open].into_iter().chain(CLASS_BOUNDS_MS.map(|bound| ("end_ms", bound)));
+        let selects: Vec<String> = classes
+            .enumerate()
+            .map(|(class, (end, longest_ms))| {
+                format!(
+                    "SELECT start_ms, writer, id, {end}, length_class = 0, mount, {columns}
+                     FROM records INDEXED BY records_by_time
+                     WHERE kind = ?1 AND length_class = {class} AND start_ms >= ?2 - {longest_ms} AND start_ms < ?3
+                     AND {end} > ?2 AND (?4 IS NULL OR mount = ?4)"
+                )
+            })
+            .collect();
+        selects.join(" UNION ALL ") + " ORDER BY 1, 2, 3"
+    })
+});
+
+fn each(db: &Connection, kind: Kind, range: &Selection, mut visit: impl FnMut(&Row<'_>) -> Result<()>) -> Result<()> {
+    let mut select = db.prepare_cached(&STATEMENTS[kind as usize])?;
+    let mut rows = select.query(params![kind as i64, range.from_ms, range.until_ms, range.mount])?;
+    while let Some(row) = rows.next()? {
+        visit(row)?;
+    }
+    Ok(())
+}
+
+fn time(row: &Row<'_>, column: usize) -> Result<i64> {
+    let time_ms = row.get(column)?;
+    if !(0..=MAX_TIME_MS).contains(&time_ms) {
+        return Err(Error::Damaged(format!("a record has the invalid time {time_ms}")));
+    }
+    Ok(time_ms)
+}
+
+/// The first time from `from_ms` on that a record of this kind covers.
+pub(crate) fn first_ms(db: &Connection, kind: Kind, from_ms: i64) -> Result<Option<i64>> {
+    let mut select = db.prepare_cached(&STATEMENTS[kind as usize])?;
+    let start_ms = select.query_row(params![kind as i64, from_ms, MAX_TIME_MS, None::<&str>], |row| row.get(0));
+    Ok(start_ms.optional()?.map(|start_ms: i64| start_ms.max(from_ms)))
+}
+
+pub(crate) fn connections(
+    db: &Connection,
+    range: &Selection,
+    names: &mut Names,
+    mut visit: impl FnMut(Span, &Names) -> Result<()>,
+) -> Result<()> {
+    each(db, Kind::Connection, range, |row| {
+        let unsigned = |column: usize| row.get::<_, i64>(column).map(|number| number as u64);
+        let mut name = |column: usize| Ok::<_, Error>(names.intern(row.get_ref(column)?.as_str()?));
+        let (start_ms, end_ms) = (time(row, 0)?, time(row, 3)?);
+        let bytes = if row.get(4)? {
+            unsigned(OWN + 2)?.saturating_mul(end_ms.abs_diff(start_ms)) / 1000
+        } else {
+            unsigned(OWN + 1)?
+        };
+        let span = Span {
+            start_ms,
+            end_ms,
+            writer: unsigned(1)?,
+            mount: name(5)?,
+            listener: unsigned(OWN)?,
+            bytes,
+            player: name(OWN + 3)?,
+            country: name(OWN + 4)?,
+            transport: name(OWN + 5)?,
+        };
+        visit(span, names)
+    })
+}
+
+/// A play or a source, as read from the table.
+pub(crate) trait Stored: Subject + Sized {
+    const KIND: Kind;
+    fn read(row: &Row<'_>) -> Result<Self>;
+}
+
+impl Stored for Track {
+    const KIND: Kind = Kind::Play;
+    fn read(row: &Row<'_>) -> Result<Self> {
+        records::track(row, OWN)
+    }
+}
+
+impl Stored for Source {
+    const KIND: Kind = Kind::Source;
+    fn read(row: &Row<'_>) -> Result<Self> {
+        records::source(row, OWN)
+    }
+}
+
+pub(crate) fn parts<T: Stored>(
+    db: &Connection,
+    range: &Selection,
+    mut visit: impl FnMut(Entry<T>) -> Result<()>,
+) -> Result<()> {
+    each(db, T::KIND, range, |row| {
+        let (start_ms, end_ms) = (time(row, 0)?, time(row, 3)?);
+        visit(Entry { start_ms, end_ms, open: row.get(4)?, mount: row.get(5)?, subject: T::read(row)? })
+    })
+}
