@@ -5,10 +5,13 @@ use std::{
     net::IpAddr,
 };
 
+use autoradio_machine::dns;
+
 use super::Finding;
 use crate::{
     ClusterView,
-    host::{nameservers, node_host},
+    host::nameservers,
+    zone::{self, addresses},
 };
 
 const TOPIC: &str = "delegation";
@@ -38,8 +41,7 @@ pub(super) fn check(view: &ClusterView, found: Option<&Result<Delegation, String
         }
     };
     let mut findings = check_records(view, found);
-    let is_ours = |ip: &&IpAddr| view.catalog.members.values().any(|member| member.public.ips.contains(ip));
-    let foreign = comma_separated(found.resolved.iter().filter(|ip| !is_ours(ip)));
+    let foreign = comma_separated(found.resolved.iter().filter(|ip| !is_node_address(view, ip)));
     if !foreign.is_empty() {
         let fix =
             format!("Remove the address records of {domain} from {}, and wait for their TTL to expire.", found.parent);
@@ -58,53 +60,142 @@ pub(super) fn check(view: &ClusterView, found: Option<&Result<Delegation, String
     findings
 }
 
-/// Finds missing or wrong NS and glue records.
-fn check_records(view: &ClusterView, Delegation { parent, servers, .. }: &Delegation) -> Vec<Finding> {
-    let (domain, wanted) = (&view.settings.domain, nameservers(view));
-    let mut findings = Vec::new();
+/// Finds missing or wrong NS, glue and address records.
+fn check_records(view: &ClusterView, found: &Delegation) -> Vec<Finding> {
+    let (domain, wanted, Delegation { parent, servers, .. }) = (&view.settings.domain, nameservers(view), found);
+    let (unlisted, listed): (Vec<_>, Vec<_>) = servers.keys().partition(|host| !wanted.contains(host));
     let missing: Vec<_> = wanted.iter().filter(|host| !servers.contains_key(*host)).collect();
-    if !missing.is_empty() {
-        let lines = missing.iter().map(|host| format!("\n{domain}. 3600 IN NS {host}.{}", glue(view, host)));
-        let fix = format!("Add these records to the zone {parent}:{}", lines.collect::<String>());
-        let text = format!("{parent} does not delegate {domain} to {}.", comma_separated(&missing));
-        // Report only a note if at least two name servers are delegated, because DNS then survives the loss of one
-        // server.
-        let finding = if wanted.len() - missing.len() >= 2 { Finding::note } else { Finding::problem };
-        findings.push(finding(TOPIC, text, fix));
+    let mut findings = Vec::new();
+    // A parent zone that names the nodes differently, such as ns1 and ns2, needs no change.
+    let reaches_nodes = |host: &&String| {
+        let glue = &servers[*host];
+        !glue.is_empty() && glue.iter().all(|ip| is_node_address(view, ip))
+    };
+    if !unlisted.is_empty() && unlisted.iter().all(reaches_nodes) {
+        let text = format!(
+            "{parent} delegates to {}, which the cluster does not list among its name servers.",
+            comma_separated(&unlisted)
+        );
+        let commands: String = unlisted.iter().map(|host| add_commands(view, host, &servers[*host])).collect();
+        let all = servers.keys().map(String::as_str).collect::<Vec<_>>().join(",");
+        let fix = format!("Use the same names in the cluster:{commands}\nradioctl cluster set nameservers {all}");
+        findings.push(Finding::problem(TOPIC, text, fix));
+    } else {
+        findings.extend(missing_servers(view, parent, &missing, listed.len()));
+        findings.extend(unlisted.iter().map(|host| unlisted_server(view, parent, host)));
     }
-    for (host, given) in servers {
-        let own = addresses(view, host);
-        if !wanted.contains(host) {
-            let text = format!("{parent} delegates to {host}, which is not one of the cluster's name servers.");
-            let fix =
-                "Remove that NS record, or add the server to the cluster: radioctl cluster set nameservers NAME,NAME.";
+    findings.extend(listed.iter().filter_map(|host| check_server(view, parent, host, &servers[*host])));
+    for host in wanted.iter().filter(|host| dns::relative(host, domain).is_some()) {
+        let foreign = comma_separated(addresses(view, host).iter().filter(|ip| !is_node_address(view, ip)));
+        if !foreign.is_empty() {
+            let text = format!("The name server {host} has the address {foreign}, which is not the address of any node.");
+            let fix = "Only nodes can serve the zone. Correct the address with radioctl dns add and radioctl dns delete.";
             findings.push(Finding::problem(TOPIC, text, fix));
-        } else if !own.is_empty() && (given.is_empty() || !given.is_subset(&own)) {
-            let given = if given.is_empty() { "missing".to_owned() } else { comma_separated(given) };
-            let fix = format!("Replace its glue records in the zone {parent} with:{}", glue(view, host));
-            findings.push(Finding::problem(
-                TOPIC,
-                format!("The glue record of {host} is {given}; it must list the name server's own addresses."),
-                fix,
-            ));
         }
     }
     findings
 }
 
-/// The addresses of the node with this host name. Empty for a name outside the cluster's domain, because such a name
-/// needs no glue records.
-fn addresses(view: &ClusterView, host: &str) -> BTreeSet<IpAddr> {
-    let members = view.catalog.members.values();
-    let named = members.filter(|member| node_host(member, &view.settings.domain).as_deref() == Some(host));
-    named.flat_map(|member| member.public.ips.clone()).collect()
+fn missing_servers(view: &ClusterView, parent: &str, missing: &[&String], delegated: usize) -> Option<Finding> {
+    let domain = &view.settings.domain;
+    let lines = missing.iter().map(|host| format!("\n{domain}. 3600 IN NS {host}.{}", glue(view, host)));
+    let fix = format!("Add these records to the zone {parent}:{}", lines.collect::<String>());
+    let text = format!("{parent} does not delegate {domain} to {}.", comma_separated(missing));
+    // Report only a note if at least two name servers are delegated, because DNS then survives the loss of one server.
+    let finding = if delegated >= 2 { Finding::note } else { Finding::problem };
+    (!missing.is_empty()).then(|| finding(TOPIC, text, fix))
+}
+
+fn unlisted_server(view: &ClusterView, parent: &str, host: &str) -> Finding {
+    let text = format!("{parent} delegates to {host}, which is not one of the cluster's name servers.");
+    let address = if zone::lacks_address(view, host) {
+        format!("give it that node's address (radioctl dns add {host} A ADDRESS) and ")
+    } else {
+        String::new()
+    };
+    let fix = format!(
+        "Remove that NS record. If the name stands for a node, {address}list it with the other name servers: radioctl \
+         cluster set nameservers NAME,NAME."
+    );
+    Finding::problem(TOPIC, text, fix)
+}
+
+/// Checks a name server that both zones list. `given` is its glue in the parent zone.
+fn check_server(view: &ClusterView, parent: &str, host: &str, given: &BTreeSet<IpAddr>) -> Option<Finding> {
+    if zone::lacks_address(view, host) {
+        let text = format!(
+            "{parent} delegates to {host}, but the cluster has no address for that name. Resolvers such as BIND then \
+             fail to resolve the domain."
+        );
+        let usable = given.iter().copied().filter(|ip| is_node_address(view, ip)).collect();
+        let commands = Some(add_commands(view, host, &usable)).filter(|commands| !commands.is_empty());
+        let commands = commands.unwrap_or_else(|| format!("\nradioctl dns add {host} A ADDRESS"));
+        return Some(Finding::problem(TOPIC, text, format!("Give the name a node's address:{commands}")));
+    }
+    let own = addresses(view, host);
+    if own.is_empty() || (!given.is_empty() && given.is_subset(&own)) {
+        return None;
+    }
+    let given = if given.is_empty() { "missing".to_owned() } else { comma_separated(given) };
+    let text = format!("The glue record of {host} is {given}; it must list the name server's own addresses.");
+    Some(Finding::problem(TOPIC, text, format!("Replace its glue records in the zone {parent} with:{}", glue(view, host))))
+}
+
+/// The commands that give a name server inside the zone these addresses, each on a new line.
+fn add_commands(view: &ClusterView, host: &str, ips: &BTreeSet<IpAddr>) -> String {
+    let command = |ip: &IpAddr| format!("\nradioctl dns add {host} {} {ip}", record_type(ip));
+    if zone::lacks_address(view, host) { ips.iter().map(command).collect() } else { String::new() }
+}
+
+fn is_node_address(view: &ClusterView, ip: &IpAddr) -> bool {
+    view.catalog.members.values().any(|member| member.public.ips.contains(ip))
+}
+
+fn record_type(ip: &IpAddr) -> &'static str {
+    if ip.is_ipv4() { "A" } else { "AAAA" }
 }
 
 fn glue(view: &ClusterView, host: &str) -> String {
-    let line = |ip: &IpAddr| format!("\n{host}. 3600 IN {} {ip}", if ip.is_ipv4() { "A" } else { "AAAA" });
+    let line = |ip: &IpAddr| format!("\n{host}. 3600 IN {} {ip}", record_type(ip));
     addresses(view, host).iter().map(line).collect()
 }
 
 fn comma_separated(all: impl IntoIterator<Item = impl ToString>) -> String {
     all.into_iter().map(|one| one.to_string()).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::{doctor::Severity, example::Example};
+
+    #[test]
+    fn advice_for_ns1_and_ns2_leads_to_a_working_delegation() {
+        let mut view = Example::nodes(3).view;
+        Arc::make_mut(&mut view.settings).domain = "radio.test".into();
+        let ip = |n: u8| IpAddr::from([192, 0, 2, n]);
+        let servers = [1, 2].map(|n| (format!("ns{n}.radio.test"), [ip(n)].into())).into();
+        let found = Ok(Delegation { parent: "test".into(), servers, resolved: [ip(1)].into() });
+        let fixes = |view: &ClusterView| -> Vec<String> {
+            check(view, Some(&found)).into_iter().filter(|it| it.severity != Severity::Ok).map(|it| it.fix).collect()
+        };
+        let add = |view: &mut ClusterView, name: &str, last: u8| {
+            let record = dns::Record { ttl_s: 60, data: dns::Data::A([192, 0, 2, last].into()) };
+            view.catalog.dns_records.insert(name.into(), [record].into());
+        };
+        assert_eq!(
+            fixes(&view),
+            ["Use the same names in the cluster:\nradioctl dns add ns1.radio.test A 192.0.2.1\nradioctl dns add \
+              ns2.radio.test A 192.0.2.2\nradioctl cluster set nameservers ns1.radio.test,ns2.radio.test"]
+        );
+        Arc::make_mut(&mut view.settings).nameservers = vec!["ns1.radio.test".into(), "ns2".into()];
+        add(&mut view, "ns1", 1);
+        assert_eq!(fixes(&view), ["Give the name a node's address:\nradioctl dns add ns2.radio.test A 192.0.2.2"]);
+        add(&mut view, "ns2", 99);
+        assert!(fixes(&view).iter().any(|fix| fix.starts_with("Only nodes can serve the zone")));
+        add(&mut view, "ns2", 2);
+        assert_eq!(fixes(&view), [""; 0]);
+    }
 }
