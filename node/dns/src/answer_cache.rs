@@ -1,54 +1,81 @@
-//! Caches the encoded responses for one cluster view. Each is encoded on first use and copied afterwards.
+//! Caches the request handler's UDP responses for one cluster view. The cache decides nothing: it passes the first
+//! query of each kind to the handler, and copies that response for later queries.
 
 use std::{
     collections::BTreeMap,
+    iter::successors,
+    net::{Ipv4Addr, SocketAddr},
     sync::{Arc, OnceLock},
 };
 
+use autoradio_machine::dns;
+use autoradio_placement::ClusterView;
 use hickory_proto::{
-    op::{Message, MessageType, OpCode, Query as Question, ResponseCode},
+    op::{Edns, Message, MessageType, OpCode, Query as Question},
     rr::{Name, RecordType},
-    serialize::binary::{BinDecodable, BinEncodable, BinEncoder, NameEncoding},
+    serialize::binary::{BinDecodable, BinEncodable, NameEncoding},
 };
+use hickory_server::server::RequestHandler;
 
 use crate::{
-    handler::{Zone, response},
-    query::{AFTER_NAME_BYTES, HEADER_BYTES, NAME_BYTES_MAX, Query, Template},
+    exchange::exchange,
+    handler::{Handler, MAX_UDP_PAYLOAD, RetryOverTcp},
+    query::{NAME_BYTES_MAX, Query, Template},
+    rules,
 };
 
-/// The record types that resolvers, browsers and CAs commonly query. Only these are cached.
-const CACHED_TYPES: [RecordType; 9] = {
-    use RecordType::{A, AAAA, CAA, CNAME, HTTPS, MX, NS, SOA, TXT};
-    [A, AAAA, HTTPS, NS, SOA, TXT, MX, CAA, CNAME]
+/// The record types that resolvers, browsers, mail servers and CAs commonly query. Only these are cached.
+const CACHED_TYPES: [RecordType; 10] = {
+    use RecordType::{A, AAAA, CAA, CNAME, HTTPS, MX, NS, SOA, SRV, TXT};
+    [A, AAAA, HTTPS, NS, SOA, TXT, MX, CAA, CNAME, SRV]
 };
 /// The number of address responses that are cached for the zone apex, each in a different random order. They are
 /// regenerated with the next cluster view, at most 500 ms later.
 const ADDRESS_ORDERS: usize = 16;
+/// The wildcard label in wire format.
+const WILDCARD_LABEL: &[u8] = b"\x01*";
 
-/// A response that is encoded on first use. Holds `None` if the response cannot be encoded.
+/// A response that is requested on first use. Holds `None` if the response cannot be reused.
 type Slot = OnceLock<Option<Template>>;
 
-/// A snapshot of a zone with its cached responses. Only names in the zone are cached, so queries cannot grow the cache
+/// The cached responses of a name that exists.
+#[derive(Default)]
+struct Entry {
+    by_type: [Slot; CACHED_TYPES.len()],
+    /// Whether the name has a wildcard below it, so that responses for unknown names below it differ by name.
+    has_wildcard: bool,
+}
+
+/// A request handler with its cached responses. Only names in the zone have entries, so queries cannot grow the cache
 /// without limit.
-pub(super) struct AnswerCache<Z> {
-    pub(super) zone: Arc<Z>,
+pub(super) struct AnswerCache {
+    pub(super) view: Arc<ClusterView>,
+    pub(super) handler: Handler,
     /// The zone's apex name, in lower case and in wire format like the keys of `names`.
     apex: Vec<u8>,
     /// The cached responses for the zone apex: first for A queries, then for AAAA queries.
     addresses: [[Slot; ADDRESS_ORDERS]; 2],
-    names: BTreeMap<Vec<u8>, [Slot; CACHED_TYPES.len()]>,
+    names: BTreeMap<Vec<u8>, Entry>,
     no_such_name: Slot,
+    retry_over_tcp: Slot,
 }
 
-impl<Z: Zone> AnswerCache<Z> {
-    pub(super) fn new(zone: Arc<Z>) -> Self {
-        let names: Vec<Vec<u8>> = zone.names().iter().filter_map(|name| name.to_lowercase().to_bytes().ok()).collect();
+impl AnswerCache {
+    pub(super) fn new(view: Arc<ClusterView>) -> Self {
+        let wire = |name: &str| rules::full_name(&dns::absolute(name, view.settings.domain()?))?.to_bytes().ok();
+        let all: Vec<Vec<u8>> = rules::names(&view).iter().filter_map(|name| wire(name)).collect();
+        let mut names: BTreeMap<_, _> = all.iter().map(|name| (name.clone(), Entry::default())).collect();
+        for parent in all.iter().filter_map(|name| name.strip_prefix(WILDCARD_LABEL)) {
+            names.entry(parent.to_vec()).or_default().has_wildcard = true;
+        }
         Self {
-            zone,
-            apex: names.first().cloned().unwrap_or_default(),
+            apex: wire(dns::APEX).unwrap_or_default(),
+            handler: Handler::new(view.clone()),
+            view,
             addresses: Default::default(),
-            names: names.into_iter().map(|name| (name, Default::default())).collect(),
+            names,
             no_such_name: Slot::new(),
+            retry_over_tcp: Slot::new(),
         }
     }
 
@@ -60,38 +87,36 @@ impl<Z: Zone> AnswerCache<Z> {
         let name = lower.get_mut(..query.name.len())?;
         name.copy_from_slice(query.name);
         name.make_ascii_lowercase();
-        let (slot, code) = match (self.addresses.get(column), self.names.get(&*name)) {
-            (Some(orders), _) if *name == self.apex => {
-                (&orders[usize::from(random) % ADDRESS_ORDERS], ResponseCode::NoError)
-            }
-            (_, Some(slots)) => (&slots[column], ResponseCode::NoError),
-            _ if suffixes(name).any(|suffix| suffix == self.apex) => (&self.no_such_name, ResponseCode::NXDomain),
-            _ => return None,
+        let name = &*name;
+        let (slot, encoding) = if let Some(orders) = self.addresses.get(column).filter(|_| name == self.apex) {
+            (&orders[usize::from(random) % ADDRESS_ORDERS], NameEncoding::Compressed)
+        } else if let Some(entry) = self.names.get(name) {
+            (&entry.by_type[column], NameEncoding::Compressed)
+        } else if suffixes(name).skip(1).find_map(|ancestor| self.names.get(ancestor))?.has_wildcard {
+            return None;
+        } else {
+            // This response is reused for questions of any length, so compression pointers would be wrong.
+            (&self.no_such_name, NameEncoding::Uncompressed)
         };
-        slot.get_or_init(|| self.encode(name, kind, code)).as_ref()
+        slot.get_or_init(|| fill(&self.handler, name, kind, encoding)).as_ref()
     }
 
-    fn encode(&self, name: &[u8], kind: RecordType, expected: ResponseCode) -> Option<Template> {
-        let mut request = Message::new(0, MessageType::Query, OpCode::Query);
-        request.add_query(Question::query(Name::from_bytes(name).ok()?, kind));
-        let response = Some(response(&*self.zone, &request)).filter(|it| it.metadata.response_code == expected)?;
-        let mut bytes = Vec::new();
-        let mut encoder = BinEncoder::new(&mut bytes);
-        if expected == ResponseCode::NXDomain {
-            // Disable name compression. This response is reused for questions of any length, so compression pointers
-            // would be wrong.
-            encoder.set_name_encoding(NameEncoding::Uncompressed);
-        }
-        response.emit(&mut encoder).ok()?;
-        let word = |at: usize| u16::from_be_bytes([bytes[at], bytes[at + 1]]);
-        let records = bytes.get(HEADER_BYTES + name.len() + AFTER_NAME_BYTES..)?.to_vec();
-        Some(Template { flags: word(2), counts: [6, 8, 10].map(word), records })
+    /// Returns the cached response of [`RetryOverTcp`], which is the same for every query.
+    pub(super) fn retry_over_tcp(&self) -> Option<&Template> {
+        self.retry_over_tcp.get_or_init(|| fill(&RetryOverTcp, &[0], RecordType::A, NameEncoding::Compressed)).as_ref()
     }
+}
+
+/// Requests a response from a handler, at the largest UDP payload size.
+fn fill(handler: &impl RequestHandler, name: &[u8], kind: RecordType, encoding: NameEncoding) -> Option<Template> {
+    let (mut request, mut edns) = (Message::new(0, MessageType::Query, OpCode::Query), Edns::new());
+    edns.set_max_payload(MAX_UDP_PAYLOAD);
+    request.add_query(Question::query(Name::from_bytes(name).ok()?, kind)).set_edns(edns);
+    let client = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    Template::of(&exchange(handler, &request.to_vec().ok()?, client, encoding)?, name.len())
 }
 
 /// Iterates over a name and its ancestors.
 fn suffixes(name: &[u8]) -> impl Iterator<Item = &[u8]> {
-    std::iter::successors(Some(name), |name| {
-        name.get(1 + usize::from(*name.first()?)..).filter(|rest| !rest.is_empty())
-    })
+    successors(Some(name), |name| name.get(1 + usize::from(*name.first()?)..).filter(|rest| !rest.is_empty()))
 }

@@ -1,11 +1,13 @@
 //! The authoritative DNS server for the cluster's domain, over UDP and TCP.
 //!
-//! Read [`start`] and [`Context`] first. The records come from a pure function of the cluster view; this crate adds
-//! sockets, caching and rate limiting. [`lookup`] is the DNS client of `radioctl doctor`.
+//! Read [`start`] and [`Context`] first. hickory-server's request and zone handlers produce every response, from a
+//! pure function of the cluster view. hickory-server also serves TCP. UDP has a rate limit and a cache of encoded
+//! responses in front of the handlers. [`lookup`] is the DNS client of `radioctl doctor`.
 
 mod answer_cache;
 mod context;
 mod datagram;
+mod exchange;
 mod handler;
 pub mod lookup;
 mod metrics;
@@ -14,12 +16,17 @@ mod rate_limit;
 mod responder;
 pub mod rules;
 mod server;
+mod shared;
 mod sockets;
 mod state;
 mod tcp;
 mod udp;
 mod zone;
 
+#[cfg(test)]
+mod cache_tests;
+#[cfg(test)]
+mod test_zone;
 #[cfg(test)]
 mod tests;
 
@@ -39,7 +46,7 @@ use autoradio_watched::WatchReceiverExt;
 use tokio::time::timeout;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use self::{rate_limit::RateLimit, server::Server};
+use self::shared::Shared;
 
 /// Initial and maximum delay before a failed bind is retried.
 const BIND_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
@@ -106,8 +113,7 @@ fn has_domain(view: &Arc<ClusterView>) -> bool {
 
 /// Serves each address as soon as it can be bound. Runs until the future is dropped.
 async fn serve(ctx: &Context, stop: &CancellationToken, tasks: &TaskTracker) {
-    let (zones, limit) = (ctx.view.clone(), RateLimit::new(ctx.rate_limit_per_s));
-    let server = Server::new(zones, limit, ctx.connections, ctx.metrics.clone(), stop.clone(), tasks.clone());
+    let shared = Shared::new(ctx, stop.clone());
     let mut unbound = ctx.listen.clone();
     let mut backoff = Backoff::new(BIND_BACKOFF.0, BIND_BACKOFF.1);
     loop {
@@ -115,7 +121,7 @@ async fn serve(ctx: &Context, stop: &CancellationToken, tasks: &TaskTracker) {
         unbound.retain(|&address| match sockets::bind(address) {
             Ok(sockets) => {
                 tracing::info!(address = %sockets.address, "answering DNS queries");
-                server.serve(sockets);
+                server::serve(&shared, sockets, tasks);
                 false
             }
             Err(error) => {

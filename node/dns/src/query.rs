@@ -1,4 +1,4 @@
-//! Zero-copy parser for ordinary queries: one question of class IN, and at most one OPT record of version 0 (RFC 1035
+//! Matches queries with cached responses, without copying. An ordinary query has one question of class IN, and at most one OPT record of version 0 (RFC 1035
 //! §4.1, RFC 6891). hickory parses all other messages.
 
 use crate::handler::{MAX_UDP_PAYLOAD, MIN_UDP_PAYLOAD};
@@ -6,7 +6,7 @@ use crate::handler::{MAX_UDP_PAYLOAD, MIN_UDP_PAYLOAD};
 pub(super) const HEADER_BYTES: usize = 12;
 pub(super) const NAME_BYTES_MAX: usize = 255;
 /// Length of the type and class that follow a question's name.
-pub(super) const AFTER_NAME_BYTES: usize = 4;
+const AFTER_NAME_BYTES: usize = 4;
 /// Length of an OPT record without options.
 const OPT_BYTES: usize = 11;
 const OPT: u8 = 41;
@@ -14,8 +14,6 @@ const OPT: u8 = 41;
 const NON_QUERY_BITS: u16 = 0xf800;
 /// The RD and CD bits, which a response copies from the query.
 const ECHOED_BITS: u16 = 0x0110;
-/// The QR and TC bits, which mark a truncated response.
-const TRUNCATED: u16 = 0x8200;
 /// The DO bit, in the first byte of the OPT record's flags.
 const DNSSEC_OK: u8 = 0x80;
 
@@ -36,15 +34,21 @@ pub(super) struct Query<'a> {
 /// An encoded response without the parts that vary by query: id, question and OPT record.
 #[derive(Clone, Debug)]
 pub(super) struct Template {
-    pub(super) flags: u16,
+    flags: u16,
     /// Record counts of the answer, authority and additional sections.
-    pub(super) counts: [u16; 3],
-    pub(super) records: Vec<u8>,
+    counts: [u16; 3],
+    records: Vec<u8>,
 }
 
 impl Template {
-    /// An empty response that makes the client retry over TCP.
-    pub(super) const TRUNCATED: Self = Self { flags: TRUNCATED, counts: [0; 3], records: Vec::new() };
+    /// Extracts the template from a response that ends with an OPT record without options. `name_bytes` is the length
+    /// of the question's name.
+    pub(super) fn of(response: &[u8], name_bytes: usize) -> Option<Self> {
+        let (header, body) = response.split_first_chunk::<HEADER_BYTES>()?;
+        let word = |at: usize| u16::from_be_bytes([header[at], header[at + 1]]);
+        let records = body.get(name_bytes + AFTER_NAME_BYTES..body.len().checked_sub(OPT_BYTES)?)?.to_vec();
+        Some(Self { flags: word(2), counts: [word(6), word(8), word(10).checked_sub(1)?], records })
+    }
 }
 
 impl<'a> Query<'a> {

@@ -1,72 +1,66 @@
-//! Turns an encoded request into an encoded response. An ordinary query needs no allocation, lock or logging.
+//! Turns an encoded UDP request into an encoded response. A cached query needs no allocation, lock or logging.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::SocketAddr, sync::Arc};
 
-use autoradio_placement::seeded_hash::Rng;
+use autoradio_placement::{ClusterView, seeded_hash::Rng};
+use hickory_proto::serialize::binary::NameEncoding;
 use tokio::sync::watch;
 
 use crate::{
     answer_cache::AnswerCache,
-    handler::{self, SizeLimit, Zone},
-    query::{HEADER_BYTES, Query, Template},
+    exchange::exchange,
+    handler::RetryOverTcp,
+    query::{HEADER_BYTES, Query},
     rate_limit::Verdict,
-    server::Server,
+    shared::Shared,
     zone::seed,
 };
 
-/// Responds to the queries of one socket or connection.
-pub(super) struct Responder<Z> {
-    server: Arc<Server<Z>>,
-    zones: watch::Receiver<Arc<Z>>,
-    cache: Arc<AnswerCache<Z>>,
+/// Responds to the queries of one UDP socket.
+pub(super) struct Responder {
+    shared: Arc<Shared>,
+    views: watch::Receiver<Arc<ClusterView>>,
+    cache: Arc<AnswerCache>,
     rng: Rng,
 }
 
-impl<Z: Zone> Responder<Z> {
-    pub(super) fn new(server: Arc<Server<Z>>) -> Self {
-        let mut zones = server.zones.clone();
-        let cache = server.cache(&mut zones);
-        Self { server, zones, cache, rng: Rng::new(seed()) }
+impl Responder {
+    pub(super) fn new(shared: Arc<Shared>) -> Self {
+        let mut views = shared.views.clone();
+        let cache = shared.cache(&mut views);
+        Self { shared, views, cache, rng: Rng::new(seed()) }
     }
 
-    /// Appends the response to a UDP request. Returns false if nothing should be sent.
-    pub(super) fn over_udp(&mut self, request: &[u8], client: IpAddr, out: &mut Vec<u8>) -> bool {
-        let Server { limit, started, metrics, .. } = &*self.server;
-        match limit.as_ref().map_or(Verdict::Answer, |limit| limit.take(client, started.elapsed())) {
-            Verdict::Answer => self.respond(request, SizeLimit::Datagram, out),
-            Verdict::Slip => self.respond(request, SizeLimit::None, out),
-            Verdict::Drop => {
-                metrics.dropped_total.inc();
-                false
-            }
+    /// Appends the response to `out`. Returns false if nothing should be sent.
+    pub(super) fn respond(&mut self, request: &[u8], client: SocketAddr, out: &mut Vec<u8>) -> bool {
+        let Shared { limit, started, metrics, .. } = &*self.shared;
+        let verdict = limit.as_ref().map_or(Verdict::Answer, |limit| limit.take(client.ip(), started.elapsed()));
+        if verdict == Verdict::Drop {
+            metrics.dropped_total.inc();
+            return false;
         }
-    }
-
-    /// Appends the response to a TCP request. There is no rate limit: the address cannot be spoofed, and connections
-    /// are limited.
-    pub(super) fn over_tcp(&mut self, request: &[u8], out: &mut Vec<u8>) -> bool {
-        self.respond(request, SizeLimit::Stream, out)
-    }
-
-    fn respond(&mut self, request: &[u8], room: SizeLimit, out: &mut Vec<u8>) -> bool {
         // Never respond to a response, or two servers could loop forever.
         if request.len() < HEADER_BYTES || request[2] & 0x80 != 0 {
             return false;
         }
-        self.server.metrics.queries_total.inc();
-        if self.zones.has_changed().unwrap_or(false) {
-            self.cache = self.server.cache(&mut self.zones);
+        metrics.queries_total.inc();
+        if self.views.has_changed().unwrap_or(false) {
+            self.cache = self.shared.cache(&mut self.views);
         }
+        let is_limited = verdict == Verdict::Slip;
         if let Some(query) = Query::parse(request) {
-            let template = match room {
-                SizeLimit::None => Some(const { &Template::TRUNCATED }),
-                _ => self.cache.find(&query, self.rng.next_u64() as u8),
-            };
-            if let Some(template) = template.filter(|template| room == SizeLimit::Stream || query.fits_udp(template)) {
+            let cached =
+                if is_limited { self.cache.retry_over_tcp() } else { self.cache.find(&query, self.rng.next_u64() as u8) };
+            if let Some(template) = cached.filter(|template| query.fits_udp(template)) {
                 query.write_response(template, out);
                 return true;
             }
         }
-        handler::respond(&*self.cache.zone, request, room).map(|response| out.extend(response)).is_some()
+        let response = if is_limited {
+            exchange(&RetryOverTcp, request, client, NameEncoding::Compressed)
+        } else {
+            exchange(&self.cache.handler, request, client, NameEncoding::Compressed)
+        };
+        response.map(|response| out.extend(response)).is_some()
     }
 }

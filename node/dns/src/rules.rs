@@ -1,299 +1,188 @@
-//! Computes the response to each DNS query for the cluster's zone, without IO.
+//! Computes the records of the cluster's zone, without IO. Names are relative to the domain, as in the store.
 
+mod records;
 mod sample;
 
 use std::{
     collections::BTreeSet,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    iter::{once, successors},
+    net::IpAddr,
 };
 
-use autoradio_machine::{Member, NodeId};
-use autoradio_placement::host::nameservers;
+use autoradio_machine::{
+    NodeId,
+    dns::{self, APEX, CHALLENGE_NAME, CNAME_CHAIN_MAX, Data},
+};
 use autoradio_placement::{
     ClusterView,
     balance::weigh,
     eligibility::{has_fresh_report, usable},
-    host::node_host,
+    host::{nameservers, node_host},
+    own_address::is_behind_nat,
     seeded_hash::Rng,
-    settings::ClusterSettings,
+    zone::served,
 };
+use hickory_proto::rr::{Name, RData, Record, RecordType};
 
-/// The maximum number of addresses in a response. It keeps the response well under 512 bytes, and no client tries more
-/// addresses than this.
+pub(crate) use self::records::full_name;
+
+/// The maximum number of node addresses in a response. It keeps the response well under 512 bytes, and no client tries
+/// more addresses than this.
 pub const MAX_ADDRESSES: usize = 8;
+/// Maximum number of addresses that accompany MX and SRV records. More would push common responses over 512 bytes.
+const ADDITIONAL_ADDRESSES_MAX: usize = 8;
 /// TTL of ACME challenge records. It is short, because the next order has different challenges and may follow within
 /// seconds.
 const CHALLENGE_TTL_S: u32 = 1;
 
-/// A DNS question. The class and the type have their wire values.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Question {
-    /// The name in lower case, without the trailing dot. Answers repeat it, so the caller must restore the query's case
-    /// (DNS 0x20).
-    pub name: String,
-    /// The type, e.g. [`qtype::A`].
-    pub qtype: u16,
-    /// The class; 1 is IN.
-    pub qclass: u16,
+/// The records for a name that exists. `answers` is empty if the name has no records of the requested type.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Answer {
+    pub(crate) answers: Vec<Record>,
+    /// The addresses of the hosts that the answers name, if those hosts are inside the zone.
+    pub(crate) additionals: Vec<Record>,
 }
 
-/// The query types that the zone recognizes.
-pub mod qtype {
-    /// IPv4 address.
-    pub const A: u16 = 1;
-    /// Name server.
-    pub const NS: u16 = 2;
-    /// Start of authority.
-    pub const SOA: u16 = 6;
-    /// Text.
-    pub const TXT: u16 = 16;
-    /// IPv6 address.
-    pub const AAAA: u16 = 28;
-    /// Incremental zone transfer.
-    pub const IXFR: u16 = 251;
-    /// Full zone transfer.
-    pub const AXFR: u16 = 252;
-    /// All record types.
-    pub const ANY: u16 = 255;
-}
-
-/// The class IN.
-pub const CLASS_IN: u16 = 1;
-
-/// A response code (RFC 1035 §4.1.1).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
-pub enum Rcode {
-    /// The name exists. The answer section may still be empty (NODATA).
-    NoError = 0,
-    /// The name does not exist.
-    NxDomain = 3,
-    /// The query is outside the zone, has another class than IN, or is a zone transfer.
-    Refused = 5,
-}
-
-/// A resource record.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
-    /// The owner name, without the trailing dot.
-    pub name: String,
-    /// How long resolvers may cache the record, in seconds.
-    pub ttl_s: u32,
-    /// The record's type and data.
-    pub data: RecordData,
-}
-
-/// The type and data of a record. Names have no trailing dot.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RecordData {
-    /// An IPv4 address.
-    A(Ipv4Addr),
-    /// An IPv6 address.
-    Aaaa(Ipv6Addr),
-    /// A name server's name.
-    Ns(String),
-    /// The start of authority.
-    Soa(Soa),
-    /// A text record, used for ACME challenges.
-    Txt(String),
-    /// The minimal response to an ANY query (RFC 8482).
-    Hinfo {
-        /// Always `RFC8482`.
-        cpu: String,
-        /// The OS field of the HINFO record, which is always empty.
-        os: String,
-    },
-}
-
-/// The data of the SOA record (RFC 1035 §3.3.13).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Soa {
-    /// The first name server.
-    pub mname: String,
-    /// The contact address, `hostmaster.DOMAIN`.
-    pub rname: String,
-    /// The store's revision, modulo 2^32.
-    pub serial: u32,
-    /// Seconds between refreshes by secondaries.
-    pub refresh_s: u32,
-    /// Seconds before a secondary retries a failed refresh.
-    pub retry_s: u32,
-    /// Seconds after which a secondary that cannot refresh stops serving the zone.
-    pub expire_s: u32,
-    /// Seconds that a negative answer may be cached.
-    pub minimum_s: u32,
-}
-
-/// The contents of a DNS response.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
-    /// The response code.
-    pub rcode: Rcode,
-    /// The AA bit.
-    pub authoritative: bool,
-    /// Answer section.
-    pub answers: Vec<Record>,
-    /// Authority section.
-    pub authority: Vec<Record>,
-    /// Additional section, without OPT.
-    pub additional: Vec<Record>,
-}
-
-/// All names in the zone, the apex first; empty without a domain. The server returns NXDOMAIN for other names without
-/// calling [`answer`].
-#[must_use]
-pub fn names(view: &ClusterView) -> Vec<String> {
-    let Some(domain) = view.settings.domain() else { return Vec::new() };
-    let mut names = vec![domain.to_owned(), format!("_acme-challenge.{domain}")];
-    for host in view.catalog.members.values().filter_map(|member| node_host(member, domain)) {
-        let upwards = std::iter::successors(Some(host.as_str()), |name| Some(name.split_once('.')?.1));
-        names.extend(upwards.take_while(|name| *name != domain && is_in_zone(domain, name)).map(str::to_owned));
+/// Looks up a name, and follows aliases inside the zone. Returns `None` if the name does not exist. `seed` selects the
+/// addresses of the apex, and their order.
+pub(crate) fn lookup(view: &ClusterView, name: &Name, kind: RecordType, seed: u64) -> Option<Answer> {
+    let mut source = source_of(view, name)?;
+    if kind == RecordType::ANY && !served(view, &source).any(|record| matches!(record.data, Data::Cname(_))) {
+        return Some(Answer { answers: vec![records::minimal_any(view, name)], additionals: Vec::new() });
     }
-    names
+    let (mut owner, mut answers) = (name.clone(), Vec::<Record>::new());
+    for _ in 0..=CNAME_CHAIN_MAX {
+        let found = records_at(view, &source, &owner, kind, seed);
+        let target = found.first().and_then(|record| match &record.data {
+            RData::CNAME(target) if !matches!(kind, RecordType::CNAME | RecordType::ANY) => Some(target.0.clone()),
+            _ => None,
+        });
+        answers.extend(found);
+        // The resolver continues at a target that is outside the zone, does not exist, or closes a loop.
+        let Some(target) = target.filter(|target| answers.iter().all(|record| record.name != *target)) else { break };
+        let Some(next) = source_of(view, &target) else { break };
+        (owner, source) = (target, next);
+    }
+    Some(Answer { additionals: additionals(view, &answers), answers })
 }
 
-fn is_in_zone(domain: &str, name: &str) -> bool {
-    !domain.is_empty() && (name == domain || name.strip_suffix(domain).is_some_and(|rest| rest.ends_with('.')))
+/// All names in the zone, including those that only have names below them (RFC 8020).
+pub(crate) fn names(view: &ClusterView) -> BTreeSet<String> {
+    let nodes = node_names(view);
+    let owners = nodes.iter().chain(view.catalog.dns_records.keys()).map(String::as_str).chain([CHALLENGE_NAME]);
+    owners.flat_map(ancestors).map(str::to_owned).collect()
 }
 
-fn soa(view: &ClusterView) -> Record {
-    let ClusterSettings { domain, dns_negative_ttl_s: minimum_s, .. } = &*view.settings;
-    let mname = nameservers(view).into_iter().next().unwrap_or_else(|| domain.clone());
-    let serial = u32::try_from(view.catalog.revision.rem_euclid(1 << 32)).unwrap_or(0);
-    let rname = format!("hostmaster.{domain}");
-    let soa = Soa { mname, rname, serial, refresh_s: 60, retry_s: 10, expire_s: 3600, minimum_s: *minimum_s };
-    Record { name: domain.clone(), ttl_s: *minimum_s, data: RecordData::Soa(soa) }
+/// Iterates over a name and its ancestors, up to the apex.
+fn ancestors(name: &str) -> impl Iterator<Item = &str> {
+    successors(Some(name), |name| (*name != APEX).then(|| name.split_once('.').map_or(APEX, |(_, parent)| parent)))
 }
 
-/// Answers a question. `seed` selects the addresses that are returned for the apex, and their order.
-#[must_use]
-pub fn answer(view: &ClusterView, question: &Question, seed: u64) -> Answer {
+fn node_names(view: &ClusterView) -> Vec<String> {
     let domain = &view.settings.domain;
-    let name = question.name.trim_end_matches('.').to_ascii_lowercase();
-    let transfer = matches!(question.qtype, qtype::AXFR | qtype::IXFR);
-    if question.qclass != CLASS_IN || transfer || !is_in_zone(domain, &name) {
-        return Answer {
-            rcode: Rcode::Refused,
-            authoritative: false,
-            answers: Vec::new(),
-            authority: Vec::new(),
-            additional: Vec::new(),
-        };
-    }
-    let answers = if name == *domain {
-        apex_records(view, question.qtype, seed)
-    } else {
-        subdomain_records(view, &name, question.qtype)
-    };
-    let (rcode, answers) = match answers {
-        Some(_) if question.qtype == qtype::ANY => (Rcode::NoError, vec![minimal_any(view, &name)]),
-        Some(answers) => (Rcode::NoError, answers),
-        None => (Rcode::NxDomain, Vec::new()),
-    };
-    let authority = if answers.is_empty() { vec![soa(view)] } else { Vec::new() };
-    let wants_glue = answers.iter().any(|r| matches!(r.data, RecordData::Ns(_)));
-    let additional = if wants_glue { glue(view) } else { Vec::new() };
-    Answer { rcode, authoritative: true, answers, authority, additional }
+    let hosts = view.catalog.members.values().filter_map(|member| node_host(member, domain));
+    hosts.filter_map(|host| dns::relative(&host, domain).map(str::to_owned)).collect()
 }
 
-fn apex_records(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
-    Some(match kind {
-        qtype::A | qtype::AAAA => {
-            let of_kind = |ip: &IpAddr| is_kind(ip, kind);
-            // Choose per address family: an eligible IPv6-only node must not hide the other nodes from IPv4-only
-            // listeners.
-            let mut nodes = usable(view, |member| member.public.ips.iter().any(of_kind));
-            // Omit nodes whose load report is overdue, because they may be dead. HLS players resolve the name for each
-            // request, and VLC hangs for minutes on a dead address.
-            if nodes.iter().any(|id| has_fresh_report(view, *id)) {
-                nodes.retain(|id| has_fresh_report(view, *id));
-            }
-            let mut rng = Rng::new(seed);
-            let sample = sample::sample(weigh(view, &view.settings.lb_policy, &nodes, 0), &mut rng);
-            let ips_of =
-                |node: &NodeId| view.catalog.members.get(node).into_iter().flat_map(|it| it.public.ips.iter().copied());
-            let mut all: Vec<IpAddr> = sample.chosen.iter().flat_map(ips_of).filter(of_kind).collect();
-            rng.shuffle(&mut all);
-            all.extend(sample.backup.iter().flat_map(ips_of).filter(of_kind));
-            let mut seen = BTreeSet::new();
-            let ips = all.into_iter().filter(|ip| seen.insert(*ip)).take(MAX_ADDRESSES);
-            ips.map(|ip| address(view, &view.settings.domain, ip)).collect()
+/// The name whose records answer a query: the queried name if it exists, or else the wildcard below its closest
+/// existing ancestor (RFC 4592 §3.3.1).
+fn source_of(view: &ClusterView, name: &Name) -> Option<String> {
+    let text = records::name_text(name);
+    let name = dns::relative(&text, &view.settings.domain)?;
+    let stored = &view.catalog.dns_records;
+    if name == APEX || stored.contains_key(name) {
+        return Some(name.to_owned());
+    }
+    let nodes = node_names(view);
+    let owners = || nodes.iter().chain(stored.keys()).map(String::as_str).chain([CHALLENGE_NAME]);
+    let shared_labels = |owner: &str| owner.rsplit('.').zip(name.rsplit('.')).take_while(|(a, b)| a == b).count();
+    let missing_labels = name.split('.').count() - owners().map(shared_labels).max().unwrap_or(0);
+    if missing_labels == 0 {
+        return Some(name.to_owned());
+    }
+    let wildcard = once("*").chain(name.split('.').skip(missing_labels)).collect::<Vec<_>>().join(".");
+    stored.contains_key(&wildcard).then_some(wildcard)
+}
+
+/// The records of one type at `source`, or its CNAME record. They are returned under the name `owner`.
+fn records_at(view: &ClusterView, source: &str, owner: &Name, kind: RecordType, seed: u64) -> Vec<Record> {
+    let settings = &view.settings;
+    let record = |ttl_s, data| Record::from_rdata(owner.clone(), ttl_s, data);
+    let address = |ip: IpAddr| record(settings.dns_ttl_s, ip.into());
+    let mut found: Vec<Record> = match (source, kind) {
+        (APEX, RecordType::A | RecordType::AAAA) => {
+            apex_addresses(view, kind == RecordType::A, seed).into_iter().map(address).collect()
         }
-        qtype::NS => nameserver_records(view),
-        qtype::SOA => vec![soa(view)],
+        (APEX, RecordType::NS) => {
+            let hosts = nameservers(view);
+            hosts.iter().filter_map(|host| Some(record(settings.dns_ns_ttl_s, records::ns(host)?))).collect()
+        }
+        (APEX, RecordType::SOA) => {
+            records::soa(view).map(|soa| record(settings.dns_negative_ttl_s, soa)).into_iter().collect()
+        }
+        (CHALLENGE_NAME, RecordType::TXT) => {
+            let challenges = view.catalog.acme_challenge.as_deref().unwrap_or_default().lines();
+            challenges.take(MAX_ADDRESSES).map(|text| record(CHALLENGE_TTL_S, records::txt(text))).collect()
+        }
+        (_, RecordType::A | RecordType::AAAA) => {
+            let of_kind = node_addresses(view, source).into_iter().filter(|ip| ip.is_ipv4() == (kind == RecordType::A));
+            of_kind.take(MAX_ADDRESSES).map(address).collect()
+        }
         _ => Vec::new(),
-    })
+    };
+    let own = served(view, source).filter_map(|it| Some(record(it.ttl_s, records::rdata(&it.data, &settings.domain)?)));
+    found.extend(own.filter(|record| [kind, RecordType::CNAME].contains(&record.record_type())));
+    found
 }
 
-/// The records of a name below the apex; `None` if the name does not exist.
-fn subdomain_records(view: &ClusterView, name: &str, kind: u16) -> Option<Vec<Record>> {
-    let (domain, below) = (&view.settings.domain, format!(".{name}"));
-    // The challenge name also exists between ACME orders, without records.
-    let mut exists = name.strip_suffix(domain.as_str()) == Some("_acme-challenge.");
-    let challenges =
-        view.catalog.acme_challenge.as_deref().filter(|_| exists && kind == qtype::TXT).unwrap_or_default();
-    let challenge =
-        |text: &str| Record { name: name.to_owned(), ttl_s: CHALLENGE_TTL_S, data: RecordData::Txt(text.into()) };
-    let mut records: Vec<_> = challenges.lines().take(MAX_ADDRESSES).map(challenge).collect();
-    for member in view.catalog.members.values() {
-        let Some(host) = node_host(member, domain) else { continue };
-        // A name that only has names below it (an empty non-terminal) counts as existing, without records (RFC 8020,
-        // RFC 4592 §2.2.2).
-        exists |= host == name || host.ends_with(&below);
-        if host == name {
-            records.extend(addresses(view, member, name).into_iter().filter(|r| record_is_kind(r, kind)));
+fn node_addresses(view: &ClusterView, name: &str) -> Vec<IpAddr> {
+    let domain = &view.settings.domain;
+    let host = dns::absolute(name, domain);
+    let named = view.catalog.members.values().filter(|member| node_host(member, domain).as_ref() == Some(&host));
+    named.filter(|member| !is_behind_nat(view, member)).flat_map(|member| member.public.ips.iter().copied()).collect()
+}
+
+/// The addresses of the name servers, mail servers and services in `answers`.
+fn additionals(view: &ClusterView, answers: &[Record]) -> Vec<Record> {
+    let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+    for answer in answers {
+        let (host, limit) = match &answer.data {
+            RData::NS(host) => (&host.0, usize::MAX),
+            RData::MX(mx) => (&mx.exchange, ADDITIONAL_ADDRESSES_MAX),
+            RData::SRV(srv) => (&srv.target, ADDITIONAL_ADDRESSES_MAX),
+            _ => continue,
+        };
+        // Skip the apex, because its addresses are chosen for each query.
+        let Some(source) = source_of(view, host).filter(|source| source != APEX && seen.insert(host)) else { continue };
+        let both = [RecordType::A, RecordType::AAAA].into_iter().flat_map(|kind| records_at(view, &source, host, kind, 0));
+        let addresses: Vec<_> = both.filter(|record| record.data.ip_addr().is_some()).collect();
+        // Add all addresses of a host or none, because resolvers cache a partial set as if it were complete.
+        if found.len() + addresses.len() <= limit {
+            found.extend(addresses);
         }
     }
-    records.truncate(MAX_ADDRESSES);
-    exists.then_some(records)
+    found
 }
 
-fn nameserver_records(view: &ClusterView) -> Vec<Record> {
-    let ClusterSettings { domain, dns_ns_ttl_s: ttl_s, .. } = &*view.settings;
-    let record = |host| Record { name: domain.clone(), ttl_s: *ttl_s, data: RecordData::Ns(host) };
-    nameservers(view).into_iter().map(record).collect()
-}
-
-fn glue(view: &ClusterView) -> Vec<Record> {
-    let hosts = nameservers(view);
-    let of = |host: &String| {
-        let members =
-            view.catalog.members.values().filter(|m| node_host(m, &view.settings.domain).as_ref() == Some(host));
-        members.flat_map(|member| addresses(view, member, host)).collect::<Vec<_>>()
-    };
-    hosts.iter().flat_map(of).collect()
-}
-
-fn addresses(view: &ClusterView, member: &Member, name: &str) -> Vec<Record> {
-    if autoradio_placement::own_address::is_behind_nat(view, member) {
-        return Vec::new();
+/// The IPv4 or IPv6 addresses in one response for the domain itself. `seed` selects the nodes and their order.
+#[must_use]
+pub fn apex_addresses(view: &ClusterView, is_ipv4: bool, seed: u64) -> Vec<IpAddr> {
+    let of_kind = |ip: &IpAddr| ip.is_ipv4() == is_ipv4;
+    // Choose per address family: an eligible IPv6-only node must not hide the other nodes from IPv4-only listeners.
+    let mut nodes = usable(view, |member| member.public.ips.iter().any(of_kind));
+    // Omit nodes whose load report is overdue, because they may be dead. HLS players resolve the name for each request,
+    // and VLC hangs for minutes on a dead address.
+    if nodes.iter().any(|id| has_fresh_report(view, *id)) {
+        nodes.retain(|id| has_fresh_report(view, *id));
     }
-    member.public.ips.iter().take(MAX_ADDRESSES).map(|ip| address(view, name, *ip)).collect()
-}
-
-fn address(view: &ClusterView, name: &str, ip: IpAddr) -> Record {
-    let data = match ip {
-        IpAddr::V4(ip) => RecordData::A(ip),
-        IpAddr::V6(ip) => RecordData::Aaaa(ip),
-    };
-    Record { name: name.to_owned(), ttl_s: view.settings.dns_ttl_s, data }
-}
-
-fn is_kind(ip: &IpAddr, kind: u16) -> bool {
-    ip.is_ipv4() && kind == qtype::A || ip.is_ipv6() && kind == qtype::AAAA
-}
-
-fn record_is_kind(record: &Record, kind: u16) -> bool {
-    match &record.data {
-        RecordData::A(_) => kind == qtype::A,
-        RecordData::Aaaa(_) => kind == qtype::AAAA,
-        _ => false,
-    }
-}
-
-fn minimal_any(view: &ClusterView, name: &str) -> Record {
-    let data = RecordData::Hinfo { cpu: "RFC8482".into(), os: String::new() };
-    Record { name: name.to_owned(), ttl_s: view.settings.dns_ttl_s, data }
+    let mut rng = Rng::new(seed);
+    let sample = sample::sample(weigh(view, &view.settings.lb_policy, &nodes, 0), &mut rng);
+    let ips_of = |node: &NodeId| view.catalog.members.get(node).into_iter().flat_map(|it| it.public.ips.iter().copied());
+    let mut all: Vec<IpAddr> = sample.chosen.iter().flat_map(ips_of).filter(of_kind).collect();
+    rng.shuffle(&mut all);
+    all.extend(sample.backup.iter().flat_map(ips_of).filter(of_kind));
+    let mut seen = BTreeSet::new();
+    all.into_iter().filter(|ip| seen.insert(*ip)).take(MAX_ADDRESSES).collect()
 }
 
 #[cfg(test)]

@@ -2,14 +2,13 @@
 
 use std::{
     io,
-    net::{SocketAddr, UdpSocket},
+    net::{SocketAddr, TcpListener, UdpSocket},
     num::NonZero,
     thread::available_parallelism,
 };
 
 use autoradio_runtime::inherited;
 use socket2::{Domain, Protocol, Socket, Type};
-use tokio::net::TcpListener;
 
 /// Maximum number of UDP sockets per address. There is one socket per core, and the kernel spreads clients over them.
 /// Eight sockets can saturate a gigabit link.
@@ -54,7 +53,7 @@ fn bind_once(address: SocketAddr) -> io::Result<Sockets> {
 /// Returns the inherited TCP listener for the address, or binds a new one.
 pub(super) fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
     if let Some(listener) = inherited::tcp_listener(address)? {
-        return TcpListener::from_std(listener);
+        return Ok(listener);
     }
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     if address.is_ipv6() {
@@ -64,7 +63,7 @@ pub(super) fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
     socket.listen(TCP_BACKLOG)?;
-    TcpListener::from_std(socket.into())
+    Ok(socket.into())
 }
 
 /// Returns the inherited UDP socket for the address, or binds a new one that shares the port.

@@ -1,14 +1,15 @@
-//! Tests the server over real sockets with a test zone. `zone_tests.rs` tests the cluster's zone.
+//! Tests the server over real sockets.
 
 use std::{
-    net::{Ipv4Addr, SocketAddr, UdpSocket as StdUdp},
+    net::{SocketAddr, UdpSocket as StdUdp},
+    process::Command,
     sync::Arc,
     time::Duration,
 };
 
 use hickory_proto::{
     op::{Edns, Message, MessageType, OpCode, Query, ResponseCode},
-    rr::{DNSClass, Name, RData, Record, RecordType, rdata::A},
+    rr::{Name, RecordType},
 };
 use proptest::prelude::*;
 use tokio::{
@@ -19,40 +20,14 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use super::{
-    handler::{Reply, Zone},
-    rate_limit::RateLimit,
-    server::Server,
-    sockets,
-};
-use crate::Metrics;
+use crate::{Context, Metrics, server, shared::Shared, sockets, test_zone};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A zone whose names under `radio.test.` have one address. Names under `many.radio.test.` have 200 addresses, and
-/// names under `panic.radio.test.` cause a panic.
-struct TestZone;
-
-impl Zone for TestZone {
-    fn names(&self) -> Vec<Name> {
-        ["radio.test.", "many.radio.test.", "panic.radio.test."].map(|name| Name::from_ascii(name).unwrap()).into()
-    }
-
-    fn reply(&self, qname: &Name, kind: RecordType, _: DNSClass) -> Reply {
-        let lower = qname.to_lowercase().to_string();
-        assert!(!lower.starts_with("panic."), "deliberate panic");
-        if !lower.ends_with("radio.test.") {
-            return Reply::error(ResponseCode::Refused);
-        }
-        let count = if lower.starts_with("many.") { 200 } else { 1 };
-        let address = |i: u8| Record::from_rdata(qname.clone(), 10, RData::A(A(Ipv4Addr::new(192, 0, 2, i))));
-        let answers = if kind == RecordType::A { (0..count).map(address).collect() } else { Vec::new() };
-        Reply { authoritative: true, answers, ..Reply::default() }
-    }
-}
-
 struct TestServer {
     address: SocketAddr,
+    /// A second descriptor of the TCP listener.
+    listener: std::net::TcpListener,
     metrics: Metrics,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -67,13 +42,14 @@ impl TestServer {
         let sockets = sockets::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
         let running = Self {
             address: sockets.address,
+            listener: sockets.tcp.try_clone().unwrap(),
             metrics: Metrics::default(),
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         };
-        let (zones, limit) = (watch::channel(Arc::new(TestZone)).1, RateLimit::new(rate_per_s));
-        Server::new(zones, limit, 256, running.metrics.clone(), running.stop.clone(), running.tasks.clone())
-            .serve(sockets);
+        let defaults = test_zone::context(watch::channel(Arc::new(test_zone::view())).1);
+        let context = Context { rate_limit_per_s: rate_per_s, metrics: running.metrics.clone(), ..defaults };
+        server::serve(&Shared::new(&context, running.stop.clone()), sockets, &running.tasks);
         running
     }
 
@@ -133,8 +109,11 @@ async fn errors_have_their_codes() {
     assert_eq!(elsewhere.metadata.response_code, ResponseCode::Refused);
     assert!(!elsewhere.metadata.authoritative);
 
-    let panicked = server.ask(&question("panic.radio.test.", RecordType::A)).await;
-    assert_eq!(panicked.metadata.response_code, ResponseCode::ServFail);
+    // A header that announces a question, followed by a truncated name.
+    for (opcode, code) in [(0, ResponseCode::FormErr), (15, ResponseCode::NotImp)] {
+        let response = server.udp(&[0, 1, opcode << 3, 0, 0, 1, 0, 0, 0, 0, 0, 0, 9]).await.unwrap();
+        assert_eq!(Message::from_vec(&response).unwrap().metadata.response_code, code);
+    }
     server.stop().await;
 }
 
@@ -166,7 +145,7 @@ async fn edns_is_echoed() {
 #[tokio::test]
 async fn a_long_answer_is_truncated_over_udp_and_whole_over_tcp() {
     let server = TestServer::start();
-    let request = question("many.radio.test.", RecordType::A);
+    let request = question("huge.radio.test.", RecordType::TXT);
     for (payload, most) in [(None, 512), (Some(4_096), 1_232), (Some(700), 700)] {
         let mut request = request.clone();
         if let Some(payload) = payload {
@@ -189,7 +168,8 @@ async fn a_long_answer_is_truncated_over_udp_and_whole_over_tcp() {
         stream.read_exact(&mut bytes).await.unwrap();
         let answer = Message::from_vec(&bytes).unwrap();
         assert!(!answer.metadata.truncation);
-        assert_eq!(answer.answers.len(), 200);
+        let hickory_proto::rr::RData::TXT(text) = &answer.answers[0].data else { panic!("{answer}") };
+        assert_eq!(text.txt_data.concat(), "é".repeat(2_000).as_bytes());
     }
     server.stop().await;
 }
@@ -211,6 +191,51 @@ async fn tcp_queries_may_be_pipelined_and_fragmented() {
         stream.read_exact(&mut bytes).await.unwrap();
         assert_eq!(Message::from_vec(&bytes).unwrap().metadata.id, id);
     }
+    server.stop().await;
+}
+
+/// Sends one query over a connection. Returns `None` if the connection is closed.
+async fn ask_over(stream: &mut TcpStream) -> Option<Message> {
+    let bytes = question("radio.test.", RecordType::A).to_vec().unwrap();
+    stream.write_all(&[&(bytes.len() as u16).to_be_bytes()[..], &bytes].concat()).await.ok()?;
+    let mut bytes = vec![0; stream.read_u16().await.ok()?.into()];
+    stream.read_exact(&mut bytes).await.ok()?;
+    Some(Message::from_vec(&bytes).unwrap())
+}
+
+async fn wait_until_tcp_is_served(address: SocketAddr) {
+    let attempt = async || ask_over(&mut TcpStream::connect(address).await.ok()?).await;
+    let retry = async {
+        while attempt().await.is_none() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(TIMEOUT, retry).await.expect("TCP is served");
+}
+
+#[tokio::test]
+async fn tcp_connections_over_the_limit_are_closed() {
+    let server = TestServer::start();
+    let mut streams = Vec::new();
+    for _ in 0..16 {
+        let mut stream = TcpStream::connect(server.address).await.unwrap();
+        assert!(ask_over(&mut stream).await.is_some());
+        streams.push(stream);
+    }
+    assert_eq!(server.metrics.dropped_total.get(), 0);
+    let _one_too_many = TcpStream::connect(server.address).await.unwrap();
+    assert!(streams[0].read_u8().await.is_err());
+    wait_until_tcp_is_served(server.address).await;
+    assert_eq!(server.metrics.dropped_total.get(), 17);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn failed_tcp_listener_is_reopened() {
+    let server = TestServer::start();
+    wait_until_tcp_is_served(server.address).await;
+    socket2::SockRef::from(&server.listener).shutdown(std::net::Shutdown::Both).unwrap();
+    wait_until_tcp_is_served(server.address).await;
     server.stop().await;
 }
 
@@ -251,6 +276,54 @@ async fn port_in_use_error_names_the_process() {
     assert_eq!(error.kind(), std::io::ErrorKind::AddrInUse);
     let text = super::DnsError::of(taken.local_addr().unwrap(), error).await.to_string();
     assert!(text.contains(&format!("(process {}) has this port", std::process::id())), "{text}");
+}
+
+fn dig(server: SocketAddr, question: &[&str]) -> String {
+    let mut dig = Command::new("dig");
+    dig.args([&format!("@{}", server.ip()), "-p", &server.port().to_string(), "+norecurse", "+time=2", "+tries=1"]);
+    let output = dig.args(question).output().expect("dig is installed");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn dig_accepts_the_responses() {
+    if !autoradio_skip::require_program("dig") {
+        return;
+    }
+    let server = TestServer::start();
+    let address = server.address;
+    for (question, wanted) in [
+        (
+            &["radio.test", "A"][..],
+            &["status: NOERROR", "flags: qr aa;", "ANSWER: 3", "192.0.2.2", "EDNS: version: 0"][..],
+        ),
+        (&["radio.test", "AAAA"], &["ANSWER: 3", "2001:db8::3"]),
+        (&["RaDiO.tEsT", "A"], &["RaDiO.tEsT.\t\t10\tIN\tA\t192.0.2.1"]),
+        (&["host3.radio.test", "A"], &["ANSWER: 1", "192.0.2.3"]),
+        (&["radio.test", "NS"], &["ANSWER: 3", "host2.radio.test.", "ADDITIONAL: 7", "192.0.2.2"]),
+        (&["radio.test", "SOA"], &["hostmaster.radio.test. 41 14400 3600 1209600 300"]),
+        (&["nobody.radio.test", "A"], &["status: NXDOMAIN", "IN\tSOA"]),
+        (&["radio.test", "TXT"], &["status: NOERROR", "ANSWER: 0", "IN\tSOA"]),
+        (&["example.org", "A"], &["status: REFUSED"]),
+        (&["radio.test", "AXFR", "+tcp"], &["Transfer failed"]),
+        (&["radio.test", "A", "+tcp"], &["ANSWER: 3"]),
+        (&["radio.test", "A", "+noedns"], &["ANSWER: 3"]),
+        (&["radio.test", "A", "+edns=7", "+noednsneg"], &["status: BADVERS"]),
+        (&["radio.test", "A", "+dnssec"], &["flags: do; udp: 1232"]),
+        (&["radio.test", "ANY", "+notcp"], &["RFC8482"]),
+        (&["radio.test", "A", "+opcode=NOTIFY"], &["status: NOTIMP"]),
+        (&["+noedns", "+opcode=15", "+header-only"], &["status: NOTIMP", "flags: qr;"]),
+        (&["+noedns", "+opcode=15", "+header-only", "+tcp"], &["status: NOTIMP", "flags: qr;"]),
+        (&["version.bind", "TXT", "CH"], &["status: REFUSED", "flags: qr;"]),
+        (&["radio.test", "CAA"], &["128 issue \"letsencrypt.org\""]),
+    ] {
+        let output = tokio::task::spawn_blocking(move || dig(address, question)).await.unwrap();
+        for part in wanted {
+            assert!(output.contains(part), "{question:?}: {part:?} is missing in\n{output}");
+        }
+        assert!(!output.contains("Warning") && !output.contains("malformed"), "{question:?}:\n{output}");
+    }
+    server.stop().await;
 }
 
 proptest! {

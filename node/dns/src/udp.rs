@@ -13,7 +13,7 @@ use std::{
 
 use tokio::sync::oneshot;
 
-use crate::{datagram::ReplySocket, handler::Zone, responder::Responder, server::Server};
+use crate::{datagram::ReplySocket, responder::Responder, shared::Shared};
 
 /// Maximum size of a query. Real queries are under 300 bytes.
 const REQUEST_BYTES_MAX: usize = 1_500;
@@ -22,13 +22,13 @@ const REQUEST_BYTES_MAX: usize = 1_500;
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Answers on a socket until the server stops. The socket is closed when this returns.
-pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) -> io::Result<()> {
-    let (stop, is_stopped) = (server.stop.clone(), Arc::new(AtomicBool::new(false)));
+pub(super) async fn serve(shared: Arc<Shared>, socket: UdpSocket) -> io::Result<()> {
+    let (stop, is_stopped) = (shared.stop.clone(), Arc::new(AtomicBool::new(false)));
     // Closing the write end of this pipe wakes the UDP thread if it is idle. Dropping this future also closes the pipe.
     let (stop_reader, stop_writer) = io::pipe()?;
     let ((done, mut ended), seen) = (oneshot::channel(), is_stopped.clone());
     std::thread::Builder::new().name("dns-udp".into()).spawn(move || {
-        let result = serve_blocking(&server, socket, &stop_reader, || seen.load(Ordering::Relaxed) || done.is_closed());
+        let result = serve_blocking(&shared, socket, &stop_reader, || seen.load(Ordering::Relaxed) || done.is_closed());
         // Sending fails only if the waiting task was dropped.
         drop(done.send(result));
     })?;
@@ -43,15 +43,15 @@ pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) ->
     result.map_err(|_| io::Error::other("the UDP thread panicked"))?
 }
 
-fn serve_blocking<Z: Zone>(
-    server: &Arc<Server<Z>>,
+fn serve_blocking(
+    shared: &Arc<Shared>,
     socket: UdpSocket,
     stop: &PipeReader,
     should_stop: impl Fn() -> bool,
 ) -> io::Result<()> {
     socket.set_nonblocking(false)?;
     socket.set_read_timeout(Some(STOP_POLL_INTERVAL))?;
-    let (mut socket, mut responder) = (ReplySocket::new(socket)?, Responder::new(server.clone()));
+    let (mut socket, mut responder) = (ReplySocket::new(socket)?, Responder::new(shared.clone()));
     let (mut request, mut response) = ([0; REQUEST_BYTES_MAX], Vec::new());
     while !should_stop() {
         let (length, client) = match socket.receive(&mut request) {
@@ -64,10 +64,10 @@ fn serve_blocking<Z: Zone>(
         };
         response.clear();
         // If the send buffer is full, the response is dropped and the client retries.
-        if responder.over_udp(&request[..length], client.ip(), &mut response)
+        if responder.respond(&request[..length], client, &mut response)
             && socket.reply(&response, client).is_err()
         {
-            server.metrics.dropped_total.inc();
+            shared.metrics.dropped_total.inc();
         }
     }
     Ok(())

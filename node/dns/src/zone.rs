@@ -1,30 +1,90 @@
-//! Implements [`Zone`] for the cluster view, converting between hickory's types and those of the pure DNS rules.
+//! hickory-server's zone handler for one view of the cluster.
 
+use std::sync::Arc;
+
+use async_trait::async_trait;
 use autoradio_placement::ClusterView;
 use hickory_proto::{
     op::ResponseCode,
-    rr::{
-        DNSClass, Name, RData, Record, RecordType,
-        rdata::{A, AAAA, HINFO, NS, SOA, TXT},
+    rr::{LowerName, Name, RecordType, TSigResponseContext},
+};
+use hickory_server::{
+    server::{Request, RequestInfo},
+    zone_handler::{
+        AuthLookup, AxfrPolicy, LookupControlFlow, LookupError, LookupOptions, LookupRecords, ZoneHandler, ZoneType,
     },
 };
 
-use super::handler::{Reply, Zone};
-use crate::rules::{self as dns, Answer, Question, Rcode, RecordData};
+use crate::rules::{self, Answer};
 
-impl Zone for ClusterView {
-    fn names(&self) -> Vec<Name> {
-        dns::names(self).iter().filter_map(|text| name(text)).collect()
+/// The cluster's zone at one moment.
+pub(super) struct ClusterZone {
+    view: Arc<ClusterView>,
+    origin: LowerName,
+}
+
+impl ClusterZone {
+    /// Returns `None` if the cluster has no domain.
+    pub(super) fn new(view: Arc<ClusterView>) -> Option<Self> {
+        let origin = LowerName::new(&rules::full_name(view.settings.domain()?)?);
+        Some(Self { view, origin })
     }
 
-    fn reply(&self, qname: &Name, kind: RecordType, class: DNSClass) -> Reply {
-        let lower = qname.to_lowercase();
-        let question = Question {
-            name: lower.to_ascii().trim_end_matches('.').to_owned(),
-            qtype: kind.into(),
-            qclass: class.into(),
+    fn find(&self, name: &Name, kind: RecordType) -> LookupControlFlow<AuthLookup> {
+        LookupControlFlow::Break(match rules::lookup(&self.view, name, kind, seed()) {
+            None => Err(ResponseCode::NXDomain.into()),
+            Some(found) if found.answers.is_empty() => Err(LookupError::NameExists),
+            Some(Answer { answers, additionals }) => {
+                Ok(AuthLookup::answers(LookupRecords::Section(answers), Some(LookupRecords::Section(additionals))))
+            }
+        })
+    }
+}
+
+#[async_trait]
+impl ZoneHandler for ClusterZone {
+    fn zone_type(&self) -> ZoneType {
+        ZoneType::Primary
+    }
+
+    fn axfr_policy(&self) -> AxfrPolicy {
+        AxfrPolicy::Deny
+    }
+
+    fn origin(&self) -> &LowerName {
+        &self.origin
+    }
+
+    async fn lookup(
+        &self,
+        name: &LowerName,
+        kind: RecordType,
+        _request: Option<&RequestInfo<'_>>,
+        _options: LookupOptions,
+    ) -> LookupControlFlow<AuthLookup> {
+        self.find(name, kind)
+    }
+
+    async fn search(
+        &self,
+        request: &Request,
+        _options: LookupOptions,
+    ) -> (LookupControlFlow<AuthLookup>, Option<TSigResponseContext>) {
+        let found = match request.request_info() {
+            // The records keep the query's letter case, for resolvers that use 0x20 randomization.
+            Ok(info) => self.find(info.query.original().name(), info.query.query_type()),
+            Err(error) => LookupControlFlow::Break(Err(error)),
         };
-        reply_of(qname, &lower, dns::answer(self, &question, seed()))
+        (found, None)
+    }
+
+    async fn nsec_records(&self, _name: &LowerName, _options: LookupOptions) -> LookupControlFlow<AuthLookup> {
+        // The zone is not signed.
+        LookupControlFlow::Break(Ok(AuthLookup::Empty))
+    }
+
+    fn metrics_label(&self) -> &'static str {
+        "cluster"
     }
 }
 
@@ -32,60 +92,3 @@ impl Zone for ClusterView {
 pub(super) fn seed() -> u64 {
     getrandom::u64().unwrap_or_default()
 }
-
-fn reply_of(qname: &Name, lower: &Name, answer: Answer) -> Reply {
-    let records = |section: Vec<dns::Record>| section.iter().map(|r| record(qname, lower, r)).collect::<Option<_>>();
-    let all = (records(answer.answers), records(answer.authority), records(answer.additional));
-    let (Some(answers), Some(authorities), Some(additionals)) = all else {
-        tracing::warn!(name = %qname, "cannot encode a name in the DNS zone; check radioctl cluster show");
-        return Reply::error(ResponseCode::ServFail);
-    };
-    let code = match answer.rcode {
-        Rcode::NoError => ResponseCode::NoError,
-        Rcode::NxDomain => ResponseCode::NXDomain,
-        Rcode::Refused => ResponseCode::Refused,
-    };
-    Reply { code, authoritative: answer.authoritative, answers, authorities, additionals }
-}
-
-fn record(qname: &Name, lower: &Name, record: &dns::Record) -> Option<Record> {
-    let owner = name(&record.name)?;
-    // The owner name keeps the letter case of the query, for resolvers that use 0x20 randomization.
-    let owner = if owner == *lower { qname.clone() } else { owner };
-    let data = match &record.data {
-        RecordData::A(ip) => RData::A(A(*ip)),
-        RecordData::Aaaa(ip) => RData::AAAA(AAAA(*ip)),
-        RecordData::Ns(host) => RData::NS(NS(name(host)?)),
-        RecordData::Txt(text) => RData::TXT(TXT::new(text.as_bytes().chunks(255).map(text_chunk).collect())),
-        RecordData::Hinfo { cpu, os } => RData::HINFO(HINFO::new(cpu.clone(), os.clone())),
-        RecordData::Soa(soa) => RData::SOA(SOA::new(
-            name(&soa.mname)?,
-            name(&soa.rname)?,
-            soa.serial,
-            seconds(soa.refresh_s),
-            seconds(soa.retry_s),
-            seconds(soa.expire_s),
-            soa.minimum_s,
-        )),
-    };
-    Some(Record::from_rdata(owner, record.ttl_s, data))
-}
-
-/// Converts one character string of a TXT record, which holds at most 255 bytes, into text.
-fn text_chunk(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
-}
-
-fn seconds(value: u32) -> i32 {
-    i32::try_from(value).unwrap_or(i32::MAX)
-}
-
-fn name(text: &str) -> Option<Name> {
-    let mut name = Name::from_ascii(text).ok()?;
-    name.set_fqdn(true);
-    Some(name)
-}
-
-#[cfg(test)]
-#[path = "zone_tests.rs"]
-mod tests;

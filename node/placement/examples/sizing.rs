@@ -11,7 +11,7 @@ use std::{
     sync::Arc,
 };
 
-use autoradio_dns::rules::{self as dns, CLASS_IN, Question, RecordData, qtype};
+use autoradio_dns::rules::apex_addresses;
 use autoradio_machine::{Claim, Member, MountName, NodeId, Origin, PublicFace};
 use autoradio_placement::{
     ClusterView, Load, LoadReport, MountLoad, bandwidth::with_overhead, followers::FollowerPool, link::Link,
@@ -131,9 +131,8 @@ impl<'a> Simulation<'a> {
 
     /// The node with the first address of a DNS response.
     fn resolve(&self, seed: u64) -> NodeId {
-        let question = Question { name: DOMAIN.into(), qtype: qtype::A, qclass: CLASS_IN };
-        match dns::answer(&self.view, &question, seed).answers.first().map(|record| &record.data) {
-            Some(RecordData::A(address)) => self.node_by_address[address],
+        match apex_addresses(&self.view, true, seed).first() {
+            Some(std::net::IpAddr::V4(address)) => self.node_by_address[address],
             other => panic!("DNS responded with {other:?} instead of an address"),
         }
     }
