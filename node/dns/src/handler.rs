@@ -84,7 +84,11 @@ fn edns_for(request: &Request) -> Option<Edns> {
     Some(ours)
 }
 
-async fn send_without_records(request: &Request, metadata: Metadata, mut response: impl ResponseHandler) -> ResponseInfo {
+async fn send_without_records(
+    request: &Request,
+    metadata: Metadata,
+    mut response: impl ResponseHandler,
+) -> ResponseInfo {
     let edns = edns_for(request);
     let message = MessageResponseBuilder::new(&request.queries, edns.as_ref()).build_no_records(metadata);
     response.send_response(message).await.unwrap_or_else(|error| {

@@ -49,8 +49,11 @@ impl Responder {
         }
         let is_limited = verdict == Verdict::Slip;
         if let Some(query) = Query::parse(request) {
-            let cached =
-                if is_limited { self.cache.retry_over_tcp() } else { self.cache.find(&query, self.rng.next_u64() as u8) };
+            let cached = if is_limited {
+                self.cache.retry_over_tcp()
+            } else {
+                self.cache.find(&query, self.rng.next_u64() as u8)
+            };
             if let Some(template) = cached.filter(|template| query.fits_udp(template)) {
                 query.write_response(template, out);
                 return true;

@@ -154,7 +154,8 @@ fn additionals(view: &ClusterView, answers: &[Record]) -> Vec<Record> {
         };
         // Skip the apex, because its addresses are chosen for each query.
         let Some(source) = source_of(view, host).filter(|source| source != APEX && seen.insert(host)) else { continue };
-        let both = [RecordType::A, RecordType::AAAA].into_iter().flat_map(|kind| records_at(view, &source, host, kind, 0));
+        let both =
+            [RecordType::A, RecordType::AAAA].into_iter().flat_map(|kind| records_at(view, &source, host, kind, 0));
         let addresses: Vec<_> = both.filter(|record| record.data.ip_addr().is_some()).collect();
         // Add all addresses of a host or none, because resolvers cache a partial set as if it were complete.
         if found.len() + addresses.len() <= limit {
@@ -177,7 +178,8 @@ pub fn apex_addresses(view: &ClusterView, is_ipv4: bool, seed: u64) -> Vec<IpAdd
     }
     let mut rng = Rng::new(seed);
     let sample = sample::sample(weigh(view, &view.settings.lb_policy, &nodes, 0), &mut rng);
-    let ips_of = |node: &NodeId| view.catalog.members.get(node).into_iter().flat_map(|it| it.public.ips.iter().copied());
+    let ips_of =
+        |node: &NodeId| view.catalog.members.get(node).into_iter().flat_map(|it| it.public.ips.iter().copied());
     let mut all: Vec<IpAddr> = sample.chosen.iter().flat_map(ips_of).filter(of_kind).collect();
     rng.shuffle(&mut all);
     all.extend(sample.backup.iter().flat_map(ips_of).filter(of_kind));

@@ -24,7 +24,13 @@ pub(super) fn serve(shared: &Arc<Shared>, sockets: Sockets, tasks: &TaskTracker)
     for socket in sockets.udp {
         tasks.spawn(supervise(shared.clone(), format!("UDP {address}"), socket, move || bind_udp(address), udp::serve));
     }
-    tasks.spawn(supervise(shared.clone(), format!("TCP {address}"), sockets.tcp, move || bind_tcp(address), tcp::serve));
+    tasks.spawn(supervise(
+        shared.clone(),
+        format!("TCP {address}"),
+        sockets.tcp,
+        move || bind_tcp(address),
+        tcp::serve,
+    ));
 }
 
 /// Runs a socket's loop until the server stops. After an error or a panic, reopens the socket with backoff.

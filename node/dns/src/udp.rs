@@ -64,9 +64,7 @@ fn serve_blocking(
         };
         response.clear();
         // If the send buffer is full, the response is dropped and the client retries.
-        if responder.respond(&request[..length], client, &mut response)
-            && socket.reply(&response, client).is_err()
-        {
+        if responder.respond(&request[..length], client, &mut response) && socket.reply(&response, client).is_err() {
             shared.metrics.dropped_total.inc();
         }
     }

@@ -34,7 +34,8 @@ pub fn served<'a>(view: &'a ClusterView, name: &'a str) -> impl Iterator<Item = 
 pub fn addresses(view: &ClusterView, host: &str) -> BTreeSet<IpAddr> {
     let domain = &view.settings.domain;
     let Some(name) = dns::relative(host, domain) else { return BTreeSet::new() };
-    let nodes = view.catalog.members.values().filter(|it| name == APEX || node_host(it, domain).as_deref() == Some(host));
+    let nodes =
+        view.catalog.members.values().filter(|it| name == APEX || node_host(it, domain).as_deref() == Some(host));
     let of_nodes = nodes.flat_map(|member| member.public.ips.iter().copied());
     of_nodes.chain(served(view, name).filter_map(|record| record.data.address())).collect()
 }
@@ -54,7 +55,10 @@ pub fn target_warning(view: &ClusterView, data: &Data) -> Option<String> {
     let name = dns::relative(&host, domain)?;
     let is_alias = matches!(data, Data::Cname(_));
     if !is_alias && served(view, name).any(|record| matches!(record.data, Data::Cname(_))) {
-        return Some(format!("{host} is an alias, but the target of an {} record must have its own address", data.kind()));
+        return Some(format!(
+            "{host} is an alias, but the target of an {} record must have its own address",
+            data.kind()
+        ));
     }
     let records = &view.catalog.dns_records;
     let mut parents = name.match_indices('.').map(|(at, _)| &name[at..]).chain([""]);
@@ -78,7 +82,10 @@ pub fn problems(view: &ClusterView) -> Vec<String> {
         ));
     }
     let conflicts = view.catalog.dns_records.iter().flat_map(|(name, records)| {
-        records.iter().filter_map(|record| Some((name.as_str(), record, own.conflict(name, &record.data)?))).collect::<Vec<_>>()
+        records
+            .iter()
+            .filter_map(|record| Some((name.as_str(), record, own.conflict(name, &record.data)?)))
+            .collect::<Vec<_>>()
     });
     let mut reported = BTreeSet::new();
     for (name, record, conflict) in conflicts {

@@ -150,7 +150,8 @@ pub(crate) fn from_json(name: &str, value: &[u8]) -> Result<Vec<Record>, Invalid
     if stored.records.is_empty() {
         return Err(Invalid::Format("the list of records is empty (delete the key instead)".into()));
     }
-    let parse = |it: &StoredRecord| Ok(Record { ttl_s: it.ttl_s, data: Data::from_stored(it.kind.parse()?, &it.value)? });
+    let parse =
+        |it: &StoredRecord| Ok(Record { ttl_s: it.ttl_s, data: Data::from_stored(it.kind.parse()?, &it.value)? });
     let records = stored.records.iter().map(parse).collect::<Result<Vec<_>, Invalid>>()?;
     check_records(&records)?;
     Ok(records)

@@ -115,7 +115,8 @@ fn nodes_of_about_one_size_are_in_every_response() {
     assert!((0..100).all(|seed| query_with_seed(&it, "radio.test", RecordType::A, seed).answers.len() == 3));
     it.load(1).needed_bytes_per_s = Some(11_250_000);
     assert!(
-        (0..100).all(|seed| ips(&query_with_seed(&it, "radio.test", RecordType::A, seed)) == ["192.0.2.2", "192.0.2.3"])
+        (0..100)
+            .all(|seed| ips(&query_with_seed(&it, "radio.test", RecordType::A, seed)) == ["192.0.2.2", "192.0.2.3"])
     );
 }
 

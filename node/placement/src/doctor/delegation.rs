@@ -88,8 +88,10 @@ fn check_records(view: &ClusterView, found: &Delegation) -> Vec<Finding> {
     for host in wanted.iter().filter(|host| dns::relative(host, domain).is_some()) {
         let foreign = comma_separated(addresses(view, host).iter().filter(|ip| !is_node_address(view, ip)));
         if !foreign.is_empty() {
-            let text = format!("The name server {host} has the address {foreign}, which is not the address of any node.");
-            let fix = "Only nodes can serve the zone. Correct the address with radioctl dns add and radioctl dns delete.";
+            let text =
+                format!("The name server {host} has the address {foreign}, which is not the address of any node.");
+            let fix =
+                "Only nodes can serve the zone. Correct the address with radioctl dns add and radioctl dns delete.";
             findings.push(Finding::problem(TOPIC, text, fix));
         }
     }
@@ -138,7 +140,11 @@ fn check_server(view: &ClusterView, parent: &str, host: &str, given: &BTreeSet<I
     }
     let given = if given.is_empty() { "missing".to_owned() } else { comma_separated(given) };
     let text = format!("The glue record of {host} is {given}; it must list the name server's own addresses.");
-    Some(Finding::problem(TOPIC, text, format!("Replace its glue records in the zone {parent} with:{}", glue(view, host))))
+    Some(Finding::problem(
+        TOPIC,
+        text,
+        format!("Replace its glue records in the zone {parent} with:{}", glue(view, host)),
+    ))
 }
 
 /// The commands that give a name server inside the zone these addresses, each on a new line.

@@ -28,7 +28,9 @@ pub enum Conflict {
     #[error("the domain's own addresses are those of the healthy nodes; use another name, such as www")]
     ApexAddress,
     /// A CNAME record at the apex.
-    #[error("the domain itself has SOA, NS and address records, so it cannot be an alias; use another name, such as www")]
+    #[error(
+        "the domain itself has SOA, NS and address records, so it cannot be an alias; use another name, such as www"
+    )]
     ApexAlias,
     /// An address or CNAME record at a node's name.
     #[error("the name belongs to the node {0} and resolves to that node's addresses; use another name")]
@@ -144,7 +146,8 @@ impl OwnZone<'_> {
     }
 
     fn is_nameserver(&self, name: &str) -> bool {
-        let names = |host: &&str| if host.contains('.') { relative(host, self.domain) == Some(name) } else { *host == name };
+        let names =
+            |host: &&str| if host.contains('.') { relative(host, self.domain) == Some(name) } else { *host == name };
         self.nameservers.iter().any(names)
     }
 }

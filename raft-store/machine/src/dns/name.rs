@@ -54,9 +54,9 @@ pub(super) fn check_owner(name: &str) -> Result<(), Invalid> {
 pub fn parse_owner(text: &str, domain: &str) -> Result<String, Invalid> {
     let lower = text.trim().to_ascii_lowercase();
     let bare = lower.strip_suffix('.').unwrap_or(&lower);
-    let has_top_level_domain = bare.rsplit_once('.').is_some_and(|(_, last)| {
-        COMMON_TOP_LEVEL_DOMAINS.contains(&last) || domain.rsplit('.').next() == Some(last)
-    });
+    let has_top_level_domain = bare
+        .rsplit_once('.')
+        .is_some_and(|(_, last)| COMMON_TOP_LEVEL_DOMAINS.contains(&last) || domain.rsplit('.').next() == Some(last));
     let name = match relative(bare, domain) {
         Some(name) => name,
         None if lower.ends_with('.') || has_top_level_domain => {
@@ -85,5 +85,9 @@ pub(super) fn check_target(target: &str) -> Result<(), String> {
     if bare.parse::<IpAddr>().is_ok() {
         return Err(format!("{bare} is an address, not a host name"));
     }
-    if target == APEX || target == ROOT || is_valid(bare) { Ok(()) } else { Err(format!("{bare:?} is not a host name")) }
+    if target == APEX || target == ROOT || is_valid(bare) {
+        Ok(())
+    } else {
+        Err(format!("{bare:?} is not a host name"))
+    }
 }

@@ -20,7 +20,8 @@ struct Cluster {
 impl Cluster {
     fn new() -> Self {
         let url = |port| vec![format!("http://host1:{port}")];
-        let member = Member { id: 1, name: "Host1".into(), peer_urls: url(2380), client_urls: url(2379), ..Member::default() };
+        let member =
+            Member { id: 1, name: "Host1".into(), peer_urls: url(2380), client_urls: url(2379), ..Member::default() };
         let mut cluster = Self { machine: Machine::default(), index: 0 };
         cluster.propose(&Command::Init(InitRequest { cluster_id: 7, members: vec![member] })).unwrap();
         cluster.propose(&put(Setting::Domain.key(), DOMAIN)).unwrap();
