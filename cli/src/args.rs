@@ -6,6 +6,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 
 use crate::{
     bans::BanCommand,
+    cert::CertCommand,
     dj::{DjCommand, SourceCommand},
     duration, exit,
     files::FileCommand,
@@ -263,6 +264,9 @@ pub(crate) enum Command {
     /// Recover a cluster that has permanently lost its majority
     #[command(subcommand)]
     Raft(RaftCommand),
+    /// Show or renew the HTTPS certificate
+    #[command(subcommand)]
+    Cert(CertCommand),
     /// Manage the tokens that let new nodes join
     Token {
         #[command(subcommand)]

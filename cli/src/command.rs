@@ -85,6 +85,7 @@ impl Session {
             Command::Backup => self.backup().await,
             Command::Restore { file } => self.restore(file).await,
             Command::Raft(command) => self.raft(command).await,
+            Command::Cert(command) => self.cert(command).await,
             Command::Token { command } => self.token(command).await,
             Command::Cluster { command } => match command {
                 ClusterCommand::Show => self.settings().await,

@@ -47,6 +47,8 @@ const EXAMPLES: &[&str] = &[
     "backup > autoradio.snapshot",
     "restore autoradio.snapshot",
     "raft recover",
+    "cert show",
+    "cert renew",
     "token create --ttl 10m",
     "token list",
     "token revoke 5f0c2a9e41b7d368",

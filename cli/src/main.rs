@@ -6,6 +6,7 @@
 
 mod args;
 mod bans;
+mod cert;
 mod cluster_settings;
 mod command;
 mod confirm;

@@ -96,6 +96,7 @@ impl Context {
             view: self.view.clone(),
             peers: self.peers.clone(),
             http: self.http.clone(),
+            https: self.https.clone(),
             inspector: Arc::new(self.clone()),
             life: self.metrics.life.clone(),
             stop: self.stop.clone(),

@@ -1,5 +1,6 @@
 //! Formats replies as human-readable text. Performs no I/O.
 
+mod certificate;
 mod cluster_settings;
 mod dj;
 mod files;
@@ -23,6 +24,7 @@ mod users;
 #[cfg(test)]
 pub(crate) mod example;
 
+pub(crate) use certificate::certificate;
 pub(crate) use cluster_settings::{setting, settings};
 pub(crate) use dj::{djs, new_dj};
 pub(crate) use files::files;

@@ -20,6 +20,8 @@ pub struct Context {
     pub peers: Peers,
     /// The HTTP server, which holds this node's listeners and mount logs.
     pub http: autoradio_http::Context,
+    /// The HTTPS certificate and its renewal.
+    pub https: autoradio_https::Context,
     /// Provides this node's diagnostics and events.
     pub inspector: Arc<dyn Inspector>,
     /// The node's start time and readiness.

@@ -3,6 +3,7 @@
 //!
 //! Read [`service()`] and [`panels`] first. Each call gets its [`Context`] from a [`NodeHandle`].
 
+mod certificates;
 mod cluster_settings;
 mod context;
 mod djs;
@@ -20,6 +21,7 @@ mod settings;
 mod trust;
 mod users;
 
+pub use certificates::certificates_service;
 pub use context::{Context, NoNode, NodeHandle};
 pub use error::from_raft;
 pub use listening::upkeep::maintain_listener_access;

@@ -30,6 +30,7 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     let node = NodeHandle::new(move || Ok(admin_context.clone()));
     let ours = Routes::new(admin::service(node.clone()))
         .add_service(admin::ops(node.clone()))
+        .add_service(admin::certificates_service(node.clone()))
         .add_service(admin::people(node.clone()));
     let grpc = etcd::add_services(ours, &context.etcd).prepare().into_axum_router();
     let grpc = grpc.layer(from_fn_with_state(node, admin::authorize_apply));
@@ -133,7 +134,8 @@ async fn metrics(State(PageState { context, calls, by_label }): State<PageState>
     process_metrics::register(&mut etcds, &context.metrics.life);
     let by_label = by_label.text(view.clone()).await;
     let text = context.metrics.render(|registry| status::register(registry, &view, Some(raft)), &by_label, &etcds);
-    ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()
+    ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], status::exposition::to_prometheus_text(&text))
+        .into_response()
 }
 
 /// Serves `/version`: the etcd versions that etcd's clients expect, and autoradio's version.

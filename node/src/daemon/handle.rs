@@ -117,8 +117,12 @@ impl Daemon {
             let people = admin::people(node.clone());
             let keep = KeepServer::new(KeepService { daemon: daemon.clone() });
             let trust = admin::trust_service(node.clone());
-            let services =
-                Routes::new(admin).add_service(people).add_service(setup).add_service(trust).add_service(keep);
+            let services = Routes::new(admin)
+                .add_service(admin::certificates_service(node.clone()))
+                .add_service(people)
+                .add_service(setup)
+                .add_service(trust)
+                .add_service(keep);
             let services = services.add_service(admin::ops(node));
             let router = services.prepare().into_axum_router();
             let router = router.reset_fallback().fallback(client_port::unknown);

@@ -25,7 +25,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 30] = [
     ("node/directory", &["cluster", "events", "icy", "machine", "placement", "runtime", "stream", "text"]),
     ("node/dns", &["machine", "placement", "runtime", "watched"]),
     ("node/etcd", &["bolt", "cluster", "machine", "placement", "proto", "runtime", "store", "watched"]),
-    ("node/https", &["cluster", "machine", "placement", "runtime", "watched"]),
+    ("node/https", &["cluster", "machine", "placement", "runtime", "text", "watched"]),
     (
         "node/stream",
         &["cluster", "icy", "machine", "media", "placement", "proto", "runtime", "store", "text", "watched"],
@@ -56,6 +56,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 30] = [
     (
         "node/admin",
         &[
+            "https",
             "access",
             "cluster",
             "dns",
