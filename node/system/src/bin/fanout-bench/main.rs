@@ -10,6 +10,7 @@ mod access;
 mod crowd;
 mod floor;
 mod goals;
+mod history;
 mod hls;
 mod listeners;
 mod server;
@@ -24,8 +25,7 @@ use crate::{goals::Goals, server::Build};
 /// The seconds of audio that the sources' file holds in addition to the measured time. The margin is long enough that
 /// no source reaches the end of the file while its node runs.
 const SOUND_S: u32 = 150;
-const USAGE: &str =
-    "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short|hls|access] [--listeners N] [--seconds N]";
+const USAGE: &str = "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short|hls|access|history] [--listeners N] [--seconds N]";
 
 type Part = fn(&Bench, &mut Goals);
 
@@ -58,17 +58,18 @@ fn main() -> ExitCode {
             _ => panic!("{USAGE}"),
         }
     }
-    let parts: [(_, Part); 6] = [
+    let parts: [(_, Part); 7] = [
         ("cost", listeners::cost),
         ("many", listeners::many),
         ("crowd", listeners::crowd),
         ("short", short::measure),
         ("hls", hls::measure),
         ("access", access::measure),
+        ("history", history::measure),
     ];
     let parts: Vec<_> = parts.into_iter().filter(|(name, _)| only.as_ref().is_none_or(|only| only == name)).collect();
     assert!(!parts.is_empty(), "{USAGE}");
-    bench.sound = Encoding::Mp3.make_file(folder.path(), SOUND_S + bench.seconds);
+    bench.sound = Encoding::Mp3.make_file(folder.path(), SOUND_S + history::duration_s(bench.seconds));
     let mut goals = Goals::default();
     for (_, part) in parts {
         part(&bench, &mut goals);
