@@ -112,6 +112,8 @@ pub(crate) enum Output {
     Table,
     /// JSON for scripts
     Json,
+    /// CSV for spreadsheets (stats, history and report only)
+    Csv,
 }
 
 /// The top-level subcommands.
@@ -233,6 +235,8 @@ pub(crate) enum Command {
     },
     #[command(flatten)]
     File(FileCommand),
+    #[command(flatten)]
+    History(autoradio_history_cli::HistoryCommand),
     /// Inspect how listeners are assigned to nodes
     Route {
         #[command(subcommand)]

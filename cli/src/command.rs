@@ -50,6 +50,7 @@ impl Session {
         match command {
             Command::Status { all, .. } => self.status(*all).await,
             Command::Ops(command) => self.run_ops(command).await,
+            Command::History(command) => self.history(command).await,
             Command::CreateMount { name, username, settings } => self.create(name, username, settings.to_wire()).await,
             Command::CreateTranscodingMount { name, transcode, settings } => {
                 let settings = MountSettings { transcode: Some(transcode.to_wire()), ..settings.to_wire() };
@@ -213,7 +214,7 @@ impl Session {
         json: impl FnOnce() -> J,
     ) -> Outcome {
         let text = match self.output {
-            Output::Table => table(),
+            Output::Table | Output::Csv => table(),
             Output::Json => json::text(&json(), self.one_line) + "\n",
         };
         Outcome { text, exit: Exit::Ok }

@@ -149,6 +149,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Drain { .. }
         | Command::Undrain { .. }
         | Command::Backup
+        | Command::History(_)
         | Command::Send(_)
         | Command::Auth { .. }
         | Command::Audit { .. }

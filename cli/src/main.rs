@@ -19,6 +19,7 @@ mod exit;
 mod files;
 mod generate;
 mod help;
+mod history;
 mod icecast_lists;
 mod input;
 mod json;
@@ -96,6 +97,9 @@ fn check_failed(error: &dyn std::error::Error) -> Exit {
 }
 
 fn run(args: Args) -> Result<Exit, CliError> {
+    if args.output == Output::Csv && !matches!(args.command, Command::History(_)) {
+        return Err(CliError::Usage("only stats, history and report support -o csv: use -o json".into()));
+    }
     if let Command::Send(what) = &args.command {
         if args.server.is_some() || args.socket.is_some() {
             return Err(CliError::Usage(
@@ -168,7 +172,7 @@ fn report(error: &CliError, output: Output) -> Exit {
 fn format_error(exit: Exit, message: &str, output: Output) -> String {
     let message = redact::urls_in(message);
     match output {
-        Output::Table => format!("radioctl: {}", sanitize::line(&message)),
+        Output::Table | Output::Csv => format!("radioctl: {}", sanitize::line(&message)),
         Output::Json => {
             let error = json::ErrorDetails { code: exit.name(), message };
             json::text(&json::Failure { error }, true)

@@ -158,7 +158,7 @@ impl StatusPrinter {
                     crate::output_style().width.map_or(usize::MAX, |columns| usize::from(columns).saturating_sub(1));
                 format!("\r{}\u{1b}[K", sanitize::line(&status.to_string()).chars().take(width).collect::<String>())
             }
-            Output::Table => sanitize::line(&status.to_string()) + "\n",
+            Output::Table | Output::Csv => sanitize::line(&status.to_string()) + "\n",
         };
         let mut out = io::stdout().lock();
         // Ignore write errors, so that a closed standard output does not stop the stream.

@@ -31,7 +31,7 @@ const NOUNS: [(&[&str], &str, &str); 11] = [
     (&["listeners", "account", "accounts"], "listener", "list"),
     (&["bans"], "ban", "list"),
     (&["settings", "config"], "cluster", "show"),
-    (&["health", "stats"], "status", ""),
+    (&["health"], "status", ""),
     (&["top", "watch"], "status", "--watch"),
 ];
 
@@ -49,6 +49,7 @@ const HINTS: [(&[&str], &str); 6] = [
 pub(crate) fn parse(line: &[OsString]) -> Result<Args, clap::Error> {
     let mut error = match parse_exact(line) {
         Err(error) if is_unknown(&error) => error,
+        Err(error) if error.kind() == ErrorKind::UnknownArgument => return stats_as_status(line).ok_or(error),
         known => return known,
     };
     let word = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string).unwrap_or_default();
@@ -70,6 +71,12 @@ pub(crate) fn parse(line: &[OsString]) -> Result<Args, clap::Error> {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![(*hint).into()]));
     }
     Err(error)
+}
+
+/// Earlier releases accepted `stats` for `status`, so `stats` with an option of `status` still runs that command.
+fn stats_as_status(line: &[OsString]) -> Option<Args> {
+    let at = (1..line.len()).find(|at| line[*at] == "stats" && Args::try_parse_from(&line[..=*at]).is_ok())?;
+    Args::try_parse_from([&line[..at], &["status".into()], &line[at + 1..]].concat()).ok()
 }
 
 fn parse_exact(line: &[OsString]) -> Result<Args, clap::Error> {
@@ -126,6 +133,7 @@ mod tests {
             ("hook rm 4", "hook delete 4"),
             ("djs /a", "dj list /a"),
             ("top", "status --watch"),
+            ("stats -w --all", "status --watch --all"),
         ] {
             assert_eq!(read(typed), Ok(read(meant).unwrap()), "{typed}");
         }
