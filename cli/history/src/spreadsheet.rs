@@ -62,10 +62,8 @@ fn write(mut out: impl io::Write, header: Vec<String>, rows: impl Iterator<Item 
     out.flush()
 }
 
-/// A cell with text from users. An apostrophe keeps a spreadsheet from evaluating the text as a formula.
 fn text(value: Option<&String>) -> String {
-    let line = sanitize::line(value.map_or("", String::as_str));
-    if line.trim_start().starts_with(['=', '+', '-', '@']) { format!("'{line}") } else { line }
+    sanitize::spreadsheet_cell(value.map_or("", String::as_str))
 }
 
 fn number(value: Option<u64>) -> String {

@@ -29,6 +29,13 @@ pub fn lines(text: &str) -> String {
     text.replace(|c| c != '\n' && is_unsafe(c), "\u{fffd}")
 }
 
+/// Like [`line()`], but for a CSV cell. A leading apostrophe keeps a spreadsheet from evaluating the text as a formula.
+#[must_use]
+pub fn spreadsheet_cell(text: &str) -> String {
+    let is_formula = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
+    format!("{}{}", if is_formula { "'" } else { "" }, line(text))
+}
+
 /// Escapes the unsafe characters in serialized JSON, which still decodes to the same value.
 ///
 /// serde escapes line feeds inside strings, so the remaining ones are formatting and are kept.
