@@ -184,3 +184,14 @@ fn paths() {
     assert_eq!(route_of(&format!("GET /{} HTTP/1.0", "a".repeat(255))), "bad 404");
     assert_eq!(route_of(&format!("PUT /{} HTTP/1.0", "a".repeat(254))), format!("source /{}", "a".repeat(254)));
 }
+
+#[test]
+fn title_update_carries_tags_in_the_declared_charset() {
+    let query =
+        "mode=updinfo&mount=/a&charset=latin1&artist=A+-+B&title=C&album=Z%FCrich&publisher=L&isrc=USRC17607839";
+    let request = format!("GET /admin/metadata?{query} HTTP/1.0\r\n\r\n");
+    let HeadResult::Head { head, .. } = parse_head(request.as_bytes()) else { panic!("{request}") };
+    let title = title(&head).unwrap();
+    assert_eq!(title.text(), "A - B - C");
+    assert_eq!(title.tags(), Tags { artist: "A - B", title: "C", album: "Zürich", label: "L", isrc: "USRC17607839" });
+}

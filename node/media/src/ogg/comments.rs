@@ -53,3 +53,17 @@ fn take_string<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     *rest = after;
     Some(text)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tags_are_read_in_any_case_and_by_their_whole_name() {
+        let string = |text: &str| [&(text.len() as u32).to_le_bytes(), text.as_bytes()].concat();
+        let fields = ["Artist=A", "TITLE=T", "album=B", "ALBUMARTIST=X", "ORGANIZATION=L", "isrc=US-RC1-76-07839"];
+        let comments = [string("vendor"), 6u32.to_le_bytes().into(), fields.map(string).concat()].concat();
+        let expected = Tags { artist: "A", title: "T", album: "B", label: "L", isrc: "USRC17607839" };
+        assert_eq!(title_of(&comments).unwrap().tags(), expected);
+    }
+}
