@@ -1,6 +1,6 @@
-//! Queries the nodes' DNS servers with dig.
+//! Queries the nodes' DNS servers with dig, directly and through unbound.
 
-use std::time::Duration;
+use std::{fs, time::Duration};
 
 use autoradio_system::{Cluster, Host, wait_until};
 
@@ -63,4 +63,60 @@ fn dig_returns_healthy_nodes_and_no_dead_one() {
     let has_left = || (apex() == everyone[..2]).then_some(());
     let (_, took) = wait_until("the silent node leaves the apex", Duration::from_secs(10), has_left);
     println!("a node that lost its power left DNS after {took:?}");
+}
+
+#[test]
+#[ignore = "needs root, network namespaces, unbound and dig"]
+fn unbound_resolves_the_stations_records() {
+    const TIMEOUT: Duration = Duration::from_secs(30);
+    let mut cluster = Cluster::idle(2, &["--icecast", "off"]);
+    cluster.init();
+    let dkim = format!("v=DKIM1; p={}", "k".repeat(1_500));
+    // A new cluster needs a moment to reach its feature level.
+    wait_until("a record can be added", TIMEOUT, || {
+        (cluster.radioctl(1, &["dns", "add", "host2", "A", "192.0.2.9"]).0 == 0).then_some(())
+    });
+    cluster.join(2);
+    for record in [
+        &["mail", "A", "192.0.2.25"][..],
+        &["mail.radio.test.", "aaaa", "2001:db8::25"],
+        &["@", "MX", "10", "mail", "--ttl", "1h"],
+        &["www", "CNAME", "mail"],
+        &["s1._domainkey", "TXT", &dkim],
+        &["_sip._udp", "SRV", "1 2 5060 host1"],
+        &["@", "CAA", "0", "issue", "letsencrypt.org"],
+        &["*.shows", "A", "192.0.2.80"],
+    ] {
+        let (code, _, error) = cluster.radioctl(2, &[&["dns", "add"], record].concat());
+        assert_eq!(code, 0, "{record:?}: {error}");
+    }
+    let (code, _, error) = cluster.radioctl(2, &["dns", "add", "host1", "CNAME", "example.net"]);
+    assert!(code != 0 && error.contains("the node host1"), "{error}");
+    let listed = cluster.json(1, &["dns", "list"]);
+    let hidden: Vec<_> = listed["records"].as_array().unwrap().iter().filter(|it| it["served"] == false).collect();
+    assert!(matches!(hidden[..], [one] if one["name"] == "host2.radio.test"), "{listed}");
+    assert!(cluster.json(1, &["status"])["problems"].to_string().contains("radioctl dns delete 'host2' A"));
+
+    let config = cluster.testbed.folder("files").join("unbound.conf");
+    let text = "server:\ninterface: 127.0.0.1\nusername: \"\"\nchroot: \"\"\npidfile: \"\"\nuse-syslog: no\n\
+                module-config: iterator\nlocal-zone: test. nodefault\ncache-max-ttl: 0\nuse-caps-for-id: yes\n\
+                qname-minimisation-strict: yes\nstub-zone:\nname: radio.test\nstub-addr: 10.77.0.1\nstub-addr: 10.77.0.2\n";
+    fs::write(&config, text).unwrap();
+    let command = ["/usr/sbin/unbound", "-d", "-c", config.to_str().unwrap()];
+    let _resolver = cluster.testbed.spawn(Host::Client, "unbound", &command);
+    let resolves = |name: &str, kind: &str, wanted: &str| {
+        wait_until(wanted, TIMEOUT, || {
+            let output = cluster.testbed.exec(Host::Client, &["dig", "+time=2", "+tries=1", "@127.0.0.1", name, kind]);
+            String::from_utf8_lossy(&output.stdout).replace("\" \"", "").contains(wanted).then_some(())
+        });
+    };
+    resolves("radio.test", "MX", "10 mail.radio.test.");
+    resolves("www.radio.test", "AAAA", "2001:db8::25");
+    resolves("s1._domainkey.radio.test", "TXT", &dkim);
+    resolves("_sip._udp.radio.test", "SRV", "1 2 5060 host1.radio.test.");
+    resolves("radio.test", "CAA", "0 issue \"letsencrypt.org\"");
+    resolves("jazz.shows.radio.test", "A", "192.0.2.80");
+    resolves("host2.radio.test", "A", "10.77.0.2");
+    assert_eq!(cluster.radioctl(1, &["dns", "delete", "www"]).0, 0);
+    resolves("www.radio.test", "AAAA", "NXDOMAIN");
 }
