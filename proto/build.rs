@@ -4,9 +4,10 @@
 const INTERNAL: [&str; 2] = ["proto/peer.proto", "proto/keep.proto"];
 
 /// Services on the client port (2379), which also offers them through reflection and as JSON.
-const CLIENTS: [&str; 16] = [
+const CLIENTS: [&str; 17] = [
     "proto/admin.proto",
     "proto/ops.proto",
+    "proto/records_dns.proto",
     "proto/certificates.proto",
     "proto/history.proto",
     "proto/recordings.proto",

@@ -8,6 +8,7 @@ use crate::{
     bans::BanCommand,
     cert::CertCommand,
     dj::{DjCommand, SourceCommand},
+    dns::DnsCommand,
     duration, exit,
     files::FileCommand,
     links::LinkSecretCommand,
@@ -228,6 +229,9 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: LinkSecretCommand,
     },
+    /// Manage your own DNS records in the cluster's domain, such as those for mail and a website
+    #[command(subcommand)]
+    Dns(DnsCommand),
     /// Ban listeners by address, network or user agent
     Ban {
         #[command(subcommand)]

@@ -66,6 +66,7 @@ impl Session {
             Command::Link { mount, expires } => self.link(mount, *expires).await,
             Command::LinkSecret { command } => self.link_secret(command).await,
             Command::Ban { command } => self.ban(command).await,
+            Command::Dns(command) => self.dns(command).await,
             Command::File(command) => self.file(command).await,
             Command::Route { command: RouteCommand::Explain { ip, mount } } => self.explain_route(*ip, mount).await,
             Command::ListMounts => self.list().await,

@@ -139,6 +139,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Link { .. }
         | Command::LinkSecret { command: LinkSecretCommand::Show }
         | Command::Ban { .. }
+        | Command::Dns(_)
         | Command::Route { .. }
         | Command::Source { command: SourceCommand::Takeover { .. } }
         | Command::File(FileCommand::Put { .. } | FileCommand::List)

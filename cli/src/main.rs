@@ -12,6 +12,7 @@ mod command;
 mod confirm;
 mod connect;
 mod dj;
+mod dns;
 mod drain;
 mod duration;
 mod error;

@@ -3,6 +3,7 @@
 mod certificate;
 mod cluster_settings;
 mod dj;
+mod dns;
 mod files;
 mod format;
 mod history;
@@ -28,6 +29,7 @@ pub(crate) mod example;
 pub(crate) use certificate::certificate;
 pub(crate) use cluster_settings::{setting, settings};
 pub(crate) use dj::{djs, new_dj};
+pub(crate) use dns::{added_dns_record, deleted_dns_records, dns_records};
 pub(crate) use files::files;
 pub(crate) use history::{incomplete_result, plays, report_summary, stats};
 pub(crate) use import::{ImportReport, imported};

@@ -58,6 +58,9 @@ pub(super) async fn set(context: &Context, caller: &Requester, name: &str, value
     if setting == Setting::Timezone && !value.is_empty() {
         value = known_time_zone(&value)?;
     }
+    if setting == Setting::Nameservers {
+        crate::dns::check_nameservers(view_now(context), &value)?;
+    }
     if setting == Setting::ExtraHttpPorts {
         let view = view_now(context);
         let mut ports = value.split(',').filter_map(|port| port.parse().ok());

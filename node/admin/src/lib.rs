@@ -7,6 +7,7 @@ mod certificates;
 mod cluster_settings;
 mod context;
 mod djs;
+mod dns;
 mod error;
 mod files;
 mod listening;
@@ -23,6 +24,7 @@ mod users;
 
 pub use certificates::certificates_service;
 pub use context::{Context, NoNode, NodeHandle};
+pub use dns::dns_service;
 pub use error::from_raft;
 pub use listening::upkeep::maintain_listener_access;
 pub use ops::authorize_apply;

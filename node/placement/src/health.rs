@@ -65,6 +65,7 @@ pub struct Health {
 #[must_use]
 pub fn health(view: &ClusterView) -> Health {
     let mut health = public_health(view);
+    health.problems.extend(crate::zone::problems(view));
     // List configuration mistakes without marking the cluster as degraded, because a node ignores the invalid lines and
     // keeps running.
     for id in members_by_name(view) {

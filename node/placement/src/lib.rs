@@ -47,5 +47,6 @@ pub mod transcode;
 pub mod tree;
 pub mod upstream;
 mod view;
+pub mod zone;
 
 pub use view::{ClusterView, Load, LoadReport, MountLoad};

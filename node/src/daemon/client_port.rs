@@ -30,6 +30,7 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     let node = NodeHandle::new(move || Ok(admin_context.clone()));
     let ours = Routes::new(admin::service(node.clone()))
         .add_service(admin::ops(node.clone()))
+        .add_service(admin::dns_service(node.clone()))
         .add_service(admin::certificates_service(node.clone()))
         .add_service(admin::people(node.clone()));
     let grpc = etcd::add_services(ours, &context.etcd).prepare().into_axum_router();

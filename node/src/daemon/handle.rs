@@ -123,6 +123,7 @@ impl Daemon {
                 .add_service(setup)
                 .add_service(trust)
                 .add_service(keep);
+            let services = services.add_service(admin::dns_service(node.clone()));
             let services = services.add_service(admin::ops(node));
             let router = services.prepare().into_axum_router();
             let router = router.reset_fallback().fallback(client_port::unknown);

@@ -5,7 +5,7 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use super::old_targets;
 
 /// Dependencies that log only warnings and errors by default.
-const QUIET: [&str; 4] = ["h2", "hyper", "tonic", "tower"];
+const QUIET: [&str; 5] = ["h2", "hickory_server", "hyper", "tonic", "tower"];
 
 /// The log level for openraft, which is silenced unless debugging is on because it reports an unreachable node several
 /// times per second. `autoradio_placement::cluster_log` logs each change in reachability once instead.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::{
     ACME_CHALLENGE_KEY, Accounts, Ban, Bans, Event, EventKind, HOOKS_KEY, Hook, KeyValue, LinkKey, ListenerAccount,
-    Member, Mount, MountName, NodeId, Origin, Revision, Settings, Transcoding,
+    Member, Mount, MountName, NodeId, Origin, Revision, Settings, Transcoding, dns,
     listening::ListeningKey,
     mvcc::{Mvcc, Pair},
     schema::{self, KeyKind},
@@ -41,6 +41,8 @@ pub struct Catalog {
     pub bans: Bans,
     /// The secret that signs links; `None` until it is first needed.
     pub link_key: Option<LinkKey>,
+    /// The station's own DNS records.
+    pub dns_records: dns::Records,
 }
 
 /// A node's claim to be a mount's origin.
@@ -107,6 +109,9 @@ impl Catalog {
                 }
                 KeyKind::Job(None) if event.kv.key == ACME_CHALLENGE_KEY => {
                     self.acme_challenge = put.map(|kv| String::from_utf8_lossy(&kv.value).into());
+                }
+                KeyKind::Setting(None) if dns::name_in(&event.kv.key).is_some() => {
+                    dns::apply(&mut self.dns_records, &event.kv.key, put.map(|kv| &kv.value[..]));
                 }
                 KeyKind::Setting(None) => self.apply_listening_event(&event.kv.key, put.map(|kv| &kv.value[..])),
                 KeyKind::Job(None) | KeyKind::Foreign => {}

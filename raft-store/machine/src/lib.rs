@@ -15,6 +15,7 @@ mod catalog;
 mod codec;
 mod command;
 mod dj;
+pub mod dns;
 mod fallback;
 mod feature_level;
 mod file;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountName, Op, PutRequest, Refusal, Setting, TxnRequest,
+    Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountName, Op, PutRequest, Refusal, Setting, TxnRequest, dns,
     listening::ListeningKey,
     schema::{self, KeyKind},
 };
@@ -44,6 +44,7 @@ impl Machine {
         if let Command::List(write) = command.inner() {
             return self.check_list_write(write);
         }
+        self.check_dns_records(command)?;
         command.each_put(&mut |put| match schema::kind(&put.key) {
             _ if put.ignore_value => Ok(()),
             Ok(KeyKind::Mount(name)) => self.check_mount(&name, &put.value),
@@ -84,6 +85,9 @@ impl Machine {
 /// Checks that this version of autoradio can use a stored value. A mount is accepted even if it has fields that a later
 /// version added.
 pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
+    if let Some(name) = dns::name_in(key) {
+        return dns::from_json(name, value).map(drop).map_err(|error| schema::invalid(key, error.to_string()));
+    }
     match schema::kind(key)? {
         KeyKind::Mount(_) => {
             Mount::parse_for_write(value, value).map(drop).map_err(|reason| schema::invalid(key, reason))

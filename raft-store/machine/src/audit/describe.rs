@@ -8,6 +8,7 @@ use crate::{
     PermissionKind, Setting, TrustCommand,
     alarm::is_internal_key,
     auth::Auth,
+    dns,
     listening::ListeningKey,
     schema::{self, KeyKind},
 };
@@ -95,6 +96,11 @@ fn alarm_change(alarm: Alarm, active: bool) -> Change {
 fn key_change(level: Level, event: &Event) -> Change {
     let key = &event.kv.key;
     let plain = || String::from_utf8_lossy(key).into_owned();
+    if let Some(name) = dns::name_in(key).filter(|_| level >= Level::SIXTH) {
+        let new = (event.kind == EventKind::Put).then_some(&event.kv.value[..]);
+        let (old, new) = dns::audit_texts(event.prev_kv.as_ref().map(|kv| &kv.value[..]), new);
+        return Change { action: format!("DNS records {}", verb(event)), target: name.to_owned(), old, new };
+    }
     let (noun, target) = match schema::kind(key) {
         Ok(KeyKind::Mount(name)) => ("mount", name.to_string()),
         Ok(KeyKind::Origin(name)) => ("source lease", name.to_string()),
