@@ -9,6 +9,7 @@ mod encoders;
 mod failover;
 mod fallback_formats;
 mod fuzz;
+mod history;
 mod https;
 mod icecast;
 mod membership;
