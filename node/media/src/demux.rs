@@ -50,6 +50,11 @@ impl Demuxer {
         Self { stream: Stream::of(container, header), packed: None }
     }
 
+    /// Whether the header described a single audio track of a known codec.
+    pub(crate) fn has_track(&self) -> bool {
+        self.stream.is_some()
+    }
+
     /// Returns the frame's track and packets, or `None` if the frame has no audio.
     pub(crate) fn push(&mut self, container: Container, frame: &Frame) -> Option<(Arc<Track>, Vec<Packet>)> {
         match frame.kind {

@@ -21,6 +21,7 @@ mod encoding;
 mod error;
 #[cfg(test)]
 mod fallback_tests;
+pub mod file;
 mod flac;
 mod format_change;
 mod frame;

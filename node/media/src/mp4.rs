@@ -1,4 +1,5 @@
-//! Writes fragmented MP4 (ISO 14496-12) with one audio track, for HLS and for browsers' Media Source Extensions.
+//! Writes MP4 (ISO 14496-12) with one audio track: fragments for HLS and for browsers' Media Source Extensions, and the
+//! head of a whole file for recordings.
 
 use crate::{
     AudioCodec, Track,
@@ -22,43 +23,75 @@ fn full_box(name: &[u8; 4], version_and_flags: u32, parts: &[&[u8]]) -> Vec<u8> 
     boxed(name, &[&version_and_flags.to_be_bytes(), &parts.concat()])
 }
 
-/// Encodes a size. It always fits in 32 bits, because no box is larger than a mount log.
+/// Encodes a size. It always fits in 32 bits, because no box is larger than a mount log or a day's sample table.
 fn be32(size: usize) -> [u8; 4] {
     u32::try_from(size).unwrap_or(u32::MAX).to_be_bytes()
 }
 
 /// Builds the initialization segment. Returns `None` for Vorbis, which MP4 cannot carry.
 pub(crate) fn init(track: &Track) -> Option<Vec<u8>> {
-    let (rate, matrix) = (track.rate_hz.to_be_bytes(), IDENTITY_MATRIX.map(u32::to_be_bytes).concat());
     let none = |name| full_box(name, 0, &[&[0; 4]]);
-    let entries = full_box(b"stsd", 0, &[&be32(1), &sample_entry(track)?]);
-    let table =
-        boxed(b"stbl", &[&entries, &none(b"stts"), &none(b"stsc"), &full_box(b"stsz", 0, &[&[0; 8]]), &none(b"stco")]);
+    let tables = [none(b"stts"), none(b"stsc"), full_box(b"stsz", 0, &[&[0; 8]]), none(b"stco")].concat();
+    let extends = boxed(b"mvex", &[&full_box(b"trex", 0, &[&TRACK_ID, &be32(1), &[0; 12]])]);
+    Some([boxed(b"ftyp", &[b"iso6", &[0; 4], b"iso6mp41"]), movie(track, 0, &tables, &extends)?].concat())
+}
+
+/// Builds everything that precedes the samples in an unfragmented file. Each row is a sample's duration and size.
+pub(crate) fn file_head(track: &Track, rows: &[(u32, u32)]) -> Option<Vec<u8>> {
+    /// About one second of AAC. Players read a file chunk by chunk.
+    const CHUNK_SAMPLES: usize = 48;
+    let sum = |rows: &[(u32, u32)]| rows.iter().map(|(_, size)| u64::from(*size)).sum::<u64>();
+    let table = |name, entries: Vec<Vec<u8>>| full_box(name, 0, &[&be32(entries.len()), &entries.concat()]);
+    let runs = rows.chunk_by(|a, b| a.0 == b.0).map(|run| [be32(run.len()), run[0].0.to_be_bytes()].concat());
+    let durations = table(b"stts", runs.collect());
+    let chunks = rows.chunks(CHUNK_SAMPLES);
+    let changes = chunks.clone().enumerate().filter(|(index, chunk)| *index == 0 || chunk.len() < CHUNK_SAMPLES);
+    let changes = changes.map(|(index, chunk)| [be32(index + 1), be32(chunk.len()), be32(1)].concat());
+    let chunk_lengths = table(b"stsc", changes.collect());
+    let sizes: Vec<u8> = rows.iter().flat_map(|(_, size)| size.to_be_bytes()).collect();
+    let sizes = full_box(b"stsz", 0, &[&[0; 4], &be32(rows.len()), &sizes]);
+    let duration = u32::try_from(rows.iter().map(|(duration, _)| u64::from(*duration)).sum::<u64>());
+    let head = |mut offset: u64| {
+        let mut next_offset = |chunk| {
+            let start = offset;
+            offset += sum(chunk);
+            start.to_be_bytes().to_vec()
+        };
+        let offsets = table(b"co64", chunks.clone().map(&mut next_offset).collect());
+        // A duration of all ones means "unknown". Players then add up the samples' durations.
+        let tables = [&durations[..], &chunk_lengths, &sizes, &offsets].concat();
+        let movie = movie(track, duration.unwrap_or(u32::MAX), &tables, &[])?;
+        // The size 1 announces a size of 64 bits.
+        let data = [&be32(1)[..], b"mdat", &(sum(rows) + 16).to_be_bytes()].concat();
+        Some([boxed(b"ftyp", &[b"M4A ", &[0; 4], b"M4A isommp42"]), movie, data].concat())
+    };
+    head(head(0)?.len() as u64)
+}
+
+/// Builds the `moov` box from the sample tables. `duration` is in samples.
+fn movie(track: &Track, duration: u32, tables: &[u8], extends: &[u8]) -> Option<Vec<u8>> {
+    let (rate, matrix) = (track.rate_hz.to_be_bytes(), IDENTITY_MATRIX.map(u32::to_be_bytes).concat());
+    let duration = duration.to_be_bytes();
+    let table = boxed(b"stbl", &[&full_box(b"stsd", 0, &[&be32(1), &sample_entry(track)?]), tables]);
     let in_this_file = boxed(b"dinf", &[&full_box(b"dref", 0, &[&be32(1), &full_box(b"url ", 1, &[])])]);
     let media = boxed(
         b"mdia",
         &[
             // The bytes 0x55 0xc4 encode the language code "und" (undetermined).
-            &full_box(b"mdhd", 0, &[&[0; 8], &rate, &[0; 4], &[0x55, 0xc4, 0, 0]]),
+            &full_box(b"mdhd", 0, &[&[0; 8], &rate, &duration, &[0x55, 0xc4, 0, 0]]),
             &full_box(b"hdlr", 0, &[&[0; 4], b"soun", &[0; 13]]),
-            &boxed(b"minf", &[&none(b"smhd"), &in_this_file, &table]),
+            &boxed(b"minf", &[&full_box(b"smhd", 0, &[&[0; 4]]), &in_this_file, &table]),
         ],
     );
     let (full_volume, normal_speed) = ([1, 0], [0, 1, 0, 0]);
-    let head = full_box(b"tkhd", 3, &[&[0; 8], &TRACK_ID, &[0; 20], &full_volume, &[0; 2], &matrix, &[0; 8]]);
-    let movie = boxed(
-        b"moov",
-        &[
-            &full_box(
-                b"mvhd",
-                0,
-                &[&[0; 8], &rate, &[0; 4], &normal_speed, &full_volume, &[0; 10], &matrix, &[0; 24], &be32(2)],
-            ),
-            &boxed(b"trak", &[&head, &media]),
-            &boxed(b"mvex", &[&full_box(b"trex", 0, &[&TRACK_ID, &be32(1), &[0; 12]])]),
-        ],
+    let track_head =
+        full_box(b"tkhd", 3, &[&[0; 8], &TRACK_ID, &[0; 4], &duration, &[0; 12], &full_volume, &[0; 2], &matrix, &[0; 8]]);
+    let head = full_box(
+        b"mvhd",
+        0,
+        &[&[0; 8], &rate, &duration, &normal_speed, &full_volume, &[0; 10], &matrix, &[0; 24], &be32(2)],
     );
-    Some([boxed(b"ftyp", &[b"iso6", &[0; 4], b"iso6mp41"]), movie].concat())
+    Some(boxed(b"moov", &[&head, &boxed(b"trak", &[&track_head, &media]), extends]))
 }
 
 fn sample_entry(track: &Track) -> Option<Vec<u8>> {
@@ -98,7 +131,7 @@ fn elementary_stream(object_type: u8, config: &[u8]) -> Vec<u8> {
 }
 
 /// Converts a packet to an MP4 sample by removing the ADTS header, if any.
-fn sample<'a>(track: &Track, packet: &'a Packet) -> &'a [u8] {
+pub(crate) fn sample<'a>(track: &Track, packet: &'a Packet) -> &'a [u8] {
     match (track.codec, &packet.data[..]) {
         (AudioCodec::Aac, [_, flags, ..]) => packet.data.get(if flags & 1 == 0 { 9 } else { 7 }..).unwrap_or_default(),
         (_, whole) => whole,

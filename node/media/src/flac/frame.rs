@@ -68,6 +68,16 @@ impl FrameHeader {
         Some(out.into())
     }
 
+    /// Returns a copy of the frame that is numbered by its first sample, as in a stream of variable block size.
+    pub(crate) fn at_sample(self, frame: &Bytes, sample: u64) -> Option<Vec<u8>> {
+        let mut header = frame.get(..self.len)?.to_vec();
+        *header.get_mut(1)? |= 1;
+        let mut out = Self { counts_samples: true, ..self }.with_number(&header, sample)?;
+        out.extend_from_slice(&subframes(frame)?);
+        out.extend(CRC_16.checksum(&out).to_be_bytes());
+        Some(out)
+    }
+
     /// Returns the frame's header with a new number and an updated checksum.
     pub(crate) fn with_number(self, frame: &[u8], number: u64) -> Option<Vec<u8>> {
         let number = number % (1 << if self.counts_samples { 36 } else { 31 });

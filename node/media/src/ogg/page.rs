@@ -136,7 +136,8 @@ impl Page {
         Self::laced(false, PageFields { bos: false, eos: false, granule, serial, sequence }, &lacing, packets)
     }
 
-    fn laced(continued: bool, marks: PageFields, lacing: &[u8], body: &[&[u8]]) -> Self {
+    /// Builds a page from lacing values and the bytes that they describe.
+    pub(crate) fn laced(continued: bool, marks: PageFields, lacing: &[u8], body: &[&[u8]]) -> Self {
         let mut data = BytesMut::zeroed(HEAD_BYTES);
         data.get_mut(..CAPTURE.len()).expect("the field is within the header").copy_from_slice(CAPTURE);
         *data.get_mut(AT_SEGMENTS).expect("the field is within the header") =

@@ -4,6 +4,8 @@
 pub(crate) mod id {
     pub(crate) const EBML: u32 = 0x1A45_DFA3;
     pub(crate) const DOC_TYPE: u32 = 0x4282;
+    pub(crate) const DOC_TYPE_VERSION: u32 = 0x4287;
+    pub(crate) const DOC_TYPE_READ_VERSION: u32 = 0x4285;
     pub(crate) const CRC32: u32 = 0xBF;
     pub(crate) const VOID: u32 = 0xEC;
     pub(crate) const SEGMENT: u32 = 0x1853_8067;
@@ -11,6 +13,8 @@ pub(crate) mod id {
     pub(crate) const INFO: u32 = 0x1549_A966;
     pub(crate) const TIMECODE_SCALE: u32 = 0x2A_D7B1;
     pub(crate) const DURATION: u32 = 0x4489;
+    pub(crate) const MUXING_APP: u32 = 0x4D80;
+    pub(crate) const WRITING_APP: u32 = 0x5741;
     pub(crate) const TRACKS: u32 = 0x1654_AE6B;
     pub(crate) const TRACK_ENTRY: u32 = 0xAE;
     pub(crate) const TRACK_NUMBER: u32 = 0xD7;
@@ -28,6 +32,11 @@ pub(crate) mod id {
     pub(crate) const PIXEL_WIDTH: u32 = 0xB0;
     pub(crate) const PIXEL_HEIGHT: u32 = 0xBA;
     pub(crate) const CUES: u32 = 0x1C53_BB6B;
+    pub(crate) const CUE_POINT: u32 = 0xBB;
+    pub(crate) const CUE_TIME: u32 = 0xB3;
+    pub(crate) const CUE_TRACK_POSITIONS: u32 = 0xB7;
+    pub(crate) const CUE_TRACK: u32 = 0xF7;
+    pub(crate) const CUE_CLUSTER_POSITION: u32 = 0xF1;
     pub(crate) const TAGS: u32 = 0x1254_C367;
     pub(crate) const CHAPTERS: u32 = 0x1043_A770;
     pub(crate) const ATTACHMENTS: u32 = 0x1941_A469;

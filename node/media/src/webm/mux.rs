@@ -10,33 +10,38 @@ use crate::{
 /// overlapping audio.
 const TICKS_PER_S: u32 = 1_000_000;
 
-fn element(id: u32, parts: &[&[u8]]) -> Vec<u8> {
+pub(crate) fn element(id: u32, parts: &[&[u8]]) -> Vec<u8> {
     let mut out = Vec::new();
     ebml::put(&mut out, id, &parts.concat());
     out
 }
 
-fn uint(id: u32, value: u64) -> Vec<u8> {
+pub(crate) fn uint(id: u32, value: u64) -> Vec<u8> {
     element(id, &[&value.to_be_bytes()])
 }
 
 /// The initialization segment.
 pub(crate) fn init(track: &Track) -> Vec<u8> {
+    let mut out = element(id::EBML, &[&element(id::DOC_TYPE, &[b"webm"])]);
+    ebml::put_id(&mut out, id::SEGMENT);
+    out.extend(ebml::SIZE_UNKNOWN);
+    out.extend(element(id::INFO, &[&uint(id::TIMECODE_SCALE, (1_000_000_000 / TICKS_PER_S).into())]));
+    out.extend(tracks(track, "A_VORBIS", &track.config));
+    out
+}
+
+/// The `Tracks` element for a single audio track with the number 1.
+pub(crate) fn tracks(track: &Track, codec_id: &str, codec_private: &[u8]) -> Vec<u8> {
     let rate = element(id::SAMPLING_FREQUENCY, &[&f64::from(track.rate_hz).to_be_bytes()]);
     let entry = [
         uint(id::TRACK_NUMBER, 1),
         uint(id::TRACK_UID, 1),
         uint(id::TRACK_TYPE, 2),
-        element(id::CODEC_ID, &[b"A_VORBIS"]),
-        element(id::CODEC_PRIVATE, &[&track.config]),
+        element(id::CODEC_ID, &[codec_id.as_bytes()]),
+        element(id::CODEC_PRIVATE, &[codec_private]),
         element(id::AUDIO, &[&rate, &uint(id::CHANNELS, track.channels.into())]),
     ];
-    let mut out = element(id::EBML, &[&element(id::DOC_TYPE, &[b"webm"])]);
-    ebml::put_id(&mut out, id::SEGMENT);
-    out.extend(ebml::SIZE_UNKNOWN);
-    out.extend(element(id::INFO, &[&uint(id::TIMECODE_SCALE, (1_000_000_000 / TICKS_PER_S).into())]));
-    out.extend(element(id::TRACKS, &[&element(id::TRACK_ENTRY, &[&entry.concat()])]));
-    out
+    element(id::TRACKS, &[&element(id::TRACK_ENTRY, &[&entry.concat()])])
 }
 
 /// Builds clusters that start at `start_flicks`. A new cluster begins when a block's relative time would overflow 16
