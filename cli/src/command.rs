@@ -51,6 +51,7 @@ impl Session {
             Command::Status { all, .. } => self.status(*all).await,
             Command::Ops(command) => self.run_ops(command).await,
             Command::History(command) => self.history(command).await,
+            Command::Recording(command) => self.recording(command).await,
             Command::CreateMount { name, username, settings } => self.create(name, username, settings.to_wire()).await,
             Command::CreateTranscodingMount { name, transcode, settings } => {
                 let settings = MountSettings { transcode: Some(transcode.to_wire()), ..settings.to_wire() };

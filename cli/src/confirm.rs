@@ -151,6 +151,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Undrain { .. }
         | Command::Backup
         | Command::History(_)
+        | Command::Recording(_)
         | Command::Send(_)
         | Command::Auth { .. }
         | Command::Audit { .. }

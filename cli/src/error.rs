@@ -2,6 +2,7 @@
 
 use std::{io, net::SocketAddr, path::PathBuf, time::Duration};
 
+use autoradio_recording_cli::DownloadError;
 use autoradio_send::SendError;
 use tonic::{Code, Status};
 
@@ -69,6 +70,8 @@ pub(crate) enum CliError {
     Listen { at: SocketAddr, error: io::Error },
     #[error(transparent)]
     Send(#[from] SendError),
+    #[error(transparent)]
+    Download(#[from] DownloadError),
     #[error("cannot write the output: {0}")]
     Output(#[source] io::Error),
 }
@@ -124,10 +127,11 @@ impl CliError {
             Self::Rejected { status, .. } => Exit::from_grpc(status.code()),
             Self::Send(SendError::Usage(_)) => Exit::Usage,
             Self::Send(SendError::Unauthorized(_) | SendError::OutsideSlot(_)) => Exit::NotAllowed,
-            Self::Send(SendError::NoMount(_)) => Exit::NotFound,
+            Self::Send(SendError::NoMount(_)) | Self::Download(DownloadError::Empty) => Exit::NotFound,
             Self::Send(SendError::InUse) => Exit::Conflict,
             Self::NotConfirmed(_)
             | Self::Send(_)
+            | Self::Download(_)
             | Self::Listen { .. }
             | Self::TlsFile { .. }
             | Self::NoSocket(_)

@@ -137,7 +137,7 @@ impl Session {
 }
 
 /// Ends a command whose result is already printed. Notices come last, so that a long result does not hide them.
-fn notify(notices: &str) -> Result<Outcome, CliError> {
+pub(crate) fn notify(notices: &str) -> Result<Outcome, CliError> {
     write!(io::stderr(), "{}", sanitize::lines(notices)).map_err(CliError::Output)?;
     Ok(Outcome { text: String::new(), exit: Exit::Ok })
 }

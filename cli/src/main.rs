@@ -33,6 +33,7 @@ mod on_air;
 mod ops;
 mod piped_answer;
 mod progress;
+mod recording;
 #[cfg(test)]
 mod reference;
 mod render;

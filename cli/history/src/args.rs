@@ -6,7 +6,8 @@ use jiff::ToSpan;
 
 use crate::calendar::{Calendar, TimeError};
 
-const TIMES: &str = "\
+/// The help text on the accepted forms of a time.
+pub const TIMES: &str = "\
 Times are in the cluster's time zone (radioctl cluster set timezone NAME):
   2026-12   2026-12-27   \"2026-12-27 14:00\"   14:00   today   \"yesterday 14:00\"   now
   90m, 12h, 7d, 4w, 3mo or 1y before now; with an offset, as in 2026-12-27T14:00Z";

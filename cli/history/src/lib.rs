@@ -8,7 +8,7 @@ mod chart;
 mod spreadsheet;
 mod views;
 
-pub use args::{Grouping, HistoryArgs, HistoryCommand, ReportArgs, ReportKind, StatsArgs};
+pub use args::{Grouping, HistoryArgs, HistoryCommand, ReportArgs, ReportKind, StatsArgs, TIMES};
 pub use calendar::{Calendar, TimeError};
 pub use chart::chart;
 pub use spreadsheet::{plays_csv, stats_csv};

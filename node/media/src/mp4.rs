@@ -84,8 +84,11 @@ fn movie(track: &Track, duration: u32, tables: &[u8], extends: &[u8]) -> Option<
         ],
     );
     let (full_volume, normal_speed) = ([1, 0], [0, 1, 0, 0]);
-    let track_head =
-        full_box(b"tkhd", 3, &[&[0; 8], &TRACK_ID, &[0; 4], &duration, &[0; 12], &full_volume, &[0; 2], &matrix, &[0; 8]]);
+    let track_head = full_box(
+        b"tkhd",
+        3,
+        &[&[0; 8], &TRACK_ID, &[0; 4], &duration, &[0; 12], &full_volume, &[0; 2], &matrix, &[0; 8]],
+    );
     let head = full_box(
         b"mvhd",
         0,

@@ -101,7 +101,8 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 30] = [
     ),
     ("node/send", &["icy", "machine", "media", "placement", "runtime"]),
     ("cli/history", &["proto", "text"]),
-    ("cli", &["history-cli", "machine", "proto", "runtime", "send", "settings", "text", "watched"]),
+    ("cli/recording", &["history-cli", "media", "proto"]),
+    ("cli", &["history-cli", "recording-cli", "machine", "proto", "runtime", "send", "settings", "text", "watched"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),
 ];

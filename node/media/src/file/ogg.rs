@@ -77,7 +77,8 @@ impl Ogg {
     }
 
     fn write_page(&mut self, eos: bool, out: &mut Vec<u8>) {
-        let fields = PageFields { bos: self.sequence == 0, eos, granule: self.granule, serial: SERIAL, sequence: self.sequence };
+        let fields =
+            PageFields { bos: self.sequence == 0, eos, granule: self.granule, serial: SERIAL, sequence: self.sequence };
         out.extend(Page::laced(self.is_continued, fields, &self.lacing, &[&self.data]).data);
         self.is_continued = self.lacing.last().is_some_and(|last| usize::from(*last) == LACING_MAX);
         (self.sequence, self.granule) = (self.sequence.wrapping_add(1), NO_GRANULE);

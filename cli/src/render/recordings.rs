@@ -1,0 +1,78 @@
+//! Text output of `recording list` and `recording get`.
+
+use std::time::Duration;
+
+use autoradio_history_cli::Calendar;
+use autoradio_proto::admin::RecordingGap;
+use autoradio_recording_cli::{Interval, Listing, Show, Span, Written};
+use autoradio_text::shell;
+
+use super::{
+    OutputStyle,
+    table::{Column, table},
+};
+use crate::{duration, sanitize};
+
+/// Formats a play time in whole seconds.
+fn length(ms: u64) -> String {
+    duration::show(Duration::from_secs(ms.saturating_add(500) / 1_000))
+}
+
+/// The tables of recorded times, gaps and shows.
+pub(crate) fn recordings(listing: &Listing, calendar: &Calendar, style: OutputStyle) -> String {
+    let mount = sanitize::line(&listing.mount);
+    let state = match listing.keep_s {
+        Some(seconds) => {
+            format!("Recordings of {mount} are kept for {}.\n", duration::show(Duration::from_secs(seconds)))
+        }
+        None => format!("To record this mount: radioctl edit-mount {} --record 42d\n", shell::quote(&mount)),
+    };
+    if listing.spans.is_empty() {
+        return format!("No recordings in this time.\n{state}");
+    }
+    let row = |Interval { from_ms, until_ms, .. }: &Interval, [second_last, last]: [String; 2]| {
+        let length = length(until_ms.saturating_sub(*from_ms));
+        vec![calendar.local(*from_ms), calendar.local(*until_ms), length, second_last, last]
+    };
+    let span = |span: &Span| {
+        let places: Vec<_> =
+            span.nodes.iter().map(String::as_str).chain(span.is_archived.then_some("archive")).collect();
+        (span.interval.from_ms, row(&span.interval, [span.bytes.div_ceil(1_000_000).to_string(), places.join(", ")]))
+    };
+    let gap = |gap: &Interval| (gap.from_ms, row(gap, [String::new(), "GAP: no audio".into()]));
+    let mut rows: Vec<_> = listing.spans.iter().map(span).chain(listing.gaps.iter().map(gap)).collect();
+    rows.sort_by_key(|(from_ms, _)| *from_ms);
+    let columns = |second_last, last| {
+        let times = [("FROM", Column::Text), ("UNTIL", Column::Text), ("LENGTH", Column::Number)];
+        [&times[..], &[(second_last, Column::Number), (last, Column::Truncated)]].concat()
+    };
+    let mut text = table(style, &columns("MB", "STORED ON"), rows.into_iter().map(|(_, row)| row).collect());
+    if !listing.shows.is_empty() {
+        let show = |show: &Show| {
+            row(&show.interval, [length(show.recorded_ms), show.dj.clone().unwrap_or_else(|| "(mount's login)".into())])
+        };
+        text += &format!("\n{}", table(style, &columns("RECORDED", "DJ"), listing.shows.iter().map(show).collect()));
+    }
+    format!("{text}\n{state}")
+}
+
+pub(crate) fn recording_warning(warning: &str) -> String {
+    format!("The result may be incomplete: {}\n", sanitize::line(warning))
+}
+
+pub(crate) fn recording_gap(gap: &RecordingGap, calendar: &Calendar) -> String {
+    let length = length(gap.until_ms.saturating_sub(gap.from_ms));
+    format!("The file skips a gap of {length} at {}, for which no audio is stored.\n", calendar.local(gap.from_ms))
+}
+
+/// Describes the file that `recording get` has written.
+pub(crate) fn written_recording(written: &Written, requested: Duration, calendar: &Calendar) -> String {
+    let Written { duration, extension, format_changed_ms } = written;
+    let converted = format_changed_ms.map(|changed_ms| {
+        let time = calendar.local(changed_ms);
+        format!("The audio format changes at {time}, so the file was re-encoded. --raw gives the original stream.\n")
+    });
+    let [written, requested] = [duration, &requested].map(|it| length(it.as_millis().try_into().unwrap_or(u64::MAX)));
+    let shortfall = if written == requested { String::new() } else { format!(" of the requested {requested}") };
+    format!("{}Wrote {written}{shortfall} in the format .{extension}\n", converted.unwrap_or_default())
+}
