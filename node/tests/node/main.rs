@@ -6,6 +6,7 @@ mod auth_backend;
 mod bootstrap;
 mod clocks;
 mod cluster;
+mod dns_records;
 mod etcd;
 mod front;
 mod intruders;
