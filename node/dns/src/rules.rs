@@ -122,7 +122,7 @@ fn records_at(view: &ClusterView, source: &str, owner: &Name, kind: RecordType, 
         }
         (CHALLENGE_NAME, RecordType::TXT) => {
             let challenges = view.catalog.acme_challenge.as_deref().unwrap_or_default().lines();
-            challenges.take(MAX_ADDRESSES).map(|text| record(CHALLENGE_TTL_S, records::txt(text))).collect()
+            challenges.take(MAX_ADDRESSES).filter_map(records::txt).map(|txt| record(CHALLENGE_TTL_S, txt)).collect()
         }
         (_, RecordType::A | RecordType::AAAA) => {
             let of_kind = node_addresses(view, source).into_iter().filter(|ip| ip.is_ipv4() == (kind == RecordType::A));

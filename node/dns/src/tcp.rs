@@ -89,7 +89,7 @@ async fn supervise(shared: &Arc<Shared>, listener: &TcpListener) -> io::Result<(
 
 /// Runs hickory's server until it must be restarted. Dropping that server closes its connections.
 async fn run(shared: &Arc<Shared>, listener: &TcpListener) -> io::Result<Interruption> {
-    let arrivals = AsyncFd::with_interest(listener.try_clone()?, Interest::READABLE)?;
+    let arrivals = watch_arrivals(listener.try_clone()?)?;
     let mut server = Server::new(CurrentZone(shared.clone()));
     let accepting = tokio::net::TcpListener::from_std(listener.try_clone()?)?;
     server.register_listener(accepting, IDLE_TIMEOUT, QUEUED_RESPONSES_MAX);
@@ -102,6 +102,12 @@ async fn run(shared: &Arc<Shared>, listener: &TcpListener) -> io::Result<Interru
         }
         open = overload(&arrivals, shared.connections_max) => open.map(Interruption::TooManyConnections),
     }
+}
+
+#[allow(unsafe_code, reason = "tokio's `TcpListener` cannot wait for a client without accepting it")]
+fn watch_arrivals(listener: TcpListener) -> io::Result<AsyncFd<TcpListener>> {
+    // SAFETY: the `AsyncFd` owns the listener, so the descriptor stays open and unchanged while it is registered.
+    Ok(unsafe { AsyncFd::register_with_interest(listener, Interest::READABLE) }?)
 }
 
 /// Checks the limits whenever a client connects. Returns the number of connections once it exceeds `connections_max`.

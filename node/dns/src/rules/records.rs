@@ -50,8 +50,8 @@ pub(super) fn ns(host: &str) -> Option<RData> {
     Some(RData::NS(NS(full_name(host)?)))
 }
 
-pub(super) fn txt(text: &str) -> RData {
-    RData::TXT(TXT::from_bytes(text.as_bytes().chunks(TXT_STRING_BYTES_MAX).collect()))
+pub(super) fn txt(text: &str) -> Option<RData> {
+    TXT::try_new(text.as_bytes().chunks(TXT_STRING_BYTES_MAX)).ok().map(RData::TXT)
 }
 
 /// The response to an ANY query (RFC 8482 §4.2).
@@ -68,7 +68,7 @@ pub(super) fn rdata(data: &Data, domain: &str) -> Option<RData> {
         Data::Aaaa(ip) => (*ip).into(),
         Data::Cname(target) => RData::CNAME(CNAME(host(target)?)),
         Data::Mx(preference, target) => RData::MX(MX::new(*preference, host(target)?)),
-        Data::Txt(text) => txt(text),
+        Data::Txt(text) => txt(text)?,
         Data::Srv([priority, weight, port], target) => RData::SRV(SRV::new(*priority, *weight, *port, host(target)?)),
         Data::Caa(flags, tag, value) => {
             // hickory has no constructor for an arbitrary tag.
