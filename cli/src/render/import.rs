@@ -9,7 +9,7 @@ use super::{
 };
 use crate::sanitize;
 
-/// What an import has changed, or what a dry run would change.
+/// The changes that an import has made, or that a dry run would make.
 #[derive(Debug, Default)]
 pub(crate) struct ImportReport {
     pub(crate) dry_run: bool,
@@ -24,7 +24,7 @@ pub(crate) struct ImportReport {
     pub(crate) settings: Vec<SettingChange>,
     pub(crate) notes: Vec<String>,
     pub(crate) left_out: Vec<String>,
-    /// What encoders and listeners must change.
+    /// The changes that encoders and listeners need.
     pub(crate) must_change: Vec<String>,
     pub(crate) next_step: String,
 }

@@ -17,7 +17,7 @@ use subtle::ConstantTimeEq;
 
 use crate::Denial;
 
-/// What the country database knows about an address.
+/// The result of looking up an address in the country database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Country {
     /// An ISO 3166-1 code in upper case.

@@ -20,6 +20,8 @@ use crate::{
 const WRITER_NAME: &str = "autoradio";
 const US_PER_S: u32 = 1_000_000;
 
+type TrackPackets = (Arc<Track>, Vec<Packet>);
+
 /// The stream has video, several tracks or an unknown codec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the recording is not a single audio track in a known codec")]
@@ -153,7 +155,7 @@ impl Remuxer {
         Ok(outputs)
     }
 
-    fn packets(&mut self, frame: &Cut) -> Result<Option<(Arc<Track>, Vec<Packet>)>, NotAudio> {
+    fn packets(&mut self, frame: &Cut) -> Result<Option<TrackPackets>, NotAudio> {
         match frame.kind {
             FrameKind::Title => Ok(None),
             _ if self.container == Container::Bytes => Err(NotAudio),

@@ -14,7 +14,7 @@ const DNS_PORT: u16 = 53;
 /// certificate.
 const HTTPS_PORT: u16 = 443;
 
-/// What a node serves on an extra port.
+/// The protocol that a node serves on an extra port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protocol {
     /// Everything that the HTTP port serves, with or without TLS.

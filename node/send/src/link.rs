@@ -85,7 +85,7 @@ impl Link {
         // since sent to another node.
         while self.next < backlog.end() && self.out.len() < OUT_BYTES && !self.is_silent() {
             let Some(piece) = backlog.get(self.next) else { return false };
-            self.queue(piece);
+            self.queue(&piece);
             self.next = piece.next;
         }
         true

@@ -30,7 +30,7 @@ use self::xml::Element;
 struct Remarks {
     /// Notes about settings that are skipped or will behave differently.
     notes: Vec<String>,
-    /// What encoders and listeners must change.
+    /// The changes that encoders and listeners need.
     must_change: Vec<String>,
 }
 

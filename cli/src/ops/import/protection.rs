@@ -10,7 +10,7 @@ use super::{
     xml::{Element, is_true, option, take_option},
 };
 
-/// Who may listen.
+/// A mount's listener rules.
 pub(super) enum Protection<'a> {
     /// Everybody may listen. Holds the role that admits listeners without a login, if there is such a role.
     Open(Option<Element<'a>>),

@@ -44,7 +44,7 @@ pub enum SecretError {
         from: String,
         /// The line that should hold the token.
         line: usize,
-        /// What is wrong with the token.
+        /// The reason why the token is invalid.
         source: TokenError,
     },
     /// No token was given, and there is no terminal to prompt on.

@@ -26,7 +26,7 @@ use super::{
     transport::Transport,
 };
 
-/// What a listening socket serves.
+/// The protocol of a listening socket.
 pub(crate) enum Service {
     Http,
     Https(Arc<ServerConfig>),
