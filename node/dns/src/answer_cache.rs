@@ -113,7 +113,7 @@ fn fill(handler: &impl RequestHandler, name: &[u8], kind: RecordType, encoding: 
     edns.set_max_payload(MAX_UDP_PAYLOAD);
     request.add_query(Question::query(Name::from_bytes(name).ok()?, kind)).set_edns(edns);
     let client = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-    Template::of(&exchange(handler, &request.to_vec().ok()?, client, encoding)?, name.len())
+    Template::of(&exchange(handler, &request.to_vec().ok()?, client, encoding)?, name)
 }
 
 /// Iterates over a name and its ancestors.

@@ -38,16 +38,20 @@ pub(super) struct Template {
     /// Record counts of the answer, authority and additional sections.
     counts: [u16; 3],
     records: Vec<u8>,
+    /// The length of the question's name if `records` starts with that name, or else 0. The response repeats the name in
+    /// the client's letter case.
+    owner_bytes: usize,
 }
 
 impl Template {
-    /// Extracts the template from a response that ends with an OPT record without options. `name_bytes` is the length
-    /// of the question's name.
-    pub(super) fn of(response: &[u8], name_bytes: usize) -> Option<Self> {
+    /// Extracts the template from a response that ends with an OPT record without options. `name` is the question's
+    /// name.
+    pub(super) fn of(response: &[u8], name: &[u8]) -> Option<Self> {
         let (header, body) = response.split_first_chunk::<HEADER_BYTES>()?;
         let word = |at: usize| u16::from_be_bytes([header[at], header[at + 1]]);
-        let records = body.get(name_bytes + AFTER_NAME_BYTES..body.len().checked_sub(OPT_BYTES)?)?.to_vec();
-        Some(Self { flags: word(2), counts: [word(6), word(8), word(10).checked_sub(1)?], records })
+        let records = body.get(name.len() + AFTER_NAME_BYTES..body.len().checked_sub(OPT_BYTES)?)?.to_vec();
+        let owner_bytes = if records.starts_with(name) { name.len() } else { 0 };
+        Some(Self { owner_bytes, flags: word(2), counts: [word(6), word(8), word(10).checked_sub(1)?], records })
     }
 }
 
@@ -83,7 +87,9 @@ impl<'a> Query<'a> {
         let header = [self.id, flags, 1, answers, authorities, additionals + opt].map(u16::to_be_bytes);
         out.extend_from_slice(header.as_flattened());
         out.extend_from_slice(self.question);
-        out.extend_from_slice(&template.records);
+        let owner = self.name.get(..template.owner_bytes).unwrap_or_default();
+        out.extend_from_slice(owner);
+        out.extend_from_slice(&template.records[owner.len()..]);
         if let Some((payload, flags)) = self.edns {
             let [high, low] = payload.to_be_bytes();
             out.extend_from_slice(&[0, 0, OPT, high, low, 0, 0, flags & DNSSEC_OK, 0, 0, 0]);
