@@ -33,7 +33,7 @@ const POLL_RETRY_S: i64 = HOUR_S;
 pub enum DelegationCheck {
     /// A resolver returned the cluster's test record.
     Passed,
-    /// A working resolver did not return the test record.
+    /// A working resolver did not return the test record, or the zone's CAA records forbid the CA.
     Failed(String),
     /// No resolver works, so the delegation is unknown.
     Inconclusive(String),
@@ -238,7 +238,7 @@ impl RenewalState {
         if !self.is_due(lifetime, now_s) {
             None
         } else if let Some(reason) = self.blocking_check() {
-            Some(format!("the domain is not delegated to this cluster ({reason}); run radioctl doctor"))
+            Some(reason.into())
         } else if !self.last_error.is_empty() {
             Some(self.last_error.clone())
         } else {

@@ -9,7 +9,8 @@ use std::{
     time::Duration,
 };
 
-use autoradio_machine::ACME_CHALLENGE_KEY;
+use autoradio_machine::{ACME_CHALLENGE_KEY, dns::APEX};
+use autoradio_placement::zone::own_zone;
 use autoradio_runtime::input::{SYSTEM_FILE_BYTES_MAX, read_text};
 use futures_util::future::join_all;
 use hickory_proto::{op::ResponseCode, rr::RecordType};
@@ -27,8 +28,14 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 /// resolver's cache.
 const REPLICATION_DELAY: Duration = Duration::from_millis(700);
 
-/// Publishes the test record and looks it up. The check passes if any resolver returns the record.
+/// Publishes the test record and looks it up. The check passes if any resolver returns the record, and the
+/// zone's own CAA records allow the CA.
 pub(super) async fn check(ctx: &Context, domain: &str) -> Result<DelegationCheck, Error> {
+    let view = ctx.view.now();
+    let caa_conflict = view.catalog.dns_records.get(APEX).and_then(|records| own_zone(&view).caa_conflict(records));
+    if let Some(conflict) = caa_conflict {
+        return Ok(DelegationCheck::Failed(conflict.to_string()));
+    }
     let value = format!("autoradio-check-{:016x}", ctx.raft.cluster_id());
     if store::get(&ctx.raft, ACME_CHALLENGE_KEY).is_none_or(|published| published != value.as_bytes()) {
         store::put(&ctx.raft, ACME_CHALLENGE_KEY, value.clone()).await?;
@@ -55,7 +62,11 @@ fn resolvers(resolv_conf: &str) -> Vec<SocketAddr> {
 
 async fn look_up(resolver: SocketAddr, name: &str, value: &str) -> DelegationCheck {
     let (ip, shown_name) = (resolver.ip(), name.trim_end_matches('.'));
-    let failed = |what: &str| DelegationCheck::Failed(format!("resolver {ip} {what} for {shown_name}"));
+    let failed = |what: &str| {
+        DelegationCheck::Failed(format!(
+            "the domain is not delegated to this cluster (resolver {ip} {what} for {shown_name}); run radioctl doctor"
+        ))
+    };
     let response = match query(resolver, name, RecordType::TXT, QUERY_TIMEOUT).await {
         Ok(response) => response,
         // A resolver also times out while it waits for unreachable name servers. It then still knows the root zone.

@@ -3,10 +3,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use autoradio_placement::{
-    ClusterView,
-    host::{nameservers, node_host},
-};
+use autoradio_placement::{ClusterView, host::nameservers, zone};
 use futures_util::future::try_join_all;
 use hickory_proto::rr::RecordType;
 use tokio::{
@@ -40,10 +37,9 @@ pub(super) async fn wait(ctx: &Context, values: &[String]) -> Result<(), Error> 
 }
 
 async fn addresses(view: &ClusterView, host: &str) -> Vec<SocketAddr> {
-    let member =
-        view.catalog.members.values().find(|member| node_host(member, &view.settings.domain).as_deref() == Some(host));
-    if let Some(member) = member {
-        return member.public.ips.iter().map(|ip| SocketAddr::new(*ip, PORT)).collect();
+    let in_zone = zone::addresses(view, host);
+    if !in_zone.is_empty() {
+        return in_zone.into_iter().map(|ip| SocketAddr::new(ip, PORT)).collect();
     }
     if let Ok(Ok(found)) = timeout(UNREACHABLE_TIMEOUT, lookup_host((host, PORT))).await {
         return found.collect();

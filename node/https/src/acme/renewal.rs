@@ -87,7 +87,7 @@ impl<'a> Renewer<'a> {
 
     fn retry_notice(&self, next_attempt_s: i64) -> String {
         match (&self.state.check, jiff::Timestamp::from_second(next_attempt_s)) {
-            (Some(DelegationCheck::Failed(_)), _) => "the leader orders one as soon as the delegation works".into(),
+            (Some(DelegationCheck::Failed(_)), _) => "the leader orders one as soon as this is fixed".into(),
             (_, Ok(time)) => format!("the leader retries at {time}"),
             (_, Err(_)) => "see radioctl cert show".into(),
         }
