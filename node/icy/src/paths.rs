@@ -39,6 +39,8 @@ pub enum Resource {
     Playlist,
     /// `/PATH.hls/variants.m3u8`
     Variants,
+    /// `/PATH.hls/rewind.m3u8`
+    Rewind,
     /// `/PATH.hls/NUMBER.EXT`
     Segment(u64),
     /// `/PATH.hls/CHECKSUM.mp4`: an initialization section.
@@ -52,6 +54,7 @@ pub fn resource(path: &str) -> Option<(MountName, Resource)> {
         let (folder, file) = path.rsplit_once('/')?;
         let resource = match file.split_once('.')? {
             ("variants", "m3u8") => Resource::Variants,
+            ("rewind", "m3u8") => Resource::Rewind,
             (number, "mp3" | "aac" | "m4s") => Resource::Segment(number.parse().ok()?),
             (checksum, "mp4") => Resource::Init(checksum.parse().ok()?),
             _ => return None,

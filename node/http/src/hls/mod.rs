@@ -1,8 +1,9 @@
-//! HLS: the request handler, a task that counts listeners across the cluster, and a task that maintains the mounts' AAC
-//! copies (siblings).
+//! HLS: counting listeners across the cluster, rewinding, and the mounts' AAC copies (siblings). `server::hls` handles
+//! the requests.
 
 mod counting;
 pub(crate) mod listeners;
+pub(crate) mod rewind;
 pub mod rules;
 mod siblings;
 
@@ -14,7 +15,7 @@ use crate::context::Context;
 pub(crate) fn start(ctx: &Context) {
     ctx.supervisor.supervise("HLS tasks", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
-            stop.run_until_cancelled(async { tokio::join!(counting::run(ctx), siblings::run(ctx)) }).await;
+            stop.run_until_cancelled(async { tokio::join!(counting::run(ctx), siblings::run(ctx), ctx.rewind.sweep()) }).await;
         })
     });
 }

@@ -74,26 +74,31 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), S
 /// A change that makes the AAC siblings (mounts that serve an AAC copy for HLS) match the mounts' `--hls-aac` settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SiblingChange {
-    /// Create a missing AAC sibling mount with these settings.
+    /// Create an AAC sibling mount with these settings, or replace its settings.
     Create(MountName, Box<Mount>),
     /// Delete a sibling that is no longer needed.
     Delete(MountName),
 }
 
-/// Returns the AAC siblings (mounts that serve an AAC copy for HLS) that must be created or deleted to match the
-/// catalog.
+/// Returns the AAC siblings (mounts that serve an AAC copy for HLS) that must be created, updated or deleted to
+/// match the catalog.
 #[must_use]
 pub fn sibling_changes(catalog: &Catalog) -> Vec<SiblingChange> {
     let change = |(name, mount): (&MountName, &std::sync::Arc<Mount>)| {
         if is_sibling(mount) {
             let source = mount.transcode.as_ref().and_then(|transcode| catalog.mounts.get(&transcode.source));
-            return source.is_none_or(|source| !source.hls_aac).then(|| SiblingChange::Delete(name.clone()));
+            let Some(source) = source.filter(|source| source.hls_aac) else {
+                return Some(SiblingChange::Delete(name.clone()));
+            };
+            // Listeners rewind the sibling's segments, so the sibling must be recorded for the source's rewind time.
+            let updated = || Box::new(Mount { rewind_s: source.rewind_s, ..Mount::clone(mount) });
+            return (mount.rewind_s != source.rewind_s).then(|| SiblingChange::Create(name.clone(), updated()));
         }
         let sibling = mount.hls_aac.then(|| sibling_name(name).ok())?.filter(|it| !catalog.mounts.contains_key(it))?;
         let transcode =
             Some(Transcode { bitrate_kbit_per_s: Some(KBIT_PER_S), ..Transcode::new(name.clone(), Codec::Aac) });
         let settings =
-            Mount { username: "source".into(), password_hash: NO_PASSWORD.into(), transcode, ..Mount::default() };
+            Mount { username: "source".into(), password_hash: NO_PASSWORD.into(), transcode, rewind_s: mount.rewind_s, ..Mount::default() };
         Some(SiblingChange::Create(sibling, settings.into()))
     };
     catalog.mounts.iter().filter_map(change).collect()
