@@ -13,6 +13,7 @@ fn paths_are_parsed_and_relative_uris_built() {
     for (path, found) in [
         ("/a/live.mp3.m3u8", Some(Resource::Playlist)),
         ("/a/live.mp3.hls/variants.m3u8", Some(Resource::Variants)),
+        ("/a/live.mp3.hls/rewind.m3u8", Some(Resource::Rewind)),
         ("/a/live.mp3.hls/17.mp3", Some(Resource::Segment(17))),
         ("/a/live.mp3.hls/4.mp4", Some(Resource::Init(4))),
         ("/a/live.mp3.hls/x.mp3", None),
@@ -84,6 +85,10 @@ fn sibling_is_created_and_deleted_with_hls_aac() {
     assert_eq!((made.check(), segment_source(&catalog, &live)), (Ok(()), live.clone()));
     catalog.mounts.insert(sibling.clone(), Mount::clone(made).into());
     assert_eq!((sibling_changes(&catalog), segment_source(&catalog, &live)), (vec![], name("/live.ogg.aac")));
+    let (mut rewound, rewind_s) = (catalog.clone(), Some(60));
+    rewound.mounts.insert(live.clone(), Mount { rewind_s, ..wants.clone() }.into());
+    let recorded = Mount { rewind_s, ..Mount::clone(made) };
+    assert_eq!(sibling_changes(&rewound), [SiblingChange::Create(sibling.clone(), recorded.into())]);
     let mut protected = catalog.clone();
     protected.mounts.insert(sibling.clone(), Mount { private: true, ..Mount::clone(made) }.into());
     assert_eq!(segment_source(&protected, &live), live);
@@ -106,4 +111,14 @@ fn query_is_added_to_segments_and_initialization_sections() {
     let playlist = "#EXTM3U\n#EXT-X-MAP:URI=\"a.hls/7.mp4\"\n#EXTINF:6.0,\na.hls/1.m4s?v=2\n";
     let expected = "#EXTM3U\n#EXT-X-MAP:URI=\"a.hls/7.mp4?t=x\"\n#EXTINF:6.0,\na.hls/1.m4s?v=2&t=x\n";
     assert_eq!(["", "t=x"].map(|query| super::with_query_in_uris(playlist.into(), query)), [playlist, expected]);
+}
+
+#[test]
+fn players_may_be_failing_over_only_shortly_after_a_node_was_lost() {
+    let mut it = Example::nodes(3);
+    let after = |age_ms| {
+        it.report(2).age_ms = age_ms;
+        super::has_just_lost_a_node(&it.view)
+    };
+    assert_eq!([500, 5_000, 60_000].map(after), [false, true, false]);
 }
