@@ -15,7 +15,10 @@ use crate::context::Context;
 pub(crate) fn start(ctx: &Context) {
     ctx.supervisor.supervise("HLS tasks", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
-            stop.run_until_cancelled(async { tokio::join!(counting::run(ctx), siblings::run(ctx), ctx.rewind.sweep()) }).await;
+            stop.run_until_cancelled(async {
+                tokio::join!(counting::run(ctx), siblings::run(ctx), ctx.rewind.sweep())
+            })
+            .await;
         })
     });
 }

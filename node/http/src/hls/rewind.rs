@@ -87,7 +87,13 @@ impl Rewind {
     #[must_use]
     pub fn new(recordings: Recordings) -> Self {
         let (reads, started) = (Semaphore::new(READS_MAX), Instant::now());
-        Self(Arc::new(Shared { recordings, reads, started, failure_log: LogThrottle::default(), caches: Mutex::default() }))
+        Self(Arc::new(Shared {
+            recordings,
+            reads,
+            started,
+            failure_log: LogThrottle::default(),
+            caches: Mutex::default(),
+        }))
     }
 
     /// Frees memory that rewinding listeners no longer need. Never returns.
@@ -217,7 +223,8 @@ impl<'a> Past<'a> {
 
     fn spend(&self, units: u64) -> Result<(), RefusalReason> {
         let is_allowed = self.shared.caches().budgets.spend(self.client, units, self.shared.uptime_ms());
-        let refusal = || RefusalReason::Other(429, "too many rewind requests from this address; retry in a second".into());
+        let refusal =
+            || RefusalReason::Other(429, "too many rewind requests from this address; retry in a second".into());
         is_allowed.then_some(()).ok_or_else(refusal)
     }
 

@@ -186,6 +186,11 @@ pub const ROUTES: &[RouteEntry] = {
         public(Template("/{mount}.m3u8"), Hls, "The HLS media playlist."),
         public(Template("/{mount}.hls/variants.m3u8"), Hls, "The HLS playlist of the mount and its variants."),
         public(
+            Template("/{mount}.hls/rewind.m3u8"),
+            Hls,
+            "The HLS playlist of the mount's rewind time. With `?ago=SECONDS`, a short playlist that lags by that time.",
+        ),
+        public(
             Template("/{mount}.hls/{number}.mp3"),
             Hls,
             "An HLS segment. Depending on the codec, it ends in `.aac` or `.m4s` instead.",

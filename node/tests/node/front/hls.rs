@@ -34,6 +34,12 @@ async fn segments_are_identical_on_all_nodes_across_a_change_of_origin() {
     wait_for_page(cluster.context(origin), &mounted, "/currentsong", "Nina").await;
     sender.write_all(&frames(20..480)).await.unwrap();
     let first = first_listed(cluster.context(one), "/a/live", "a").await;
+    let dates = async |node| {
+        let (_, playlist) = get(cluster.context(node), "/a/live.m3u8", "a").await;
+        let dates = playlist.lines().filter_map(|line| line.strip_prefix("#EXT-X-PROGRAM-DATE-TIME:"));
+        dates.map(str::to_owned).collect::<Vec<_>>()
+    };
+    assert_eq!((dates(origin).await.len(), dates(origin).await), (2, dates(one).await));
     let (mut page, _) = listener(cluster.context(one), "/a/live?after=now&packed=audio/mpeg", "").await;
     let heard = read_to(&mut page, "<479>").await;
     assert!(heard.starts_with(r#"{"nodes":["http://"#) && heard.contains(r#""title":"Nina""#), "{heard:.400}");
@@ -155,5 +161,48 @@ async fn repeated_segment_fetches_count_up_to_the_listener_limit() {
     wait_for_page(context, &mounted, "/admin/stats", "<listeners>5</listeners>").await;
     assert!(get(context, &segment, "b").await.0.contains(" 503 "));
     assert_eq!(context.metrics.http.listeners.get(), 5);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rewind_serves_the_live_bytes_from_the_recording_under_the_current_rules() {
+    let mut cluster = Cluster::start(2).await;
+    let mounted =
+        create(cluster.context(0), "/live", MountSettings { rewind_s: Some(600), ..Default::default() }).await;
+    let mut sender = source(cluster.context(0), &mounted, "/live", "").await;
+    sender.write_all(&frames(0..470)).await.unwrap();
+    let (_, playlist) = get(cluster.context(0), "/live.m3u8", "a").await;
+    let name = playlist.lines().find_map(|line| line.strip_prefix("live.hls/")).expect(&playlist);
+    let (segment, rewind) = (format!("/live.hls/{name}"), "/live.hls/rewind.m3u8");
+    let (_, live_bytes) = get(cluster.context(0), &segment, "a").await;
+    let is_listed = async |context, target| get(context, target, "a").await.1.contains(name).then_some(());
+    eventually("the segment is recorded", async || is_listed(cluster.context(1), rewind).await).await;
+
+    // After both nodes have restarted, the mount is off air and only the recording has the segment.
+    drop(sender);
+    for node in 0..2 {
+        cluster.stop(node).await;
+    }
+    for node in 0..2 {
+        cluster.restart(node).await;
+    }
+    cluster.leader().await;
+    for context in cluster.running() {
+        let delayed = async || get(context, "/live.hls/rewind.m3u8?ago=60", "a").await.1.contains(name).then_some(());
+        eventually("the recording is found", delayed).await;
+        assert!(get(context, &segment, "a").await.1 == live_bytes);
+    }
+    let context = cluster.context(0);
+    assert!(get(context, "/live.hls/rewind.m3u8?ago=601", "a").await.0.contains(" 400 "));
+    let private = MountSettings { private: Some(true), ..Default::default() };
+    let recorded_only =
+        MountSettings { private: Some(false), rewind_s: Some(0), record_s: Some(3_600), ..Default::default() };
+    for (settings, status) in [(private, " 403 "), (recorded_only, " 404 ")] {
+        super::widgets::edit(context, "/live", settings).await;
+        for target in [rewind, &segment] {
+            let (head, body) = get(context, target, "b").await;
+            assert!(head.contains(status), "{target}: {head}{body:.200}");
+        }
+    }
     cluster.shutdown().await;
 }

@@ -97,8 +97,13 @@ pub fn sibling_changes(catalog: &Catalog) -> Vec<SiblingChange> {
         let sibling = mount.hls_aac.then(|| sibling_name(name).ok())?.filter(|it| !catalog.mounts.contains_key(it))?;
         let transcode =
             Some(Transcode { bitrate_kbit_per_s: Some(KBIT_PER_S), ..Transcode::new(name.clone(), Codec::Aac) });
-        let settings =
-            Mount { username: "source".into(), password_hash: NO_PASSWORD.into(), transcode, rewind_s: mount.rewind_s, ..Mount::default() };
+        let settings = Mount {
+            username: "source".into(),
+            password_hash: NO_PASSWORD.into(),
+            transcode,
+            rewind_s: mount.rewind_s,
+            ..Mount::default()
+        };
         Some(SiblingChange::Create(sibling, settings.into()))
     };
     catalog.mounts.iter().filter_map(change).collect()
