@@ -1,1 +1,29 @@
-//! Listener history, the play log and royalty reports.
+//! Stores the listener history on each node, copies it between nodes, and runs queries for the whole cluster.
+//!
+//! Read [`History`] first: the daemon starts it, and the admin API queries it. `autoradio-events` supplies the
+//! observations, and `autoradio-history-db` is the SQLite store. `docs/architecture/history.md` explains the design.
+//!
+//! The modules, lowest layer first:
+//! - `rules`: which nodes are replicas, which records are missing, and which days need an export.
+//! - `storage`: the threads that use SQLite.
+//! - `copy`: fetching records from other nodes and from a backup, and serving them.
+//! - `query`: running a query on the best copy.
+//! - `export`: the daily export to the archive.
+
+mod context;
+mod copy;
+mod error;
+mod handle;
+mod metrics;
+mod notice;
+mod query;
+mod rules;
+mod storage;
+
+pub use autoradio_proto::peer::{SourceSession, SourceSessionsReply as SourceSessions};
+
+pub use self::{
+    context::Context,
+    handle::{History, Replies},
+    metrics::Metrics,
+};

@@ -1,0 +1,64 @@
+//! The handles and settings that the history uses.
+
+use std::{path::PathBuf, sync::Arc};
+
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_events::history::Observer;
+use autoradio_history_db::Error;
+use autoradio_runtime::supervisor::Supervisor;
+use autoradio_stream::problems::Problems;
+use jiff::tz::TimeZone;
+
+use crate::Metrics;
+
+/// The handles that the history's tasks share. Cheap to clone.
+#[derive(Clone)]
+pub struct Context {
+    /// The node's name.
+    pub name: String,
+    /// The node's data folder. The history uses its subfolder `history`.
+    pub data_dir: PathBuf,
+    /// The cluster settings, and the disk space that the Raft store needs.
+    pub raft: RaftHandle,
+    /// The current view of the cluster.
+    pub view: ViewHandle,
+    /// Connections to the other nodes.
+    pub peers: Peers,
+    /// Supplies this node's observations.
+    pub observer: Observer,
+    /// The problems that `radioctl status` shows.
+    pub problems: Problems,
+    /// The metrics of this crate.
+    pub metrics: Arc<Metrics>,
+    /// Restarts tasks that must run for as long as the node does.
+    pub supervisor: Supervisor,
+}
+
+impl Context {
+    pub(crate) fn folder(&self) -> PathBuf {
+        self.data_dir.join("history")
+    }
+
+    pub(crate) fn database_file(&self) -> PathBuf {
+        self.folder().join("history.db")
+    }
+
+    /// The time on the clock that dates all records.
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.observer.now_ms().cast_signed()
+    }
+
+    /// The cluster's time zone. This may read a file, so do not call it on a runtime thread.
+    pub(crate) fn time_zone(&self) -> Result<TimeZone, Error> {
+        let name = &self.raft.settings().timezone;
+        if name == "UTC" {
+            return Ok(TimeZone::UTC);
+        }
+        TimeZone::get(name).map_err(|_| {
+            Error::Invalid(format!(
+                "{} does not know the time zone {name}: install the package tzdata there",
+                self.name
+            ))
+        })
+    }
+}

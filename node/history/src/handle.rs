@@ -1,0 +1,159 @@
+//! The interface of this crate.
+
+use autoradio_machine::MountName;
+use autoradio_placement::history::HistoryLoad;
+use autoradio_proto::{
+    admin::{
+        CalendarReply, PlaysReply, PlaysRequest, RoyaltyReportReply, RoyaltyReportRequest, StatsReply, StatsRequest,
+    },
+    peer::{
+        HistoryQuery, HistoryReply, HistoryRequest, SourceSessionsReply, SourceSessionsRequest, history_query::Kind,
+        history_request::Call,
+    },
+};
+use bytes::Bytes;
+use futures_util::{
+    FutureExt, StreamExt, TryStreamExt,
+    future::BoxFuture,
+    stream::{self, BoxStream},
+};
+use prost::Message;
+use tonic::Status;
+
+use crate::{
+    Context,
+    copy::{self, Fetcher, serve},
+    error::HistoryError,
+    query,
+    storage::{self, Database},
+};
+
+/// The most bytes in one reply to another node.
+const REPLY_BYTES_MAX: usize = 1 << 20;
+
+/// The messages of a result. Dropping the stream cancels the query.
+pub type Replies<T> = BoxStream<'static, Result<T, Status>>;
+
+/// The listener history of the whole cluster, as one node serves it. Cheap to clone.
+///
+/// The query methods check no permissions. They fail with `INVALID_ARGUMENT` for an invalid request, and with
+/// `UNAVAILABLE` if no node can read its copy.
+#[derive(Clone)]
+pub struct History {
+    fetcher: Fetcher,
+}
+
+impl History {
+    /// Creates the handle. It does not touch the disk.
+    #[must_use]
+    pub fn new(context: Context) -> Self {
+        Self { fetcher: Fetcher::new(Database::new(context)) }
+    }
+
+    fn context(&self) -> &Context {
+        &self.fetcher.database.context
+    }
+
+    /// Starts the tasks that store, copy, maintain and export the history. They run until the node stops.
+    pub fn start(&self) {
+        self.context().supervisor.supervise("history recorder", self.fetcher.database.clone(), |database, stop| {
+            Box::pin(storage::record(database, stop))
+        });
+        self.supervise("history replicator", |fetcher| copy::replicate(fetcher).boxed());
+        self.supervise("history maintenance", |fetcher| storage::maintain(&fetcher.database).boxed());
+        self.supervise("history integrity check", |fetcher| storage::check_integrity(&fetcher.database).boxed());
+        self.supervise("history restore", |fetcher| copy::import_backups(&fetcher.database).boxed());
+    }
+
+    fn supervise(&self, name: &'static str, task: for<'a> fn(&'a Fetcher) -> BoxFuture<'a, ()>) {
+        self.context().supervisor.supervise(name, self.fetcher.clone(), move |fetcher, stop| {
+            Box::pin(async move {
+                stop.run_until_cancelled(task(fetcher)).await;
+            })
+        });
+    }
+
+    /// The history's fields of this node's load report.
+    #[must_use]
+    pub fn load(&self) -> HistoryLoad {
+        let uptime_ms = self.context().raft.now_ms();
+        self.fetcher.database.state(|state| state.load(uptime_ms))
+    }
+
+    /// The cluster's time and time zone.
+    #[must_use]
+    pub fn calendar(&self) -> CalendarReply {
+        let context = self.context();
+        CalendarReply { timezone: context.raft.settings().timezone.clone(), now_ms: context.observer.now_ms() }
+    }
+
+    async fn query<T: Message + Default + 'static>(&self, kind: Kind, request: Vec<u8>) -> Result<Replies<T>, Status> {
+        let messages = query::route(&self.fetcher, HistoryQuery { kind: kind.into(), request: request.into() }).await?;
+        Ok(messages.map(|message| Ok(T::decode(message?).map_err(HistoryError::from)?)).boxed())
+    }
+
+    /// Listener statistics.
+    ///
+    /// # Errors
+    /// See [`History`].
+    pub async fn stats(&self, request: StatsRequest) -> Result<Replies<StatsReply>, Status> {
+        self.query(Kind::Stats, request.encode_to_vec()).await
+    }
+
+    /// The titles that a mount played, with their audience.
+    ///
+    /// # Errors
+    /// See [`History`].
+    pub async fn plays(&self, request: PlaysRequest) -> Result<Replies<PlaysReply>, Status> {
+        self.query(Kind::Plays, request.encode_to_vec()).await
+    }
+
+    /// A royalty report.
+    ///
+    /// # Errors
+    /// See [`History`].
+    pub async fn report(&self, request: RoyaltyReportRequest) -> Result<Replies<RoyaltyReportReply>, Status> {
+        self.query(Kind::Report, request.encode_to_vec()).await
+    }
+
+    /// The source sessions of a mount that overlap a time range, oldest first. An `until_ms` of 0 means now.
+    ///
+    /// # Errors
+    /// See [`History`].
+    pub async fn source_sessions(
+        &self,
+        mount: &MountName,
+        from_ms: u64,
+        until_ms: u64,
+    ) -> Result<SourceSessionsReply, Status> {
+        let request = SourceSessionsRequest { mount: mount.to_string(), from_ms, until_ms };
+        let mut replies = self.query::<SourceSessionsReply>(Kind::Sources, request.encode_to_vec()).await?;
+        let mut all = SourceSessionsReply::default();
+        while let Some(reply) = replies.try_next().await? {
+            all.sessions.extend(reply.sessions);
+            all.warnings.extend(reply.warnings);
+        }
+        Ok(all)
+    }
+
+    /// Handles another node's `History` RPC.
+    #[must_use]
+    pub fn serve_peer(&self, request: HistoryRequest) -> Replies<HistoryReply> {
+        let fetcher = self.fetcher.clone();
+        let respond = async move {
+            let database = &fetcher.database;
+            let response = match request.call {
+                Some(Call::Query(request)) => return Ok(query::execute(fetcher.clone(), request)),
+                Some(Call::Inventory(request)) => serve::inventory(database, request).await,
+                Some(Call::Records(request)) => serve::records(database, request).await,
+                Some(Call::SealedDays(_)) => serve::sealed_days(database).await,
+                Some(Call::DayTotals(start_ms)) => serve::day_totals(database, start_ms).await,
+                None => return Err(Status::unimplemented("this node does not know the history call; upgrade it")),
+            };
+            let response = Bytes::from(response?);
+            let chunks: Vec<_> = response.chunks(REPLY_BYTES_MAX).map(|chunk| Ok(response.slice_ref(chunk))).collect();
+            Ok::<query::Encoded, Status>(stream::iter(chunks).boxed())
+        };
+        stream::once(respond).try_flatten().map_ok(|data| HistoryReply { data }).boxed()
+    }
+}

@@ -1,0 +1,91 @@
+//! Runs a query on this node's copy, after fetching the newest records from all nodes.
+
+use std::time::Duration;
+
+use autoradio_history_db::Reader;
+use autoradio_placement::{history::HistoryRole, label::node_label};
+use autoradio_proto::{admin::HistoryCoverage, peer::HistoryQuery};
+use futures_util::{FutureExt, StreamExt, future, stream};
+use tokio::time::timeout;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
+
+use super::{Encoded, QUERY_TIMEOUT, request::Query, results, sink::Sink};
+use crate::{
+    copy::{Fetcher, Scope, update_role},
+    rules::{
+        coverage::{self, Absence, CopyState, MissingNode},
+        replicas::{self, Peer},
+    },
+};
+
+/// How long a query waits for the newest records, on a LAN. The result names the nodes that were slower.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Runs `query`. Nothing happens until the stream is polled, and dropping the stream cancels the query.
+pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
+    let (sink, messages) = Sink::channel();
+    let run = async move {
+        let (database, context) = (&fetcher.database, fetcher.database.context.clone());
+        context.metrics.queries_total.inc();
+        // Take the time first, so that every heartbeat that the refresh fetches is later.
+        let now_ms = context.now_ms();
+        let copy = refresh(&fetcher).await;
+        let work = move |reader: &Reader| {
+            let (zone, settings) = (context.time_zone()?, context.raft.settings());
+            let query = Query::parse(&query, now_ms, &zone, settings.domain().unwrap_or("autoradio"))?;
+            let warnings = coverage::of_copy(&copy, query.selection().until_ms, &zone);
+            let found = HistoryCoverage { node: copy.node, warnings, timezone: settings.timezone.clone() };
+            results::run(reader, &query, found, &zone, &sink)
+        };
+        database.read(QUERY_TIMEOUT, work).await
+    };
+    let failure =
+        run.into_stream().filter_map(|result| future::ready(result.err().map(|error| Err(Status::from(error)))));
+    stream::select(ReceiverStream::new(messages).map(Ok), failure).boxed()
+}
+
+/// Fetches the newest records of one node. Returns the reason if they are missing.
+async fn refresh_from(fetcher: &Fetcher, peer: &Peer) -> Option<Absence> {
+    if peer.role.is_none() {
+        return Some(Absence::EarlierRelease);
+    }
+    if peer.unreachable_ms.is_some() {
+        return Some(Absence::Unreachable);
+    }
+    let limit = fetcher.database.context.peers.consensus_timeout(REFRESH_TIMEOUT);
+    let fetched = timeout(limit, fetcher.fetch(peer.id, Scope::Observed)).await;
+    match fetched {
+        _ if peer.role == Some(HistoryRole::Failed) => Some(Absence::NotStoring),
+        Ok(Ok(())) => None,
+        Ok(Err(_)) | Err(_) => Some(Absence::NotFetched),
+    }
+}
+
+/// Brings this node's copy up to date, as far as that is possible in a few seconds.
+async fn refresh(fetcher: &Fetcher) -> CopyState {
+    let (database, context) = (&fetcher.database, &fetcher.database.context);
+    let view = context.view.now();
+    let peers = replicas::peers(&view, context.raft.now_ms());
+    let flushed = timeout(REFRESH_TIMEOUT, database.flush()).await;
+    update_role(database);
+    let absences = future::join_all(peers.iter().map(|peer| refresh_from(fetcher, peer))).await;
+    update_role(database);
+    database.state(|state| {
+        let is_storing = matches!(flushed, Ok(Ok(()))) && state.role() != HistoryRole::Failed;
+        let own = (!is_storing).then(|| (context.name.clone(), Absence::NotStoring));
+        let others =
+            peers.iter().zip(absences).filter_map(|(peer, absence)| Some((node_label(&view, peer.id), absence?)));
+        let missing = own.into_iter().chain(others).map(|(name, absence)| {
+            let known_until_ms = state.inventory.known_until_ms(&name);
+            MissingNode { name, absence, known_until_ms }
+        });
+        CopyState {
+            node: context.name.clone(),
+            role: state.duty,
+            is_recording: view.settings.history,
+            has_lost_database: state.has_damaged_file && peers.iter().all(|peer| peer.role.is_none()),
+            missing: missing.collect(),
+        }
+    })
+}

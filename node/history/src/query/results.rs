@@ -1,0 +1,203 @@
+//! Runs a query on a database connection, and turns its result into messages.
+
+use std::{
+    io::{self, BufWriter, Write},
+    mem,
+};
+
+use autoradio_history_db::{
+    self as db, By, Figures, LENGTH_BOUNDS_S, PlayRow, Reader, ReportRequest, Selection, SourceRow, Track,
+};
+use autoradio_proto::{
+    admin::{
+        HistoryCoverage, IncompletePlay, PlayInfo, PlaysReply, RoyaltyReportReply, SessionLengthCount, StatsReply,
+        StatsRow,
+    },
+    peer::{SourceSession, SourceSessionsReply},
+};
+use jiff::tz::TimeZone;
+
+use super::{request::Query, sink::Sink};
+use crate::{rules::coverage, storage::LOSS_LOG};
+
+/// The most rows in one message. With the longest texts, such a message has less than 2 MiB.
+const ROWS_PER_MESSAGE: usize = 200;
+/// The size of the chunks of a report.
+const CHUNK_BYTES: usize = 64 << 10;
+/// The most warnings about dropped records in one result.
+const LOSS_WARNINGS_MAX: usize = 20;
+
+/// Runs `query`. `found` holds the warnings about the copy as a whole.
+pub(super) fn run(
+    reader: &Reader,
+    query: &Query,
+    mut found: HistoryCoverage,
+    zone: &TimeZone,
+    sink: &Sink,
+) -> db::Result<()> {
+    let selection = query.selection();
+    let losses = reader.sources(&Selection { mount: Some(LOSS_LOG.into()), ..selection.clone() })?;
+    let warning = |loss: &SourceRow| coverage::dropped(&loss.source.dj, loss.start_ms, loss.end_ms, zone);
+    found.warnings.extend(losses.iter().take(LOSS_WARNINGS_MAX).map(warning));
+    if matches!(query, Query::Plays(_) | Query::Report(_)) {
+        // The first message carries the warnings, so this one cannot wait for the end of the query.
+        let expired = reader.sealed_days()?.into_iter();
+        let expired = expired.filter(|day| day.end_ms > selection.from_ms && day.start_ms < selection.until_ms);
+        found.warnings.extend(expired.map(|day| day.end_ms).max().map(|end_ms| coverage::expired(end_ms, zone)));
+    }
+    match query {
+        Query::Stats(selection, by) => stats(reader, selection, *by, found, zone, sink),
+        Query::Plays(selection) => plays(reader, selection, found, sink),
+        Query::Report(request) => report(reader, request, found, zone, sink),
+        Query::Sources(selection) => sources(reader, selection, found.warnings, sink),
+    }
+}
+
+fn unsigned(ms: i64) -> u64 {
+    ms.try_into().unwrap_or(0)
+}
+
+fn stats_row(key: String, from_ms: i64, until_ms: i64, figures: &Figures) -> StatsRow {
+    let bounds = [0].into_iter().chain(LENGTH_BOUNDS_S);
+    let lengths =
+        bounds.zip(figures.lengths).map(|(from_s, sessions)| SessionLengthCount { from_s: from_s.into(), sessions });
+    StatsRow {
+        key,
+        from_ms: unsigned(from_ms),
+        until_ms: unsigned(until_ms),
+        listened_ms: (figures.listener_hours * 3_600_000.0).round() as u64,
+        average_listeners: figures.average,
+        peak_listeners: Some(figures.peak),
+        unique_listeners: Some(figures.unique),
+        unique_is_estimate: figures.unique_estimated,
+        sessions: figures.sessions,
+        mean_session_ms: (figures.mean_session_s * 1_000.0).round() as u64,
+        session_lengths: lengths.collect(),
+    }
+}
+
+fn stats(
+    reader: &Reader,
+    selection: &Selection,
+    by: By,
+    mut found: HistoryCoverage,
+    zone: &TimeZone,
+    sink: &Sink,
+) -> db::Result<()> {
+    let stats = reader.stats(selection, by, zone)?;
+    found.warnings.extend(stats.coverage.expired_before_ms.map(|before_ms| coverage::expired(before_ms, zone)));
+    let mut reply = StatsReply { coverage: Some(found), ..StatsReply::default() };
+    for row in stats.rows {
+        reply.rows.push(stats_row(row.key, row.from_ms, row.until_ms, &row.figures));
+        if reply.rows.len() == ROWS_PER_MESSAGE {
+            sink.send(&mem::take(&mut reply))?;
+        }
+    }
+    reply.total = Some(stats_row(String::new(), selection.from_ms, selection.until_ms, &stats.total));
+    Ok(sink.send(&reply)?)
+}
+
+fn text_of(track: &Track) -> String {
+    if track.artist.is_empty() { track.title.clone() } else { format!("{} - {}", track.artist, track.title) }
+}
+
+/// `shows` must be in order of their start.
+fn play_info(play: PlayRow, shows: &[SourceRow]) -> PlayInfo {
+    // A source's first title can be dated slightly before the source, so the middle of the play decides.
+    let middle_ms = play.start_ms.midpoint(play.end_ms);
+    let begun = shows.get(..shows.partition_point(|show| show.start_ms <= middle_ms)).unwrap_or_default();
+    let show = begun.last().filter(|show| show.end_ms >= middle_ms);
+    PlayInfo {
+        mount: play.mount,
+        start_ms: unsigned(play.start_ms),
+        length_ms: unsigned(play.end_ms - play.start_ms),
+        text: text_of(&play.track),
+        artist: play.track.artist,
+        title: play.track.title,
+        album: play.track.album,
+        label: play.track.label,
+        isrc: play.track.isrc,
+        listeners: play.audience.as_ref().map(|audience| audience.listeners),
+        unique_listeners: play.audience.as_ref().map(|audience| audience.unique),
+        dj: show.map(|show| show.source.dj.clone()).unwrap_or_default(),
+    }
+}
+
+fn plays(reader: &Reader, selection: &Selection, found: HistoryCoverage, sink: &Sink) -> db::Result<()> {
+    let mut shows = reader.sources(selection)?;
+    shows.retain(|show| !show.source.dj.is_empty());
+    shows.sort_by_key(|show| show.start_ms);
+    let mut reply = PlaysReply { coverage: Some(found), plays: Vec::new() };
+    reader.plays(selection, |play| {
+        reply.plays.push(play_info(play, &shows));
+        if reply.plays.len() == ROWS_PER_MESSAGE { sink.send(&mem::take(&mut reply)) } else { Ok(()) }
+    })?;
+    Ok(sink.send(&reply)?)
+}
+
+/// Sends the bytes of a report. The first message also carries the coverage.
+struct ReportOutput<'a> {
+    coverage: Option<HistoryCoverage>,
+    sink: &'a Sink,
+}
+
+impl Write for ReportOutput<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let chunk = bytes.get(..CHUNK_BYTES).unwrap_or(bytes);
+        let (coverage, data) = (self.coverage.take(), chunk.to_vec().into());
+        self.sink.send(&RoyaltyReportReply { coverage, data, ..RoyaltyReportReply::default() })?;
+        Ok(chunk.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn report(
+    reader: &Reader,
+    request: &ReportRequest,
+    found: HistoryCoverage,
+    zone: &TimeZone,
+    sink: &Sink,
+) -> db::Result<()> {
+    let mut output = BufWriter::with_capacity(CHUNK_BYTES, ReportOutput { coverage: Some(found), sink });
+    let summary = match reader.report(request, zone, &mut output) {
+        Ok(summary) => summary,
+        Err(error) => {
+            // Discard the buffer. If nothing was sent yet, another replica can still run the query.
+            drop(output.into_parts());
+            return Err(error);
+        }
+    };
+    let coverage = output.into_inner().map_err(io::IntoInnerError::into_error)?.coverage;
+    let mut reply = RoyaltyReportReply { coverage, ..RoyaltyReportReply::default() };
+    for play in summary.incomplete {
+        let (start_ms, text) = (unsigned(play.first_ms), text_of(&play.track));
+        reply.incomplete.push(IncompletePlay {
+            mount: play.mount,
+            start_ms,
+            text,
+            missing: play.missing,
+            plays: play.plays,
+        });
+        if reply.incomplete.len() == ROWS_PER_MESSAGE {
+            sink.send(&mem::take(&mut reply))?;
+        }
+    }
+    (reply.file_name, reply.plays, reply.incomplete_plays) =
+        (summary.file_name, summary.plays, summary.incomplete_plays);
+    Ok(sink.send(&reply)?)
+}
+
+fn sources(reader: &Reader, selection: &Selection, warnings: Vec<String>, sink: &Sink) -> db::Result<()> {
+    let mut reply = SourceSessionsReply { sessions: Vec::new(), warnings };
+    for SourceRow { start_ms, end_ms, source, .. } in reader.sources(selection)? {
+        let (start_ms, end_ms) = (unsigned(start_ms), unsigned(end_ms));
+        reply.sessions.push(SourceSession { kind: source.kind, dj: source.dj, start_ms, end_ms });
+        if reply.sessions.len() == ROWS_PER_MESSAGE {
+            sink.send(&mem::take(&mut reply))?;
+        }
+    }
+    Ok(sink.send(&reply)?)
+}

@@ -1,0 +1,114 @@
+//! Explains why a result may be incomplete.
+
+use autoradio_placement::history::HistoryRole;
+use jiff::{Timestamp, tz::TimeZone};
+
+/// Why the copy lacks a node's newest records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Absence {
+    Unreachable,
+    /// The node is reachable, but its records did not arrive in time.
+    NotFetched,
+    /// The node cannot store its records.
+    NotStoring,
+    /// The node runs a release without history.
+    EarlierRelease,
+}
+
+/// A node whose newest records are not in the copy.
+#[derive(Clone, Debug)]
+pub(crate) struct MissingNode {
+    pub(crate) name: String,
+    pub(crate) absence: Absence,
+    /// The time up to which the copy has the node's records.
+    pub(crate) known_until_ms: Option<i64>,
+}
+
+/// The state of the copy on which a query runs.
+#[derive(Clone, Debug)]
+pub(crate) struct CopyState {
+    pub(crate) node: String,
+    pub(crate) role: HistoryRole,
+    pub(crate) is_recording: bool,
+    /// Whether a damaged database was set aside, and no other node could refill it.
+    pub(crate) has_lost_database: bool,
+    pub(crate) missing: Vec<MissingNode>,
+}
+
+fn time(ms: i64, zone: &TimeZone) -> String {
+    let format = |time: Timestamp| time.to_zoned(zone.clone()).strftime("%Y-%m-%d %H:%M:%S %Z").to_string();
+    Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), format)
+}
+
+/// The warnings about the copy, for a result that ends at `until_ms`.
+pub(crate) fn of_copy(copy: &CopyState, until_ms: i64, zone: &TimeZone) -> Vec<String> {
+    let (node, mut warnings) = (&copy.node, Vec::new());
+    match copy.role {
+        HistoryRole::Complete => {}
+        HistoryRole::Filling => warnings.push(format!("the copy of the history on {node} is still being filled")),
+        _ => warnings.push(format!("no complete copy of the history is reachable; {node} may have only a part")),
+    }
+    if copy.has_lost_database {
+        warnings.push(format!("the history database of {node} was damaged, and no other node has a copy"));
+    }
+    if !copy.is_recording {
+        warnings.push("the history is switched off; switch it on with: radioctl cluster set history true".into());
+    }
+    for MissingNode { name, absence, known_until_ms } in &copy.missing {
+        if known_until_ms.is_some_and(|known| known >= until_ms) {
+            continue;
+        }
+        let reason = match absence {
+            Absence::Unreachable => "the node is unreachable",
+            Absence::NotFetched => "they could not be fetched in time",
+            Absence::NotStoring => "the node cannot store them; see radioctl status",
+            Absence::EarlierRelease => "the node runs a release without history",
+        };
+        let since = known_until_ms.map_or_else(String::new, |known| format!(" since {}", time(known, zone)));
+        warnings.push(format!("the records of {name}{since} are missing, because {reason}"));
+    }
+    warnings
+}
+
+/// The warning for records that a node dropped.
+pub(crate) fn dropped(node: &str, from_ms: i64, until_ms: i64, zone: &TimeZone) -> String {
+    let (from, until) = (time(from_ms, zone), time(until_ms, zone));
+    format!("{node} dropped records between {from} and {until}, because it could not store them")
+}
+
+/// The warning for a result that needed expired sessions.
+pub(crate) fn expired(before_ms: i64, zone: &TimeZone) -> String {
+    format!("the sessions before {} have expired, and only their daily totals remain", time(before_ms, zone))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn copy(role: HistoryRole, missing: Vec<MissingNode>) -> CopyState {
+        CopyState { node: "a".into(), role, is_recording: true, has_lost_database: false, missing }
+    }
+
+    #[test]
+    fn missing_node_matters_only_after_its_last_record() {
+        let node = MissingNode { name: "b".into(), absence: Absence::Unreachable, known_until_ms: Some(60_000) };
+        let copy = copy(HistoryRole::Complete, vec![node]);
+        assert_eq!(of_copy(&copy, 60_000, &TimeZone::UTC), [""; 0]);
+        assert_eq!(
+            of_copy(&copy, 60_001, &TimeZone::UTC),
+            ["the records of b since 1970-01-01 00:01:00 UTC are missing, because the node is unreachable"]
+        );
+    }
+
+    #[test]
+    fn partial_copy_and_earlier_release_are_always_reported() {
+        let node = MissingNode { name: "b".into(), absence: Absence::EarlierRelease, known_until_ms: None };
+        assert_eq!(
+            of_copy(&copy(HistoryRole::Filling, vec![node]), 1, &TimeZone::UTC),
+            [
+                "the copy of the history on a is still being filled",
+                "the records of b are missing, because the node runs a release without history"
+            ]
+        );
+    }
+}

@@ -1,0 +1,17 @@
+//! The threads that use SQLite. No task on the async runtime touches the disk, and none waits for these threads
+//! without a timeout.
+
+mod database;
+mod folder;
+mod records;
+mod state;
+mod tasks;
+mod writer;
+
+pub(crate) use self::{
+    database::Database,
+    records::LOSS_LOG,
+    state::Progress,
+    tasks::{check_integrity, maintain, record},
+    writer::Writer,
+};

@@ -1,0 +1,45 @@
+//! Converts this node's observations to database records.
+
+use autoradio_events::history::{Part, Subject};
+use autoradio_history_db::{Connection, Detail, Record, Source, Track};
+
+/// Periods in which a node dropped records are stored as source sessions under this name, so that they are copied like
+/// all other records. No mount can have the name, because it does not start with a slash.
+pub(crate) const LOSS_LOG: &str = "dropped";
+/// The ids of those records start here, far above the numbers of observations.
+const FIRST_LOSS_ID: u64 = 1 << 62;
+
+pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Record {
+    let detail = match subject {
+        Subject::Listening(listening) => Detail::Connection(Connection {
+            listener: listening.identity.listener,
+            token: None,
+            bytes: listening.bytes,
+            bytes_per_second: listening.bytes_per_s,
+            player: listening.identity.player.into(),
+            country: listening.identity.country.into_iter().flatten().map(char::from).collect(),
+            transport: listening.way.as_str().into(),
+        }),
+        Subject::Play(play) => Detail::Play(Track {
+            title: if play.title.is_empty() { play.text } else { play.title },
+            artist: play.artist,
+            album: play.album,
+            label: play.label,
+            isrc: play.isrc,
+        }),
+        Subject::Source(source) => Detail::Source(Source { dj: source.dj, kind: source.kind.as_str().into() }),
+    };
+    let (start_ms, end_ms) = (start_ms.cast_signed(), end_ms.map(u64::cast_signed));
+    Record { id: number, mount: mount.to_string(), start_ms, end_ms, detail }
+}
+
+/// The record of a period in which `node` dropped records.
+pub(super) fn loss(node: &str, from_ms: i64, until_ms: i64) -> Record {
+    Record {
+        id: FIRST_LOSS_ID + until_ms.unsigned_abs(),
+        mount: LOSS_LOG.into(),
+        start_ms: from_ms.min(until_ms - 1),
+        end_ms: Some(until_ms),
+        detail: Detail::Source(Source { dj: node.into(), kind: LOSS_LOG.into() }),
+    }
+}

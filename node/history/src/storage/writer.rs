@@ -1,0 +1,320 @@
+//! The state of the writer thread, which owns the database's only write connection.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use autoradio_history_db::{self as db, Batch, Reader, Record, Retention, Store, WriterId, WriterState};
+use autoradio_placement::history::HistoryRole;
+use autoradio_watched::WatchExt;
+use tokio::sync::watch;
+
+use super::{
+    folder::{self, Space},
+    records,
+    state::State,
+};
+use crate::{Context, error::HistoryError, notice::Notice, rules::inventory::Inventory};
+
+/// The time between heartbeats while nothing is open. Such heartbeats only date a later absence of the node.
+const IDLE_HEARTBEAT_MS: i64 = 60_000;
+/// The retention that stands for "forever": a thousand years.
+const FOREVER_MS: u64 = 1_000 * 365 * 86_400_000;
+
+/// An open database. Each opening has a new writer id, so a restored or copied file never reuses a sequence number.
+struct Open {
+    store: Store,
+    reader: Reader,
+    writer: WriterId,
+    is_observing: bool,
+    /// The records that have no end yet.
+    open_ids: BTreeSet<u64>,
+    /// Records that are not stored yet, with the time of their heartbeat.
+    pending: Option<(Vec<Record>, i64)>,
+}
+
+pub(crate) struct Writer {
+    context: Context,
+    state: Arc<watch::Sender<State>>,
+    open: Option<Open>,
+    /// The time up to which observations are stored, or were deliberately not recorded.
+    covered_ms: i64,
+    /// The start of a period whose records were dropped, until that fact is stored.
+    lost_since_ms: Option<i64>,
+    is_closed: bool,
+    failure: Notice,
+    damage: Notice,
+    low_space: Notice,
+    size_limit: Notice,
+}
+
+impl Writer {
+    pub(super) fn new(context: Context, state: Arc<watch::Sender<State>>) -> Self {
+        let (failure, damage, low_space, size_limit) = Default::default();
+        let (open, covered_ms, lost_since_ms, is_closed) = (None, 0, None, false);
+        Self { context, state, open, covered_ms, lost_since_ms, is_closed, failure, damage, low_space, size_limit }
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.is_closed
+    }
+
+    /// Stores the last observations, and ends the thread.
+    pub(super) fn close(&mut self) {
+        if self.open.is_some() {
+            self.record(true);
+        }
+        self.is_closed = true;
+    }
+
+    fn opened(&mut self) -> Result<&mut Open, HistoryError> {
+        self.open.as_mut().ok_or(HistoryError::NotOpen)
+    }
+
+    pub(crate) fn reader(&mut self) -> Result<&Reader, HistoryError> {
+        Ok(&self.opened()?.reader)
+    }
+
+    /// Stores the new observations and a heartbeat. An idle node writes a heartbeat only if one is due or `force` is set.
+    pub(crate) fn record(&mut self, force: bool) {
+        let mut result = self.try_record(force);
+        if let Err(HistoryError::Database(db::Error::Damaged(reason))) = &result {
+            result = self.set_aside(&reason.clone()).and_then(|()| self.try_record(force));
+        }
+        if result.is_err() {
+            self.context.metrics.write_failures_total.inc();
+        }
+        self.state.send_modify(|state| state.is_failing = result.is_err());
+        let message = result.err().map(|error| format!("cannot store the listener history: {error}"));
+        self.failure.set(&self.context.problems, message);
+    }
+
+    fn try_record(&mut self, force: bool) -> Result<(), HistoryError> {
+        if self.open.is_some() && !self.context.database_file().try_exists()? {
+            tracing::warn!("the history database was deleted; creating a new one");
+            self.abandon_database();
+        }
+        if self.open.is_none() {
+            self.open_database()?;
+        }
+        let is_on = self.context.raft.settings().history;
+        if is_on && !self.opened()?.is_observing {
+            self.context.observer.start(self.covered_ms.unsigned_abs());
+            self.opened()?.is_observing = true;
+        }
+        self.report_damaged_files()?;
+        self.check_space()?;
+        self.update_mark()?;
+        if self.opened()?.is_observing {
+            self.write_pending()?;
+            self.drain(force || !is_on)?;
+            self.write_pending()?;
+        }
+        if !is_on {
+            self.covered_ms = self.context.now_ms();
+            if self.opened()?.is_observing {
+                // Open records last until their writer's last heartbeat, so the writer must end here.
+                self.context.observer.stop();
+                self.open = None;
+                self.open_database()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn open_database(&mut self) -> Result<(), HistoryError> {
+        let (folder, file, writer) = (self.context.folder(), self.context.database_file(), fastrand::u64(..));
+        folder::create(&folder)?;
+        if !file.try_exists()? {
+            folder::mark_complete(&folder, false)?;
+        }
+        let store = Store::open(&file, &self.context.name, writer)?;
+        let reader = Reader::open(&file)?;
+        let (writers, is_marked_complete) = (reader.writers()?, folder::is_marked_complete(&folder)?);
+        self.state.send_modify(|state| {
+            if !state.is_open() {
+                state.inventory = Inventory::new(fastrand::u32(..));
+            }
+            writers.into_iter().for_each(|known| state.inventory.advance(known));
+            (state.writer, state.is_marked_complete, state.uncopied_since_ms) =
+                (Some(writer), is_marked_complete, None);
+        });
+        self.open = Some(Open { store, reader, writer, is_observing: false, open_ids: BTreeSet::new(), pending: None });
+        Ok(())
+    }
+
+    /// Forgets the database's content. A replica fetches everything again.
+    fn abandon_database(&mut self) {
+        self.drop_pending();
+        self.state.send_modify(|state| {
+            let was_replica = matches!(state.duty, HistoryRole::Filling | HistoryRole::Complete);
+            let duty = if was_replica { HistoryRole::Filling } else { state.duty };
+            *state = State { duty, is_low_on_space: state.is_low_on_space, ..State::default() };
+        });
+    }
+
+    /// Ends the current writer. The next writer reports the open records again, but pending ended records are lost.
+    fn drop_pending(&mut self) {
+        let pending = self.open.take().and_then(|open| open.pending);
+        let ended = pending.iter().flat_map(|(records, _)| records).filter(|record| record.end_ms.is_some());
+        let (count, first_ms) = (ended.clone().count(), ended.map(|record| record.start_ms).min());
+        self.context.metrics.dropped_total.inc_by(count as u64);
+        self.lost_since_ms = self.lost_since_ms.or(first_ms.map(|first_ms| first_ms.max(self.covered_ms)));
+    }
+
+    /// Moves a damaged database aside, and creates a new one.
+    pub(super) fn replace_damaged(&mut self, reason: &str) {
+        if let Err(error) = self.set_aside(reason) {
+            tracing::error!(%error, "cannot move the damaged history database aside");
+        }
+        self.record(true);
+    }
+
+    fn set_aside(&mut self, reason: &str) -> Result<(), HistoryError> {
+        self.abandon_database();
+        let aside = db::set_aside(&self.context.database_file(), self.context.now_ms())?;
+        tracing::error!(reason, "the history database is damaged; moved it to {}", aside.display());
+        self.context.metrics.damaged_total.inc();
+        Ok(folder::limit_damaged_files(&self.context.folder())?)
+    }
+
+    fn report_damaged_files(&mut self) -> Result<(), HistoryError> {
+        let newest = folder::damaged_files(&self.context.folder())?.pop();
+        self.state.send_modify(|state| state.has_damaged_file = newest.is_some());
+        let outcome = match self.state.with_value(|state| state.duty) {
+            _ if self.context.view.now().catalog.members.len() == 1 => "no other node has a copy, so restore a backup",
+            HistoryRole::Starting | HistoryRole::Filling => "it is being refilled from the other nodes",
+            HistoryRole::Complete => "it was refilled from the other nodes",
+            _ => "other nodes have a copy of its records",
+        };
+        let message = newest.map(|file| {
+            let file = file.display();
+            format!(
+                "the history database was damaged; {outcome}. Check the disk, and delete {file} to clear this message"
+            )
+        });
+        self.damage.set(&self.context.problems, message);
+        Ok(())
+    }
+
+    fn space(&self) -> Result<Space, HistoryError> {
+        Ok(Space::measure(&self.context.folder(), self.context.raft.space().needed_bytes)?)
+    }
+
+    fn check_space(&mut self) -> Result<(), HistoryError> {
+        let space = self.space()?;
+        let is_low = space.is_low(self.state.with_value(|state| state.is_low_on_space));
+        self.state.send_modify(|state| state.is_low_on_space = is_low);
+        let message = "the disk is too full for a complete copy of the listener history; free space in the data folder";
+        self.low_space.set(&self.context.problems, (is_low && space.allows_writes()).then(|| message.into()));
+        if space.allows_writes() { Ok(()) } else { Err(HistoryError::NoSpace) }
+    }
+
+    /// Moves the observer's queue to the pending records.
+    fn drain(&mut self, force: bool) -> Result<(), HistoryError> {
+        let Some(batch) = self.context.observer.drain() else { return Ok(()) };
+        let alive_ms = batch.alive_ms.cast_signed();
+        let mut records: Vec<Record> = batch.parts.into_iter().map(records::of).collect();
+        if batch.lost > 0 {
+            self.context.metrics.dropped_total.inc_by(batch.lost);
+            let first_ms = records.iter().map(|record| record.start_ms).min().unwrap_or(alive_ms);
+            self.lost_since_ms.get_or_insert(first_ms.max(self.covered_ms));
+        }
+        records.extend(self.lost_since_ms.take().map(|since| records::loss(&self.context.name, since, alive_ms)));
+        let is_due = force || alive_ms.abs_diff(self.covered_ms) >= IDLE_HEARTBEAT_MS.unsigned_abs();
+        let open = self.opened()?;
+        if is_due || !records.is_empty() || !open.open_ids.is_empty() {
+            open.pending = Some((records, alive_ms));
+        }
+        Ok(())
+    }
+
+    /// Writes the pending records. They stay pending if the write fails and may succeed later.
+    fn write_pending(&mut self) -> Result<(), HistoryError> {
+        let open = self.open.as_mut().ok_or(HistoryError::NotOpen)?;
+        let Some((records, alive_ms)) = &open.pending else { return Ok(()) };
+        if let Err(error) = open.store.write(records, *alive_ms) {
+            if matches!(error, db::Error::Invalid(_)) {
+                self.drop_pending();
+            }
+            return Err(error.into());
+        }
+        for record in records {
+            if record.end_ms.is_none() {
+                open.open_ids.insert(record.id);
+            } else {
+                open.open_ids.remove(&record.id);
+            }
+        }
+        self.context.metrics.written_total.inc_by(records.len() as u64);
+        self.covered_ms = *alive_ms;
+        open.pending = None;
+        let own = open.reader.writers()?.into_iter().find(|known| known.writer == open.writer);
+        let uptime_ms = self.context.raft.now_ms();
+        self.state.send_modify(|state| {
+            own.into_iter().for_each(|own| state.inventory.advance(own));
+            state.uncopied_since_ms.get_or_insert(uptime_ms);
+        });
+        Ok(())
+    }
+
+    /// Stores another writer's records.
+    pub(crate) fn apply(&mut self, batch: Batch) -> Result<(), HistoryError> {
+        self.check_space()?;
+        self.opened()?.store.apply(&batch)?;
+        self.context.metrics.copied_total.inc_by(batch.records.len() as u64);
+        let Batch { writer, node, through: seq, heartbeat_ms, .. } = batch;
+        let reached = WriterState { writer, node, seq, heartbeat_ms: heartbeat_ms.unwrap_or(0) };
+        self.state.send_modify(|state| state.inventory.advance(reached));
+        Ok(())
+    }
+
+    /// Stores the totals of a day whose raw sessions have expired.
+    pub(crate) fn import_day(&mut self, totals: &[u8]) -> Result<(), HistoryError> {
+        self.check_space()?;
+        if self.opened()?.store.import_day(totals)? {
+            self.state.send_modify(|state| state.inventory.add_sealed_day());
+        }
+        Ok(())
+    }
+
+    /// Makes the folder's mark match the node's duty. A replica that is catching up keeps its mark.
+    fn update_mark(&mut self) -> Result<(), HistoryError> {
+        let is_complete = match self.state.with_value(|state| (state.duty, state.is_marked_complete)) {
+            (HistoryRole::Complete, false) => true,
+            (HistoryRole::Standby, true) => false,
+            _ => return Ok(()),
+        };
+        folder::mark_complete(&self.context.folder(), is_complete)?;
+        self.state.send_modify(|state| state.is_marked_complete = is_complete);
+        Ok(())
+    }
+
+    /// Does one step of computing totals or deleting expired records. Returns whether another step is needed.
+    pub(super) fn maintain(&mut self) -> Result<bool, HistoryError> {
+        if self.open.is_none() || self.context.raft.space().full {
+            return Ok(false);
+        }
+        let settings = self.context.raft.settings();
+        // A node without a majority may not know the current retention, and a deletion cannot be undone.
+        let may_expire = self.context.raft.has_majority();
+        let in_ms =
+            |time: Option<Duration>| time.filter(|_| may_expire).and_then(|time| time.as_millis().try_into().ok());
+        let retention = Retention {
+            sessions_ms: in_ms(settings.history_retention).unwrap_or(FOREVER_MS),
+            totals_ms: in_ms(settings.history_totals_retention),
+            max_bytes: self.space()?.database_max_bytes(),
+        };
+        let (zone, now_ms) = (self.context.time_zone()?, self.context.now_ms());
+        let open = self.opened()?;
+        let step = open.store.maintain(&retention, &zone, now_ms)?;
+        let bytes = open.reader.size_bytes()?;
+        self.context.metrics.database_bytes.set(bytes.cast_signed());
+        if step.pruned_for_size || step.full {
+            let message = "the listener history takes a quarter of the disk, so its oldest sessions are deleted early; \
+                use a larger disk, or lower the cluster setting history-retention";
+            self.size_limit.set(&self.context.problems, Some(message.into()));
+        } else if bytes < retention.max_bytes / 4 * 3 {
+            self.size_limit.set(&self.context.problems, None);
+        }
+        Ok(step.more)
+    }
+}
