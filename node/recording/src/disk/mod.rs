@@ -1,0 +1,11 @@
+//! The recording files on this node. All functions here block, so call them through `Shared::on_disk`.
+
+mod index;
+mod select;
+mod store;
+mod writer;
+
+pub(crate) use index::{Index, Summary};
+pub(crate) use select::Selection;
+pub(crate) use store::Store;
+pub(crate) use writer::OpenFile;

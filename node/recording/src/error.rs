@@ -1,0 +1,64 @@
+//! The errors of this crate.
+
+use std::io;
+
+use autoradio_machine::MountName;
+use jiff::Timestamp;
+use tonic::{Code, Status};
+
+use crate::format::FormatError;
+
+/// Why a recording cannot be read or written.
+#[derive(Debug, thiserror::Error)]
+pub enum RecordingError {
+    /// This node's disk failed.
+    #[error("{0}")]
+    Disk(#[from] io::Error),
+    /// A file cannot be decoded.
+    #[error(transparent)]
+    Format(#[from] FormatError),
+    /// A call to another node failed.
+    #[error("node {node} failed: {reason}")]
+    Peer {
+        /// The node's name.
+        node: String,
+        /// The error that the call returned.
+        reason: String,
+    },
+    /// A request to the archive failed.
+    #[error("{0}")]
+    Archive(String),
+    /// The requested time has no recording.
+    #[error("no recording of {mount} was found for that time{note}; see: radioctl recording list {mount}")]
+    NotFound {
+        /// The requested mount.
+        mount: MountName,
+        /// Lists the places that could not be searched. Empty if there are none.
+        note: String,
+    },
+    /// All copies of some frames failed.
+    #[error("cannot read the recording of {mount} near {time}: {reason}; check radioctl status and try again")]
+    Unreadable {
+        /// The requested mount.
+        mount: MountName,
+        /// The approximate time of the frames.
+        time: Timestamp,
+        /// The error of the last copy that was tried.
+        reason: String,
+    },
+    /// The node's limit on downloads is reached.
+    #[error("this node is already sending {0} recordings; wait for one to finish, or use another node")]
+    Busy(usize),
+}
+
+impl From<RecordingError> for Status {
+    fn from(error: RecordingError) -> Self {
+        let code = match &error {
+            RecordingError::NotFound { .. } => Code::NotFound,
+            RecordingError::Busy(_) => Code::ResourceExhausted,
+            RecordingError::Format(_) => Code::DataLoss,
+            _ => Code::Unavailable,
+        };
+        Self::new(code, error.to_string())
+    }
+}

@@ -1,0 +1,143 @@
+//! The names of recording files. A name states which frames the file holds, so a folder listing is a complete index.
+
+use std::{fmt, ops::RangeInclusive};
+
+use autoradio_machine::MountName;
+use autoradio_media::Position;
+use jiff::{Timestamp, civil::Date, tz::TimeZone};
+
+const DAY_MS: u64 = 86_400_000;
+/// How far a search for files extends beyond the requested time.
+pub(crate) const MARGIN_MS: u64 = 3_600_000;
+const EXTENSION: &str = ".rec";
+/// Marks a file that is still being written. Such a name occurs in listings, but never on disk.
+const OPEN_EXTENSION: &str = ".open";
+
+/// A number of days since 1970, in UTC.
+pub(crate) type Day = u32;
+
+pub(crate) fn day_of(time_ms: u64) -> Day {
+    Day::try_from(time_ms / DAY_MS).unwrap_or(Day::MAX)
+}
+
+pub(crate) fn day_start_ms(day: Day) -> u64 {
+    u64::from(day) * DAY_MS
+}
+
+pub(crate) fn timestamp(time_ms: u64) -> Timestamp {
+    i64::try_from(time_ms / 1_000).ok().and_then(|s| Timestamp::from_second(s).ok()).unwrap_or(Timestamp::MAX)
+}
+
+/// The days on which the files start that can overlap a time range. A file is much shorter than the margin.
+pub(crate) fn days_around(from_ms: u64, until_ms: u64) -> RangeInclusive<Day> {
+    day_of(from_ms.saturating_sub(MARGIN_MS))..=day_of(until_ms.saturating_add(MARGIN_MS))
+}
+
+/// A mount's name cannot contain `%`, so this folder name is unique and no longer than the mount's name.
+pub(crate) fn mount_folder(mount: &MountName) -> String {
+    mount.as_str().trim_start_matches('/').replace('/', "%")
+}
+
+pub(crate) fn parse_mount_folder(name: &str) -> Option<MountName> {
+    MountName::parse(&format!("/{}", name.replace('%', "/"))).ok()
+}
+
+/// The name of a day's folder, such as `2026-12-27`.
+pub(crate) fn day_folder(day: Day) -> String {
+    timestamp(day_start_ms(day)).to_zoned(TimeZone::UTC).date().to_string()
+}
+
+pub(crate) fn parse_day_folder(name: &str) -> Option<Day> {
+    let start = name.parse::<Date>().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp();
+    Some(day_of(u64::try_from(start.as_millisecond()).ok()?)).filter(|day| day_folder(*day) == name)
+}
+
+/// The description of a file that holds consecutive frames of one epoch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct FileInfo {
+    pub epoch: u64,
+    pub first_seq: u64,
+    pub last_seq: u64,
+    pub start_ms: u64,
+    pub end_ms: u64,
+    /// The last frame before the epoch, as in `EpochStart`.
+    pub continues: Option<Position>,
+    /// The retention time that was set when the frames were recorded.
+    pub keep_s: u64,
+    pub bytes: u64,
+    pub is_fallback: bool,
+    /// Whether the mount had `rewind` but no `record`. Such files are not archived.
+    pub is_for_rewind: bool,
+    pub is_open: bool,
+}
+
+impl FileInfo {
+    pub(crate) fn day(&self) -> Day {
+        day_of(self.start_ms)
+    }
+
+    pub(crate) fn last(&self) -> Position {
+        Position { epoch: self.epoch, seq: self.last_seq }
+    }
+
+    /// Whether both describe the same file, which may have grown or been finished in between.
+    pub(crate) fn is_same_file(&self, other: &Self) -> bool {
+        (self.epoch, self.first_seq, self.start_ms) == (other.epoch, other.first_seq, other.start_ms)
+    }
+
+    pub(crate) fn shares_frames_with(&self, other: &Self) -> bool {
+        self.epoch == other.epoch && self.first_seq <= other.last_seq && other.first_seq <= self.last_seq
+    }
+
+    /// Returns `None` for any name that [`fmt::Display`] does not produce.
+    pub(crate) fn parse(name: &str) -> Option<Self> {
+        let is_open = name.ends_with(OPEN_EXTENSION);
+        let stem = name.strip_suffix(if is_open { OPEN_EXTENSION } else { EXTENSION })?;
+        let (numbers, flags) = stem.rsplit_once('_')?;
+        let numbers: Vec<u64> = numbers.split('_').map(|number| number.parse().ok()).collect::<Option<_>>()?;
+        let [start_ms, duration_ms, epoch, first_seq, last_seq, after_epoch, after_seq, keep_s, bytes] =
+            numbers.try_into().ok()?;
+        let file = Self {
+            epoch,
+            first_seq,
+            last_seq,
+            start_ms,
+            end_ms: start_ms.checked_add(duration_ms)?,
+            continues: (after_epoch > 0).then_some(Position { epoch: after_epoch, seq: after_seq }),
+            keep_s,
+            bytes,
+            is_fallback: flags.starts_with('f'),
+            is_for_rewind: flags.ends_with('w'),
+            is_open,
+        };
+        (first_seq <= last_seq && last_seq < u64::MAX && file.to_string() == name).then_some(file)
+    }
+}
+
+impl fmt::Display for FileInfo {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { epoch, first_seq, last_seq, start_ms, keep_s, bytes, .. } = self;
+        let (duration_ms, after) = (self.end_ms.saturating_sub(*start_ms), self.continues.unwrap_or_default());
+        write!(f, "{start_ms}_{duration_ms}_{epoch}_{first_seq}_{last_seq}_{}_{}", after.epoch, after.seq)?;
+        let source = if self.is_fallback { 'f' } else { 's' };
+        let purpose = if self.is_for_rewind { 'w' } else { 'r' };
+        write!(f, "_{keep_s}_{bytes}_{source}{purpose}{}", if self.is_open { OPEN_EXTENSION } else { EXTENSION })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_round_trip_and_other_names_are_ignored() {
+        let name = "1798404300000_600012_77_5_900_70_3_3628800_9600000_fr.rec";
+        let file = FileInfo::parse(name).unwrap();
+        assert_eq!((file.end_ms, file.continues), (1_798_404_900_012, Some(Position { epoch: 70, seq: 3 })));
+        assert_eq!((file.to_string().as_str(), day_folder(file.day()).as_str()), (name, "2026-12-27"));
+        assert_eq!(parse_day_folder("2026-12-27"), Some(file.day()));
+        for other in ["", "notes.txt", "../1_1_1_1_1_0_0_1_1_sr.rec", "1_1_1_9_1_0_0_1_1_sr.rec", "1_1_sr.rec"] {
+            assert_eq!(FileInfo::parse(other), None, "{other}");
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Produces the responses of `radioctl recording get`.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use autoradio_machine::MountName;
+use autoradio_media::{Frame, FrameKind};
+use autoradio_proto::admin::{
+    GetRecordingReply, RecordedFrame, RecordedFrames, RecordingGap, RecordingStart, get_recording_reply::Item,
+    recorded_frame::Kind,
+};
+use futures_util::future::BoxFuture;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::{
+    cursor::Cursor,
+    locate::{all_holders, locate},
+};
+use crate::{block::Block, error::RecordingError, rules::timeline::Run, shared::Shared};
+
+/// The frames of a time range, read on demand.
+pub struct Download {
+    shared: Arc<Shared>,
+    mount: MountName,
+    range_ms: (u64, u64),
+    runs: std::vec::IntoIter<Run>,
+    /// The run that was begun last, without its files.
+    run: Option<Run>,
+    cursor: Option<Cursor>,
+    output: Output,
+    _permit: OwnedSemaphorePermit,
+}
+
+/// Turns blocks into responses.
+#[derive(Debug, Default)]
+struct Output {
+    items: VecDeque<Item>,
+    /// The part of the current run to send, in microseconds since 1970.
+    range_us: (u64, u64),
+    /// The content type of the last `start`. `None` if the next audio needs a new `start`.
+    content_type: Option<String>,
+    /// A gap that is sent before the next `start`.
+    gap: Option<RecordingGap>,
+    has_started: bool,
+}
+
+impl Download {
+    pub(crate) async fn start(
+        shared: Arc<Shared>,
+        mount: MountName,
+        range_ms: (u64, u64),
+        permit: OwnedSemaphorePermit,
+    ) -> Result<Self, RecordingError> {
+        let found = locate(&shared, &all_holders(&shared), &mount, range_ms.0, range_ms.1).await;
+        if found.runs.is_empty() {
+            let note =
+                if found.warnings.is_empty() { String::new() } else { format!(" ({})", found.warnings.join("; ")) };
+            return Err(RecordingError::NotFound { mount, note });
+        }
+        let output = Output { items: found.warnings.into_iter().map(Item::Warning).collect(), ..Output::default() };
+        let runs = found.runs.into_iter();
+        Ok(Self { shared, mount, range_ms, runs, run: None, cursor: None, output, _permit: permit })
+    }
+
+    /// Returns the next response, or `None` at the end. Fails if no copy of some frames can be read.
+    pub fn next_reply(&mut self) -> BoxFuture<'_, Result<Option<GetRecordingReply>, RecordingError>> {
+        Box::pin(async move {
+            while self.output.items.is_empty() {
+                if self.cursor.is_none() && !self.begin_run() {
+                    break;
+                }
+                let Some(cursor) = &mut self.cursor else { break };
+                let has_more = cursor.next(&self.shared).await?.is_some_and(|contents| {
+                    let content_type = contents.description.epoch.content_type;
+                    contents.blocks.into_iter().all(|block| self.output.push(&content_type, block))
+                });
+                if !has_more {
+                    self.cursor = None;
+                }
+            }
+            Ok(self.output.items.pop_front().map(|item| GetRecordingReply { item: Some(item) }))
+        })
+    }
+
+    /// Returns false if no run is left.
+    fn begin_run(&mut self) -> bool {
+        let Some(mut run) = self.runs.next() else { return false };
+        if let Some(before) = &self.run {
+            let gap = run.gap_after(before);
+            if gap.is_some() || !run.follows(before) {
+                self.output.content_type = None;
+            }
+            if let Some((from_ms, until_ms)) = gap {
+                self.output.gap.get_or_insert(RecordingGap { from_ms, until_ms }).until_ms = until_ms;
+            }
+        }
+        // Copies differ slightly in their times, so apply a time limit only where the run has to be cut.
+        let (from_ms, until_ms) = self.range_ms;
+        let from_ms = if run.is_start_cut || from_ms > run.start_ms { from_ms.max(run.start_ms) } else { 0 };
+        let until_ms = if run.is_end_cut || until_ms < run.end_ms { until_ms.min(run.end_ms) } else { u64::MAX };
+        self.output.range_us = (from_ms.saturating_mul(1_000), until_ms.saturating_mul(1_000));
+        let files = std::mem::take(&mut run.files);
+        self.cursor = Some(Cursor::new(self.mount.clone(), files, (run.first_seq, run.last_seq), from_ms));
+        self.run = Some(run);
+        true
+    }
+}
+
+impl Output {
+    /// Queues the block's frames that are in the range. Returns false if the range has ended.
+    fn push(&mut self, content_type: &str, block: Block) -> bool {
+        let (mut header, mut time_us, mut batch) = (block.header, block.start_us, RecordedFrames::default());
+        let is_untimed = block.frames.iter().all(|frame| frame.duration_us == 0);
+        for frame in block.frames {
+            if time_us >= self.range_us.1 {
+                break;
+            }
+            let time_ms = time_us / 1_000;
+            time_us = time_us.saturating_add(frame.duration_us.into());
+            if batch.frames.is_empty() {
+                batch.time_ms = time_ms;
+            }
+            if self.content_type.as_deref() == Some(content_type) {
+                batch.frames.push(to_wire(frame));
+            } else if frame.kind == FrameKind::Header {
+                header = Some(frame);
+            } else if frame.kind == FrameKind::Join && (time_us > self.range_us.0 || is_untimed) {
+                self.start(content_type);
+                batch.frames.extend(header.take().into_iter().chain([frame]).map(to_wire));
+            }
+        }
+        if !batch.frames.is_empty() {
+            self.items.push_back(Item::Frames(batch));
+        }
+        time_us < self.range_us.1
+    }
+
+    fn start(&mut self, content_type: &str) {
+        let has_started = std::mem::replace(&mut self.has_started, true);
+        self.items.extend(self.gap.take().filter(|_| has_started).map(Item::Gap));
+        self.items.push_back(Item::Start(RecordingStart { content_type: content_type.to_owned() }));
+        self.content_type = Some(content_type.to_owned());
+    }
+}
+
+fn to_wire(frame: Frame) -> RecordedFrame {
+    let kind = match frame.kind {
+        FrameKind::Header => Kind::Header,
+        FrameKind::Join => Kind::Join,
+        FrameKind::Continue => Kind::Continue,
+        FrameKind::Title => Kind::Title,
+    };
+    RecordedFrame { kind: kind.into(), duration_us: frame.duration_us, data: frame.data }
+}

@@ -1,0 +1,192 @@
+//! Provides the segment marks and frames for HLS rewind. The nodes keep the files of the rewind time even if they are
+//! archived, so this module never waits for the archive.
+
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use autoradio_machine::MountName;
+use autoradio_media::{LogLimits, MountLog};
+
+use super::{
+    cursor::Cursor,
+    locate::{fetch, locate},
+};
+use crate::{
+    block::{Contents, RecordedMark},
+    disk::Selection,
+    error::RecordingError,
+    file_name::{FileInfo, timestamp},
+    format::FormatError,
+    locked::Locked,
+    rules::{
+        copies::{Holder, missing},
+        timeline::Run,
+    },
+    shared::Shared,
+};
+
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
+/// The marks of a mount that was not requested for this long are dropped at the next request for any mount.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
+/// Bounds the log of one segment. An Ogg page at either end can hold half a minute of audio.
+const SEGMENT_LIMITS: LogLimits = LogLimits { duration_us_max: 300_000_000, bytes_max: 16 << 20 };
+
+#[derive(Debug, Default)]
+struct Marks {
+    refreshed: Option<(Instant, Duration)>,
+    by_file: BTreeMap<FileInfo, Arc<Vec<RecordedMark>>>,
+    all: Arc<Vec<RecordedMark>>,
+}
+
+#[derive(Debug, Default)]
+struct MountCache {
+    /// Concurrent requests wait for one refresh.
+    marks: tokio::sync::Mutex<Marks>,
+    runs: Locked<Arc<Vec<Run>>>,
+}
+
+/// The recent marks of the mounts that listeners rewind.
+#[derive(Debug, Default)]
+pub(crate) struct RewindCache(Locked<BTreeMap<MountName, (Instant, Arc<MountCache>)>>);
+
+/// This node, and the members that have files of the mount or have not been surveyed yet.
+fn likely_holders(shared: &Shared, mount: &MountName) -> Vec<Holder> {
+    let (peers, catalog) = (shared.peers(), shared.ctx.raft.catalog());
+    let members = catalog.members.keys().copied();
+    members
+        .filter(|node| peers.get(node).is_none_or(|peer| peer.mounts.contains_key(mount)))
+        .map(Holder::Node)
+        .collect()
+}
+
+impl RewindCache {
+    fn of(&self, mount: &MountName) -> Arc<MountCache> {
+        self.0.with(|mounts| {
+            mounts.retain(|_, (used, _)| used.elapsed() < IDLE_TIMEOUT);
+            let (used, cache) = mounts.entry(mount.clone()).or_insert_with(|| (Instant::now(), Arc::default()));
+            *used = Instant::now();
+            cache.clone()
+        })
+    }
+
+    pub(crate) async fn marks(
+        &self,
+        shared: &Shared,
+        mount: &MountName,
+        window: Duration,
+    ) -> Result<Arc<Vec<RecordedMark>>, RecordingError> {
+        let cache = self.of(mount);
+        cache.marks.lock().await.refresh(shared, mount, window, &cache.runs).await
+    }
+
+    pub(crate) async fn segment_log(
+        &self,
+        shared: &Shared,
+        mount: &MountName,
+        from: &RecordedMark,
+        to: &RecordedMark,
+    ) -> Result<MountLog, RecordingError> {
+        let (first, last) = (from.mark.frame, to.mark.frame);
+        let mut runs = self.of(mount).runs.with(|runs| runs.clone());
+        if ![from, to].into_iter().all(|mark| runs.iter().any(|run| is_in(mark, run))) {
+            let holders = likely_holders(shared, mount);
+            let range_ms = (from.time_ms.saturating_sub(60_000), to.time_ms.saturating_add(60_000));
+            runs = Arc::new(locate(shared, &holders, mount, range_ms.0, range_ms.1).await.runs);
+        }
+        let mut log = MountLog::new(SEGMENT_LIMITS);
+        for run in runs.iter().filter(|run| (first.epoch..=last.epoch).contains(&run.epoch)) {
+            let first_seq = if run.epoch == first.epoch { first.seq.max(run.first_seq) } else { run.first_seq };
+            let last_seq = if run.epoch == last.epoch { last.seq.min(run.last_seq) } else { run.last_seq };
+            let mut cursor = Cursor::new(mount.clone(), run.files.clone(), (first_seq, last_seq), 0);
+            while let Some(contents) = cursor.next(shared).await? {
+                append(&mut log, contents, [from, to]).map_err(|_| FormatError::Damaged)?;
+            }
+        }
+        if log.contains(first) && log.contains(last) {
+            return Ok(log);
+        }
+        let reason = "no reachable node has the segment".to_owned();
+        Err(RecordingError::Unreadable { mount: mount.clone(), time: timestamp(from.time_ms), reason })
+    }
+}
+
+fn is_in(recorded: &RecordedMark, run: &Run) -> bool {
+    let frame = recorded.mark.frame;
+    frame.epoch == run.epoch
+        && (run.first_seq..=run.last_seq).contains(&frame.seq)
+        && !(run.is_start_cut && recorded.time_ms < run.start_ms)
+        && !(run.is_end_cut && recorded.time_ms > run.end_ms)
+}
+
+fn append(log: &mut MountLog, contents: Contents, marks: [&RecordedMark; 2]) -> Result<(), autoradio_media::LogError> {
+    log.begin_epoch(contents.description.epoch)?;
+    for block in contents.blocks {
+        if let Some(header) = block.header.filter(|_| log.newest().is_none()) {
+            log.set_header(header);
+        }
+        for frame in block.frames {
+            let position = frame.position;
+            log.append_after_gap(frame)?;
+            marks.iter().filter(|it| it.mark.frame == position).for_each(|it| log.push_mark(it.mark.clone()));
+        }
+    }
+    Ok(())
+}
+
+impl Marks {
+    async fn refresh(
+        &mut self,
+        shared: &Shared,
+        mount: &MountName,
+        window: Duration,
+        cached_runs: &Locked<Arc<Vec<Run>>>,
+    ) -> Result<Arc<Vec<RecordedMark>>, RecordingError> {
+        if self.refreshed.is_some_and(|(at, known)| known == window && at.elapsed() < REFRESH_INTERVAL) {
+            return Ok(self.all.clone());
+        }
+        let from_ms = shared.now_ms().saturating_sub(u64::try_from(window.as_millis()).unwrap_or(u64::MAX));
+        let runs = Arc::new(locate(shared, &likely_holders(shared, mount), mount, from_ms, u64::MAX).await.runs);
+        let (mut used, mut all, mut failure) = (Vec::new(), Vec::new(), None);
+        for run in runs.iter() {
+            let mut marks = BTreeMap::new();
+            for stored in run.files.iter().filter(|stored| stored.file.end_ms > from_ms) {
+                if missing(&stored.file, &used).is_empty() {
+                    continue;
+                }
+                if !self.by_file.contains_key(&stored.file) {
+                    match fetch(shared, mount, *stored, Selection::Marks).await.and_then(|it| Ok(it.marks()?)) {
+                        Ok(fetched) => drop(self.by_file.insert(stored.file, Arc::new(fetched))),
+                        Err(error) => failure = Some(error),
+                    }
+                }
+                let Some(known) = self.by_file.get(&stored.file) else { continue };
+                used.push(stored.file);
+                add_marks(&mut marks, known.iter().filter(|mark| mark.time_ms >= from_ms && is_in(mark, run)));
+            }
+            // A new origin reuses the numbers of segments that it never received. Its segments replace those.
+            if let Some(first) = marks.keys().next() {
+                all.truncate(all.partition_point(|known: &RecordedMark| known.mark.number < *first));
+            }
+            all.extend(marks.into_values());
+        }
+        if let Some(error) = failure.filter(|_| all.is_empty()) {
+            return Err(error);
+        }
+        self.by_file.retain(|file, _| used.contains(file));
+        cached_runs.with(|cached| *cached = runs);
+        (self.refreshed, self.all) = (Some((Instant::now(), window)), Arc::new(all));
+        Ok(self.all.clone())
+    }
+}
+
+/// Of two copies of a mark, keeps the one that describes the previous segment.
+fn add_marks<'a>(marks: &mut BTreeMap<u64, RecordedMark>, more: impl Iterator<Item = &'a RecordedMark>) {
+    for mark in more {
+        if marks.get(&mark.mark.number).is_none_or(|known| known.previous.is_none()) {
+            marks.insert(mark.mark.number, mark.clone());
+        }
+    }
+}
