@@ -139,6 +139,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Link { .. }
         | Command::LinkSecret { command: LinkSecretCommand::Show }
         | Command::Ban { .. }
+        | Command::Cert(_)
         | Command::Dns(_)
         | Command::Route { .. }
         | Command::Source { command: SourceCommand::Takeover { .. } }

@@ -6,7 +6,9 @@ use autoradio_admin::{NoNode, NodeHandle};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_etcd::WatchHub;
 use autoradio_events::Reporter;
+use autoradio_history::History;
 use autoradio_placement::bandwidth::Limit;
+use autoradio_recording::Recordings;
 use autoradio_runtime::{connection_limits::FairLimiter, supervisor::Supervisor};
 use autoradio_sources::FallbackFiller;
 use autoradio_stream::{Replication, ingest::Ingest, logs::MountLogs, origin::Claims};
@@ -38,6 +40,10 @@ pub struct Context {
     pub etcd: autoradio_etcd::Context,
     /// The certificate for HTTPS.
     pub https: autoradio_https::Context,
+    /// The listener history and the play log.
+    pub history: History,
+    /// The recordings of mounts.
+    pub recordings: Recordings,
     /// Counters and gauges.
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
@@ -74,7 +80,9 @@ impl Context {
             supervisor: supervisor.clone(),
         };
         let sources = sources_context(&config, &stream, &metrics);
-        let http = http_context(&config, stream, &sources, &https, &metrics);
+        let recordings = Recordings::new(recording_context(&stream, &metrics));
+        let http = http_context(&config, stream, &sources, &https, &recordings, &metrics);
+        let history = History::new(history_context(&config, &http, &metrics));
         let etcd = autoradio_etcd::Context {
             config: Arc::new(config.etcd()),
             raft: raft.clone(),
@@ -85,7 +93,22 @@ impl Context {
             stop: stop.clone(),
             tasks: tasks.clone(),
         };
-        Self { config, raft, view, peers, http, sources, etcd, https, metrics, stop, tasks, supervisor }
+        Self {
+            config,
+            raft,
+            view,
+            peers,
+            http,
+            sources,
+            etcd,
+            https,
+            history,
+            recordings,
+            metrics,
+            stop,
+            tasks,
+            supervisor,
+        }
     }
 
     /// The context of the administration API.
@@ -97,6 +120,8 @@ impl Context {
             peers: self.peers.clone(),
             http: self.http.clone(),
             https: self.https.clone(),
+            history: self.history.clone(),
+            recordings: self.recordings.clone(),
             inspector: Arc::new(self.clone()),
             life: self.metrics.life.clone(),
             stop: self.stop.clone(),
@@ -134,6 +159,33 @@ fn sources_context(
     }
 }
 
+fn recording_context(stream: &autoradio_stream::Context, metrics: &Metrics) -> autoradio_recording::Context {
+    autoradio_recording::Context {
+        data_dir: stream.data_dir.clone(),
+        raft: stream.raft.clone(),
+        view: stream.view.clone(),
+        peers: stream.peers.clone(),
+        logs: stream.logs.clone(),
+        problems: metrics.stream.problems.clone(),
+        metrics: metrics.recording.clone(),
+        supervisor: stream.supervisor.clone(),
+    }
+}
+
+fn history_context(config: &Config, http: &autoradio_http::Context, metrics: &Metrics) -> autoradio_history::Context {
+    autoradio_history::Context {
+        name: config.name.clone(),
+        data_dir: config.data_dir.clone(),
+        raft: http.raft.clone(),
+        view: http.view.clone(),
+        peers: http.peers.clone(),
+        observer: http.reporter.history.clone(),
+        problems: metrics.stream.problems.clone(),
+        metrics: metrics.history.clone(),
+        supervisor: http.supervisor.clone(),
+    }
+}
+
 fn access_context(config: &Config, stream: &autoradio_stream::Context, metrics: &Metrics) -> autoradio_access::Context {
     autoradio_access::Context {
         config: autoradio_access::Config {
@@ -158,6 +210,7 @@ fn http_context(
     stream: autoradio_stream::Context,
     sources: &autoradio_sources::Context,
     https: &autoradio_https::Context,
+    recordings: &Recordings,
     metrics: &Metrics,
 ) -> autoradio_http::Context {
     let plain_addresses = config.reporting.log_addresses == Addresses::Plain;
@@ -178,6 +231,7 @@ fn http_context(
             is_guess: config.detected.bwlimit_is_guess,
         }),
         hls: autoradio_http::HlsListeners::default(),
+        rewind: autoradio_http::Rewind::new(recordings.clone()),
         transcoders: sources.transcoders.clone(),
         intros: sources.intros.clone(),
         icecast_state: metrics.icecast.icecast.clone(),

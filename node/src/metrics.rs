@@ -30,6 +30,10 @@ pub struct Metrics {
     pub events: Arc<autoradio_events::Metrics>,
     /// The metrics of the local Icecast.
     pub icecast: Arc<autoradio_icecast::Metrics>,
+    /// The metrics of the listener history.
+    pub history: Arc<autoradio_history::Metrics>,
+    /// The metrics of the recordings.
+    pub recording: Arc<autoradio_recording::Metrics>,
     /// The metrics of the DNS server.
     pub dns: autoradio_dns::Metrics,
     /// Leader changes that this node has seen.
@@ -54,6 +58,8 @@ impl Default for Metrics {
             access: Arc::default(),
             events: Arc::default(),
             icecast: Arc::default(),
+            history: Arc::default(),
+            recording: Arc::default(),
             dns: autoradio_dns::Metrics::default(),
             leaders_seen_total: Counter::default(),
             broken_tasks_total: Counter::default(),
@@ -77,6 +83,8 @@ impl Metrics {
         self.events.register(&mut registry);
         self.sources.register(&mut registry);
         self.icecast.register(&mut registry);
+        self.history.register(&mut registry);
+        self.recording.register(&mut registry);
         self.dns.register(&mut registry);
         registry.register("raft_leaders_seen", "Leader changes seen by this node", self.leaders_seen_total.clone());
         let help = "Tasks restarted after a panic or an early exit; each is a bug";

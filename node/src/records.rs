@@ -1,7 +1,6 @@
 //! Passes other nodes' RPCs about history and recordings to those subsystems.
 
 use autoradio_cluster::server::{HistoryReplies, RecordsService};
-use autoradio_machine::NodeId;
 use autoradio_proto::peer::{HistoryRequest, RecordingReply, RecordingRequest};
 use tonic::Status;
 
@@ -9,8 +8,8 @@ use crate::context::Context;
 
 #[tonic::async_trait]
 impl RecordsService for Context {
-    fn history(&self, from: NodeId, request: HistoryRequest) -> HistoryReplies {
-        self.history.serve_peer(from, request)
+    fn history(&self, request: HistoryRequest) -> HistoryReplies {
+        self.history.serve_peer(request)
     }
 
     async fn recording(&self, request: RecordingRequest) -> Result<RecordingReply, Status> {

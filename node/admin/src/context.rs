@@ -22,6 +22,10 @@ pub struct Context {
     pub http: autoradio_http::Context,
     /// The HTTPS certificate and its renewal.
     pub https: autoradio_https::Context,
+    /// The listener history and the play log.
+    pub history: autoradio_history::History,
+    /// The recordings of mounts.
+    pub recordings: autoradio_recording::Recordings,
     /// Provides this node's diagnostics and events.
     pub inspector: Arc<dyn Inspector>,
     /// The node's start time and readiness.

@@ -1,7 +1,7 @@
 //! The administration API: the gRPC services behind radioctl, and the Icecast and SHOUTcast admin pages that station
 //! control panels use.
 //!
-//! Read [`service()`] and [`panels`] first. Each call gets its [`Context`] from a [`NodeHandle`].
+//! Read [`services`] and [`panels`] first. Each call gets its [`Context`] from a [`NodeHandle`].
 
 mod certificates;
 mod cluster_settings;
@@ -10,6 +10,7 @@ mod djs;
 mod dns;
 mod error;
 mod files;
+mod history;
 mod listening;
 mod mounts;
 mod ops;
@@ -22,34 +23,26 @@ mod settings;
 mod trust;
 mod users;
 
-pub use certificates::certificates_service;
 pub use context::{Context, NoNode, NodeHandle};
-pub use dns::dns_service;
 pub use error::from_raft;
 pub use listening::upkeep::maintain_listener_access;
 pub use ops::authorize_apply;
 pub use panel::panels;
+pub use trust::trust_service;
 
 use autoradio_proto::admin::{
     APPLY_BYTES_MAX, admin_server::AdminServer, ops_server::OpsServer, people_server::PeopleServer,
 };
+use tonic::service::Routes;
 
-pub use trust::trust_service;
-
-/// The Admin service: mounts, DJs, listener access, files and settings. Calls fail while the daemon has no running node.
+/// The services that both the admin socket and the client port offer. Calls fail while the daemon has no running node.
 #[must_use]
-pub fn service(node: NodeHandle) -> AdminServer<service::AdminService> {
-    AdminServer::new(service::AdminService::new(node))
-}
-
-/// The Ops service: doctor, events, webhooks and `apply`. Calls fail while the daemon has no running node.
-#[must_use]
-pub fn ops(node: NodeHandle) -> OpsServer<service::AdminService> {
-    OpsServer::new(service::AdminService::new(node)).max_decoding_message_size(APPLY_BYTES_MAX)
-}
-
-/// The People service: users and the audit log. Calls fail while the daemon has no running node.
-#[must_use]
-pub fn people(node: NodeHandle) -> PeopleServer<users::PeopleService> {
-    PeopleServer::new(users::PeopleService { node })
+pub fn services(node: &NodeHandle) -> Routes {
+    let admin = || service::AdminService::new(node.clone());
+    Routes::new(AdminServer::new(admin()))
+        .add_service(OpsServer::new(admin()).max_decoding_message_size(APPLY_BYTES_MAX))
+        .add_service(PeopleServer::new(users::PeopleService { node: node.clone() }))
+        .add_service(certificates::certificates_service(node.clone()))
+        .add_service(dns::dns_service(node.clone()))
+        .add_service(history::history(node.clone()))
 }

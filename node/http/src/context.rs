@@ -12,7 +12,7 @@ use autoradio_sources::{Intros, Transcoders};
 use autoradio_stream::{ingest::Ingest, logs::MountLogs, origin::Claims};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{Bandwidth, HlsListeners, HttpsPorts, Metrics, OpenPorts, handover::Handover};
+use crate::{Bandwidth, HlsListeners, HttpsPorts, Metrics, OpenPorts, Rewind, handover::Handover};
 
 /// The settings of the HTTP server's handlers.
 #[derive(Clone, Debug)]
@@ -66,6 +66,8 @@ pub struct Context {
     pub bandwidth: Bandwidth,
     /// This node's HLS state: admitted clients, counted listeners and segment windows.
     pub hls: HlsListeners,
+    /// Reads past HLS segments from the recordings.
+    pub rewind: Rewind,
     /// Connections that are passed to the next process.
     pub handover: Arc<Handover>,
     /// The transcoders that this node runs.

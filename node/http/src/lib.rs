@@ -20,6 +20,7 @@ pub mod status_json;
 pub use bandwidth::Bandwidth;
 pub use context::{Config, Context};
 pub use hls::listeners::HlsListeners;
+pub use hls::rewind::Rewind;
 pub use https_ports::HttpsPorts;
 pub use metrics::Metrics;
 pub use open_ports::OpenPorts;

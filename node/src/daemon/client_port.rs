@@ -14,7 +14,6 @@ use axum::{
     routing::get,
 };
 use tokio::net::TcpListener;
-use tonic::service::Routes;
 
 use super::{
     StartError, cluster_tls, health,
@@ -28,12 +27,7 @@ use crate::{config::Config, context::Context, status};
 pub(super) fn start(context: &Context, listeners: Listeners) {
     let admin_context = context.admin();
     let node = NodeHandle::new(move || Ok(admin_context.clone()));
-    let ours = Routes::new(admin::service(node.clone()))
-        .add_service(admin::ops(node.clone()))
-        .add_service(admin::dns_service(node.clone()))
-        .add_service(admin::certificates_service(node.clone()))
-        .add_service(admin::people(node.clone()));
-    let grpc = etcd::add_services(ours, &context.etcd).prepare().into_axum_router();
+    let grpc = etcd::add_services(admin::services(&node), &context.etcd).prepare().into_axum_router();
     let grpc = grpc.layer(from_fn_with_state(node, admin::authorize_apply));
     let calls = Arc::new(etcd::CallMetrics::new());
     let plain = Router::new()

@@ -22,7 +22,6 @@ use tokio::{
     time::{Instant, timeout},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
-use tonic::service::Routes;
 
 use super::{
     Node, Start, StartError, client_port,
@@ -113,18 +112,9 @@ impl Daemon {
         if let Some(listener) = listener {
             let setup = SetupServer::new(SetupService { daemon: daemon.clone() });
             let node = admin_handle(daemon.watch_context());
-            let admin = admin::service(node.clone());
-            let people = admin::people(node.clone());
             let keep = KeepServer::new(KeepService { daemon: daemon.clone() });
-            let trust = admin::trust_service(node.clone());
-            let services = Routes::new(admin)
-                .add_service(admin::certificates_service(node.clone()))
-                .add_service(people)
-                .add_service(setup)
-                .add_service(trust)
-                .add_service(keep);
-            let services = services.add_service(admin::dns_service(node.clone()));
-            let services = services.add_service(admin::ops(node));
+            let services = admin::services(&node).add_service(setup).add_service(keep);
+            let services = services.add_service(admin::trust_service(node));
             let router = services.prepare().into_axum_router();
             let router = router.reset_fallback().fallback(client_port::unknown);
             let limits = Limits::with_connections(daemon.config().places.admin);

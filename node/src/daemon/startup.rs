@@ -58,6 +58,8 @@ pub(super) async fn start(
     autoradio_directory::start(autoradio_directory::Context { raft, view, problems }, &context.supervisor);
     autoradio_stream::start(http.claims.context());
     autoradio_sources::start(&context.sources, &http.claims);
+    context.history.start();
+    context.recordings.start();
     Ok(())
 }
 

@@ -35,7 +35,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         applied_index: ctx.raft.status().applied_index,
         icecast: metrics.icecast.icecast.get().to_string(),
         https,
-        history: None,
+        history: Some(ctx.history.load()),
         dns: metrics.dns.state.get().into_owned(),
         ready: metrics.life.ready()
             && !ctx.stop.is_cancelled()

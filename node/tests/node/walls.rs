@@ -7,7 +7,7 @@ use std::{
 };
 
 /// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 30] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 36] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("node/text", &[]),
@@ -34,9 +34,28 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 30] = [
     ("node/icecast", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"]),
     ("node/events", &["cluster", "icy", "machine", "placement", "runtime", "text", "watched"]),
     ("node/access", &["cluster", "events", "icy", "machine", "placement", "proto", "runtime", "stream", "text"]),
+    ("node/archive", &["cluster", "placement", "skip", "text"]),
+    ("node/history/db", &[]),
+    (
+        "node/history",
+        &[
+            "archive",
+            "cluster",
+            "events",
+            "history-db",
+            "machine",
+            "placement",
+            "proto",
+            "runtime",
+            "stream",
+            "watched",
+        ],
+    ),
+    ("node/recording", &["archive", "cluster", "machine", "media", "placement", "proto", "runtime", "stream"]),
     (
         "node/http",
         &[
+            "recording",
             "access",
             "cluster",
             "events",
@@ -56,6 +75,8 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 30] = [
     (
         "node/admin",
         &[
+            "history",
+            "recording",
             "https",
             "access",
             "cluster",
@@ -75,6 +96,8 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 30] = [
     (
         "node",
         &[
+            "history",
+            "recording",
             "access",
             "admin",
             "demo",

@@ -1,6 +1,5 @@
 //! The peer RPCs for data that nodes keep outside the store: history and recordings.
 
-use autoradio_machine::NodeId;
 use autoradio_proto::peer::{HistoryReply, HistoryRequest, RecordingReply, RecordingRequest};
 use futures_util::stream::BoxStream;
 use tonic::Status;
@@ -12,7 +11,7 @@ pub type HistoryReplies = BoxStream<'static, Result<HistoryReply, Status>>;
 #[tonic::async_trait]
 pub trait RecordsService: Send + Sync + 'static {
     /// Copies history records, or runs a query.
-    fn history(&self, from: NodeId, request: HistoryRequest) -> HistoryReplies;
+    fn history(&self, request: HistoryRequest) -> HistoryReplies;
     /// Lists or reads this node's recordings.
     async fn recording(&self, request: RecordingRequest) -> Result<RecordingReply, Status>;
 }

@@ -207,8 +207,8 @@ impl Peer for PeerService {
     }
 
     async fn history(&self, request: Request<HistoryRequest>) -> Result<Response<Self::HistoryStream>, Status> {
-        let from = self.admit(&request)?;
-        Ok(Response::new(self.records.history(from, request.into_inner())))
+        self.admit(&request)?;
+        Ok(Response::new(self.records.history(request.into_inner())))
     }
 
     async fn recording(&self, request: Request<RecordingRequest>) -> Result<Response<RecordingReply>, Status> {
