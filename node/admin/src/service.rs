@@ -54,7 +54,7 @@ impl AdminService {
 
     /// Returns the node's context if the caller may change this mount. This rejects other callers before any work is
     /// done.
-    async fn for_mount(&self, asker: &Requester, name: &MountName) -> Result<Context, Status> {
+    pub(super) async fn for_mount(&self, asker: &Requester, name: &MountName) -> Result<Context, Status> {
         let (context, key) = (self.context()?, name.key());
         let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Write(&key, b""))).await;
         permitted.map_err(|refusal| from_refusal(&refusal))?;

@@ -53,7 +53,7 @@ pub(crate) async fn run(shared: &Arc<Shared>, stop: CancellationToken) {
     loop {
         let is_last = stop.run_until_cancelled(ticks.tick()).await.is_none();
         let mounts = choose(shared, &mut last_chosen);
-        shared.ctx.logs.set_recorded(mounts.keys().cloned().collect());
+        shared.ctx.logs.set_recorded(&mounts.keys().cloned().collect());
         if !mounts.is_empty() || !writer.tracks.is_empty() || writer.needs_recovery {
             if is_last {
                 sleep(STOP_DELAY).await;

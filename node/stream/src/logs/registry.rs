@@ -26,6 +26,7 @@ pub struct MountLogs {
     changed: watch::Sender<()>,
     maintained: Arc<watch::Sender<BTreeSet<MountName>>>,
     indirect_listeners: Arc<RwLock<BTreeMap<MountName, u32>>>,
+    recorded: Arc<RwLock<BTreeSet<MountName>>>,
     sealed: watch::Sender<()>,
     clock: AwakeClock,
     audience: Audience,
@@ -195,6 +196,20 @@ impl MountLogs {
         let mut names: BTreeSet<_> = self.indirect_listeners.read().expect(UNPOISONED).keys().cloned().collect();
         names.extend(self.all().iter().filter(|live| live.listeners() > 0).map(|live| live.name().clone()));
         names
+    }
+
+    /// Sets the mounts that this node records. The node copies their logs even without listeners.
+    pub fn set_recorded(&self, mounts: &BTreeSet<MountName>) {
+        if *self.recorded.read().expect(UNPOISONED) != *mounts {
+            self.recorded.write().expect(UNPOISONED).clone_from(mounts);
+            self.changed.send_replace(());
+        }
+    }
+
+    /// The mounts that this node records.
+    #[must_use]
+    pub fn recorded(&self) -> BTreeSet<MountName> {
+        self.recorded.read().expect(UNPOISONED).clone()
     }
 
     /// Removes a log that cannot be continued, and disconnects its listeners.

@@ -88,6 +88,7 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
     // Also copy mounts that have a waiting source. That source needs the playout clock to take over, and the clock is
     // replicated with the frames.
     needed.extend(ctx.logs.all().iter().filter(|live| live.has_waiting_source()).map(|live| live.name().clone()));
+    needed.extend(ctx.logs.recorded().into_iter().filter(|mount| view.catalog.origins.contains_key(mount)));
     let desired = followed.desired_logs(&view, &needed);
     for name in desired.iter().filter(|name| !followers.contains_key(*name)) {
         drop(ctx.logs.open(name, &ctx.raft.catalog()));

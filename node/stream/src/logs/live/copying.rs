@@ -98,7 +98,7 @@ impl LiveMount {
 
     /// Returns whether the older frames are still missing, like [`LiveMount::lacks_history`]. If they are, requests an
     /// immediate fetch.
-    pub(crate) fn request_history(&self) -> bool {
+    pub fn request_history(&self) -> bool {
         self.copying.history.send_if_modified(|history| {
             let is_missing = *history == History::Missing;
             if is_missing {
