@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_history_db::SealedDay;
+use autoradio_history_db::{Batch, SealedDay};
 use autoradio_machine::NodeId;
 use autoradio_proto::peer::{
     HistoryInventory, HistoryInventoryRequest, HistoryRecordsRequest, HistorySealedDays, HistorySealedDaysRequest,
@@ -17,7 +17,6 @@ use tokio::{
 use super::rpc;
 use crate::{
     error::HistoryError,
-    rules::wire,
     storage::{Database, Progress},
 };
 
@@ -127,9 +126,12 @@ impl Fetcher {
                 }
                 let before = position(offered.writer);
                 let request = HistoryRecordsRequest { writer: offered.writer, after_seq: before.0 };
-                if let Some(batch) = wire::decode(&self.call(node, Call::Records(request)).await?)? {
-                    self.database.write(|writer| writer.apply(batch)).await?;
+                let batch = self.call(node, Call::Records(request)).await?;
+                // The other node deletes a writer once all of that writer's records have expired.
+                if batch.is_empty() {
+                    break;
                 }
+                self.database.write(move |writer| writer.apply(Batch::decode(&batch)?)).await?;
                 if position(offered.writer) == before && self.database.state(|state| state.inventory.lacks(offered)) {
                     return Err(HistoryError::Malformed("it did not send the records that it offered".into()));
                 }

@@ -3,10 +3,11 @@
 use std::{fs, path::Path, time::Duration};
 
 use autoradio_history_db::{self as db, MAX_BATCH_RECORDS, Reader};
+use autoradio_proto::peer::HistoryWriter;
 use autoradio_runtime::aligned;
 use tokio::time::sleep;
 
-use crate::{error::HistoryError, notice::Notice, rules::inventory::position_of, storage::Database};
+use crate::{error::HistoryError, notice::Notice, rules::inventory::Position, storage::Database};
 
 /// The name under which an administrator puts a backup into the history folder.
 const BACKUP: &str = "restore.db";
@@ -52,7 +53,7 @@ async fn import(database: &Database, backup: &Path) -> Result<(), HistoryError> 
     // Check the whole file first, because damaged records would spread to every replica.
     let contents = |reader: &Reader| reader.check().and_then(|()| Ok((reader.writers()?, reader.sealed_days()?)));
     let (writers, days) = read(database, backup, contents).await?;
-    for offered in writers.iter().map(position_of) {
+    for offered in writers.into_iter().map(|writer| HistoryWriter::from(&Position::from(writer))) {
         let mut is_last = false;
         while !is_last && database.state(|state| state.inventory.lacks(&offered)) {
             let (seq, _) = database.state(|state| state.inventory.position(offered.writer));

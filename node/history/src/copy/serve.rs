@@ -6,7 +6,7 @@ use autoradio_proto::peer::{
 };
 use prost::Message;
 
-use crate::{error::HistoryError, rules::wire, storage::Database};
+use crate::{error::HistoryError, storage::Database};
 
 pub(crate) async fn inventory(database: &Database, request: HistoryInventoryRequest) -> Result<Vec<u8>, HistoryError> {
     if request.flush {
@@ -36,7 +36,7 @@ pub(crate) async fn records(database: &Database, request: HistoryRecordsRequest)
                 state.uncopied_since_ms = None;
             }
         });
-        Ok(wire::encode(&batch)?)
+        Ok(batch.encode()?)
     });
     read.await
 }

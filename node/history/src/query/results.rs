@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_history_db::{
-    self as db, By, Figures, LENGTH_BOUNDS_S, PlayRow, Reader, ReportRequest, Selection, SourceRow, Track,
+    self as db, By, Figures, LENGTH_BOUNDS_S, PlayRow, Reader, ReportRequest, Selection, SourceRow,
 };
 use autoradio_proto::{
     admin::{
@@ -97,10 +97,6 @@ fn stats(
     Ok(sink.send(&reply)?)
 }
 
-fn text_of(track: &Track) -> String {
-    if track.artist.is_empty() { track.title.clone() } else { format!("{} - {}", track.artist, track.title) }
-}
-
 /// `shows` must be in order of their start.
 fn play_info(play: PlayRow, shows: &[SourceRow]) -> PlayInfo {
     // A source's first title can be dated slightly before the source, so the middle of the play decides.
@@ -111,7 +107,7 @@ fn play_info(play: PlayRow, shows: &[SourceRow]) -> PlayInfo {
         mount: play.mount,
         start_ms: unsigned(play.start_ms),
         length_ms: unsigned(play.end_ms - play.start_ms),
-        text: text_of(&play.track),
+        text: play.track.text,
         artist: play.track.artist,
         title: play.track.title,
         album: play.track.album,
@@ -173,7 +169,7 @@ fn report(
     let coverage = output.into_inner().map_err(io::IntoInnerError::into_error)?.coverage;
     let mut reply = RoyaltyReportReply { coverage, ..RoyaltyReportReply::default() };
     for play in summary.incomplete {
-        let (start_ms, text) = (unsigned(play.first_ms), text_of(&play.track));
+        let (start_ms, text) = (unsigned(play.first_ms), play.track.text);
         reply.incomplete.push(IncompletePlay {
             mount: play.mount,
             start_ms,

@@ -8,11 +8,32 @@ use autoradio_proto::peer::HistoryWriter;
 /// Records that arrive this long after the writer's previous heartbeat may change a day that was already exported.
 const LATE_MS: i64 = 10 * 60_000;
 
+/// How much of one writer's records the database holds.
+#[derive(Clone, Debug)]
+pub(crate) struct Position {
+    pub(crate) writer: WriterId,
+    pub(crate) node: String,
+    pub(crate) seq: u64,
+    pub(crate) heartbeat_ms: i64,
+}
+
+impl From<WriterState> for Position {
+    fn from(WriterState { writer, node, seq, heartbeat_ms, .. }: WriterState) -> Self {
+        Self { writer, node, seq, heartbeat_ms }
+    }
+}
+
+impl From<&Position> for HistoryWriter {
+    fn from(&Position { writer, seq, heartbeat_ms, .. }: &Position) -> Self {
+        Self { writer, seq, heartbeat_ms }
+    }
+}
+
 /// An in-memory copy of the database's table of writers. Its version lets other nodes request only the changes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inventory {
     /// Each writer's state, and the version at which that state was reached.
-    writers: BTreeMap<WriterId, (WriterState, u64)>,
+    writers: BTreeMap<WriterId, (Position, u64)>,
     first_version: u64,
     version: u64,
     late_version: u64,
@@ -43,7 +64,7 @@ impl Inventory {
     }
 
     /// Records a writer's state, unless the known state is as new.
-    pub(crate) fn advance(&mut self, mut state: WriterState) {
+    pub(crate) fn advance(&mut self, mut state: Position) {
         let (seq, heartbeat_ms) = self.position(state.writer);
         if state.seq <= seq && state.heartbeat_ms <= heartbeat_ms {
             return;
@@ -82,7 +103,7 @@ impl Inventory {
     /// The writers that changed after the version `since`. Version 0 selects all writers.
     pub(crate) fn changes(&self, since: u64) -> Vec<HistoryWriter> {
         let changed = self.writers.values().filter(|(_, version)| *version > since);
-        changed.map(|(state, _)| position_of(state)).collect()
+        changed.map(|(state, _)| state.into()).collect()
     }
 
     /// The time up to which the database has a node's records, or `None` if it has none.
@@ -92,16 +113,12 @@ impl Inventory {
     }
 }
 
-pub(crate) fn position_of(state: &WriterState) -> HistoryWriter {
-    HistoryWriter { writer: state.writer, seq: state.seq, heartbeat_ms: state.heartbeat_ms }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn state(writer: WriterId, seq: u64, heartbeat_ms: i64) -> WriterState {
-        WriterState { writer, node: "a".into(), seq, heartbeat_ms }
+    fn state(writer: WriterId, seq: u64, heartbeat_ms: i64) -> Position {
+        Position { writer, node: "a".into(), seq, heartbeat_ms }
     }
 
     #[test]
@@ -113,7 +130,7 @@ mod tests {
         inventory.advance(state(1, 4, 90));
         assert_eq!((inventory.version(), inventory.changes(version)), (version, vec![]));
         inventory.advance(state(1, 6, 0));
-        assert_eq!(inventory.changes(version), [position_of(&state(1, 6, 100))]);
+        assert_eq!(inventory.changes(version), [HistoryWriter::from(&state(1, 6, 100))]);
         assert_eq!(inventory.changes(0).len(), 2);
         assert_eq!((inventory.known_until_ms("a"), inventory.known_until_ms("b")), (Some(200), None));
         assert!(inventory.knows(version) && !Inventory::new(8).knows(version));
@@ -133,7 +150,7 @@ mod tests {
             (state(2, 0, 1), true),
             (state(2, 0, 0), false),
         ] {
-            assert_eq!(inventory.lacks(&position_of(&offered)), lacks, "{offered:?}");
+            assert_eq!(inventory.lacks(&HistoryWriter::from(&offered)), lacks, "{offered:?}");
         }
     }
 

@@ -3,4 +3,3 @@
 pub(crate) mod coverage;
 pub(crate) mod inventory;
 pub(crate) mod replicas;
-pub(crate) mod wire;

@@ -13,7 +13,6 @@ pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Rec
     let detail = match subject {
         Subject::Listening(listening) => Detail::Connection(Connection {
             listener: listening.identity.listener,
-            token: None,
             bytes: listening.bytes,
             bytes_per_second: listening.bytes_per_s,
             player: listening.identity.player.into(),
@@ -21,13 +20,16 @@ pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Rec
             transport: listening.way.as_str().into(),
         }),
         Subject::Play(play) => Detail::Play(Track {
-            title: if play.title.is_empty() { play.text } else { play.title },
+            title: if play.title.is_empty() { play.text.clone() } else { play.title },
+            text: play.text,
             artist: play.artist,
             album: play.album,
             label: play.label,
             isrc: play.isrc,
         }),
-        Subject::Source(source) => Detail::Source(Source { dj: source.dj, kind: source.kind.as_str().into() }),
+        Subject::Source(source) => {
+            Detail::Source(Source { dj: source.dj, kind: source.kind.as_str().into(), agent: source.agent })
+        }
     };
     let (start_ms, end_ms) = (start_ms.cast_signed(), end_ms.map(u64::cast_signed));
     Record { id: number, mount: mount.to_string(), start_ms, end_ms, detail }
@@ -40,6 +42,6 @@ pub(super) fn loss(node: &str, from_ms: i64, until_ms: i64) -> Record {
         mount: LOSS_LOG.into(),
         start_ms: from_ms.min(until_ms - 1),
         end_ms: Some(until_ms),
-        detail: Detail::Source(Source { dj: node.into(), kind: LOSS_LOG.into() }),
+        detail: Detail::Source(Source { dj: node.into(), kind: LOSS_LOG.into(), agent: String::new() }),
     }
 }

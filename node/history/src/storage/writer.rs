@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use autoradio_history_db::{self as db, Batch, Reader, Record, Retention, Store, WriterId, WriterState};
+use autoradio_history_db::{self as db, Batch, Reader, Record, Retention, Store, WriterId};
 use autoradio_placement::history::HistoryRole;
 use autoradio_watched::WatchExt;
 use tokio::sync::watch;
@@ -12,7 +12,12 @@ use super::{
     records,
     state::State,
 };
-use crate::{Context, error::HistoryError, notice::Notice, rules::inventory::Inventory};
+use crate::{
+    Context,
+    error::HistoryError,
+    notice::Notice,
+    rules::inventory::{Inventory, Position},
+};
 
 /// The time between heartbeats while nothing is open. Such heartbeats only date a later absence of the node.
 const IDLE_HEARTBEAT_MS: i64 = 60_000;
@@ -133,7 +138,7 @@ impl Writer {
             if !state.is_open() {
                 state.inventory = Inventory::new(fastrand::u32(..));
             }
-            writers.into_iter().for_each(|known| state.inventory.advance(known));
+            writers.into_iter().for_each(|known| state.inventory.advance(known.into()));
             (state.writer, state.is_marked_complete, state.uncopied_since_ms) =
                 (Some(writer), is_marked_complete, None);
         });
@@ -250,7 +255,7 @@ impl Writer {
         let own = open.reader.writers()?.into_iter().find(|known| known.writer == open.writer);
         let uptime_ms = self.context.raft.now_ms();
         self.state.send_modify(|state| {
-            own.into_iter().for_each(|own| state.inventory.advance(own));
+            own.into_iter().for_each(|own| state.inventory.advance(own.into()));
             state.uncopied_since_ms.get_or_insert(uptime_ms);
         });
         Ok(())
@@ -262,7 +267,7 @@ impl Writer {
         self.opened()?.store.apply(&batch)?;
         self.context.metrics.copied_total.inc_by(batch.records.len() as u64);
         let Batch { writer, node, through: seq, heartbeat_ms, .. } = batch;
-        let reached = WriterState { writer, node, seq, heartbeat_ms: heartbeat_ms.unwrap_or(0) };
+        let reached = Position { writer, node, seq, heartbeat_ms: heartbeat_ms.unwrap_or(0) };
         self.state.send_modify(|state| state.inventory.advance(reached));
         Ok(())
     }
