@@ -53,15 +53,20 @@ pub(super) fn start(ctx: &Context) {
 }
 
 async fn keep_current(ctx: &Context, anonymizer: &Anonymizer) {
+    let mut problem = None;
     loop {
         ctx.reporter.history.set_clock(ctx.peers.keyring().time().now_ms());
         // The secret is created with the first stream, so a cluster that serves only the etcd API gets no extra key.
-        if !anonymizer.load_secret()
-            && ctx.raft.is_leader()
-            && ctx.raft.with_catalog(|catalog| !catalog.origins.is_empty())
-            && let Err(error) = anonymizer.create_secret().await
-        {
-            tracing::info!(%error, "cannot create the secret that anonymizes listeners; will retry");
+        // Any node may create it, because the leader may run a release without history.
+        let is_missing = !anonymizer.load_secret()
+            && ctx.raft.settings().history
+            && ctx.raft.with_catalog(|catalog| !catalog.origins.is_empty());
+        match if is_missing { anonymizer.create_secret().await } else { Ok(()) } {
+            Ok(()) => problem = None,
+            Err(error) => {
+                let message = format!("the listener history waits for its hash key, which cannot be stored: {error}");
+                problem.get_or_insert_with(|| ctx.claims.context().metrics.problems.raise(&message));
+            }
         }
         aligned::sleep(POLL_INTERVAL).await;
     }
