@@ -56,15 +56,18 @@ async fn watch(ctx: &Context, icecast: &Icecast) {
         }
         match if counts.is_empty() { Ok(Vec::new()) } else { icecast.listeners().await } {
             Ok(listeners) => sessions.update(ctx, counts, listeners),
+            // A stopped Icecast has no listeners.
+            Err(_) if counts.values().all(|count| *count == 0) => sessions.update(ctx, counts, Vec::new()),
             Err(error) => tracing::debug!(%error, "cannot list the local Icecast's listeners; will retry"),
         }
     }
 }
 
-/// The listener counts that the Icecast supervisor has read last.
+/// The listener counts that the Icecast supervisor has read last. A mount that has only direct listeners has the count
+/// 0. One of them may be Icecast's on-demand relay, whose first listener the count omits.
 fn counts(ctx: &Context) -> BTreeMap<MountName, u32> {
-    let counts = ctx.logs.with_listeners().into_iter().map(|mount| (ctx.logs.indirect_listeners(&mount), mount));
-    counts.filter(|(count, _)| *count > 0).map(|(count, mount)| (mount, count)).collect()
+    let mounts = ctx.logs.with_listeners().into_iter();
+    mounts.map(|mount| (mount.clone(), ctx.logs.indirect_listeners(&mount))).collect()
 }
 
 impl Sessions {
