@@ -7,24 +7,27 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_events::history::{Observer, PartGuard, Play, Source, SourceKind};
 use autoradio_machine::{Fallback, Mount, MountName, Origin};
-use autoradio_media::{FrameKind, MountLog};
+use autoradio_media::{FrameKind, MountLog, Position};
 use autoradio_placement::playing::{Kind, kind_of};
 use autoradio_runtime::aligned;
 use autoradio_text::{Title, redact, sanitize};
 
 use crate::context::Context;
 
-/// How often the logs are checked. A title that is replaced within this time may not be recorded.
+/// How often the logs are checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a mount may have no audio before its title counts as played anew. A failover takes less time.
+/// How long a mount may have no audio before its title counts as a new play. A failover takes less time.
 const INTERRUPTION_MS_MAX: u64 = 30_000;
+/// The most titles that are recorded per mount and poll. It bounds the records that a faulty encoder can cause.
+const TITLES_PER_POLL_MAX: usize = 10;
 
 /// The state of a mount's log at one poll.
 struct Sample {
     /// When the newest frame arrived.
     audio_ms: u64,
-    /// The title, or an empty title while the fallback `silence` plays.
-    title: Title,
+    /// The titles that began since the previous poll, oldest first, each with the play time of the audio after it.
+    /// The last entry is the current title, which may be older. It is empty while the fallback `silence` plays.
+    titles: Vec<(Title, u64)>,
     /// The mount's source, if it is connected to this node.
     source: Option<Source>,
     /// When that source connected.
@@ -37,6 +40,8 @@ struct Tracker {
     title: Title,
     title_start_ms: u64,
     audio_ms: u64,
+    /// The newest frame at the previous poll.
+    seen: Option<Position>,
     play: Option<PartGuard>,
     source: Option<(Source, PartGuard)>,
 }
@@ -50,24 +55,26 @@ struct Poll<'a> {
 }
 
 impl Tracker {
-    /// `title_age_ms` returns the play time of the audio that follows the title in the log.
-    fn update(&mut self, poll: &Poll<'_>, sample: Sample, title_age_ms: impl FnOnce() -> u64) {
+    fn update(&mut self, poll: &Poll<'_>, sample: Sample) {
         let recent = |time_ms: u64| time_ms.max(poll.previous_ms).min(poll.now_ms);
-        let was_interrupted = sample.audio_ms.saturating_sub(self.audio_ms) > INTERRUPTION_MS_MAX;
-        if sample.title != self.title || was_interrupted {
-            let changed_ms = recent(sample.audio_ms.saturating_sub(title_age_ms()));
-            end(self.play.take(), changed_ms);
-            (self.title, self.title_start_ms) = (sample.title, changed_ms);
-        }
         if sample.source.as_ref() != self.source.as_ref().map(|(source, _)| source) {
             let changed_ms = recent(sample.connected_ms.unwrap_or(poll.now_ms));
             end(self.source.take().map(|(_, part)| part), changed_ms);
             self.source = sample.source.map(|it| (it.clone(), poll.history.source(poll.mount, changed_ms, it)));
         }
+        let was_interrupted = sample.audio_ms.saturating_sub(self.audio_ms) > INTERRUPTION_MS_MAX;
+        for (title, age_ms) in sample.titles {
+            if title != self.title || was_interrupted {
+                let changed_ms = recent(sample.audio_ms.saturating_sub(age_ms));
+                end(self.play.take(), changed_ms);
+                (self.title, self.title_start_ms) = (title, changed_ms);
+            }
+            if self.source.is_some() && self.play.is_none() && !self.title.text().is_empty() {
+                self.play = Some(poll.history.play(poll.mount, self.title_start_ms, play_of(&self.title)));
+            }
+        }
         if self.source.is_none() {
             end(self.play.take(), self.audio_ms);
-        } else if self.play.is_none() && !self.title.text().is_empty() {
-            self.play = Some(poll.history.play(poll.mount, self.title_start_ms, play_of(&self.title)));
         }
         self.audio_ms = sample.audio_ms;
     }
@@ -116,20 +123,36 @@ fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previou
         }
         let origin = &*claim.origin;
         let is_silence = origin.is_fallback() && origin.user_agent == silence;
+        let (titles, newest) = live.with_log(|log| (titles_after(log, tracker.seen), log.newest()));
+        tracker.seen = newest;
         let sample = Sample {
             audio_ms,
-            title: live.with_log(MountLog::title).filter(|_| !is_silence).unwrap_or_default(),
+            titles: if is_silence { vec![(Title::default(), 0)] } else { titles },
             source: (origin.node == ctx.raft.node_id()).then(|| source_of(settings, origin)),
             connected_ms: origin.since_ms,
         };
-        tracker.update(&Poll { history, mount, previous_ms, now_ms }, sample, || live.with_log(title_age_ms));
+        tracker.update(&Poll { history, mount, previous_ms, now_ms }, sample);
     }
     now_ms
 }
 
-fn title_age_ms(log: &MountLog) -> u64 {
-    let since_title = log.frames().rev().take_while(|frame| frame.kind != FrameKind::Title);
-    since_title.map(|frame| u64::from(frame.duration_us)).sum::<u64>() / 1_000
+/// The value of [`Sample::titles`]. At a log's first poll, it holds only the current title.
+fn titles_after(log: &MountLog, seen: Option<Position>) -> Vec<(Title, u64)> {
+    let (mut titles, mut age_us) = (Vec::new(), 0);
+    for frame in log.frames().rev().take_while(|frame| Some(frame.position) > seen) {
+        if frame.kind == FrameKind::Title {
+            titles.push((Title::decode(&frame.data), age_us / 1_000));
+            if seen.is_none() || titles.len() == TITLES_PER_POLL_MAX {
+                break;
+            }
+        }
+        age_us += u64::from(frame.duration_us);
+    }
+    if titles.is_empty() {
+        titles.push((log.title().unwrap_or_default(), age_us / 1_000));
+    }
+    titles.reverse();
+    titles
 }
 
 fn source_of(mount: &Mount, origin: &Origin) -> Source {
@@ -161,17 +184,20 @@ mod tests {
 
     use super::*;
 
-    /// Polls once a second. A step is the second, the title, the title's age in ms, and whether this node is the origin.
+    /// The second of a poll, the titles with their ages in ms, and whether this node is the origin.
+    type Step<'a> = (u64, &'a [(&'a str, u64)], bool);
+
     /// Returns each play's text, start and end.
-    fn plays(steps: &[(u64, &str, u64, bool)]) -> Vec<(String, u64, Option<u64>)> {
+    fn plays(steps: &[Step<'_>]) -> Vec<(String, u64, Option<u64>)> {
         let (history, mount, mut tracker) = (Observer::default(), MountName::parse("/a").unwrap(), Tracker::default());
         history.start(0);
-        for &(second, title, age_ms, is_origin) in steps {
+        for &(second, titles, is_origin) in steps {
             let now_ms = second * 1_000;
             let source = is_origin.then(|| Source { kind: SourceKind::Dj, dj: "ann".into(), agent: String::new() });
-            let sample = Sample { audio_ms: now_ms, title: title.into(), source, connected_ms: None };
+            let titles = titles.iter().map(|&(title, age_ms)| (title.into(), age_ms)).collect();
+            let sample = Sample { audio_ms: now_ms, titles, source, connected_ms: None };
             let poll = Poll { history: &history, mount: &mount, previous_ms: now_ms - 1_000, now_ms };
-            tracker.update(&poll, sample, || age_ms);
+            tracker.update(&poll, sample);
         }
         let play = |part: Part| match part.subject {
             Subject::Play(play) => Some((play.text, part.start_ms, part.end_ms)),
@@ -182,19 +208,26 @@ mod tests {
 
     #[test]
     fn play_ends_exactly_where_the_next_begins() {
-        let found = plays(&[(101, "A", 400, true), (102, "A", 1_400, true), (103, "B", 250, true), (104, "", 0, true)]);
+        let found = plays(&[(101, &[("A", 400)], true), (102, &[("A", 1_400)], true), (103, &[("B", 250)], true), (104, &[("", 0)], true)]);
         assert_eq!(found, [("A".into(), 100_600, Some(102_750)), ("B".into(), 102_750, Some(104_000))]);
     }
 
     #[test]
+    fn title_that_is_replaced_between_two_polls_is_recorded() {
+        let found = plays(&[(101, &[("A", 400)], true), (102, &[("B", 700), ("C", 200)], true)]);
+        let expected = [("A", 100_600, Some(101_300)), ("B", 101_300, Some(101_800)), ("C", 101_800, None)];
+        assert_eq!(found, expected.map(|(text, start_ms, end_ms)| (text.to_owned(), start_ms, end_ms)));
+    }
+
+    #[test]
     fn new_origin_reports_the_play_from_its_start() {
-        let found = plays(&[(101, "A", 400, false), (102, "A", 1_400, false), (107, "A", 100, true)]);
+        let found = plays(&[(101, &[("A", 400)], false), (102, &[("A", 1_400)], false), (107, &[("A", 100)], true)]);
         assert_eq!(found, [("A".into(), 100_600, None)]);
     }
 
     #[test]
     fn same_title_after_a_long_interruption_is_a_new_play() {
-        let found = plays(&[(101, "A", 400, false), (200, "A", 300, true)]);
+        let found = plays(&[(101, &[("A", 400)], false), (200, &[("A", 300)], true)]);
         assert_eq!(found, [("A".into(), 199_700, None)]);
     }
 }
