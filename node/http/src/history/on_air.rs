@@ -208,7 +208,12 @@ mod tests {
 
     #[test]
     fn play_ends_exactly_where_the_next_begins() {
-        let found = plays(&[(101, &[("A", 400)], true), (102, &[("A", 1_400)], true), (103, &[("B", 250)], true), (104, &[("", 0)], true)]);
+        let found = plays(&[
+            (101, &[("A", 400)], true),
+            (102, &[("A", 1_400)], true),
+            (103, &[("B", 250)], true),
+            (104, &[("", 0)], true),
+        ]);
         assert_eq!(found, [("A".into(), 100_600, Some(102_750)), ("B".into(), 102_750, Some(104_000))]);
     }
 

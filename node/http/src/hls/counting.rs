@@ -7,26 +7,52 @@ use autoradio_events::{RequestRecord, history::Way};
 use autoradio_machine::{MountName, NodeId};
 use autoradio_proto::peer::{Fetch, Fetches, ListenersReply, ListenersRequest, listeners_request::Action};
 use autoradio_runtime::aligned;
-use tokio::{task::JoinSet, time::timeout};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, timeout},
+};
 
 use crate::{context::Context, hls::rules::CountingNodes, metrics::ListenerGaugeGuard};
 
 /// How often segment fetches are reported to the nodes that count HLS listeners. Load reports use the same interval.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// The timeout of a request to a node that counts HLS listeners. A report that times out is not retried, because the
-/// listener's next fetch is reported anyway.
+/// The timeout of a request to a node that counts HLS listeners. A report that fails is not sent to that node again,
+/// because a fetch that arrives twice counts as two listeners.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of fetches per message, which keeps it under a megabyte.
 const FETCHES_MAX: usize = 1_000;
+/// How long a failed report is kept. Within this time, another node takes over the listeners of a dead counting node.
+const FAILED_REPORT_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// Fetches that their counting node has not confirmed.
+struct FailedReport {
+    node: NodeId,
+    mount: MountName,
+    fetches: Vec<Fetch>,
+    sent: Instant,
+}
+
+/// Removes and returns the fetches that another node counts by now. Without them, the history would have a gap until
+/// each listener's next fetch, and would miss the listeners who leave before that.
+fn take_reassigned(failed: &mut Vec<FailedReport>, counting: &CountingNodes) -> Vec<(MountName, Fetch)> {
+    let mut reassigned = Vec::new();
+    failed.retain_mut(|FailedReport { node, mount, fetches, sent }| {
+        let moved = fetches.extract_if(.., |fetch| counting.node_for(fetch.household) != *node);
+        reassigned.extend(moved.map(|fetch| (mount.clone(), fetch)));
+        !fetches.is_empty() && sent.elapsed() < FAILED_REPORT_TIMEOUT
+    });
+    reassigned
+}
 
 /// Once per interval, reports the pending segment fetches to the nodes that count HLS listeners. Never returns.
 pub(crate) async fn run(ctx: &Context) {
+    let mut failed = Vec::new();
     loop {
         aligned::sleep(REPORT_INTERVAL).await;
         let view = ctx.view.now();
         let counting = CountingNodes::of(&view);
         let mut by_node: BTreeMap<(NodeId, MountName), Vec<Fetch>> = BTreeMap::new();
-        for (mount, fetch) in ctx.hls.take_unreported() {
+        for (mount, fetch) in take_reassigned(&mut failed, &counting).into_iter().chain(ctx.hls.take_unreported()) {
             by_node.entry((counting.node_for(fetch.household), mount)).or_default().push(fetch);
         }
         let mut calls = JoinSet::new();
@@ -36,13 +62,16 @@ pub(crate) async fn run(ctx: &Context) {
                 continue;
             }
             for batch in fetches.chunks(FETCHES_MAX) {
-                let (ctx, mount, action) =
-                    (ctx.clone(), mount.clone(), Action::Fetched(Fetches { fetches: batch.to_vec() }));
-                calls.spawn(async move { send_request(&ctx, node, &mount, action).await });
+                let (ctx, mount, fetches, sent) = (ctx.clone(), mount.clone(), batch.to_vec(), Instant::now());
+                calls.spawn(async move {
+                    let action = Action::Fetched(Fetches { fetches: fetches.clone() });
+                    let reply = send_request(&ctx, node, &mount, action).await;
+                    reply.is_none().then_some(FailedReport { node, mount, fetches, sent })
+                });
             }
         }
         ctx.hls.sweep(|group| counting.node_for(group) == view.me, |ip, agent| ctx.access.is_banned(ip, agent));
-        calls.join_all().await;
+        failed.extend(calls.join_all().await.into_iter().flatten());
     }
 }
 
