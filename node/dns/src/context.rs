@@ -14,7 +14,7 @@ pub struct Context {
     pub view: watch::Receiver<Arc<ClusterView>>,
     /// The addresses to listen on, over UDP and TCP. Empty disables DNS.
     pub listen: Vec<SocketAddr>,
-    /// Maximum number of concurrent TCP connections, across all addresses.
+    /// The number of file descriptors for TCP connections, across all addresses. Each connection needs three.
     pub connections: usize,
     /// Maximum UDP responses per second to each client network; 0 for no limit.
     pub rate_limit_per_s: u32,

@@ -20,6 +20,7 @@ mod shared;
 mod sockets;
 mod state;
 mod tcp;
+mod tcp_admission;
 mod udp;
 mod zone;
 

@@ -1,5 +1,5 @@
-//! Matches queries with cached responses, without copying. An ordinary query has one question of class IN, and at most one OPT record of version 0 (RFC 1035
-//! §4.1, RFC 6891). hickory parses all other messages.
+//! Matches queries with cached responses, without copying. An ordinary query has one question of class IN, and at most
+//! one OPT record of version 0 (RFC 1035 §4.1, RFC 6891). hickory parses all other messages.
 
 use crate::handler::{MAX_UDP_PAYLOAD, MIN_UDP_PAYLOAD};
 

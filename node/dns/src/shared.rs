@@ -6,11 +6,15 @@ use std::{
 };
 
 use autoradio_placement::ClusterView;
+use autoradio_runtime::connection_limits::ConnectionLimiter;
 use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{Context, Metrics, answer_cache::AnswerCache, rate_limit::RateLimit};
+
+/// A TCP client needs its own socket, and both ends of the loopback connection to hickory's server.
+const DESCRIPTORS_PER_CONNECTION: usize = 3;
 
 /// The zone, the limits and the counters of the running server.
 pub(super) struct Shared {
@@ -18,8 +22,8 @@ pub(super) struct Shared {
     cache: Mutex<Arc<AnswerCache>>,
     pub(super) limit: Option<RateLimit>,
     pub(super) started: Instant,
-    /// Maximum number of TCP connections to each address.
-    pub(super) connections_max: usize,
+    /// Limits the TCP connections of all addresses together.
+    pub(super) connections: ConnectionLimiter,
     pub(super) metrics: Metrics,
     pub(super) stop: CancellationToken,
 }
@@ -31,7 +35,7 @@ impl Shared {
             cache: Mutex::new(Arc::new(AnswerCache::new(context.view.value()))),
             limit: RateLimit::new(context.rate_limit_per_s),
             started: Instant::now(),
-            connections_max: context.connections.div_ceil(context.listen.len().max(1)),
+            connections: ConnectionLimiter::new(context.connections / DESCRIPTORS_PER_CONNECTION),
             metrics: context.metrics.clone(),
             stop,
         })

@@ -14,7 +14,7 @@ use hickory_proto::{
 use proptest::prelude::*;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpStream, UdpSocket},
+    net::{TcpSocket, TcpStream, UdpSocket},
     sync::watch,
     time::timeout,
 };
@@ -186,6 +186,8 @@ async fn tcp_queries_may_be_pipelined_and_fragmented() {
     let mut stream = TcpStream::connect(server.address).await.unwrap();
     // Send more than fits in one read, so that a read ends in the middle of a query.
     stream.write_all(&(0..300).flat_map(framed).collect::<Vec<_>>()).await.unwrap();
+    // Closing the sending side must not discard the responses.
+    stream.shutdown().await.unwrap();
     for id in 0..300 {
         let mut bytes = vec![0; stream.read_u16().await.unwrap().into()];
         stream.read_exact(&mut bytes).await.unwrap();
@@ -213,20 +215,29 @@ async fn wait_until_tcp_is_served(address: SocketAddr) {
     timeout(TIMEOUT, retry).await.expect("TCP is served");
 }
 
+async fn connect_from(source: [u8; 4], server: SocketAddr) -> TcpStream {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind((source, 0).into()).unwrap();
+    socket.connect(server).await.unwrap()
+}
+
 #[tokio::test]
-async fn tcp_connections_over_the_limit_are_closed() {
+async fn client_with_too_many_tcp_connections_loses_only_its_own() {
     let server = TestServer::start();
-    let mut streams = Vec::new();
-    for _ in 0..16 {
-        let mut stream = TcpStream::connect(server.address).await.unwrap();
-        assert!(ask_over(&mut stream).await.is_some());
-        streams.push(stream);
+    let mut resolver = connect_from([127, 0, 0, 2], server.address).await;
+    assert!(ask_over(&mut resolver).await.is_some());
+    let mut idle = Vec::new();
+    for _ in 0..60 {
+        idle.push(connect_from([127, 0, 0, 3], server.address).await);
     }
-    assert_eq!(server.metrics.dropped_total.get(), 0);
-    let _one_too_many = TcpStream::connect(server.address).await.unwrap();
-    assert!(streams[0].read_u8().await.is_err());
-    wait_until_tcp_is_served(server.address).await;
-    assert_eq!(server.metrics.dropped_total.get(), 17);
+    let mut newcomer = connect_from([127, 0, 0, 4], server.address).await;
+    assert!(ask_over(&mut newcomer).await.is_some());
+    assert!(ask_over(&mut resolver).await.is_some());
+    // The idle client keeps its newest 14 connections, which fill the limit of 16.
+    for (at, stream) in idle.iter_mut().enumerate() {
+        assert_eq!(ask_over(stream).await.is_some(), at >= 46, "connection {at}");
+    }
+    assert_eq!(server.metrics.dropped_total.get(), 46);
     server.stop().await;
 }
 
