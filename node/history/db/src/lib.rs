@@ -2,7 +2,7 @@
 //!
 //! A [`Store`] writes this node's [`Record`]s and applies the [`Batch`]es of other nodes. A [`Reader`] runs queries
 //! and produces batches. Both block on the disk, so the caller runs them on threads of their own.
-//! `docs/architecture/history.md` describes the design.
+//! `docs/architecture/history-database.md` describes the design.
 
 mod encoding;
 mod error;
@@ -19,8 +19,5 @@ pub use error::{Error, Result};
 pub use query::*;
 pub use reader::{Interrupter, Reader};
 pub use record::*;
-pub use rules::{
-    calendar::{day_range, month_range},
-    text::spreadsheet_text,
-};
+pub use rules::calendar::{day_range, month_range};
 pub use store::{Store, set_aside};

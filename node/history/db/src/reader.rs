@@ -1,7 +1,6 @@
 //! The reading side of the database.
 
 use std::{
-    fs,
     io::{self, Write},
     path::Path,
 };
@@ -83,9 +82,6 @@ impl Reader {
                 through: records.last().filter(|_| !complete).map_or(state.seq, |(seq, _)| *seq),
                 records,
                 heartbeat_ms: complete.then_some(state.heartbeat_ms),
-                started_ms: state.started_ms,
-                lost: state.lost,
-                ended: complete && state.ended,
             }))
         })
     }
@@ -160,18 +156,5 @@ impl Reader {
             records::check(db)?;
             days::check(db)
         })
-    }
-
-    /// Writes a consistent copy of the database to a new file, while the store keeps writing.
-    pub fn backup(&self, destination: &Path) -> Result<()> {
-        let invalid = || Error::Invalid(format!("the backup path {} is not valid UTF-8", destination.display()));
-        let absolute = std::path::absolute(destination)?;
-        let name = absolute.to_str().ok_or_else(invalid)?;
-        let file = fs::File::create_new(destination)?;
-        if let Err(error) = self.db.execute("VACUUM INTO ?", [name]) {
-            fs::remove_file(destination)?;
-            return Err(error.into());
-        }
-        Ok(file.sync_all()?)
     }
 }

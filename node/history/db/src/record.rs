@@ -116,12 +116,6 @@ pub struct WriterState {
     pub seq: u64,
     /// The database has everything that the writer wrote up to this time. Zero before the first heartbeat.
     pub heartbeat_ms: i64,
-    /// The time of the writer's first heartbeat.
-    pub started_ms: i64,
-    /// The number of records that the writer had to drop.
-    pub lost: u64,
-    /// Whether the writer stopped in an orderly way.
-    pub ended: bool,
 }
 
 /// One writer's changes in a range of sequence numbers.
@@ -139,12 +133,6 @@ pub struct Batch {
     pub records: Vec<(u64, Record)>,
     /// The writer's last heartbeat. `None` if the sender has further records.
     pub heartbeat_ms: Option<i64>,
-    /// The time of the writer's first heartbeat.
-    pub started_ms: i64,
-    /// The number of records that the writer had to drop.
-    pub lost: u64,
-    /// Whether the writer stopped in an orderly way.
-    pub ended: bool,
 }
 
 impl Batch {

@@ -29,9 +29,6 @@ pub struct Store {
     db: Connection,
     node: String,
     writer: WriterId,
-    /// Dropped records that the next write reports.
-    lost: u64,
-    ended: bool,
     /// The size limit of the latest maintenance step.
     max_bytes: u64,
 }
@@ -40,47 +37,23 @@ impl Store {
     /// Opens or creates the database, and migrates it to the current version. `writer` must be new.
     pub fn open(path: impl AsRef<Path>, node: &str, writer: WriterId) -> Result<Self> {
         let db = schema::open_writable(path.as_ref())?;
-        Ok(Self { db, node: node.to_owned(), writer, lost: 0, ended: false, max_bytes: u64::MAX })
-    }
-
-    /// Uses another writer id for further writes. The old writer's open records end at its last heartbeat.
-    pub fn set_writer(&mut self, writer: WriterId) {
-        self.ended &= writer == self.writer;
-        self.writer = writer;
-    }
-
-    /// Counts records that were dropped before they reached the store. The next write stores the count.
-    pub fn add_lost(&mut self, records: u64) {
-        self.lost = self.lost.saturating_add(records);
-    }
-
-    /// Marks the next write as the writer's last.
-    pub fn end_writer(&mut self) {
-        self.ended = true;
+        Ok(Self { db, node: node.to_owned(), writer, max_bytes: u64::MAX })
     }
 
     /// Stores this node's new and changed records, and a heartbeat at `now_ms`.
     pub fn write(&mut self, records: &[Record], now_ms: i64) -> Result<()> {
         let transaction = self.db.transaction()?;
         check_space(&transaction, self.max_bytes)?;
-        let old = writers::get(&transaction, self.writer)?.unwrap_or_else(|| WriterState {
-            writer: self.writer,
-            node: self.node.clone(),
-            started_ms: now_ms,
-            ..WriterState::default()
-        });
+        let old = writers::get(&transaction, self.writer)?.unwrap_or_default();
         // The heartbeat takes a sequence number too. Copies then follow it even if the clock is set back.
         let new = WriterState {
+            writer: self.writer,
+            node: self.node.clone(),
             seq: old.seq + records.len() as u64 + 1,
             heartbeat_ms: now_ms.clamp(0, MAX_TIME_MS),
-            lost: old.lost.saturating_add(self.lost),
-            ended: self.ended,
-            ..old.clone()
         };
         advance(&transaction, &old, &new, (old.seq + 1..).zip(records))?;
-        transaction.commit()?;
-        self.lost = 0;
-        Ok(())
+        Ok(transaction.commit()?)
     }
 
     /// Stores another node's copy of a writer's records. Records that the database already has are skipped.
@@ -104,9 +77,6 @@ impl Store {
             node: batch.node.clone(),
             seq: batch.through,
             heartbeat_ms: heartbeat_ms.clamp(0, MAX_TIME_MS),
-            started_ms: batch.started_ms,
-            lost: old.lost.max(batch.lost),
-            ended: old.ended || batch.ended,
         };
         let unseen = batch.records.iter().filter(|(seq, _)| *seq > old.seq);
         advance(&transaction, &old, &new, unseen.map(|(seq, record)| (*seq, record)))?;

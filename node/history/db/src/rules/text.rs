@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 /// Prefixes an apostrophe to text that a spreadsheet would run as a formula.
-pub fn spreadsheet_text(text: &str) -> Cow<'_, str> {
+pub(crate) fn spreadsheet_text(text: &str) -> Cow<'_, str> {
     let formula = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
     if formula || text.starts_with(['\t', '\r', '\n']) { format!("'{text}").into() } else { text.into() }
 }

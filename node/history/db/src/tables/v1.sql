@@ -2,10 +2,7 @@ CREATE TABLE writers (
     id INTEGER PRIMARY KEY,
     node TEXT NOT NULL,
     seq INTEGER NOT NULL,
-    heartbeat_ms INTEGER NOT NULL,
-    started_ms INTEGER NOT NULL,
-    lost INTEGER NOT NULL,
-    ended INTEGER NOT NULL
+    heartbeat_ms INTEGER NOT NULL
 ) STRICT;
 
 CREATE TABLE records (

@@ -13,9 +13,6 @@ fn from_row(row: &Row<'_>) -> rusqlite::Result<WriterState> {
         node: row.get(1)?,
         seq: row.get::<_, i64>(2)? as u64,
         heartbeat_ms: row.get(3)?,
-        started_ms: row.get(4)?,
-        lost: row.get::<_, i64>(5)? as u64,
-        ended: row.get(6)?,
     })
 }
 
@@ -29,14 +26,11 @@ pub(crate) fn get(db: &Connection, writer: WriterId) -> Result<Option<WriterStat
 }
 
 pub(crate) fn put(db: &Connection, state: &WriterState) -> Result<()> {
-    db.prepare_cached("REPLACE INTO writers VALUES (?, ?, ?, ?, ?, ?, ?)")?.execute(params![
+    db.prepare_cached("REPLACE INTO writers VALUES (?, ?, ?, ?)")?.execute(params![
         state.writer as i64,
         state.node,
         state.seq as i64,
-        state.heartbeat_ms,
-        state.started_ms,
-        state.lost as i64,
-        state.ended
+        state.heartbeat_ms
     ])?;
     Ok(())
 }
