@@ -82,6 +82,13 @@ pub(crate) struct Past<'a> {
     now_ms: u64,
 }
 
+/// The result of a request for a rewind playlist.
+pub(crate) enum RewindPlaylist {
+    Text(Bytes),
+    /// The recording is shorter than the requested delay. The player should request this delay instead, in seconds.
+    ShorterDelay(u64),
+}
+
 impl Rewind {
     /// Creates empty caches in front of `recordings`.
     #[must_use]
@@ -161,11 +168,14 @@ impl<'a> Past<'a> {
 
     /// The playlist of the whole rewind time, or with the parameter `ago`, a short playlist that lags by that many
     /// seconds.
-    pub(crate) async fn playlist(&self, ago: Option<&str>) -> Result<Bytes, RefusalReason> {
+    pub(crate) async fn playlist(&self, ago: Option<&str>) -> Result<RewindPlaylist, RefusalReason> {
         let parse = |text: &str| text.parse().ok().filter(|ago_s: &u32| *ago_s <= self.rewind_s);
         let invalid = || RefusalReason::Other(400, format!("ago must be a number of seconds up to {}", self.rewind_s));
         let ago_s = ago.map(|text| parse(text).ok_or_else(invalid)).transpose()?;
         let (index, oldest_ms) = (self.index().await?, self.ms_ago(self.rewind_s));
+        if let Some(first_ms) = ago_s.and_then(|ago_s| index.timeline.later_start_ms(self.ms_ago(ago_s))) {
+            return Ok(RewindPlaylist::ShorterDelay(self.now_ms.saturating_sub(first_ms) / 1_000));
+        }
         let render = |entries: Vec<Entry>| Bytes::from(playlist::render(".", &entries));
         let text = match ago_s {
             Some(ago_s) => render(index.timeline.delayed(oldest_ms, self.ms_ago(ago_s))),
@@ -175,7 +185,12 @@ impl<'a> Past<'a> {
             return Err(RefusalReason::Busy("no HLS segment was recorded within the rewind time".into()));
         }
         self.spend(text.len().div_ceil(PLAYLIST_BYTES_PER_UNIT) as u64)?;
-        Ok(text)
+        Ok(RewindPlaylist::Text(text))
+    }
+
+    /// Whether the playlist marks this segment as a gap.
+    pub(crate) async fn is_gap(&self, number: u64) -> bool {
+        self.index().await.is_ok_and(|index| index.timeline.is_gap(number))
     }
 
     /// The newest segment within the rewind time that `is_wanted` accepts.

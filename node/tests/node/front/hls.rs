@@ -188,12 +188,14 @@ async fn rewind_serves_the_live_bytes_from_the_recording_under_the_current_rules
     }
     cluster.leader().await;
     for context in cluster.running() {
-        let delayed = async || get(context, "/live.hls/rewind.m3u8?ago=60", "a").await.1.contains(name).then_some(());
+        let delayed = async || get(context, "/live.hls/rewind.m3u8?ago=0", "a").await.1.contains(name).then_some(());
         eventually("the recording is found", delayed).await;
         assert!(get(context, &segment, "a").await.1 == live_bytes);
     }
     let context = cluster.context(0);
     assert!(get(context, "/live.hls/rewind.m3u8?ago=601", "a").await.0.contains(" 400 "));
+    let (head, _) = get(context, "/live.hls/rewind.m3u8?ago=600", "a").await;
+    assert!(head.contains(" 302 ") && head.contains("Location: rewind.m3u8?ago="), "{head}");
     let private = MountSettings { private: Some(true), ..Default::default() };
     let recorded_only =
         MountSettings { private: Some(false), rewind_s: Some(0), record_s: Some(3_600), ..Default::default() };

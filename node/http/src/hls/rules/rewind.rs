@@ -15,6 +15,11 @@ const EXPIRY_MARGIN_MS: u64 = 2 * SEGMENT_MS;
 const ENTRIES_MAX: usize = 20_000;
 /// The number of entries in a delayed playlist, as in the live playlist.
 const DELAYED_ENTRIES: usize = 6;
+/// Players start this many segments before the end of a playlist.
+const START_FROM_END: usize = 3;
+/// A delayed playlist may start this long before the recording. The oldest segment within the rewind time can be one
+/// segment late, and a player's buffer covers another.
+const LATE_START_MS_MAX: u64 = 2 * SEGMENT_MS;
 /// Every tenth entry has a date, which halves the size of the playlist.
 const DATED_EVERY: u64 = 10;
 /// An entry also has a date if it starts this much earlier or later than the entry before it ends.
@@ -69,10 +74,26 @@ impl Timeline {
     #[must_use]
     pub fn delayed(&self, oldest_ms: u64, start_ms: u64) -> Vec<Entry> {
         let listed = self.since(oldest_ms);
-        // Players start with the third segment from the end.
-        let end = listed.iter().position(|(at_ms, _)| *at_ms > start_ms + 2 * SEGMENT_MS).unwrap_or(listed.len());
-        let end = end.max(DELAYED_ENTRIES).min(listed.len());
+        // Keep enough distance from the expiring segments for a full playlist.
+        let last_ms = (start_ms + (START_FROM_END as u64 - 1) * SEGMENT_MS)
+            .max(oldest_ms + EXPIRY_MARGIN_MS + DELAYED_ENTRIES as u64 * SEGMENT_MS);
+        let end = listed.iter().position(|(at_ms, _)| *at_ms > last_ms).unwrap_or(listed.len());
+        let end = end.max(START_FROM_END).min(listed.len());
         as_playlist(&listed[end.saturating_sub(DELAYED_ENTRIES)..end])
+    }
+
+    /// If the recording starts after `start_ms`, returns its start. A [delayed](Self::delayed) playlist would stand
+    /// still until `start_ms` has caught up.
+    #[must_use]
+    pub fn later_start_ms(&self, start_ms: u64) -> Option<u64> {
+        self.entries.first().map(|(first_ms, _)| *first_ms).filter(|first_ms| *first_ms > start_ms + LATE_START_MS_MAX)
+    }
+
+    /// Whether the recording lacks this segment, although it has earlier and later ones.
+    #[must_use]
+    pub fn is_gap(&self, number: u64) -> bool {
+        let at = self.entries.binary_search_by_key(&number, |(_, entry)| entry.number);
+        at.is_ok_and(|at| self.entries[at].1.checksum.is_none())
     }
 
     fn since(&self, oldest_ms: u64) -> &[(u64, Entry)] {
@@ -185,6 +206,15 @@ mod tests {
         ./6.aac?v=7
         ");
         assert_eq!(timeline.find(0, |entry| entry.number == 5), None);
+        assert_eq!([2, 4, 5, 7].map(|number| timeline.is_gap(number)), [false, false, true, false]);
+    }
+
+    #[test]
+    fn delay_longer_than_the_recording_is_detected() {
+        let timeline = Timeline::new((50..100).map(recorded));
+        let later_start_ms = [10, 49, 70].map(|number| timeline.later_start_ms(number * SEGMENT_MS));
+        assert_eq!(later_start_ms, [Some(50 * SEGMENT_MS), None, None]);
+        assert_eq!(numbers(&timeline.delayed(0, 50 * SEGMENT_MS)), [50, 51, 52]);
     }
 
     #[test]
@@ -192,7 +222,7 @@ mod tests {
         let (timeline, oldest_ms) = (Timeline::new((0..100).map(recorded)), 50 * SEGMENT_MS);
         assert_eq!(numbers(&timeline.whole(oldest_ms)), Vec::from_iter(52..100));
         assert_eq!([49, 50].map(|n| timeline.find(oldest_ms, |it| it.number == n).is_some()), [false, true]);
-        assert_eq!(numbers(&timeline.delayed(oldest_ms, 0)), Vec::from_iter(52..58));
+        assert_eq!(numbers(&timeline.delayed(oldest_ms, 0)), Vec::from_iter(53..59));
         assert_eq!(numbers(&timeline.delayed(oldest_ms, 70 * SEGMENT_MS)), Vec::from_iter(67..73));
         assert!(timeline.delayed(200 * SEGMENT_MS, 0).is_empty());
     }

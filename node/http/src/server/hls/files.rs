@@ -21,10 +21,10 @@ use crate::{
     context::Context,
     hls::{
         is_counted,
-        rewind::Past,
+        rewind::{Past, RewindPlaylist},
         rules::{has_just_lost_a_node, segment_source, variant_uri, with_query_in_uris},
     },
-    server::{listener::hold::check_audio, listener_admission::with_query},
+    server::{listener::hold::check_audio, listener_admission::{Rejection, with_query}},
 };
 
 /// The minimum number of segments in a new player's first playlist. With fewer segments, the player's buffer would be
@@ -52,17 +52,24 @@ pub(super) struct FileRequest<'a> {
 
 impl FileRequest<'_> {
     /// Returns the requested playlist or segment.
-    pub(super) async fn find(&self, resource: Resource) -> Result<File, RefusalReason> {
+    pub(super) async fn find(&self, resource: Resource) -> Result<File, Rejection> {
         let (ctx, mount, until) = (self.ctx, self.applicant.mount, Instant::now() + WAIT_TIMEOUT);
         let text = match resource {
             Resource::Playlist => wait_for_playlist(ctx, mount, until, self.newcomer).await?.playlist(mount),
             Resource::Rewind => {
                 let disabled = || RefusalReason::Other(404, "rewinding is not enabled for this mount".into());
-                Box::pin(self.past().ok_or_else(disabled)?.playlist(self.ago)).await?
+                match Box::pin(self.past().ok_or_else(disabled)?.playlist(self.ago)).await? {
+                    RewindPlaylist::Text(text) => text,
+                    RewindPlaylist::ShorterDelay(ago_s) => {
+                        // The URL is relative, so that the player is not tied to this node.
+                        let url = format!("rewind.m3u8?ago={ago_s}");
+                        return Err(Rejection::Redirected(with_query(url, &ctx.access.credentials_query(self.applicant))));
+                    }
+                }
             }
-            Resource::Variants => return Box::pin(variants(ctx, self.applicant, until, self.newcomer)).await,
-            Resource::Segment(number) => return self.segment(number, until).await,
-            Resource::Init(name) => return self.init(name, until).await,
+            Resource::Variants => return Ok(Box::pin(variants(ctx, self.applicant, until, self.newcomer)).await?),
+            Resource::Segment(number) => return Ok(self.segment(number, until).await?),
+            Resource::Init(name) => return Ok(self.init(name, until).await?),
         };
         Ok((playlist::CONTENT_TYPE, with_query_in_uris(text, &ctx.access.credentials_query(self.applicant))))
     }
@@ -75,6 +82,13 @@ impl FileRequest<'_> {
     async fn segment(&self, number: u64, until: Instant) -> Result<File, RefusalReason> {
         let checksum: Option<u32> = self.checksum.map(str::parse).transpose().map_err(|_| no_such_segment())?;
         let (ctx, window) = (self.ctx, window_of(self.ctx, self.applicant.mount));
+        // ffmpeg and mpv ignore `EXT-X-GAP`, and request the gap's URL. It has no checksum, and nothing will arrive.
+        if let Some(past) = self.past().filter(|_| checksum.is_none())
+            && window.segment(&ctx.view.now(), number, None).is_none()
+            && Box::pin(past.is_gap(number)).await
+        {
+            return Err(RefusalReason::Other(404, "nothing was recorded at the time of this segment".into()));
+        }
         let live = async {
             let is_near = |newest: u64| (newest.saturating_sub(1)..=newest + SEGMENTS_MIN as u64).contains(&number);
             let find = || window.segment(&ctx.view.now(), number, checksum);
