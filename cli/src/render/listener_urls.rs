@@ -16,7 +16,9 @@ pub(super) fn listeners(mount: &MountInfo) -> String {
     let playlists = playlist_urls(mount).into_iter().map(|url| ("playlist", url));
     let streams = mount.listen_urls.iter().map(|url| ("stream", url.clone()));
     let hls = mount.listen_urls.iter().filter(|_| has_hls).map(|url| ("HLS", format!("{url}.m3u8")));
-    let rows: Vec<_> = playlists.chain(streams).chain(hls).collect();
+    let rewindable = mount.listen_urls.iter().filter(|_| has_hls && settings.rewind_s() > 0);
+    let rewind = rewindable.map(|url| ("rewind", format!("{url}.hls/rewind.m3u8")));
+    let rows: Vec<_> = playlists.chain(streams).chain(hls).chain(rewind).collect();
     let name = shell::quote(&mount.name);
     let aac = aac_reason(codec, first_url).filter(|_| !settings.hls_aac());
     let aac = aac.map(|reason| format!("{reason} To play in every browser: radioctl edit-mount {name} --hls-aac"));
@@ -83,6 +85,13 @@ mod tests {
         };
         assert_eq!([has("/a.aac", false), has("/a.ogg", true)], [(true, false); 2]);
         assert_eq!([has("/a.opus", false), has("/a.ogg", false)], [(true, true), (false, true)]);
+    }
+
+    #[test]
+    fn rewind_url_is_shown_only_if_the_mount_can_be_rewound() {
+        let url = "http://radio.example.org/a.aac.hls/rewind.m3u8";
+        let has = |rewind_s| with("/a.aac", MountSettings { rewind_s, ..MountSettings::default() }).contains(url);
+        assert_eq!([None, Some(0), Some(60)].map(has), [false, false, true]);
     }
 
     #[test]
