@@ -30,4 +30,4 @@ HLS_CPU_FACTOR = 2.1
 # Not measured. What admission reserves for headers and retransmissions (node/placement/src/bandwidth.rs).
 LISTENER_OVERHEAD = 1.1
 # A node keeps this much audio of each mount (docs/reference/limits.md), so a higher bit rate needs more memory.
-LOG_SECONDS = 40
+LOG_SECONDS = 48

@@ -24,7 +24,10 @@ use crate::{
         rewind::{Past, RewindPlaylist},
         rules::{has_just_lost_a_node, segment_source, variant_uri, with_query_in_uris},
     },
-    server::{listener::hold::check_audio, listener_admission::{Rejection, with_query}},
+    server::{
+        listener::hold::check_audio,
+        listener_admission::{Rejection, with_query},
+    },
 };
 
 /// The minimum number of segments in a new player's first playlist. With fewer segments, the player's buffer would be
@@ -63,7 +66,10 @@ impl FileRequest<'_> {
                     RewindPlaylist::ShorterDelay(ago_s) => {
                         // The URL is relative, so that the player is not tied to this node.
                         let url = format!("rewind.m3u8?ago={ago_s}");
-                        return Err(Rejection::Redirected(with_query(url, &ctx.access.credentials_query(self.applicant))));
+                        return Err(Rejection::Redirected(with_query(
+                            url,
+                            &ctx.access.credentials_query(self.applicant),
+                        )));
                     }
                 }
             }
