@@ -282,3 +282,37 @@ fn frames(epoch: u64, head: &Head, payload: &Bytes) -> Result<Vec<Frame>, Format
     });
     Ok(numbered.collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sample::contents;
+
+    fn encode(contents: &Contents) -> Vec<u8> {
+        let mut data = Vec::new();
+        let mut encoder = Encoder::begin(&contents.description, &mut data).unwrap();
+        contents.blocks.iter().for_each(|block| encoder.push(block, &mut data).unwrap());
+        data
+    }
+
+    #[test]
+    fn every_flipped_byte_is_detected_and_costs_at_most_one_record() {
+        let written = contents(2);
+        let data = encode(&written);
+        assert_eq!(Records::intact(&data.clone().into()).unwrap().contents().unwrap(), written);
+        for at in 0..data.len() {
+            let mut damaged = data.clone();
+            damaged[at] ^= 0x10;
+            let records = Records::scan(&damaged.into()).unwrap();
+            assert!(!records.is_intact && records.records.len() >= 3, "byte {at}");
+        }
+    }
+
+    #[test]
+    fn file_of_a_later_version_is_not_treated_as_damaged() {
+        let mut data = [&MAGIC[..], &2_u32.to_le_bytes()].concat();
+        let checksum = crc32c(&data);
+        data.put_u32_le(checksum);
+        assert!(matches!(Records::scan(&data.into()), Err(FormatError::Version(2))));
+    }
+}

@@ -17,6 +17,8 @@ mod peer_service;
 mod read;
 mod record;
 mod rules;
+#[cfg(test)]
+mod sample;
 mod shared;
 mod upkeep;
 

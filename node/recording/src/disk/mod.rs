@@ -3,6 +3,8 @@
 mod index;
 mod select;
 mod store;
+#[cfg(test)]
+mod tests;
 mod writer;
 
 pub(crate) use index::{Index, Summary};

@@ -38,7 +38,7 @@ struct Output {
     range_us: (u64, u64),
     /// The content type of the last `start`. `None` if the next audio needs a new `start`.
     content_type: Option<String>,
-    /// A gap that is sent before the next `start`.
+    /// A gap that is sent before the next frames.
     gap: Option<RecordingGap>,
     has_started: bool,
 }
@@ -85,11 +85,11 @@ impl Download {
     fn begin_run(&mut self) -> bool {
         let Some(mut run) = self.runs.next() else { return false };
         if let Some(before) = &self.run {
-            let gap = run.gap_after(before);
-            if gap.is_some() || !run.follows(before) {
+            // After a mere pause of the source, the decoder continues. A new start would drop frames up to a join point.
+            if !run.follows(before) {
                 self.output.content_type = None;
             }
-            if let Some((from_ms, until_ms)) = gap {
+            if let Some((from_ms, until_ms)) = run.gap_after(before) {
                 self.output.gap.get_or_insert(RecordingGap { from_ms, until_ms }).until_ms = until_ms;
             }
         }
@@ -120,6 +120,7 @@ impl Output {
                 batch.time_ms = time_ms;
             }
             if self.content_type.as_deref() == Some(content_type) {
+                self.items.extend(self.gap.take().map(Item::Gap));
                 batch.frames.push(to_wire(frame));
             } else if frame.kind == FrameKind::Header {
                 header = Some(frame);

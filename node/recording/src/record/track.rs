@@ -15,14 +15,11 @@ use crate::{
     error::RecordingError,
     file_name::{FileInfo, days_around},
     rules::{
-        clock::{Timing, correct_drift, timing},
+        clock::{Timing, correct_drift, file_period, timing},
         retention::Settings,
     },
 };
 
-/// Files end at multiples of this time. Shorter files would make listings longer, and longer files would reach the
-/// archive later.
-const FILE_MS: u64 = 600_000;
 /// A file also ends at this size, because a file from the archive is read into memory.
 const FILE_BYTES: u64 = 32 << 20;
 /// A file is finished after the mount has had no audio for this long.
@@ -126,8 +123,9 @@ impl Track {
         is_untimed: bool,
     ) -> Result<u64, RecordingError> {
         let end_us = self.end_us.filter(|_| self.timing(&block, estimated_start_us) == Timing::Continuous);
+        let period = |time_ms| file_period(&description.mount, description.keep_s, time_ms);
         let fits = |file: &OpenFile| {
-            end_us.is_some_and(|end_us| end_us / 1_000 / FILE_MS <= file.info.start_ms / FILE_MS)
+            end_us.is_some_and(|end_us| period(end_us / 1_000) <= period(file.info.start_ms))
                 && file.info.bytes < FILE_BYTES
                 && file.info.last_seq + 1 == block.first_seq()
                 && file.description == Description { is_fallback: file.description.is_fallback, ..description.clone() }
@@ -156,5 +154,73 @@ impl Track {
         let written = file.info.bytes - bytes_before;
         (self.file, self.bookmark, self.end_us) = (Some(file), Bookmark::after(&block), Some(block.end_us()));
         Ok(written)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, ops::RangeInclusive};
+
+    use autoradio_machine::Catalog;
+    use autoradio_stream::logs::MountLogs;
+
+    use super::*;
+    use crate::sample::{SECOND_US, START_US, contents, files, frame, mount, ranges, store};
+
+    fn live() -> Arc<LiveMount> {
+        let live = MountLogs::default().open(&mount(), &Catalog::default());
+        live.begin_epoch(contents(0).description.epoch).unwrap();
+        live
+    }
+
+    /// Appends frames to the log, and records them `at_s` seconds after the start.
+    fn write(track: &mut Track, live: &LiveMount, frames: RangeInclusive<u64>, at_s: u64) -> Result<u64, RecordingError> {
+        live.append(frames.map(frame).collect(), None).unwrap();
+        let settings = Settings { record_s: 60, rewind_s: 0 };
+        track.write(live, Tick { now_us: START_US + at_s * SECOND_US, settings, is_last: true })
+    }
+
+    /// Asserts that the files hold each frame up to `last_seq` once.
+    fn assert_complete(store: &Store, last_seq: u64) {
+        let recorded: Vec<_> = ranges(store).into_iter().flat_map(|(first, last)| first..=last).collect();
+        assert_eq!(recorded, (0..=last_seq).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn restarted_recorder_continues_after_the_last_frame_on_disk() {
+        let ((_folder, store), live) = (store(), live());
+        let mut track = Track::new(store.clone(), mount());
+        for seq in 0..25 {
+            write(&mut track, &live, seq..=seq, seq + 1).unwrap();
+        }
+        track = Track::new(store.clone(), mount());
+        store.recover().unwrap();
+        write(&mut track, &live, 25..=29, 30).unwrap();
+        track.finish().unwrap();
+        assert_complete(&store, 29);
+        assert!(files(&store).len() >= 4, "files last ten seconds at this retention time");
+    }
+
+    #[test]
+    fn pause_of_the_source_starts_a_file_at_the_later_time() {
+        let ((_folder, store), live) = (store(), live());
+        let mut track = Track::new(store.clone(), mount());
+        write(&mut track, &live, 0..=1, 2).unwrap();
+        write(&mut track, &live, 2..=3, 604).unwrap();
+        track.finish().unwrap();
+        let [first, second] = files(&store)[..] else { panic!("there are two files") };
+        assert!((second.start_ms - first.end_ms).abs_diff(600_000) < 3_000, "{first} {second}");
+    }
+
+    #[test]
+    fn frames_of_a_failed_write_are_written_later() {
+        let ((folder, store), live) = (store(), live());
+        let (mut track, obstacle) = (Track::new(store.clone(), mount()), folder.path().join("recordings"));
+        fs::write(&obstacle, "").unwrap();
+        assert!(write(&mut track, &live, 0..=1, 2).is_err());
+        fs::remove_file(obstacle).unwrap();
+        write(&mut track, &live, 2..=3, 4).unwrap();
+        track.finish().unwrap();
+        assert_complete(&store, 3);
     }
 }

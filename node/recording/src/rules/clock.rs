@@ -1,5 +1,11 @@
 //! Assigns wall-clock times to frames, which carry only durations.
 
+use autoradio_machine::MountName;
+use autoradio_placement::seeded_hash::{hash, mix};
+
+/// The range of a file's length. Shorter files would make listings longer, and longer files would reach the archive
+/// later. Within the range, the length is a tenth of the retention time, because a file expires as a whole.
+const FILE_MS: (u64, u64) = (10_000, 600_000);
 /// An interruption of at least this length is a gap. A shorter one is within the jitter of sources and replication, and
 /// listeners' buffers cover it.
 pub(crate) const GAP_MS: u64 = 3_000;
@@ -40,6 +46,13 @@ pub(crate) fn correct_drift(end_us: u64, estimated_start_us: u64) -> u64 {
     estimated_start_us.clamp(end_us.saturating_sub(DRIFT_STEP_US), end_us.saturating_add(DRIFT_STEP_US))
 }
 
+/// Numbers the periods that each get a file. Each mount has its own boundaries, so that a node does not sync all its
+/// files in the same second.
+pub(crate) fn file_period(mount: &MountName, keep_s: u64, time_ms: u64) -> u64 {
+    let length_ms = keep_s.saturating_mul(100).clamp(FILE_MS.0, FILE_MS.1);
+    time_ms.saturating_add(mix(hash(mount.as_str())) % length_ms) / length_ms
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -52,6 +65,13 @@ mod tests {
         assert_eq!(timing(100 * S, 104 * S, 0), Timing::Late);
         assert_eq!(timing(100 * S, 104 * S, 2 * S), Timing::Continuous, "long Ogg pages arrive unevenly");
         assert_eq!(timing(100 * S, 40 * S, 0), Timing::Early);
+    }
+
+    #[test]
+    fn files_last_ten_minutes_unless_the_retention_time_is_short() {
+        let mount = MountName::parse("/live").unwrap();
+        let files_per_hour = |keep_s| file_period(&mount, keep_s, 3_600_000) - file_period(&mount, keep_s, 0);
+        assert_eq!([42 * 86_400, 600, 60].map(files_per_hour), [6, 60, 360]);
     }
 
     #[test]

@@ -120,7 +120,20 @@ fn drop_orphans(runs: &mut Vec<Run>) {
         let candidate = (!run.is_fallback, run.epoch, last.seq, run.start_ms);
         successors.entry(last.epoch).and_modify(|best| *best = candidate.max(*best)).or_insert(candidate);
     }
+    // A source's epoch is also an orphan as a whole if a later source continues an earlier epoch.
+    let skips: BTreeMap<_, _> = successors
+        .iter()
+        .filter(|(_, (is_source, ..))| *is_source)
+        .map(|(earlier, (_, later, _, start_ms))| (*later, (*earlier, *start_ms)))
+        .collect();
     runs.retain_mut(|run| {
+        let next_source = skips.range(run.epoch.saturating_add(1)..).next();
+        let is_skipped = next_source.is_some_and(|(_, (earlier, start_ms))| {
+            *earlier < run.epoch && run.start_ms + GAP_MS >= *start_ms && run.end_ms <= start_ms + ORPHAN_MS_MAX
+        });
+        if is_skipped && !run.is_fallback {
+            return false;
+        }
         let Some(&(is_source, _, last_seq, start_ms)) = successors.get(&run.epoch) else { return true };
         let longest_ms = if is_source { ORPHAN_MS_MAX } else { GAP_MS };
         if run.last_seq > last_seq && run.end_ms <= start_ms + longest_ms {
@@ -188,6 +201,13 @@ pub(crate) mod tests {
         let runs = runs(vec![file(1, 5, (0, 61), 0), after(file(2, 7, (0, 9), 60), 5, 59, false)]);
         assert_eq!(runs[0].last_seq, 59);
         assert!(runs[1].follows(&runs[0]) && runs[1].gap_after(&runs[0]).is_none());
+    }
+
+    #[test]
+    fn short_epoch_that_no_other_node_received_is_dropped() {
+        let [lost, resent] = [(2, 7, 1), (3, 9, 9)].map(|(node, epoch, last)| file(node, epoch, (0, last), 60));
+        let files = [file(1, 5, (0, 59), 0), after(lost, 5, 59, false), after(resent, 5, 59, false)];
+        assert_eq!(seconds(&files), [(5, 0, 60), (9, 60, 70)]);
     }
 
     #[test]
