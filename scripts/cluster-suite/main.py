@@ -10,6 +10,7 @@ from collections.abc import Callable
 import growth
 import mount_cost
 import off_air
+import recording
 import sizing
 import tables
 import unequal
@@ -64,6 +65,11 @@ def main() -> None:
     writes = list(mount_cost.WRITE_INTERVALS_S)
     option("--writes", nargs="+", choices=writes, default=writes, help="how often a source writes")
     option("--warm-up", type=float, default=42, help="seconds before the nodes are measured, for their logs to fill")
+
+    option = scenario(recording.recording, "CPU that recording adds, beside Icecast's dump-file", seconds=30)
+    option("--mounts", type=int, default=100, help="of 128 kbit/s")
+    option("--nodes", type=int, default=2, help="cluster size; with two nodes, each records every mount")
+    option("--warm-up", type=float, default=20, help="seconds before each measurement of the nodes")
 
     scenario(mount_cost.single, "CPU of one node with one source and no listeners", seconds=10)
 

@@ -18,7 +18,7 @@ ICECAST_PASSWORD = "bench"
 ICECAST_WARM_UP_S = 5
 
 
-def start_icecast(cluster: Cluster, mounts: int) -> None:
+def start_icecast(cluster: Cluster, mounts: int, more_config: str = "") -> None:
     config = cluster.folder / "icecast.xml"
     config.write_text(
         f"<icecast><limits><clients>{3 * mounts}</clients><sources>{mounts}</sources></limits>"
@@ -26,7 +26,8 @@ def start_icecast(cluster: Cluster, mounts: int) -> None:
         "<listen-socket><port>80</port></listen-socket><logging><loglevel>1</loglevel>"
         "<accesslog>-</accesslog><errorlog>-</errorlog></logging>"
         "<paths><webroot>/usr/share/icecast2/web</webroot><adminroot>/usr/share/icecast2/admin</adminroot></paths>"
-        "<security><changeowner><user>nobody</user><group>nogroup</group></changeowner></security></icecast>"
+        "<security><changeowner><user>nobody</user><group>nogroup</group></changeowner></security>"
+        f"{more_config}</icecast>"
     )
     cluster.processes[1] = cluster.spawn(1, "icecast", "icecast2", "-c", config)
 
