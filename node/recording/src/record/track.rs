@@ -174,7 +174,12 @@ mod tests {
     }
 
     /// Appends frames to the log, and records them `at_s` seconds after the start.
-    fn write(track: &mut Track, live: &LiveMount, frames: RangeInclusive<u64>, at_s: u64) -> Result<u64, RecordingError> {
+    fn write(
+        track: &mut Track,
+        live: &LiveMount,
+        frames: RangeInclusive<u64>,
+        at_s: u64,
+    ) -> Result<u64, RecordingError> {
         live.append(frames.map(frame).collect(), None).unwrap();
         let settings = Settings { record_s: 60, rewind_s: 0 };
         track.write(live, Tick { now_us: START_US + at_s * SECOND_US, settings, is_last: true })

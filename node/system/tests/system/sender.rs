@@ -204,7 +204,7 @@ fn restart_and_measure_lag(cluster: &mut Cluster, n: usize, made: &Path) -> usiz
 }
 
 /// The ffmpeg options and the file extension of each format.
-fn formats() -> Vec<(String, &'static str)> {
+pub(super) fn formats() -> Vec<(String, &'static str)> {
     let flac = [("-c:a flac -f flac".into(), "flac"), ("-c:a flac -page_duration 100000 -f ogg".into(), "oga")];
     Encoding::ALL.iter().map(|it| (it.ffmpeg().join(" "), it.ending())).chain(flac).collect()
 }
