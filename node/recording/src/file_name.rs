@@ -44,11 +44,11 @@ pub(crate) fn parse_mount_folder(name: &str) -> Option<MountName> {
 
 /// The name of a day's folder, such as `2026-12-27`.
 pub(crate) fn day_folder(day: Day) -> String {
-    timestamp(day_start_ms(day)).to_zoned(TimeZone::UTC).date().to_string()
+    timestamp(day_start_ms(day)).to_zoned_datetime(TimeZone::UTC).date().to_string()
 }
 
 pub(crate) fn parse_day_folder(name: &str) -> Option<Day> {
-    let start = name.parse::<Date>().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp();
+    let start = name.parse::<Date>().ok()?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
     Some(day_of(u64::try_from(start.as_millisecond()).ok()?)).filter(|day| day_folder(*day) == name)
 }
 
