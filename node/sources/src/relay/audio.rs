@@ -1,11 +1,15 @@
 //! Reads a response that holds audio: a live stream or a file.
 
 use autoradio_icy::response::parse_title;
-use autoradio_media::icy::{IcyExtractor, Part};
+use autoradio_media::{
+    Container,
+    icy::{IcyExtractor, Part},
+};
 use bytes::Bytes;
 
 use super::{
     error::FetchError,
+    played_files::Played,
     response::UpstreamResponse,
     rules::{BodyKind, Probe},
     sink::FetchSink,
@@ -13,15 +17,8 @@ use super::{
 
 /// The maximum amount of data before the first audio frame. The tags of a file may contain cover art.
 const PROBE_BYTES_MAX: usize = 16 * 1024 * 1024;
-
-/// How the copy of a response ended.
-#[derive(PartialEq, Eq)]
-pub(super) enum CopyEnd {
-    /// The response was a file, and all of it was copied.
-    FileComplete,
-    /// A live stream ended, the connection broke, or the relay stopped reading.
-    Interrupted,
-}
+/// Live servers that must declare a length declare one of at least this size.
+const ENDLESS_BYTES_MIN: u64 = 1_000_000_000;
 
 /// A response whose first bytes are known to be playable.
 pub(super) struct Audio {
@@ -46,7 +43,17 @@ impl Audio {
             BodyKind::Gzip => return Err(FetchError::NotAudio("data that is compressed more than twice".into())),
             BodyKind::Text | BodyKind::Binary => audio.detect_format().await?,
         };
+        let has_end = audio.response.head.content_length().is_some_and(|length| length < ENDLESS_BYTES_MIN);
+        if has_end && !audio.has_icy_headers() && Container::of_mime(&audio.content_type) == Container::Bytes {
+            // Unparsed data has no known duration, so nothing would slow the file down to real time.
+            return Err(FetchError::FileFormat(format!("a file of the type {}", audio.content_type)));
+        }
         Ok(audio)
+    }
+
+    /// Whether the server is a live server. Some of them declare a length too.
+    fn has_icy_headers(&self) -> bool {
+        self.icy.is_some() || !self.response.head.ice().is_empty()
     }
 
     async fn detect_format(&mut self) -> Result<String, FetchError> {
@@ -77,14 +84,15 @@ impl Audio {
         }
     }
 
-    /// Copies the audio and the ICY titles to `sink` until the response ends.
-    pub(super) async fn copy_to(&mut self, sink: &mut FetchSink) -> Result<CopyEnd, FetchError> {
+    /// Copies the audio and the ICY titles to `sink` until the response ends. Returns `None` if a live stream ended,
+    /// a file was cut short, or the relay stopped reading.
+    pub(super) async fn copy_to(&mut self, sink: &mut FetchSink) -> Result<Option<Played>, FetchError> {
         loop {
             for part in std::mem::take(&mut self.pending) {
                 match part {
                     Part::Audio(audio) => {
                         if !sink.write_audio(&audio).await {
-                            return Ok(CopyEnd::Interrupted);
+                            return Ok(None);
                         }
                     }
                     Part::Block(block) => {
@@ -97,11 +105,11 @@ impl Audio {
             let Some(bytes) = self.response.next().await? else { break };
             self.pending = self.split(bytes);
         }
-        // Some live servers declare a length too, but they also send ICY headers.
-        let head = &self.response.head;
-        let is_file = self.icy.is_none() && head.ice().is_empty();
-        let is_compressed = head.header("content-encoding").is_some();
-        let is_complete = head.content_length().is_some_and(|length| is_compressed || self.received_bytes >= length);
-        Ok(if is_file && is_complete { CopyEnd::FileComplete } else { CopyEnd::Interrupted })
+        let is_compressed = self.response.head.header("content-encoding").is_some();
+        Ok(match self.response.head.content_length() {
+            _ if self.has_icy_headers() => None,
+            Some(length) => (is_compressed || self.received_bytes >= length).then_some(Played::File),
+            None => Some(Played::FileOrStream),
+        })
     }
 }

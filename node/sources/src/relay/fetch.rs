@@ -14,10 +14,11 @@ use url::Url;
 
 pub(super) use super::sink::FetchSink;
 use super::{
-    audio::{Audio, CopyEnd},
+    audio::Audio,
     client::{Client, UpstreamResponse},
     error::FetchError,
     hls::{Hls, StartAt},
+    played_files::{EntryId, EntryIds, Played},
     rules::{BodyKind, PlaylistContents},
 };
 
@@ -75,8 +76,7 @@ pub(super) struct Fetch {
 
 /// A stream that is ready to be copied.
 enum Stream {
-    /// The audio, and the URL that was requested for it.
-    Direct(Box<Audio>, Url),
+    Direct(Box<Audio>, EntryId),
     Segmented(Box<Hls>, Station),
 }
 
@@ -117,28 +117,33 @@ impl Fetch {
     }
 }
 
-/// Finds the first stream behind `url`. Files that were played are skipped until the playlist has nothing after them.
+/// Finds the first stream behind `url`. Entries that were played are skipped, until nothing playable follows them.
 async fn resolve(client: &Client, url: &Url, start: StartAt) -> Result<Stream, FetchError> {
-    let deadline = Instant::now() + OPEN_TIMEOUT;
-    if let Some(stream) = first_stream(client, url, start, deadline).await? {
-        return Ok(stream);
+    let (deadline, mut skipped) = (Instant::now() + OPEN_TIMEOUT, Vec::new());
+    match first_stream(client, url, start, deadline, &mut skipped).await {
+        Ok(Some(stream)) => return Ok(stream),
+        // A single file is an announcement. Repeating it would hide the failure of the stream after it.
+        Err(error) if matches!(skipped[..], [] | [Played::File]) => return Err(error),
+        Ok(None) | Err(_) => client.played_files.clear(),
     }
-    client.played_files.clear();
-    let stream = first_stream(client, url, start, deadline).await?;
+    let stream = first_stream(client, url, start, deadline, &mut skipped).await?;
     stream.ok_or_else(|| FetchError::Playlist("the playlist lists no stream".into()))
 }
 
-/// Tries the entries of nested playlists in order. The error is that of the first entry after the played files. Returns
-/// `None` if there is no such entry.
+/// Tries the entries of nested playlists in order, and adds those that were played already to `skipped`. The error is
+/// that of the first entry after the skipped ones. Returns `None` if there is no such entry.
 async fn first_stream(
     client: &Client,
     url: &Url,
     start: StartAt,
     deadline: Instant,
+    skipped: &mut Vec<Played>,
 ) -> Result<Option<Stream>, FetchError> {
-    let (mut stack, mut first_error, mut requests) = (vec![(url.clone(), 0)], None, 0);
+    let (mut stack, mut ids, mut first_error, mut requests) = (vec![(url.clone(), 0)], EntryIds::default(), None, 0);
     while let Some((url, depth)) = stack.pop() {
-        if depth > 0 && client.played_files.contains(&url) {
+        let entry = ids.assign(&url);
+        if let Some(played) = client.played_files.get(&entry).filter(|_| depth > 0) {
+            skipped.push(played);
             first_error = None;
             continue;
         }
@@ -146,10 +151,10 @@ async fn first_stream(
             return Err(first_error.unwrap_or(FetchError::RedirectLoop));
         }
         requests += 1;
-        match timeout_at(deadline, step(client, url, start)).await {
+        match timeout_at(deadline, step(client, &url, entry, start)).await {
             Ok(Ok(Step::Stream(stream))) => return Ok(Some(stream)),
             Ok(Ok(Step::Urls(_))) if depth == NESTING_MAX => {
-                first_error = first_error.or(Some(FetchError::RedirectLoop))
+                first_error = first_error.or(Some(FetchError::RedirectLoop));
             }
             Ok(Ok(Step::Urls(urls))) => stack.extend(urls.into_iter().rev().map(|url| (url, depth + 1))),
             Ok(Err(error)) => first_error = first_error.or(Some(error)),
@@ -160,13 +165,13 @@ async fn first_stream(
 }
 
 /// Requests one URL, and decides by the bytes of the response whether it is a playlist or audio.
-async fn step(client: &Client, url: Url, start: StartAt) -> Result<Step, FetchError> {
+async fn step(client: &Client, url: &Url, entry: EntryId, start: StartAt) -> Result<Step, FetchError> {
     let no_audio = |_| FetchError::TimedOut { what: "the first audio" };
-    let mut response = client.get(&url).await?;
+    let mut response = client.get(url).await?;
     let kind = timeout(FIRST_AUDIO_TIMEOUT, response.kind()).await.map_err(no_audio)??;
     if kind != BodyKind::Text {
         let audio = timeout(FIRST_AUDIO_TIMEOUT, Audio::open(response, kind)).await.map_err(no_audio)??;
-        return Ok(Step::Stream(Stream::Direct(Box::new(audio), url)));
+        return Ok(Step::Stream(Stream::Direct(Box::new(audio), entry)));
     }
     match response.playlist().await? {
         PlaylistContents::Urls(urls) => Ok(Step::Urls(urls)),
@@ -181,19 +186,25 @@ async fn step(client: &Client, url: Url, start: StartAt) -> Result<Step, FetchEr
 
 /// Copies a stream to `sink`. After a file, it continues with the next stream behind `url` if that has the same
 /// container. Otherwise the relay reconnects, and so reaches that stream.
-async fn copy(client: Client, url: Url, (mut audio, mut entry): (Box<Audio>, Url), mut sink: FetchSink) {
+async fn copy(client: Client, url: Url, (mut audio, mut entry): (Box<Audio>, EntryId), mut sink: FetchSink) {
     loop {
         let next_at = Instant::now() + FILE_INTERVAL;
-        match audio.copy_to(&mut sink).await {
-            Ok(CopyEnd::FileComplete) => client.played_files.record(&entry),
-            Ok(CopyEnd::Interrupted) => return,
+        let played = match audio.copy_to(&mut sink).await {
+            Ok(Some(played)) => played,
+            Ok(None) => return,
             Err(error) => return sink.fail(error),
+        };
+        client.played_files.record(entry, played);
+        if played == Played::FileOrStream {
+            // Reconnect, because only a new connection skips the audio that a live server sends again.
+            return;
         }
         sleep_until(next_at).await;
-        // Unparsed formats have no known duration, so nothing would slow their repetition down to real time.
-        let container = Some(Container::of_mime(&audio.content_type)).filter(|it| *it != Container::Bytes);
+        let container = Container::of_mime(&audio.content_type);
         match resolve(&client, &url, StartAt::Usual).await {
-            Ok(Stream::Direct(next, next_entry)) if Some(Container::of_mime(&next.content_type)) == container => {
+            Ok(Stream::Direct(next, next_entry))
+                if Container::of_mime(&next.content_type) == container && container != Container::Bytes =>
+            {
                 (audio, entry) = (next, next_entry);
             }
             Ok(_) => return,

@@ -5,6 +5,7 @@ use tokio_util::task::TaskTracker;
 
 use super::{
     choice::first_of,
+    error::FetchError,
     hls::StartAt,
     mock::{Server, client, mp3, open, read_all, reason},
 };
@@ -64,6 +65,7 @@ async fn unplayable_body_gives_the_reason_even_if_it_is_labelled_as_audio() {
     for (path, body, expected) in [
         ("/page", b"<!DOCTYPE html>\n<a href=\"/live\">Offline</a>".to_vec(), "got a web page"),
         ("/json", b"{\"error\":\"token=SECRET expired\"}".to_vec(), "got a JSON document"),
+        ("/dash", b"<?xml version=\"1.0\"?>\n<MPD type=\"dynamic\">".to_vec(), "got an MPEG-DASH manifest"),
         ("/message", b"Server full".to_vec(), "got text that is not a playlist"),
         ("/empty", Vec::new(), "got an empty response"),
         ("/zeros", padded(b""), "got data that is not MP3"),
@@ -83,6 +85,10 @@ async fn declared_format_without_a_parser_is_passed_through() {
     let server = Server::start().await;
     serve(&server, "/live", "audio/ac3", [1; 20_000]);
     assert_eq!(open(&client(), &server.url("/live")).await.unwrap().station.content_type, "audio/ac3");
+    server.raw("/file", "HTTP/1.0 200 OK\r\nContent-Type: audio/ac3\r\nContent-Length: 20000\r\n\r\n", [1; 20_000]);
+    assert!(reason(&server.url("/file")).await.contains("a file of the type audio/ac3"));
+    serve(&server, "/mislabelled", "video/mp2t", [1; 20_000]);
+    assert!(reason(&server.url("/mislabelled")).await.contains("got data that is not MP3"));
 }
 
 #[tokio::test]
@@ -101,10 +107,10 @@ async fn nesting_and_number_of_requests_are_bounded() {
 #[tokio::test]
 async fn playlist_of_files_plays_in_order_and_repeats() {
     let server = Server::start().await;
-    server.ok("/list", "1.mp3\n2.mp3");
-    serve_file(&server, "/1.mp3", &mp3(1));
-    serve_file(&server, "/2.mp3", &mp3(2));
-    let expected = [mp3(1), mp3(2), mp3(1)].concat();
+    server.ok("/list", "/file?id=1\n/file?id=2\n/file?id=1\n/missing.mp3");
+    serve_file(&server, "/file?id=1", &mp3(1));
+    serve_file(&server, "/file?id=2", &mp3(2));
+    let expected = [mp3(1), mp3(2), mp3(1), mp3(1)].concat();
     let (mut fetch, mut received) = (open(&client(), &server.url("/list")).await.unwrap(), vec![0; expected.len()]);
     fetch.bytes.read_exact(&mut received).await.unwrap();
     assert!(received == expected);
@@ -118,6 +124,28 @@ async fn announcement_before_a_live_stream_plays_once() {
     server.ok("/live.aac", adts());
     for expected in [mp3(1), adts(), adts()] {
         assert!(read_all(&mut open(&client, &server.url("/list")).await.unwrap()).await == expected);
+    }
+}
+
+#[tokio::test]
+async fn announcement_does_not_hide_the_failure_of_the_live_stream() {
+    let (server, client) = (Server::start().await, client());
+    server.ok("/list", "welcome.mp3\nlive.aac");
+    serve_file(&server, "/welcome.mp3", &mp3(1));
+    assert!(read_all(&mut open(&client, &server.url("/list")).await.unwrap()).await == mp3(1));
+    assert!(matches!(open(&client, &server.url("/list")).await, Err(FetchError::Status(404))));
+}
+
+#[tokio::test]
+async fn entry_without_a_length_is_followed_by_the_next_and_is_retried_if_the_rest_fail() {
+    let (server, client) = (Server::start().await, client());
+    server.ok("/files", "1.mp3\n2.mp3");
+    server.ok("/mirrors", "live.mp3\ngone.mp3");
+    for (path, mark) in [("/1.mp3", 1), ("/2.mp3", 2), ("/live.mp3", 3)] {
+        server.ok(path, mp3(mark));
+    }
+    for (list, mark) in [("/files", 1), ("/files", 2), ("/files", 1), ("/mirrors", 3), ("/mirrors", 3)] {
+        assert!(read_all(&mut open(&client, &server.url(list)).await.unwrap()).await == mp3(mark), "{list} {mark}");
     }
 }
 

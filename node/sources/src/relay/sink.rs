@@ -1,6 +1,5 @@
 //! Carries a stream's audio and titles from the task that downloads it to the mount's log.
 
-use autoradio_icy::charset;
 use autoradio_text::Title;
 use bytes::Bytes;
 use tokio::{
@@ -44,11 +43,6 @@ impl FetchSink {
     /// The mount's `charset` setting.
     pub(super) fn charset(&self) -> Option<String> {
         (self.charset)()
-    }
-
-    /// Decodes text as UTF-8 if it is valid, else in the mount's charset or a guessed one.
-    pub(super) fn decode_text(&self, bytes: &[u8]) -> String {
-        charset::decode(bytes, self.charset().as_deref())
     }
 
     /// Records why the stream is about to end, for `radioctl status`. The first reason counts.

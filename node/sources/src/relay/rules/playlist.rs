@@ -1,4 +1,4 @@
-//! Parses the playlists of upstream stations: M3U, PLS, ASX and XSPF. HLS playlists are passed on to `hls`.
+//! Parses the playlists of upstream stations: M3U, PLS, ASX, XSPF and SMIL. HLS playlists are passed on to `hls`.
 
 use url::Url;
 
@@ -9,6 +9,8 @@ use super::{
 
 /// The maximum number of URLs taken from a playlist. Stations list a few servers, or the files of a programme.
 pub const ENTRIES_MAX: usize = 256;
+/// A line with one of these extensions is a playlist entry even if it contains spaces.
+const FILE_EXTENSIONS: [&str; 7] = ["mp3", "aac", "ogg", "oga", "opus", "flac", "webm"];
 
 /// The contents of a playlist.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +24,7 @@ pub enum PlaylistContents {
 #[derive(Clone, Copy)]
 enum Format {
     M3u,
-    /// PLS and the INI form of ASX. The entries' keys are this word and a number.
+    /// PLS, the INI form of ASX, and Internet shortcuts. The entries' keys are this word and an optional number.
     Ini(&'static str),
     Xml,
 }
@@ -42,10 +44,13 @@ fn format_of(text: &str) -> Option<Format> {
         Some(Format::Ini("file"))
     } else if entry.eq_ignore_ascii_case("[reference]") {
         Some(Format::Ini("ref"))
+    } else if entry.eq_ignore_ascii_case("[internetshortcut]") {
+        Some(Format::Ini("url"))
     } else {
         // An M3U playlist needs no header, but a message such as "Not found" must not be requested as a relative URL.
         let is_path = entry.contains(['/', '.']) && !entry.contains([' ', '"', '<', '{']) && !entry.ends_with('.');
-        (first.starts_with('#') || is_path || lines(text).any(is_absolute)).then_some(Format::M3u)
+        let is_file = entry.rsplit_once('.').is_some_and(|(_, end)| FILE_EXTENSIONS.contains(&&*end.to_lowercase()));
+        (first.starts_with('#') || is_path || is_file || lines(text).any(is_absolute)).then_some(Format::M3u)
     }
 }
 
@@ -136,6 +141,9 @@ mod tests {
             "icy://one.example:8000/live.mp3\n/two?a=1&b=2",
             "[playlist]\nNumberOfEntries=2\nFile1=ONE\nTitle1=One\nfile2=/two?a=1&b=2\n",
             "; a comment\n[Playlist]\nFile10 = \"/two?a=1&b=2\"\nFile3=\nFile2=ONE\n",
+            "[InternetShortcut]\r\nURL=ONE\r\nIconIndex=0\r\nURL=/two?a=1&b=2\r\n",
+            "<?wpl version=\"1.0\"?><smil><body><seq><media src=\"ONE\"/><img src=\"/logo\"/>\
+             <audio src='/two?a=1&amp;b=2'/></seq></body></smil>",
             "[Reference]\r\nRef1=ONE\r\nRef2=/two?a=1&b=2\r\n",
             "<?xml version=\"1.0\"?><playlist xmlns=\"http://xspf.org/ns/0/\"><location>/self</location><trackList>\
              <track><location>\n ONE\n</location><title>y</title></track><track><location>/two?a=1&amp;b&#61;2\
@@ -164,7 +172,11 @@ mod tests {
         ] {
             assert!(!is_playlist(text), "{text}");
         }
-        assert!(is_playlist("live.mp3\n") && is_playlist("Our stream:\nhttp://a.example/live"));
+        assert!(
+            is_playlist("My Song.MP3\n")
+                && is_playlist("live/1\n")
+                && is_playlist("Our stream:\nhttp://a.example/live")
+        );
     }
 
     #[test]

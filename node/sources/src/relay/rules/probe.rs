@@ -7,8 +7,9 @@ use bytes::Bytes;
 const DEFAULT_TYPE: &str = "audio/mpeg";
 /// A stream whose type names a format without a parser is passed through once this many bytes held no known frame.
 const PASSTHROUGH_AFTER_BYTES: u64 = 8 * 1024;
-/// Types that contain one of these name a playlist or a file format, so they never justify passing a stream through.
-const NOT_STREAM_TYPES: [&str; 6] = ["mpegurl", "scpls", "x-ms-", "wav", "mp4", "realaudio"];
+/// Types that contain one of these never justify passing a stream through. They name a playlist, a file format, or a
+/// format that is recognized by its bytes.
+const NOT_STREAM_TYPES: [&str; 9] = ["mpegurl", "scpls", "x-ms-", "wav", "mp4", "m4a", "flv", "realaudio", "mp2t"];
 
 /// Detects the format of an upstream stream. The declared type matters only if the bytes match no known format.
 pub struct Probe {

@@ -135,6 +135,7 @@ pub fn decode_text(bytes: &[u8], charset: Option<&str>) -> String {
 pub fn describe_text(text: &str) -> String {
     match text.trim_start().chars().next() {
         None => "an empty response",
+        Some('<') if text.contains("<MPD") => "an MPEG-DASH manifest; use the station's HLS or Icecast URL",
         Some('<') => "a web page",
         Some('{' | '[') => "a JSON document",
         Some(_) => "text that is not a playlist",

@@ -1,4 +1,4 @@
-//! Reads the entries of ASX and XSPF playlists.
+//! Reads the entries of ASX, XSPF and SMIL playlists.
 //!
 //! ASX only resembles XML: names have any case, tags stay unclosed, and titles contain `&`, `<` and quotes. The text is
 //! therefore split at each `<`, and quick-xml parses single tags and entities. One bad title cannot hide the entries.
@@ -39,17 +39,18 @@ fn tags(mut rest: &str) -> impl Iterator<Item = Tag<'_>> {
     })
 }
 
-/// Whether the root element is that of ASX or XSPF.
+/// Whether the root element is that of ASX, XSPF or SMIL.
 pub(super) fn is_playlist(text: &str) -> bool {
-    tags(text).next().is_some_and(|root| matches!(root.name.as_str(), "asx" | "playlist"))
+    tags(text).next().is_some_and(|root| matches!(root.name.as_str(), "asx" | "playlist" | "smil"))
 }
 
-/// The first `count_max` URLs: ASX's `REF` and `ENTRYREF`, and the `location` of XSPF's tracks.
+/// The first `count_max` URLs: ASX's `REF` and `ENTRYREF`, the `location` of XSPF's tracks, and SMIL's media.
 pub(super) fn entries(text: &str, count_max: usize) -> Vec<String> {
     // A `location` before the first track is the address of the playlist itself.
     let mut has_track = false;
     let entry = |tag: Tag<'_>| match tag.name.as_str() {
-        "ref" | "entryref" => href(tag.attributes),
+        "ref" | "entryref" => attribute(tag.attributes, "href").or_else(|| attribute(tag.attributes, "src")),
+        "audio" | "media" => attribute(tag.attributes, "src"),
         "location" if has_track => Some(content(tag.after)),
         name => {
             has_track |= name == "track";
@@ -59,11 +60,11 @@ pub(super) fn entries(text: &str, count_max: usize) -> Vec<String> {
     tags(text).filter_map(entry).take(count_max).filter(|url| !url.is_empty()).collect()
 }
 
-fn href(attributes: &str) -> Option<String> {
+fn attribute(attributes: &str, name: &str) -> Option<String> {
     let mut attributes = Attributes::html(attributes, 0);
     attributes.with_checks(false);
-    let href = attributes.map_while(Result::ok).find(|attribute| attribute.key.0.eq_ignore_ascii_case("href"))?;
-    Some(decode_entities(href.value.trim()))
+    let found = attributes.map_while(Result::ok).find(|attribute| attribute.key.0.eq_ignore_ascii_case(name))?;
+    Some(decode_entities(found.value.trim()))
 }
 
 /// The text up to the next tag.
