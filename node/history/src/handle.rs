@@ -24,7 +24,7 @@ use crate::{
     Context,
     copy::{self, Fetcher, serve},
     error::HistoryError,
-    query,
+    export, query,
     storage::{self, Database},
 };
 
@@ -63,6 +63,7 @@ impl History {
         self.supervise("history maintenance", |fetcher| storage::maintain(&fetcher.database).boxed());
         self.supervise("history integrity check", |fetcher| storage::check_integrity(&fetcher.database).boxed());
         self.supervise("history restore", |fetcher| copy::import_backups(&fetcher.database).boxed());
+        self.supervise("history export", |fetcher| export::export(&fetcher.database).boxed());
     }
 
     fn supervise(&self, name: &'static str, task: for<'a> fn(&'a Fetcher) -> BoxFuture<'a, ()>) {

@@ -78,7 +78,10 @@ fn wanted_fetches(database: &Database, peers: &[Peer]) -> BTreeMap<NodeId, Scope
     let me = database.context.raft.node_id();
     database.state(|state| {
         let is_news = |peer: &Peer| state.fetched.get(&peer.id).is_none_or(|known| known.version != peer.version);
+        let has_basis =
+            state.is_marked_complete || replicas::has_basis(peers, |node| state.fetched.contains_key(&node));
         let scope = |peer: &Peer| match state.role() {
+            HistoryRole::Filling if !has_basis && !peer.is_complete() => Some(Scope::CurrentWriter),
             HistoryRole::Filling | HistoryRole::Complete => is_news(peer).then_some(Scope::Stored),
             HistoryRole::Standby | HistoryRole::LowSpace => {
                 (peer.needs_copy && replicas::is_stand_in(me, peer.id, peers)).then_some(Scope::CurrentWriter)
@@ -105,7 +108,9 @@ pub(crate) fn update_role(database: &Database) {
         let is_restarting = state.duty == HistoryRole::Starting && state.is_marked_complete;
         let before = if is_restarting { HistoryRole::Complete } else { state.duty };
         state.fetched.retain(|node, _| view.catalog.members.contains_key(node));
-        let duty = if state.is_low_on_space || !replicas::should_be_replica(view.me, before, &peers) {
+        // The copy of a single node stays complete without fetching.
+        let lacks_space = state.is_low_on_space && !peers.is_empty();
+        let duty = if lacks_space || !replicas::should_be_replica(view.me, before, &peers) {
             HistoryRole::Standby
         } else if state.duty == HistoryRole::Complete {
             HistoryRole::Complete

@@ -38,7 +38,10 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
             let found = HistoryCoverage { node: copy.node, warnings, timezone: settings.timezone.clone() };
             results::run(reader, &query, found, &zone, &sink)
         };
-        database.read(QUERY_TIMEOUT, work).await
+        tokio::select! {
+            result = database.read(QUERY_TIMEOUT, work) => result,
+            error = database.stalled() => Err(error),
+        }
     };
     let failure =
         run.into_stream().filter_map(|result| future::ready(result.err().map(|error| Err(Status::from(error)))));
@@ -53,10 +56,11 @@ async fn refresh_from(fetcher: &Fetcher, peer: &Peer) -> Option<Absence> {
     if peer.unreachable_ms.is_some() {
         return Some(Absence::Unreachable);
     }
+    if peer.role == Some(HistoryRole::Failed) {
+        return Some(Absence::NotStoring);
+    }
     let limit = fetcher.database.context.peers.consensus_timeout(REFRESH_TIMEOUT);
-    let fetched = timeout(limit, fetcher.fetch(peer.id, Scope::Observed)).await;
-    match fetched {
-        _ if peer.role == Some(HistoryRole::Failed) => Some(Absence::NotStoring),
+    match timeout(limit, fetcher.fetch(peer.id, Scope::Observed)).await {
         Ok(Ok(())) => None,
         Ok(Err(_)) | Err(_) => Some(Absence::NotFetched),
     }

@@ -55,7 +55,8 @@ pub(crate) fn of_copy(copy: &CopyState, until_ms: i64, zone: &TimeZone) -> Vec<S
         warnings.push("the history is switched off; switch it on with: radioctl cluster set history true".into());
     }
     for MissingNode { name, absence, known_until_ms } in &copy.missing {
-        if known_until_ms.is_some_and(|known| known >= until_ms) {
+        // An unfinished fetch can lack records of any age, because it takes the newest first.
+        if *absence != Absence::NotFetched && known_until_ms.is_some_and(|known| known >= until_ms) {
             continue;
         }
         let reason = match absence {
@@ -64,6 +65,7 @@ pub(crate) fn of_copy(copy: &CopyState, until_ms: i64, zone: &TimeZone) -> Vec<S
             Absence::NotStoring => "the node cannot store them; see radioctl status",
             Absence::EarlierRelease => "the node runs a release without history",
         };
+        let known_until_ms = known_until_ms.filter(|known| *known < until_ms);
         let since = known_until_ms.map_or_else(String::new, |known| format!(" since {}", time(known, zone)));
         warnings.push(format!("the records of {name}{since} are missing, because {reason}"));
     }

@@ -79,10 +79,17 @@ pub(crate) fn is_filled(peers: &[Peer], was_complete: bool, has_fetched: impl Fn
     let with_history = || peers.iter().filter(|peer| peer.role.is_some());
     let is_opening = |peer: &Peer| peer.role == Some(HistoryRole::Starting);
     // Without a complete copy to start from, an absent node may hold records of any node and any time.
-    let has_basis = was_complete
+    let has_source = was_complete
         || with_history().any(Peer::is_complete)
         || with_history().all(|peer| peer.unreachable_ms.is_none() && !is_opening(peer));
-    has_basis && with_history().filter(|peer| peer.is_readable()).all(|peer| has_fetched(peer.id))
+    has_source && with_history().filter(|peer| peer.is_readable()).all(|peer| has_fetched(peer.id))
+}
+
+/// Whether a new replica may fetch old records from nodes that have no complete copy. It fetches from a complete copy
+/// first, because the other nodes may have deleted sessions early, and a writer's records are fetched only once.
+pub(crate) fn has_basis(peers: &[Peer], has_fetched: impl Fn(NodeId) -> bool) -> bool {
+    let complete = || peers.iter().filter(|peer| peer.is_complete());
+    complete().next().is_none() || complete().any(|peer| has_fetched(peer.id))
 }
 
 /// Whether this node fetches the new records of `needy` in place of a replica. The stand-ins are the working nodes
@@ -193,6 +200,13 @@ mod tests {
         assert!(!is_filled(&[up(2, Complete), up(4, Standby)], true, |id| id == 2));
         assert!(!is_filled(&[up(2, Standby), absent], false, |_| true));
         assert!(is_filled(&[up(2, Standby), absent], true, |_| true));
+    }
+
+    #[test]
+    fn new_copy_starts_from_a_complete_one_if_there_is_any() {
+        let peers = [up(2, LowSpace), down(3, Complete, 1), up(4, Complete)];
+        assert!(!has_basis(&peers, |id| id == 2) && has_basis(&peers, |id| id == 4));
+        assert!(has_basis(&peers[..2], |_| false));
     }
 
     #[test]

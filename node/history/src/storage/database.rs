@@ -105,6 +105,13 @@ impl Database {
         timeout(JOB_TIMEOUT, done).await.map_err(|_| HistoryError::Stalled(JOB_TIMEOUT))?
     }
 
+    /// Waits until the writer thread stops responding. A read from the same disk is then unlikely to finish.
+    pub(crate) async fn stalled(&self) -> HistoryError {
+        let mut changes = self.state.subscribe();
+        while !self.state(|state| state.is_stalled) && changes.changed().await.is_ok() {}
+        HistoryError::Stalled(JOB_TIMEOUT)
+    }
+
     /// Stores the newest observations and a heartbeat now.
     pub(crate) async fn flush(&self) -> Result<(), HistoryError> {
         self.write(|writer| {

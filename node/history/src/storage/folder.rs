@@ -17,6 +17,8 @@ const WRITE_MARGIN_BYTES: u64 = 64 << 20;
 const REPLICA_MARGIN_BYTES: u64 = 192 << 20;
 /// A node that was low on space needs this much more before it becomes a replica again, so that its role is stable.
 const HYSTERESIS_BYTES: u64 = 64 << 20;
+/// On a disk that is smaller than this, the margins shrink in proportion.
+const SMALL_DISK_BYTES: u64 = 2 << 30;
 /// The database may take one part in this many of its disk.
 const DISK_SHARE: u64 = 4;
 
@@ -35,12 +37,16 @@ impl Space {
         Ok(Self { spare_bytes, total_bytes: disk.f_blocks.saturating_mul(disk.f_frsize) })
     }
 
+    fn scaled(self, margin_bytes: u64) -> u64 {
+        margin_bytes * self.total_bytes.min(SMALL_DISK_BYTES) / SMALL_DISK_BYTES
+    }
+
     pub(super) fn allows_writes(self) -> bool {
-        self.spare_bytes >= WRITE_MARGIN_BYTES
+        self.spare_bytes >= self.scaled(WRITE_MARGIN_BYTES)
     }
 
     pub(super) fn is_low(self, was_low: bool) -> bool {
-        self.spare_bytes < REPLICA_MARGIN_BYTES + if was_low { HYSTERESIS_BYTES } else { 0 }
+        self.spare_bytes < self.scaled(REPLICA_MARGIN_BYTES + if was_low { HYSTERESIS_BYTES } else { 0 })
     }
 
     /// The size limit of the database. It does not depend on the free space, so another program that fills the disk
@@ -101,8 +107,10 @@ mod tests {
 
     #[test]
     fn node_stops_being_a_replica_before_it_stops_writing() {
-        let space = |spare_mib: u64| Space { spare_bytes: spare_mib << 20, total_bytes: 0 };
+        let space = |spare_mib: u64| Space { spare_bytes: spare_mib << 20, total_bytes: 40 << 30 };
         assert!(!space(200).is_low(false) && space(200).is_low(true) && !space(256).is_low(true));
         assert!(space(100).is_low(false) && space(100).allows_writes() && !space(63).allows_writes());
+        let small = Space { spare_bytes: 40 << 20, total_bytes: 256 << 20 };
+        assert!(small.allows_writes() && !small.is_low(true));
     }
 }

@@ -38,6 +38,8 @@ pub(crate) struct State {
     /// This node's uptime when it stored the oldest of its records that no other node has fetched.
     pub(crate) uncopied_since_ms: Option<u64>,
     pub(crate) fetched: BTreeMap<NodeId, Progress>,
+    /// The time before which the archive is known to have all sessions.
+    pub(crate) exported_until_ms: i64,
 }
 
 impl State {

@@ -26,10 +26,10 @@ const FOREVER_MS: u64 = 1_000 * 365 * 86_400_000;
 
 /// An open database. Each opening has a new writer id, so a restored or copied file never reuses a sequence number.
 struct Open {
-    store: Store,
+    // The store closes last, because only a write connection moves the write-ahead log into the file.
     reader: Reader,
+    store: Store,
     writer: WriterId,
-    is_observing: bool,
     /// The records that have no end yet.
     open_ids: BTreeSet<u64>,
     /// Records that are not stored yet, with the time of their heartbeat.
@@ -40,6 +40,8 @@ pub(crate) struct Writer {
     context: Context,
     state: Arc<watch::Sender<State>>,
     open: Option<Open>,
+    /// Whether the observer has a run whose records belong to the open writer, or to the next one that is opened.
+    is_observing: bool,
     /// The time up to which observations are stored, or were deliberately not recorded.
     covered_ms: i64,
     /// The start of a period whose records were dropped, until that fact is stored.
@@ -53,9 +55,19 @@ pub(crate) struct Writer {
 
 impl Writer {
     pub(super) fn new(context: Context, state: Arc<watch::Sender<State>>) -> Self {
-        let (failure, damage, low_space, size_limit) = Default::default();
-        let (open, covered_ms, lost_since_ms, is_closed) = (None, 0, None, false);
-        Self { context, state, open, covered_ms, lost_since_ms, is_closed, failure, damage, low_space, size_limit }
+        Self {
+            context,
+            state,
+            open: None,
+            is_observing: false,
+            covered_ms: 0,
+            lost_since_ms: None,
+            is_closed: false,
+            failure: Notice::default(),
+            damage: Notice::default(),
+            low_space: Notice::default(),
+            size_limit: Notice::default(),
+        }
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -67,7 +79,7 @@ impl Writer {
         if self.open.is_some() {
             self.record(true);
         }
-        self.is_closed = true;
+        (self.open, self.is_closed) = (None, true);
     }
 
     fn opened(&mut self) -> Result<&mut Open, HistoryError> {
@@ -97,28 +109,29 @@ impl Writer {
             tracing::warn!("the history database was deleted; creating a new one");
             self.abandon_database();
         }
+        let is_on = self.context.raft.settings().history;
+        // The observer starts first, so that it queues the records while the database cannot be opened.
+        if is_on && !self.is_observing {
+            self.context.observer.start(self.covered_ms.unsigned_abs());
+            self.is_observing = true;
+        }
         if self.open.is_none() {
             self.open_database()?;
-        }
-        let is_on = self.context.raft.settings().history;
-        if is_on && !self.opened()?.is_observing {
-            self.context.observer.start(self.covered_ms.unsigned_abs());
-            self.opened()?.is_observing = true;
         }
         self.report_damaged_files()?;
         self.check_space()?;
         self.update_mark()?;
-        if self.opened()?.is_observing {
+        if self.is_observing {
             self.write_pending()?;
             self.drain(force || !is_on)?;
             self.write_pending()?;
         }
         if !is_on {
             self.covered_ms = self.context.now_ms();
-            if self.opened()?.is_observing {
+            if self.is_observing {
                 // Open records last until their writer's last heartbeat, so the writer must end here.
                 self.context.observer.stop();
-                self.open = None;
+                (self.open, self.is_observing) = (None, false);
                 self.open_database()?;
             }
         }
@@ -130,6 +143,9 @@ impl Writer {
         folder::create(&folder)?;
         if !file.try_exists()? {
             folder::mark_complete(&folder, false)?;
+        } else if file.metadata()?.len() == 0 && folder::is_marked_complete(&folder)? {
+            // SQLite would take an empty file for a new database.
+            return Err(db::Error::Damaged("the file is empty".into()).into());
         }
         let store = Store::open(&file, &self.context.name, writer)?;
         let reader = Reader::open(&file)?;
@@ -142,7 +158,7 @@ impl Writer {
             (state.writer, state.is_marked_complete, state.uncopied_since_ms) =
                 (Some(writer), is_marked_complete, None);
         });
-        self.open = Some(Open { store, reader, writer, is_observing: false, open_ids: BTreeSet::new(), pending: None });
+        self.open = Some(Open { store, reader, writer, open_ids: BTreeSet::new(), pending: None });
         Ok(())
     }
 
@@ -158,6 +174,7 @@ impl Writer {
 
     /// Ends the current writer. The next writer reports the open records again, but pending ended records are lost.
     fn drop_pending(&mut self) {
+        self.is_observing = false;
         let pending = self.open.take().and_then(|open| open.pending);
         let ended = pending.iter().flat_map(|(records, _)| records).filter(|record| record.end_ms.is_some());
         let (count, first_ms) = (ended.clone().count(), ended.map(|record| record.start_ms).min());
@@ -303,12 +320,16 @@ impl Writer {
         let may_expire = self.context.raft.has_majority();
         let in_ms =
             |time: Option<Duration>| time.filter(|_| may_expire).and_then(|time| time.as_millis().try_into().ok());
+        let (zone, now_ms) = (self.context.time_zone()?, self.context.now_ms());
+        // A replica keeps the sessions that the archive still lacks.
+        let (duty, exported_ms) = self.state.with_value(|state| (state.duty, state.exported_until_ms));
+        let is_exporting = settings.archive.is_some() && duty != HistoryRole::Standby;
+        let unexported_ms = if is_exporting { now_ms.abs_diff(exported_ms) } else { 0 };
         let retention = Retention {
-            sessions_ms: in_ms(settings.history_retention).unwrap_or(FOREVER_MS),
+            sessions_ms: in_ms(settings.history_retention).unwrap_or(FOREVER_MS).max(unexported_ms),
             totals_ms: in_ms(settings.history_totals_retention),
             max_bytes: self.space()?.database_max_bytes(),
         };
-        let (zone, now_ms) = (self.context.time_zone()?, self.context.now_ms());
         let open = self.opened()?;
         let step = open.store.maintain(&retention, &zone, now_ms)?;
         let bytes = open.reader.size_bytes()?;
