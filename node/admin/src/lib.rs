@@ -15,6 +15,7 @@ mod listening;
 mod mounts;
 mod ops;
 mod panel;
+mod recordings;
 mod redacted_urls;
 mod replies;
 mod roles;
@@ -45,4 +46,5 @@ pub fn services(node: &NodeHandle) -> Routes {
         .add_service(certificates::certificates_service(node.clone()))
         .add_service(dns::dns_service(node.clone()))
         .add_service(history::history(node.clone()))
+        .add_service(recordings::recordings(node.clone()))
 }
