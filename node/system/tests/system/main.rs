@@ -22,6 +22,7 @@ mod playout;
 mod ports;
 mod programmes;
 mod readme;
+mod recording;
 mod redirects;
 mod releases;
 mod secrets;
