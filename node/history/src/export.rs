@@ -103,9 +103,10 @@ pub(crate) async fn export(database: &Database) {
             pause
         };
         due = Instant::now() + pause;
-        let message = outcome.err().filter(|_| inputs.is_exporter).map(|error| {
+        // The other replicas report only a lasting failure, which keeps them from deleting expired sessions.
+        let message = outcome.err().filter(|_| inputs.is_exporter || pause == RETRY_DELAY_MAX).map(|error| {
             context.metrics.export_failures_total.inc();
-            format!("cannot export the listener sessions, and keeps them until that succeeds: {error}")
+            format!("the export of listener sessions is queued, because it failed: {error}")
         });
         failure.set(&context.problems, message);
     }
@@ -143,7 +144,7 @@ async fn compare(database: &Database, archives: &Archives, inputs: &Inputs) -> R
 
 /// The days that ended before `before_ms`, and whose sessions have not expired.
 fn finished(reader: &Reader, before_ms: i64, zone: &TimeZone) -> db::Result<Finished> {
-    let day_at = |ms: i64| db::day_range(Timestamp::from_millisecond(ms)?.to_zoned(zone.clone()).date(), zone);
+    let day_at = |ms: i64| db::day_range(zone.to_datetime(Timestamp::from_millisecond(ms)?).date(), zone);
     let next = day_at(before_ms)?;
     let until_ms = next.0;
     let Some(first_ms) = reader.first_ms()?.filter(|first_ms| *first_ms < until_ms) else {

@@ -1,7 +1,7 @@
 //! Stores the listener history on each node, copies it between nodes, and runs queries for the whole cluster.
 //!
 //! Read [`History`] first: the daemon starts it, and the admin API queries it. `autoradio-events` supplies the
-//! observations, and `autoradio-history-db` is the SQLite store. `docs/operating/history-storage.md` describes the copies.
+//! observations, and `autoradio-history-db` is the SQLite store. `docs/architecture/history.md` explains the design.
 //!
 //! The modules, lowest layer first:
 //! - `rules`: which nodes are replicas, which records are missing, and which days need an export.

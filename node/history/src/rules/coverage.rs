@@ -36,7 +36,7 @@ pub(crate) struct CopyState {
 }
 
 fn time(ms: i64, zone: &TimeZone) -> String {
-    let format = |time: Timestamp| time.to_zoned(zone.clone()).strftime("%Y-%m-%d %H:%M:%S %Z").to_string();
+    let format = |time: Timestamp| time.to_zoned_datetime(zone.clone()).strftime("%Y-%m-%d %H:%M:%S %Z").to_string();
     Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), format)
 }
 

@@ -17,8 +17,9 @@ const WRITE_MARGIN_BYTES: u64 = 64 << 20;
 const REPLICA_MARGIN_BYTES: u64 = 192 << 20;
 /// A node that was low on space needs this much more before it becomes a replica again, so that its role is stable.
 const HYSTERESIS_BYTES: u64 = 64 << 20;
-/// On a disk that is smaller than this, the margins shrink in proportion.
-const SMALL_DISK_BYTES: u64 = 2 << 30;
+/// On a disk that is smaller than this, the margins shrink in proportion. They then stay below the 5 % of the disk that
+/// recordings leave free.
+const SMALL_DISK_BYTES: u64 = 8 << 30;
 /// The database may take one part in this many of its disk.
 const DISK_SHARE: u64 = 4;
 
