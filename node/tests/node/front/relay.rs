@@ -8,9 +8,11 @@ use autoradio_proto::admin::{
 };
 use tokio::{
     net::TcpListener,
+    sync::watch,
     task::{JoinHandle, JoinSet},
     time::{Instant, sleep},
 };
+use tokio_util::task::AbortOnDropHandle;
 
 use super::*;
 
@@ -52,6 +54,20 @@ async fn server(began: Instant) -> (String, JoinHandle<()>) {
     (url, task)
 }
 
+/// Starts a server that labels the current value of `body` as audio in every response.
+async fn document_server(body: watch::Receiver<String>) -> (String, AbortOnDropHandle<()>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+    let url = format!("http://{}/listen.mp3", listener.local_addr().expect("it is bound"));
+    let task = tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            head_of(&mut stream).await;
+            let response = format!("HTTP/1.0 200 OK\r\nContent-Type: audio/mpeg\r\n\r\n{}", *body.borrow());
+            let _sent = stream.write_all(response.as_bytes()).await;
+        }
+    });
+    (url, AbortOnDropHandle::new(task))
+}
+
 fn relay_of(urls: &[&String], on_demand: bool) -> MountSettings {
     let urls = urls.iter().map(|url| (*url).clone()).collect();
     MountSettings { relay: Some(RelaySettings { urls, on_demand, allow_private: true }), ..Default::default() }
@@ -84,6 +100,30 @@ async fn relay_loses_no_frame_when_its_upstream_or_its_node_stops() {
     heard.extend(numbers(&mut stream, 250).await);
     let expected: Vec<_> = (heard[0]..).take(heard.len()).collect();
     assert!(heard == expected, "each frame once, in order: {heard:?}");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fallback_plays_and_status_gives_the_reason_until_the_url_leads_to_audio() {
+    let cluster = Cluster::start(1).await;
+    let (context, (live, _server)) = (cluster.context(0), server(Instant::now()).await);
+    let (body, document) = watch::channel("<html>Off air</html>".to_owned());
+    let (url, _document_server) = document_server(document).await;
+    create(context, "/backup", relay_of(&[&live], false)).await;
+    let (fallback, title) = (vec!["/backup".into()], Some("Ours".into()));
+    create(context, "/live", MountSettings { fallback, title, ..relay_of(&[&url], false) }).await;
+    let plays = async |kind: &str, detail: &str| {
+        let mounts = admin(context).await.status(StatusRequest {}).await.unwrap().into_inner().mounts;
+        let playing = mounts.into_iter().find(|mount| mount.name == "/live")?.playing?;
+        (playing.kind == kind && playing.detail.contains(detail)).then_some(playing)
+    };
+    eventually("the fallback plays", async || plays("fallback", "expected audio but got a web page").await).await;
+    let (mut stream, head) = listener(context, "/live", "").await;
+    assert!(head.contains("icy-name: Ours\r\n"), "{head}");
+    body.send_replace(format!("<ASX version=\"3.0\"><Entry><Ref HREF=\"{live}\"/></Entry></ASX>"));
+    let playing = eventually("the relay plays", async || plays("relay", "").await).await;
+    assert!(!playing.impaired && playing.detail.is_empty(), "{playing:?}");
+    numbers(&mut stream, 20).await;
     cluster.shutdown().await;
 }
 
