@@ -84,6 +84,7 @@ impl Loader {
         work: impl FnOnce(&mut Demuxer) -> Result<T, SegmentError> + Send + 'static,
     ) -> Result<T, FetchError> {
         let mut demuxer = std::mem::take(&mut self.demuxer);
+        demuxer.charset = (self.client.charset)();
         let task = spawn_blocking(move || (work(&mut demuxer), demuxer));
         let (result, demuxer) =
             task.await.map_err(|error| FetchError::Unsupported(format!("cannot read an HLS segment: {error}")))?;

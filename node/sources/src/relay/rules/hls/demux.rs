@@ -28,6 +28,8 @@ pub struct Audio {
 /// Extracts the audio from the consecutive segments of one stream.
 #[derive(Debug, Default)]
 pub struct Demuxer {
+    /// The mount's `charset` setting, which applies to ID3 text that is not Unicode.
+    pub charset: Option<String>,
     transport_stream: TransportStreamReader,
     mp4: Mp4Reader,
     writer: StreamWriter,
@@ -57,14 +59,14 @@ impl Demuxer {
     /// # Errors
     /// The segment has no audio that a mount can carry.
     pub fn read(&mut self, data: &[u8], file_offset: u64) -> Result<Audio, SegmentError> {
-        let mut out = Vec::new();
+        let (mut out, charset) = (Vec::new(), self.charset.as_deref());
         let (format, titles) = if mp4::is_mp4(data) {
             let fragments = self.mp4.read(data, file_offset)?;
             if fragments.samples.is_empty() {
                 return Err(SegmentError::NotAudio("MP4 without audio fragments"));
             }
             let format = self.writer.write(fragments.codec, &fragments.samples, &mut out);
-            (format, titles_of(&fragments.tags, fragments.samples.len(), out.len()))
+            (format, titles_of(&fragments.tags, fragments.samples.len(), out.len(), charset))
         } else if let Some(packets) = transport_stream::packets(data) {
             let payload = self.transport_stream.read(packets)?;
             let format = match &payload.opus {
@@ -74,19 +76,24 @@ impl Demuxer {
                     Format::of(&out)?
                 }
             };
-            (format, titles_of(&payload.tags, payload.audio.len(), out.len()))
+            (format, titles_of(&payload.tags, payload.audio.len(), out.len(), charset))
         } else {
             let tags = split_tags(data, &mut out);
-            (Format::of(&out)?, titles_of(&tags, out.len(), out.len()))
+            (Format::of(&out)?, titles_of(&tags, out.len(), out.len(), charset))
         };
         Ok(Audio { format, data: out.into(), titles })
     }
 }
 
 /// Parses tags whose positions range up to `input_length`, and scales the positions to `output_length`.
-fn titles_of(tags: &[(usize, Vec<u8>)], input_length: usize, output_length: usize) -> Vec<(usize, Title)> {
+fn titles_of(
+    tags: &[(usize, Vec<u8>)],
+    input_length: usize,
+    output_length: usize,
+    charset: Option<&str>,
+) -> Vec<(usize, Title)> {
     let scale = |at: usize| (at as u64 * output_length as u64 / input_length.max(1) as u64) as usize;
-    tags.iter().take(TAGS_MAX).filter_map(|(at, tag)| Some((scale(*at), titles::of_id3(tag)?))).collect()
+    tags.iter().take(TAGS_MAX).filter_map(|(at, tag)| Some((scale(*at), titles::of_id3(tag, charset)?))).collect()
 }
 
 /// Copies packed audio to `audio` without its ID3 tags. Returns the tags with their positions in `audio`.

@@ -120,6 +120,14 @@ fn titles_are_read_from_packed_audio() {
 }
 
 #[test]
+fn mount_charset_applies_only_to_id3_text_that_is_declared_as_latin_1() {
+    let latin_1 = b"ID3\x03\0\0\0\0\0\x0fTIT2\0\0\0\x05\0\0\0\xca\xe8\xed\xee";
+    let title = |tag: &[u8], charset| titles::of_id3(tag, charset).unwrap().text().to_owned();
+    assert_eq!([None, Some("cp1251")].map(|charset| title(latin_1, charset)), ["Êèíî", "Кино"]);
+    assert_eq!(title(&id3_tag(Version::Id3v24, "Björk", "Jóga"), Some("cp1251")), "Björk - Jóga");
+}
+
+#[test]
 fn titles_are_read_from_a_transport_stream_with_a_prefix() {
     let song = "long ".repeat(50) + "song";
     let audio = Demuxer::default().read(&[&b"GIF89a"[..], &transport_stream(&song)].concat(), 0).unwrap();
