@@ -77,7 +77,10 @@ pub fn read_playlist(text: &str, base: &Url) -> Result<PlaylistContents, String>
             return listed(hls::variants(text, base));
         }
         // A list of streams may carry other HLS tags, such as `#EXT-X-VERSION`.
-        Some(Format::M3u) if has_tag(&["#EXT-X-TARGETDURATION", "#EXT-X-MEDIA-SEQUENCE"]) => {
+        // The duration -1 marks an endless stream, which is never a segment.
+        Some(Format::M3u)
+            if has_tag(&["#EXT-X-TARGETDURATION", "#EXT-X-MEDIA-SEQUENCE"]) && !has_tag(&["#EXTINF:-1"]) =>
+        {
             return MediaPlaylist::parse(text, base).map(PlaylistContents::Media);
         }
         Some(Format::M3u) => {
@@ -137,6 +140,7 @@ mod tests {
         for text in [
             "#EXTM3U\r\n#EXTINF:-1,One\r\nONE\r\n\r\n/two?a=1&b=2\r\n",
             "#EXTM3U\n#EXT-X-VERSION:3\n#EXTINF:-1,One\nONE\n/two?a=1&b=2",
+            "#EXTM3U\n#EXT-X-TARGETDURATION:10\n#EXTINF:-1,\nONE\n/two?a=1&b=2\n#EXT-X-ENDLIST",
             "ONE\r../two?a=1&b=2\rfile:///music/a.mp3",
             "icy://one.example:8000/live.mp3\n/two?a=1&b=2",
             "[playlist]\nNumberOfEntries=2\nFile1=ONE\nTitle1=One\nfile2=/two?a=1&b=2\n",
