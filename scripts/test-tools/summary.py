@@ -5,7 +5,7 @@ Usage: summary.py FOLDER
 FOLDER/parts names the parts that were started. Each has NAME.log, NAME.status (exit code and seconds) once it has
 ended, and NAME.xml (a JUnit report) if nextest ran it. Tests and scripts report by lines of output:
 
-    SKIPPED: REASON                    fails the run if CI is set
+    SKIPPED: REASON                    fails the run if CI is set, unless REASON ends in "(optional)"
     RETRIED: WHAT
     TIMING: N ms, goal N ms: WHAT      fails the run in the part "timing" only, if the goal is missed
 """
@@ -85,7 +85,7 @@ def main() -> int:
     parts = [read_part(folder, name) for name in (folder / "parts").read_text().split()]
     failed = [line for part in parts for line in part.failed]
     skipped = [line for part in parts for line in part.skipped]
-    if skipped and os.environ.get("CI"):
+    if os.environ.get("CI") and any(not line.endswith("(optional)") for line in skipped):
         failed.append("CI is set, so nothing may be skipped")
     if {part.tests for part in parts} - {None} == {0}:
         failed.append("no test matches the filter")

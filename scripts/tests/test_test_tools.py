@@ -59,6 +59,10 @@ class Summary(Case):
         self.expect(summary(cases=cases, ci="1"), 0, "Needed a retry (1):\n  crate flaky\n")
         self.expect(summary("etcdctl", log="x\nRETRIED: watch w\n"), 0, "Needed a retry (1):\n  etcdctl: watch w\n")
 
+    def test_optional_skips_pass_in_ci(self):
+        cases = [("archive", "<system-err>SKIPPED: no garage (optional)</system-err>")]
+        self.expect(summary(cases=cases, ci="1"), 0, "Skipped (1):\n  crate archive: no garage (optional)\n")
+
     def test_skips_are_named_and_fail_only_in_ci(self):
         cases = [("power", "<system-err>SKIPPED: no FUSE</system-err>")]
         for ci, code in (("", 0), ("1", 1)):

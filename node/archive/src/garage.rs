@@ -34,7 +34,8 @@ impl Garage {
     #[must_use]
     pub fn start(ip: IpAddr) -> Option<Self> {
         let program = env::var_os("AUTORADIO_GARAGE").filter(|path| !path.is_empty());
-        let program = program.or_else(|| autoradio_skip::require_program("garage").then(|| "garage".into()))?.into();
+        let program =
+            program.or_else(|| autoradio_skip::require_conda_program("garage").then(|| "garage".into()))?.into();
         let ports = [(); 2].map(|()| TcpListener::bind((ip, 0)).expect("a free port"));
         let [address, rpc] = ports.map(|port| port.local_addr().expect("a bound port"));
         let folder = tempfile::tempdir().expect("a temporary folder");

@@ -13,16 +13,36 @@ use std::{env, fmt::Display, io::Write as _};
 pub fn skip(reason: impl Display) {
     let in_ci = env::var_os("CI").is_some_and(|value| !value.is_empty());
     assert!(!in_ci, "this test cannot run here, and CI allows no skips: {reason}");
+    report(reason);
+}
+
+fn report(reason: impl Display) {
     // `cargo test` hides what a passing test prints with `eprintln!`.
     writeln!(std::io::stderr(), "\nSKIPPED: {reason}").expect("standard error is open");
+}
+
+fn is_installed(program: &str) -> bool {
+    let path = env::var_os("PATH").unwrap_or_default();
+    env::split_paths(&path).any(|folder| folder.join(program).is_file())
+}
+
+/// Like [`require_program`], for a program that `scripts/test` installs from conda-forge. On a machine without
+/// micromamba, the skip is allowed even in CI.
+#[must_use]
+#[track_caller]
+pub fn require_conda_program(program: &str) -> bool {
+    if is_installed(program) || is_installed("micromamba") {
+        return require_program(program);
+    }
+    report(format_args!("{program} needs micromamba (optional)"));
+    false
 }
 
 /// Whether `program` is in `PATH`. Calls [`skip`] if it is not.
 #[must_use]
 #[track_caller]
 pub fn require_program(program: &str) -> bool {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let found = env::split_paths(&path).any(|folder| folder.join(program).is_file());
+    let found = is_installed(program);
     if !found {
         skip(format_args!("{program} is not installed"));
     }
