@@ -6,6 +6,7 @@ use autoradio_proto::admin::{
     ApplyMountsRequest, AuditRequest, EditMountRequest, GetMountRequest, RelaySettings, StatusRequest, WantedMount,
     ops_client::OpsClient, people_client::PeopleClient,
 };
+use autoradio_watched::WatchExt;
 use tokio::{
     net::TcpListener,
     sync::watch,
@@ -61,7 +62,7 @@ async fn document_server(body: watch::Receiver<String>) -> (String, AbortOnDropH
     let task = tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
             head_of(&mut stream).await;
-            let response = format!("HTTP/1.0 200 OK\r\nContent-Type: audio/mpeg\r\n\r\n{}", *body.borrow());
+            let response = format!("HTTP/1.0 200 OK\r\nContent-Type: audio/mpeg\r\n\r\n{}", body.value());
             let _sent = stream.write_all(response.as_bytes()).await;
         }
     });
