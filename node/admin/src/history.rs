@@ -16,8 +16,7 @@ use crate::{context::NodeHandle, service::AdminService};
 
 /// The History service: listener statistics, the play log and royalty reports. Calls fail while the daemon has no
 /// running node.
-#[must_use]
-pub fn history(node: NodeHandle) -> HistoryServer<AdminService> {
+pub(crate) fn history(node: NodeHandle) -> HistoryServer<AdminService> {
     HistoryServer::new(AdminService::new(node))
 }
 

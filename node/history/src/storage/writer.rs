@@ -192,7 +192,7 @@ impl Writer {
 
     fn set_aside(&mut self, reason: &str) -> Result<(), HistoryError> {
         self.abandon_database();
-        let aside = db::set_aside(&self.context.database_file(), self.context.now_ms())?;
+        let aside = db::set_aside(self.context.database_file(), self.context.now_ms())?;
         tracing::error!(reason, "the history database is damaged; moved it to {}", aside.display());
         self.context.metrics.damaged_total.inc();
         Ok(folder::limit_damaged_files(&self.context.folder())?)

@@ -1,0 +1,149 @@
+//! The listener history on several nodes: copies, incomplete results, damage, a failed disk and a backup.
+
+use std::{fs, os::unix::fs::FileExt, path::Path};
+
+use autoradio_events::history::Play;
+use autoradio_history_db::{Connection, Detail, Reader, Record, Selection, Store};
+use autoradio_machine::MountName;
+use autoradio_node::context::Context;
+use autoradio_placement::history::HistoryRole;
+use autoradio_proto::admin::{HistoryCoverage, StatsReply, StatsRequest};
+use futures_util::TryStreamExt;
+use jiff::Timestamp;
+
+use crate::support::{Cluster, eventually};
+
+const HOUR_MS: i64 = 3_600_000;
+
+/// Creates a database in which a former node recorded `count` sessions of one hour, two hours ago.
+fn write_database(file: &Path, writer: u64, count: u64) {
+    let start_ms = Timestamp::now().as_millisecond() - 2 * HOUR_MS;
+    let session = |id| Record {
+        id,
+        mount: "/live.mp3".into(),
+        start_ms,
+        end_ms: Some(start_ms + HOUR_MS),
+        detail: Detail::Connection(Connection { listener: (writer << 32) + id, ..Connection::default() }),
+    };
+    fs::create_dir_all(file.parent().expect("the file is in a folder")).expect("the folder is created");
+    let mut store = Store::open(file, "former", writer).expect("the database is created");
+    store.write(&(0..count).map(session).collect::<Vec<_>>(), start_ms + HOUR_MS).expect("the sessions are stored");
+}
+
+/// The listener hours and the coverage that a node reports for the last day, without its last `omitted_ms`.
+async fn hours(context: &Context, omitted_ms: u64) -> (u64, HistoryCoverage) {
+    let now_ms = context.history.calendar().now_ms;
+    let request = StatsRequest { from_ms: now_ms - 86_400_000, until_ms: now_ms - omitted_ms, ..Default::default() };
+    let replies = context.history.stats(request).await.expect("a node can run the query");
+    let replies: Vec<StatsReply> = replies.try_collect().await.expect("the query succeeds");
+    let total = replies.last().and_then(|reply| reply.total.as_ref()).expect("the last message has the total");
+    (total.listened_ms / 3_600_000, replies[0].coverage.clone().expect("the first message has the coverage"))
+}
+
+/// Waits until a node reports a complete result. Returns its hours, and the node whose copy was read.
+async fn complete_hours(context: &Context) -> (u64, String) {
+    eventually("the result is complete", async || {
+        let (hours, coverage) = hours(context, 0).await;
+        coverage.warnings.is_empty().then_some((hours, coverage.node))
+    })
+    .await
+}
+
+async fn wait_for_warning(context: &Context, parts: [&str; 2]) {
+    let matches = |warning: &String| parts.iter().all(|part| warning.contains(part));
+    eventually(parts[1], async || hours(context, 0).await.1.warnings.iter().any(matches).then_some(())).await;
+}
+
+fn has_problem(context: &Context, text: &str) -> bool {
+    context.metrics.stream.problems.all().iter().any(|problem| problem.contains(text))
+}
+
+async fn wait_for_role(context: &Context, role: HistoryRole) {
+    eventually(&format!("the role {role:?}"), async || (context.history.load().role == role).then_some(())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_outlive_their_node_and_refill_a_damaged_database() {
+    // The sessions need more than one batch.
+    let seed = |index, config: &mut autoradio_node::config::Config| {
+        if index == 3 {
+            write_database(&config.data_dir.join("history/history.db"), 1, 6_000);
+        }
+    };
+    let mut cluster = Cluster::start_with(4, seed).await;
+    for index in 0..4 {
+        assert_eq!(complete_hours(cluster.context(index)).await.0, 6_000, "on n{index}");
+    }
+    let replica = eventually("a replica other than n3", async || {
+        (0..3).find(|index| cluster.context(*index).history.load().role == HistoryRole::Complete)
+    })
+    .await;
+
+    cluster.stop(replica).await;
+    let file = cluster.configs[replica].data_dir.join("history/history.db");
+    let damaged = fs::OpenOptions::new().write(true).open(&file).unwrap();
+    damaged.write_all_at(&vec![0xa5; 200_000], 8_192).unwrap();
+    cluster.stop(3).await;
+    cluster.restart(replica).await;
+    let context = cluster.context(replica);
+    // The query that finds the damage moves on to another copy.
+    assert_eq!(hours(context, 0).await.0, 6_000);
+    eventually("the refill is reported", async || {
+        hours(context, 0).await;
+        has_problem(context, "was damaged; it was refilled").then_some(())
+    })
+    .await;
+    let (found, coverage) = hours(context, 0).await;
+    assert_eq!((found, coverage.node), (6_000, format!("n{replica}")));
+    let names = fs::read_dir(file.parent().unwrap()).unwrap().map(|entry| entry.unwrap().file_name());
+    assert!(names.into_iter().any(|name| name.to_string_lossy().starts_with("history.db.damaged-")));
+
+    wait_for_warning(context, ["the records of n3 since", "the node is unreachable"]).await;
+    eventually("an earlier range is complete", async || {
+        let (found, coverage) = hours(context, 600_000).await;
+        (found == 6_000 && coverage.warnings.is_empty()).then_some(())
+    })
+    .await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_wait_for_a_failed_disk_and_a_backup_is_merged() {
+    let block_folder = |index, config: &mut autoradio_node::config::Config| {
+        if index == 1 {
+            fs::create_dir_all(&config.data_dir).unwrap();
+            fs::write(config.data_dir.join("history"), "not a folder").unwrap();
+        }
+    };
+    let cluster = Cluster::start_with(2, block_folder).await;
+    let (healthy, failing) = (cluster.context(0), cluster.context(1));
+    let [healthy_folder, failing_folder] = [0, 1].map(|index| cluster.configs[index].data_dir.join("history"));
+    wait_for_role(failing, HistoryRole::Failed).await;
+    let (observer, mount) = (&failing.http.reporter.history, MountName::parse("/live.mp3").unwrap());
+    drop(observer.play(&mount, observer.now_ms() - 1_000, Play { text: "Queued".into(), ..Play::default() }));
+    wait_for_warning(failing, ["the records of n1", "the node cannot store them"]).await;
+    assert!(has_problem(failing, "cannot store the listener history"));
+
+    let backup = healthy_folder.with_file_name("backup.db");
+    write_database(&backup, 2, 7);
+    fs::rename(backup, healthy_folder.join("restore.db")).unwrap();
+    fs::remove_file(failing_folder).unwrap();
+    // No query runs meanwhile, so the record arrives by the regular copy.
+    let copy = Reader::open(healthy_folder.join("history.db")).unwrap();
+    eventually("the other node has the queued record", async || {
+        let (mut texts, until_ms) = (Vec::new(), Timestamp::now().as_millisecond());
+        let visit = |play: autoradio_history_db::PlayRow| {
+            texts.push(play.track.text);
+            Ok(())
+        };
+        copy.plays(&Selection { mount: None, from_ms: until_ms - HOUR_MS, until_ms }, visit).unwrap();
+        (texts == ["Queued"]).then_some(())
+    })
+    .await;
+    eventually("the backup is restored", async || healthy_folder.join("restored.db").exists().then_some(())).await;
+    wait_for_role(failing, HistoryRole::Complete).await;
+    assert_eq!(complete_hours(healthy).await, (7, "n0".into()));
+    assert_eq!(complete_hours(failing).await, (7, "n1".into()));
+    assert!(!has_problem(failing, "history"));
+    cluster.shutdown().await;
+}
