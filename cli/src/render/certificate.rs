@@ -31,7 +31,7 @@ fn renewal(acme: &AcmeInfo) -> String {
         end_s => format!("{} to {}", time(acme.window_start_s), time(end_s)),
     };
     let delegation = match acme.delegation_reason.as_str() {
-        reason if reason.is_empty() || reason == acme.problem => acme.delegation.clone(),
+        reason if reason.is_empty() || acme.problem.starts_with(reason) => acme.delegation.clone(),
         reason => format!("{}: {reason}", acme.delegation),
     };
     filled(vec![

@@ -238,7 +238,10 @@ impl RenewalState {
         if !self.is_due(lifetime, now_s) {
             None
         } else if let Some(reason) = self.blocking_check() {
-            Some(reason.into())
+            Some(match self.last_error.as_str() {
+                "" => reason.into(),
+                error => format!("{reason}; the last attempt failed: {error}"),
+            })
         } else if !self.last_error.is_empty() {
             Some(self.last_error.clone())
         } else {

@@ -46,6 +46,17 @@ fn failing_check_allows_one_order_a_day() {
 }
 
 #[test]
+fn failing_check_does_not_hide_the_cas_error() {
+    let mut state = RenewalState::default();
+    state.observe_check(failed(), 0);
+    assert_eq!(state.problem(None, 0).unwrap(), "NXDOMAIN");
+    state.observe_request(7, true, 1);
+    state.observe_check(failed(), 1);
+    fail_validation(&mut state, 2);
+    assert_eq!(state.problem(None, 3).unwrap(), "NXDOMAIN; the last attempt failed: invalid");
+}
+
+#[test]
 fn unstable_check_stays_within_the_limits() {
     let orders = failing_orders(|now_s| if now_s % 60 == 0 { DelegationCheck::Passed } else { failed() });
     assert!(most_within(&orders, HOUR_S) <= 3, "{orders:?}");

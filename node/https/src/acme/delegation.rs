@@ -99,7 +99,11 @@ mod tests {
             let (length, from) = server.recv_from(&mut packet).await.unwrap();
             let mut response = Message::from_vec(&packet[..length]).unwrap().into_response();
             response.metadata.response_code = code;
-            response.add_answer(Record::from_rdata(name.parse().unwrap(), 1, RData::TXT(TXT::new(vec![text.into()]))));
+            response.add_answer(Record::from_rdata(
+                name.parse().unwrap(),
+                1,
+                RData::TXT(TXT::try_new([text.as_bytes()]).unwrap()),
+            ));
             server.send_to(&response.to_vec().unwrap(), from).await.unwrap();
         };
         tokio::join!(look_up(server.local_addr().unwrap(), &name, "ours"), respond).0

@@ -103,7 +103,7 @@ mod tests {
                     answer.add_answer(Record::from_rdata(
                         name.parse().unwrap(),
                         1,
-                        RData::TXT(TXT::new(vec![text.into()])),
+                        RData::TXT(TXT::try_new([text.as_bytes()]).unwrap()),
                     ));
                 }
                 queries += 1;

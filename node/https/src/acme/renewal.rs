@@ -87,7 +87,9 @@ impl<'a> Renewer<'a> {
 
     fn retry_notice(&self, next_attempt_s: i64) -> String {
         match (&self.state.check, jiff::Timestamp::from_second(next_attempt_s)) {
-            (Some(DelegationCheck::Failed(_)), _) => "the leader orders one as soon as this is fixed".into(),
+            (Some(DelegationCheck::Failed(_)), _) if self.state.retry_after_s <= self.ctx.now_s() => {
+                "the leader orders a certificate when its DNS check passes".into()
+            }
             (_, Ok(time)) => format!("the leader retries at {time}"),
             (_, Err(_)) => "see radioctl cert show".into(),
         }
