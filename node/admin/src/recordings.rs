@@ -21,8 +21,7 @@ use crate::{
 const SHOWS_MAX: usize = 20_000;
 
 /// The Recordings service. Calls fail while the daemon has no running node.
-#[must_use]
-pub fn recordings(node: NodeHandle) -> RecordingsServer<AdminService> {
+pub(crate) fn recordings(node: NodeHandle) -> RecordingsServer<AdminService> {
     RecordingsServer::new(AdminService::new(node))
 }
 

@@ -31,7 +31,7 @@ use super::{
 use crate::context::Context;
 
 /// The gRPC service that handles radioctl's requests.
-pub struct AdminService {
+pub(crate) struct AdminService {
     node: NodeHandle,
 }
 

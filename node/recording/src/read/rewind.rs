@@ -2,7 +2,7 @@
 //! archived, so this module never waits for the archive.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, btree_map::Entry},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -156,9 +156,9 @@ impl Marks {
                 if missing(&stored.file, &used).is_empty() {
                     continue;
                 }
-                if !self.by_file.contains_key(&stored.file) {
+                if let Entry::Vacant(entry) = self.by_file.entry(stored.file) {
                     match fetch(shared, mount, *stored, Selection::Marks).await.and_then(|it| Ok(it.marks()?)) {
-                        Ok(fetched) => drop(self.by_file.insert(stored.file, Arc::new(fetched))),
+                        Ok(fetched) => _ = entry.insert(Arc::new(fetched)),
                         Err(error) => failure = Some(error),
                     }
                 }
