@@ -102,7 +102,7 @@ mod tests {
             response.add_answer(Record::from_rdata(
                 name.parse().unwrap(),
                 1,
-                RData::TXT(TXT::try_new([text.as_bytes()]).unwrap()),
+                RData::TXT(TXT::try_new([text.as_bytes()].into_iter()).unwrap()),
             ));
             server.send_to(&response.to_vec().unwrap(), from).await.unwrap();
         };

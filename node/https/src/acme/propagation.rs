@@ -103,7 +103,7 @@ mod tests {
                     answer.add_answer(Record::from_rdata(
                         name.parse().unwrap(),
                         1,
-                        RData::TXT(TXT::try_new([text.as_bytes()]).unwrap()),
+                        RData::TXT(TXT::try_new([text.as_bytes()].into_iter()).unwrap()),
                     ));
                 }
                 queries += 1;
