@@ -116,7 +116,7 @@ impl Reader {
 
     /// Passes each play that touches the selection to `visit`, oldest first, with the audience of the whole play.
     pub fn plays(&self, selection: &Selection, mut visit: impl FnMut(PlayRow) -> io::Result<()>) -> Result<Coverage> {
-        self.snapshot(|db| plays::each_play(db, selection, true, |play| Ok(visit(play)?)))
+        self.snapshot(|db| plays::each_play(db, selection, plays::Listing::OnAir, |play| Ok(visit(play)?)))
     }
 
     /// Returns the source sessions that touch the selection, oldest first.

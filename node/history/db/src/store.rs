@@ -36,7 +36,7 @@ pub struct Store {
 impl Store {
     /// Opens or creates the database, and migrates it to the current version. `writer` must be new.
     pub fn open(path: impl AsRef<Path>, node: &str, writer: WriterId) -> Result<Self> {
-        let db = schema::open_writable(path.as_ref())?;
+        let db = schema::open_writable(path.as_ref(), schema::MIGRATIONS)?;
         Ok(Self { db, node: node.to_owned(), writer, max_bytes: u64::MAX })
     }
 

@@ -1,5 +1,7 @@
 //! Plays with their audience, and source sessions.
 
+use std::ops::ControlFlow;
+
 use rusqlite::Connection;
 
 use super::rollup;
@@ -12,56 +14,98 @@ use crate::{
         calendar::DAY_MS,
         names::Names,
         sessions::LOOKBACK_MS,
-        timeline::{Entry, Timeline},
+        timeline::{Entry, MAX_GAP_MS, Timeline},
     },
     tables::{days, records::Kind, scan},
 };
 
 /// Plays are merged and counted this far beyond the part of the range that is being read.
 pub(crate) const MARGIN_MS: i64 = DAY_MS;
+/// The number of plays that are in memory at a time. The tests use a small number, so that they cross many windows.
+const WINDOW_PLAYS: usize = if cfg!(test) { 7 } else { 10_000 };
+
+/// Selects the plays of a range, and the detail that is computed for them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Listing {
+    /// The plays that are on air at any time in the range, with their audience.
+    OnAir,
+    /// The plays that start in the range, with their audience.
+    Started,
+    /// The plays that start in the range. No connections are read.
+    StartedWithoutAudience,
+}
 
 fn widened(selection: &Selection) -> Selection {
     let (from_ms, until_ms) = (selection.from_ms - MARGIN_MS, selection.until_ms + MARGIN_MS);
     Selection { mount: selection.mount.clone(), from_ms, until_ms }
 }
 
-/// Passes the plays that start in the selection to `visit`, preceded by those on air at its start if `on_air` is set.
-/// One day of plays is in memory at a time.
+/// Passes plays to `visit` in order of start time.
 pub(crate) fn each_play(
     db: &Connection,
     selection: &Selection,
-    on_air: bool,
+    listing: Listing,
     mut visit: impl FnMut(PlayRow) -> Result<()>,
 ) -> Result<Coverage> {
     selection.check()?;
     let raw_from_ms = days::raw_from_ms(db)?;
     let mut from_ms = selection.from_ms;
     while from_ms < selection.until_ms {
-        let until_ms = (from_ms + DAY_MS).min(selection.until_ms);
-        let range = widened(&Selection { mount: selection.mount.clone(), from_ms, until_ms });
-        let mut timeline = Timeline::<Track>::new();
-        scan::parts(db, &range, |part| {
-            timeline.push(part);
-            Ok(())
-        })?;
-        let with_earlier = on_air && from_ms == selection.from_ms;
-        let wanted = |play: &Entry<Track>| {
-            play.start_ms < until_ms && (play.start_ms >= from_ms || (with_earlier && play.end_ms > from_ms))
-        };
-        let mut plays: Vec<PlayRow> = timeline.finish().into_iter().filter(wanted).map(into_row).collect();
-        count_audiences(db, &range, raw_from_ms, &mut plays)?;
-        plays.into_iter().try_for_each(&mut visit)?;
+        let day = Selection { from_ms, until_ms: (from_ms + DAY_MS).min(selection.until_ms), ..selection.clone() };
+        let (plays, until_ms) = read_window(db, &day, listing == Listing::OnAir && from_ms == selection.from_ms)?;
+        let (mut names, mut audiences) = (Names::default(), Audiences::default());
+        if listing != Listing::StartedWithoutAudience {
+            count_audiences(db, &widened(&day), raw_from_ms, &plays, &mut names, &mut audiences)?;
+        }
+        let mut audiences = audiences.finish(&names).peekable();
+        for (index, Entry { mount, start_ms, end_ms, open, subject }) in plays.into_iter().enumerate() {
+            let audience = audiences.next_if(|(own, _)| *own == index).map(|(_, audience)| audience);
+            visit(PlayRow { mount, start_ms, end_ms, open, track: subject, audience })?;
+        }
         from_ms = scan::first_ms(db, Kind::Play, until_ms - 1)?.map_or(i64::MAX, |next_ms| next_ms.max(until_ms));
     }
     Ok(Coverage { expired_before_ms: (selection.from_ms < raw_from_ms).then_some(raw_from_ms) })
 }
 
-fn into_row(Entry { mount, start_ms, end_ms, open, subject }: Entry<Track>) -> PlayRow {
-    PlayRow { mount, start_ms, end_ms, open, track: subject, audience: None }
+/// Returns the first plays that start in the range, and the time before which all have been returned. `with_earlier`
+/// adds the plays that are on air at the start of the range.
+fn read_window(db: &Connection, range: &Selection, with_earlier: bool) -> Result<(Vec<Entry<Track>>, i64)> {
+    let Selection { from_ms, mut until_ms, .. } = *range;
+    let is_wanted = |play: &Entry<Track>, until_ms: i64| {
+        play.start_ms < until_ms && (play.start_ms >= from_ms || (with_earlier && play.end_ms > from_ms))
+    };
+    let scanned = Selection { from_ms: from_ms - if with_earlier { MARGIN_MS } else { LOOKBACK_MS }, ..widened(range) };
+    let (mut timeline, mut count, mut last_end_ms) = (Timeline::new(), 0, from_ms);
+    scan::parts(db, &scanned, |part: Entry<Track>| {
+        if part.start_ms >= until_ms.max(last_end_ms + MAX_GAP_MS + 1) {
+            return Ok(ControlFlow::Break(()));
+        }
+        if (from_ms..until_ms).contains(&part.start_ms) {
+            count += 1;
+            if count == WINDOW_PLAYS {
+                until_ms = part.start_ms + 1;
+            }
+        }
+        if (part.start_ms < until_ms || timeline.can_change_before(&part, until_ms))
+            && let Some(play) = timeline.push(part).filter(|play| play.start_ms < until_ms)
+            && (with_earlier || play.start_ms >= from_ms)
+        {
+            last_end_ms = last_end_ms.max(play.end_ms);
+        }
+        Ok(ControlFlow::Continue(()))
+    })?;
+    Ok((timeline.finish().into_iter().filter(|play| is_wanted(play, until_ms)).collect(), until_ms))
 }
 
-fn count_audiences(db: &Connection, range: &Selection, raw_from_ms: i64, plays: &mut [PlayRow]) -> Result<()> {
-    let (mut names, mut audiences) = (Names::default(), Audiences::default());
+/// Counts the listeners that the plays had within `range`. Plays from before `raw_from_ms` get no audience.
+fn count_audiences(
+    db: &Connection,
+    range: &Selection,
+    raw_from_ms: i64,
+    plays: &[Entry<Track>],
+    names: &mut Names,
+    audiences: &mut Audiences,
+) -> Result<()> {
     let (mut from_ms, mut until_ms) = (i64::MAX, i64::MIN);
     for (index, play) in plays.iter().enumerate() {
         let (start_ms, end_ms) = (play.start_ms.max(range.from_ms), play.end_ms.min(range.until_ms));
@@ -71,10 +115,7 @@ fn count_audiences(db: &Connection, range: &Selection, raw_from_ms: i64, plays: 
         }
     }
     if from_ms < until_ms {
-        rollup::merge(db, &Selection { mount: range.mount.clone(), from_ms, until_ms }, &mut names, &mut audiences)?;
-    }
-    for (index, audience) in audiences.finish(&names) {
-        plays[index].audience = Some(audience);
+        rollup::merge(db, &Selection { mount: range.mount.clone(), from_ms, until_ms }, names, audiences)?;
     }
     Ok(())
 }
@@ -89,7 +130,7 @@ pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<Sour
                 format!("the time range has more than {MAX_SOURCE_ROWS} source sessions: choose a shorter one");
             return Err(Error::Invalid(message));
         }
-        Ok(())
+        Ok(ControlFlow::Continue(()))
     })?;
     let touches = |entry: &Entry<Source>| entry.start_ms < selection.until_ms && entry.end_ms > selection.from_ms;
     let into_row =

@@ -8,7 +8,7 @@ use std::{
 use jiff::tz::TimeZone;
 use rusqlite::Connection;
 
-use super::{plays, stats};
+use super::{plays::{self, Listing}, stats};
 use crate::{
     error::{Error, Result},
     query::{
@@ -118,7 +118,8 @@ impl Report<'_> {
     fn each_play(&self, mut visit: impl FnMut(&PlayRow) -> Result<()>) -> Result<ReportSummary> {
         let mut summary = ReportSummary::default();
         let mut listed: BTreeMap<(String, Track), usize> = BTreeMap::new();
-        let coverage = plays::each_play(self.db, &self.request.selection, false, |play| {
+        let listing = if self.request.kind == ReportKind::Ppl { Listing::StartedWithoutAudience } else { Listing::Started };
+        let coverage = plays::each_play(self.db, &self.request.selection, listing, |play| {
             visit(&play)?;
             summary.plays += 1;
             let missing = missing_fields(&play.track, self.request.kind);

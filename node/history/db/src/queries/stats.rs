@@ -134,6 +134,8 @@ pub(crate) fn stats(db: &Connection, selection: &Selection, by: By, zone: &TimeZ
                 let key = if by == By::Mount { &group.mount } else { &group.value };
                 groups.entry(key.clone()).or_default().append(&group.totals, total.range.is_none());
             }
+            let count = groups.len();
+            groups.values_mut().for_each(|totals| totals.listeners.shrink_to_share(count));
         } else {
             let month = period.label.rsplit_once('-').filter(|_| by == By::Month);
             let key = month.map_or(period.label.as_str(), |(month, _)| month);

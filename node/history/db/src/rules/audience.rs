@@ -34,8 +34,11 @@ impl Audiences {
         slots.push(Slot { index, start_ms, end_ms, reach_ms, audience, countries });
     }
 
+    /// Returns the audiences in order of the caller's indexes.
     pub(crate) fn finish(self, names: &Names) -> impl Iterator<Item = (usize, Audience)> {
-        self.mounts.into_values().flatten().map(|slot| {
+        let mut slots: Vec<Slot> = self.mounts.into_values().flatten().collect();
+        slots.sort_by_key(|slot| slot.index);
+        slots.into_iter().map(|slot| {
             let mut countries: Vec<_> =
                 slot.countries.into_iter().map(|(name, count)| (names.text(name).to_owned(), count)).collect();
             countries.sort();

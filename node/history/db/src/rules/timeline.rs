@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::record::{Source, Track};
 
 /// The longest gap within a play or a source session. It covers a lost heartbeat and a failover.
-const MAX_GAP_MS: i64 = 60_000;
+pub(crate) const MAX_GAP_MS: i64 = 60_000;
 /// An overlap of up to this length with the next entry is clock skew, and is cut off. A longer overlap means that a
 /// partitioned cluster had two origins.
 const MAX_SKEW_MS: i64 = 10_000;
@@ -63,10 +63,10 @@ impl<T: Subject> Timeline<T> {
         Self { entries: Vec::new(), mounts: BTreeMap::new() }
     }
 
-    /// Adds a part. Parts must arrive in order of start time.
-    pub(crate) fn push(&mut self, part: Entry<T>) {
+    /// Adds a part, and returns the entry that contains it. Parts must arrive in order of start time.
+    pub(crate) fn push(&mut self, part: Entry<T>) -> Option<&Entry<T>> {
         if part.end_ms <= part.start_ms && !part.open {
-            return;
+            return None;
         }
         let indexes = self.mounts.entry(part.mount.clone()).or_default();
         for (age, index) in indexes.iter().rev().take(RECENT).enumerate() {
@@ -77,7 +77,7 @@ impl<T: Subject> Timeline<T> {
                 if part.end_ms >= entry.end_ms {
                     (entry.end_ms, entry.open) = (part.end_ms, part.open);
                 }
-                return;
+                return self.entries.get(*index);
             }
         }
         if let Some(last) = indexes.last().map(|index| &mut self.entries[*index])
@@ -88,6 +88,13 @@ impl<T: Subject> Timeline<T> {
         }
         indexes.push(self.entries.len());
         self.entries.push(part);
+        self.entries.last()
+    }
+
+    /// Whether the part, or a later one of its mount, can change an entry that started before `time_ms`.
+    pub(crate) fn can_change_before(&self, part: &Entry<T>, time_ms: i64) -> bool {
+        let recent = self.mounts.get(&part.mount).into_iter().flatten().rev().take(RECENT);
+        recent.map(|index| &self.entries[*index]).any(|entry| entry.start_ms < time_ms && part.start_ms <= entry.end_ms + MAX_GAP_MS)
     }
 
     pub(crate) fn count(&self) -> usize {

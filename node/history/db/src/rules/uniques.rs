@@ -12,6 +12,8 @@ const MAX_RANK: usize = 65 - INDEX_BITS as usize;
 const MAX_STORED: usize = 2048;
 /// The largest exact set during a query.
 const MAX_EXACT: usize = 250_000;
+/// The number of hashes that the exact sets of one result's rows share.
+const MAX_SHARED: usize = 1_000_000;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Uniques {
@@ -61,6 +63,14 @@ impl Uniques {
     /// Reduces the set to the size that daily totals may have.
     pub(crate) fn shrink(&mut self) {
         self.compact(MAX_STORED);
+    }
+
+    /// Reduces the set to its share of the memory, if it is one of `rows` sets that grow at the same time.
+    pub(crate) fn shrink_to_share(&mut self, rows: usize) {
+        let limit = (MAX_SHARED / rows.max(1)).max(MAX_STORED);
+        if matches!(self, Self::Exact { distinct, .. } if *distinct > limit) {
+            self.compact(limit);
+        }
     }
 
     /// Returns the count, and whether it is an estimate.
@@ -132,6 +142,19 @@ mod tests {
         sum.merge(&stored(0..30_000));
         sum.merge(&Uniques::default());
         assert_eq!(sum.count(), (30_000, false));
+    }
+
+    #[test]
+    fn rows_of_a_large_result_fall_back_to_estimates() {
+        for (rows, is_estimate) in [(10, false), (400, true)] {
+            let mut sum = Uniques::default();
+            for day in 0..8 {
+                sum.merge(&stored(day * 1000..(day + 1) * 1000));
+                sum.shrink_to_share(rows);
+            }
+            let (count, estimated) = sum.count();
+            assert!(estimated == is_estimate && count.abs_diff(8000) < 200, "{count} with {rows} rows");
+        }
     }
 
     #[test]

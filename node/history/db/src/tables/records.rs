@@ -123,8 +123,8 @@ pub(crate) fn first_open_ms(db: &Connection, writer: WriterId) -> Result<Option<
 
 /// Deletes up to `limit` records that ended before a time, and returns their number.
 pub(crate) fn expire(db: &Connection, kind: Kind, before_ms: i64, limit: u32) -> Result<usize> {
-    let sql = "DELETE FROM records WHERE (writer, id) IN (
-                   SELECT writer, id FROM records AS old INDEXED BY records_by_time
+    let sql = "DELETE FROM records WHERE rowid IN (
+                   SELECT rowid FROM records AS old INDEXED BY records_by_time
                    WHERE kind = ?1 AND length_class IN (0, 1, 2, 3, 4, 5) AND start_ms < ?2
                    AND coalesce(end_ms, (SELECT heartbeat_ms FROM writers WHERE writers.id = old.writer)) < ?2
                    LIMIT ?3)";

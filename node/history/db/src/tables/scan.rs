@@ -1,6 +1,6 @@
 //! Streams the records that touch a time range, in order of start time.
 
-use std::sync::LazyLock;
+use std::{ops::ControlFlow, sync::LazyLock};
 
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
@@ -45,11 +45,13 @@ static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| {
     })
 });
 
-fn each(db: &Connection, kind: Kind, range: &Selection, mut visit: impl FnMut(&Row<'_>) -> Result<()>) -> Result<()> {
+fn each(db: &Connection, kind: Kind, range: &Selection, mut visit: impl FnMut(&Row<'_>) -> Result<ControlFlow<()>>) -> Result<()> {
     let mut select = db.prepare_cached(&STATEMENTS[kind as usize])?;
     let mut rows = select.query(params![kind as i64, range.from_ms, range.until_ms, range.mount])?;
     while let Some(row) = rows.next()? {
-        visit(row)?;
+        if visit(row)?.is_break() {
+ break;
+ }
     }
     Ok(())
 }
@@ -95,7 +97,7 @@ pub(crate) fn connections(
             country: name(OWN + 4)?,
             transport: name(OWN + 5)?,
         };
-        visit(span, names)
+        visit(span, names).map(ControlFlow::Continue)
     })
 }
 
@@ -122,10 +124,27 @@ impl Stored for Source {
 pub(crate) fn parts<T: Stored>(
     db: &Connection,
     range: &Selection,
-    mut visit: impl FnMut(Entry<T>) -> Result<()>,
+    mut visit: impl FnMut(Entry<T>) -> Result<ControlFlow<()>>,
 ) -> Result<()> {
     each(db, T::KIND, range, |row| {
         let (start_ms, end_ms) = (time(row, 0)?, time(row, 3)?);
         visit(Entry { start_ms, end_ms, open: row.get(4)?, mount: row.get(5)?, subject: T::read(row)? })
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scans_need_no_sorting() {
+        let db = Connection::open_in_memory().unwrap();
+        db.execute_batch(include_str!("v1.sql")).unwrap();
+        for statement in STATEMENTS.iter() {
+            let mut explain = db.prepare(&format!("EXPLAIN QUERY PLAN {statement}")).unwrap();
+            let steps = explain.query_map([0; 4], |row| row.get::<_, String>(3)).unwrap();
+            let plan = steps.map(|step| step.unwrap()).collect::<Vec<_>>().join("\n");
+            assert!(plan.contains("MERGE") && !plan.contains("TEMP B-TREE") && !plan.contains("SCAN"), "{plan}");
+        }
+    }
 }

@@ -8,20 +8,20 @@ use crate::error::{Error, Result};
 
 /// Migration `n` leads from version `n` to version `n + 1`. Never edit a released migration, not even its comments,
 /// because [`verify`] compares the text of the schema.
-const MIGRATIONS: [&str; 1] = [include_str!("v1.sql")];
+pub(crate) const MIGRATIONS: &[&str] = &[include_str!("v1.sql")];
 /// "ARHI", for autoradio history.
 const APPLICATION_ID: i32 = 0x4152_4849;
 /// How long to wait for a lock that another process holds, such as the previous daemon during a restart.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Opens the file for writing, and creates or migrates it.
-pub(crate) fn open_writable(path: &Path) -> Result<Connection> {
+/// Opens the file for writing, and applies the migrations that it lacks in one transaction.
+pub(crate) fn open_writable(path: &Path, migrations: &[&str]) -> Result<Connection> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let mut db = Connection::open_with_flags(path, flags)?;
     db.busy_timeout(BUSY_TIMEOUT)?;
     db.set_prepared_statement_cache_capacity(32);
     db.set_transaction_behavior(rusqlite::TransactionBehavior::Immediate);
-    if verify(&db)? == 0 {
+    if verify(&db, migrations)? == 0 {
         db.execute_batch("PRAGMA auto_vacuum = INCREMENTAL")?;
     }
     // With synchronous = NORMAL, a power cut could undo records that this node has reported as stored.
@@ -29,9 +29,9 @@ pub(crate) fn open_writable(path: &Path) -> Result<Connection> {
         "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA foreign_keys = ON;
          PRAGMA journal_size_limit = 8388608; PRAGMA cell_size_check = ON;",
     )?;
-    if version(&db)? < MIGRATIONS.len() {
+    if version(&db)? < migrations.len() {
         let transaction = db.transaction()?;
-        migrate(&transaction, version(&transaction)?, MIGRATIONS.len())?;
+        migrate(&transaction, migrations, version(&transaction)?)?;
         transaction.commit()?;
     }
     Ok(db)
@@ -42,14 +42,15 @@ pub(crate) fn open_read_only(path: &Path) -> Result<Connection> {
     let db = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
     db.busy_timeout(BUSY_TIMEOUT)?;
     db.execute_batch("PRAGMA cell_size_check = ON").map_err(schema_error)?;
-    if verify(&db)? < MIGRATIONS.len() {
+    if verify(&db, MIGRATIONS)? < MIGRATIONS.len() {
         return Err(Error::Damaged("the file has lost its tables".to_owned()));
     }
     Ok(db)
 }
 
-fn migrate(db: &Connection, from: usize, to: usize) -> Result<()> {
-    for migration in MIGRATIONS.iter().take(to).skip(from) {
+fn migrate(db: &Connection, migrations: &[&str], from: usize) -> Result<()> {
+    let to = migrations.len();
+    for migration in migrations.iter().skip(from) {
         db.execute_batch(migration)?;
     }
     if from < to {
@@ -64,14 +65,14 @@ fn version(db: &Connection) -> Result<usize> {
 }
 
 /// Checks that the file has exactly the schema of its version, and returns the version.
-fn verify(db: &Connection) -> Result<usize> {
+fn verify(db: &Connection, migrations: &[&str]) -> Result<usize> {
     let version = version(db)?;
     let application: i32 = db.query_row("PRAGMA application_id", [], |row| row.get(0))?;
-    if application == APPLICATION_ID && version > MIGRATIONS.len() {
+    if application == APPLICATION_ID && version > migrations.len() {
         return Err(Error::TooNew(version as u32));
     }
     let expected = Connection::open_in_memory()?;
-    migrate(&expected, 0, version)?;
+    migrate(&expected, migrations.get(..version).unwrap_or(migrations), 0)?;
     let found = definitions(db).map_err(schema_error)?;
     // An operator may have added indexes or views for their own queries.
     let complete = definitions(&expected)?.iter().all(|definition| found.contains(definition));

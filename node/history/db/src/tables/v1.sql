@@ -19,9 +19,9 @@ CREATE TABLE records (
     text TEXT, title TEXT, artist TEXT, album TEXT, label TEXT, isrc TEXT,
     dj TEXT, source_kind TEXT, agent TEXT,
     PRIMARY KEY (writer, id)
-) STRICT, WITHOUT ROWID;
+) STRICT;
 CREATE INDEX records_by_seq ON records (writer, seq);
-CREATE INDEX records_by_time ON records (kind, length_class, start_ms, writer, id);
+CREATE INDEX records_by_time ON records (kind, length_class, start_ms, writer, id, end_ms);
 
 CREATE TABLE days (
     start_ms INTEGER PRIMARY KEY,
