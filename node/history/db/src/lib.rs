@@ -13,6 +13,8 @@ mod record;
 mod rules;
 mod store;
 mod tables;
+#[cfg(test)]
+mod tests;
 mod upkeep;
 
 pub use error::{Error, Result};

@@ -1,0 +1,90 @@
+//! Plays, their audiences and source sessions.
+
+use super::*;
+
+/// Each play's title, and its start and end in seconds after `T0`.
+fn timeline(plays: &[PlayRow]) -> Vec<(&str, i64, i64)> {
+    plays.iter().map(|row| (row.track.title.as_str(), (row.start_ms - T0) / SECOND, (row.end_ms - T0) / SECOND)).collect()
+}
+
+#[test]
+fn audience_counts_each_session_that_heard_any_part() {
+    let node = Node::with([
+        play("One", T0, 5 * MINUTE),
+        play("Two", T0 + 5 * MINUTE, 5 * MINUTE),
+        listen_in("US", 1, T0 - MINUTE, MINUTE + 1),
+        listen_in("US", 2, T0, 5 * MINUTE),
+        listen(3, T0, MINUTE),
+        listen(3, T0 + 2 * MINUTE, 4 * MINUTE),
+        listen(3, T0 + 3 * MINUTE, MINUTE),
+        listen(4, T0 - MINUTE, MINUTE),
+        on("/b", listen(5, T0, HOUR)),
+    ]);
+    let audiences: Vec<_> = node.plays(T0, T0 + HOUR).into_iter().map(|play| play.audience.unwrap()).collect();
+    let (both, germany) = (vec![("DE".into(), 2), ("US".into(), 2)], vec![("DE".into(), 1)]);
+    assert_eq!(
+        audiences,
+        [
+            Audience { listeners: 4, unique: 3, listened_ms: 600_001, countries: both },
+            Audience { listeners: 1, unique: 1, listened_ms: 60_000, countries: germany },
+        ]
+    );
+}
+
+#[test]
+fn play_continues_across_a_change_of_origin_and_gains_late_tags() {
+    let (mut dead, mut alive) = (Node::new(1), Node::new(2));
+    dead.add([open(play("One", T0, 0))], T0 + MINUTE);
+    let tagged = track(&["Ann", "One", "Album", "Label", "USRC17607839"]);
+    alive.add([record(T0 + 300, 3 * MINUTE, Detail::Play(tagged.clone())), open(play("Two", T0 + 180_300, 0))], T0 + HOUR);
+    alive.fetch(&dead);
+    let plays = alive.plays(T0, T0 + HOUR);
+    assert_eq!(timeline(&plays), [("One", 0, 180), ("Two", 180, 3600)]);
+    assert_eq!((&plays[0].track, plays[0].open, plays[1].open), (&tagged, false, true));
+}
+
+#[test]
+fn repeated_title_is_a_new_play_after_another_title_or_a_long_gap() {
+    let starts = [("One", 0), ("Two", 10), ("One", 20), ("One", 90), ("One", 161)];
+    let node = Node::with(starts.map(|(title, second)| play(title, T0 + second * SECOND, 10 * SECOND)));
+    let expected = [("One", 0, 10), ("Two", 10, 20), ("One", 20, 100), ("One", 161, 171)];
+    assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), expected);
+}
+
+#[test]
+fn clock_skew_is_cut_off_but_the_plays_of_a_partition_overlap() {
+    let node = Node::with([play("One", T0, 62 * SECOND), play("Two", T0 + MINUTE, MINUTE), play("Three", T0 + 90 * SECOND, MINUTE)]);
+    assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), [("One", 0, 60), ("Two", 60, 120), ("Three", 90, 150)]);
+}
+
+#[test]
+fn listing_includes_the_play_that_is_on_air_at_its_start() {
+    let node = Node::with([play("One", T0 - 5 * HOUR, HOUR), play("One", T0 - 4 * HOUR, 4 * HOUR + MINUTE), listen(1, T0 - 5 * HOUR, MINUTE)]);
+    let plays = node.plays(T0, T0 + HOUR);
+    assert_eq!(timeline(&plays), [("One", -18_000, 60)]);
+    assert_eq!(plays[0].audience.as_ref().unwrap().listeners, 1);
+}
+
+#[test]
+fn plays_at_the_edges_of_days_are_listed_once() {
+    let node = Node::with([play("One", T0 + DAY - MINUTE, MINUTE), play("One", T0 + DAY, MINUTE), play("Two", T0 + 9 * DAY, 3 * DAY)]);
+    assert_eq!(timeline(&node.plays(T0, T0 + 30 * DAY)), [("One", 86_340, 86_460), ("Two", 777_600, 1_036_800)]);
+}
+
+#[test]
+fn source_sessions_are_merged_across_reconnects() {
+    let node = Node::with([show("ann", T0, HOUR), show("ann", T0 + HOUR + SECOND, HOUR), show("bob", T0 + 3 * HOUR, HOUR), show("eve", T0 + 5 * HOUR, HOUR)]);
+    let rows = node.reader.sources(&range(T0 + 90 * MINUTE, T0 + 5 * HOUR)).unwrap();
+    let found: Vec<_> = rows.iter().map(|row| (row.source.dj.as_str(), row.start_ms - T0, row.end_ms - T0)).collect();
+    assert_eq!(found, [("ann", 0, 2 * HOUR + SECOND), ("bob", 3 * HOUR, 4 * HOUR)]);
+}
+
+#[test]
+fn overlong_text_and_impossible_times_are_bounded() {
+    let title = format!("x{}", "é".repeat(MAX_TEXT_BYTES));
+    let backwards = Record { end_ms: Some(i64::MIN), ..listen(1, T0, 0) };
+    let node = Node::with([play(&title, T0, MINUTE), backwards, Record { start_ms: i64::MAX, ..listen(2, T0, 0) }]);
+    assert_eq!(node.plays(T0, T0 + HOUR)[0].track.title, title[..MAX_TEXT_BYTES - 1]);
+    assert_eq!(node.first_day(), Figures::default());
+    node.reader.check().unwrap();
+}
