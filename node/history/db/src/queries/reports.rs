@@ -8,7 +8,10 @@ use std::{
 use jiff::tz::TimeZone;
 use rusqlite::Connection;
 
-use super::{plays::{self, Listing}, stats};
+use super::{
+    plays::{self, Listing},
+    stats,
+};
 use crate::{
     error::{Error, Result},
     query::{
@@ -118,7 +121,8 @@ impl Report<'_> {
     fn each_play(&self, mut visit: impl FnMut(&PlayRow) -> Result<()>) -> Result<ReportSummary> {
         let mut summary = ReportSummary::default();
         let mut listed: BTreeMap<(String, Track), usize> = BTreeMap::new();
-        let listing = if self.request.kind == ReportKind::Ppl { Listing::StartedWithoutAudience } else { Listing::Started };
+        let listing =
+            if self.request.kind == ReportKind::Ppl { Listing::StartedWithoutAudience } else { Listing::Started };
         let coverage = plays::each_play(self.db, &self.request.selection, listing, |play| {
             visit(&play)?;
             summary.plays += 1;

@@ -94,7 +94,9 @@ impl<T: Subject> Timeline<T> {
     /// Whether the part, or a later one of its mount, can change an entry that started before `time_ms`.
     pub(crate) fn can_change_before(&self, part: &Entry<T>, time_ms: i64) -> bool {
         let recent = self.mounts.get(&part.mount).into_iter().flatten().rev().take(RECENT);
-        recent.map(|index| &self.entries[*index]).any(|entry| entry.start_ms < time_ms && part.start_ms <= entry.end_ms + MAX_GAP_MS)
+        recent
+            .map(|index| &self.entries[*index])
+            .any(|entry| entry.start_ms < time_ms && part.start_ms <= entry.end_ms + MAX_GAP_MS)
     }
 
     pub(crate) fn count(&self) -> usize {

@@ -45,13 +45,18 @@ static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| {
     })
 });
 
-fn each(db: &Connection, kind: Kind, range: &Selection, mut visit: impl FnMut(&Row<'_>) -> Result<ControlFlow<()>>) -> Result<()> {
+fn each(
+    db: &Connection,
+    kind: Kind,
+    range: &Selection,
+    mut visit: impl FnMut(&Row<'_>) -> Result<ControlFlow<()>>,
+) -> Result<()> {
     let mut select = db.prepare_cached(&STATEMENTS[kind as usize])?;
     let mut rows = select.query(params![kind as i64, range.from_ms, range.until_ms, range.mount])?;
     while let Some(row) = rows.next()? {
         if visit(row)?.is_break() {
- break;
- }
+            break;
+        }
     }
     Ok(())
 }

@@ -71,7 +71,8 @@ fn more_complete_copy_of_a_sealed_day_wins() {
 
 #[test]
 fn empty_node_is_refilled_with_sessions_and_totals() {
-    let (mut old, mut new) = (Node::with((0..6).map(|day| listen(day as u64, T0 + day * DAY, 30 * HOUR))), Node::new(2));
+    let (mut old, mut new) =
+        (Node::with((0..6).map(|day| listen(day as u64, T0 + day * DAY, 30 * HOUR))), Node::new(2));
     let expected = old.stats(T0, T0 + 7 * DAY, By::Day);
     old.maintain(&keep_days(4), &UTC, T0 + 7 * DAY);
     new.fetch(&old);

@@ -94,7 +94,8 @@ fn replay(rng: &mut Rng, sessions: &[Session], plays: &[Record]) -> Node {
 fn assert_figures(found: &Figures, sessions: &[&Session], from_ms: i64, until_ms: i64) {
     let active: Vec<_> = sessions.iter().filter(|session| session.within_ms(from_ms, until_ms) > 0).collect();
     let starts = active.iter().flat_map(|session| &session.connections).map(|(start_ms, _)| from_ms.max(*start_ms));
-    let listening_at = |time_ms: i64| active.iter().filter(|session| session.within_ms(time_ms, time_ms + 1) > 0).count();
+    let listening_at =
+        |time_ms: i64| active.iter().filter(|session| session.within_ms(time_ms, time_ms + 1) > 0).count();
     let peak = starts.filter(|time_ms| *time_ms < until_ms).map(listening_at).max().unwrap_or(0);
     let mut lengths = [0; 8];
     for session in active.iter().filter(|session| session.connections[0].0 >= from_ms) {
@@ -103,7 +104,10 @@ fn assert_figures(found: &Figures, sessions: &[&Session], from_ms: i64, until_ms
     }
     let unique = active.iter().map(|session| session.listener).collect::<BTreeSet<_>>().len();
     let time_ms: i64 = active.iter().map(|session| session.within_ms(from_ms, until_ms)).sum();
-    assert_eq!((listened_ms(found), found.peak, found.unique, found.lengths), (time_ms, peak as u64, unique as u64, lengths));
+    assert_eq!(
+        (listened_ms(found), found.peak, found.unique, found.lengths),
+        (time_ms, peak as u64, unique as u64, lengths)
+    );
 }
 
 #[test]
@@ -121,7 +125,12 @@ fn queries_agree_with_the_script() {
             let stats = node.stats(from_ms, until_ms, by);
             assert_figures(&stats.total, &of(None), from_ms, until_ms);
             for row in &stats.rows {
-                assert_figures(&row.figures, &of((by == By::Mount).then_some(row.key.as_str())), row.from_ms, row.until_ms);
+                assert_figures(
+                    &row.figures,
+                    &of((by == By::Mount).then_some(row.key.as_str())),
+                    row.from_ms,
+                    row.until_ms,
+                );
             }
         }
         let found = node.plays(T0, END_MS);

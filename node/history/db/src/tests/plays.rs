@@ -4,7 +4,10 @@ use super::*;
 
 /// Each play's title, and its start and end in seconds after `T0`.
 fn timeline(plays: &[PlayRow]) -> Vec<(&str, i64, i64)> {
-    plays.iter().map(|row| (row.track.title.as_str(), (row.start_ms - T0) / SECOND, (row.end_ms - T0) / SECOND)).collect()
+    plays
+        .iter()
+        .map(|row| (row.track.title.as_str(), (row.start_ms - T0) / SECOND, (row.end_ms - T0) / SECOND))
+        .collect()
 }
 
 #[test]
@@ -36,7 +39,10 @@ fn play_continues_across_a_change_of_origin_and_gains_late_tags() {
     let (mut dead, mut alive) = (Node::new(1), Node::new(2));
     dead.add([open(play("One", T0, 0))], T0 + MINUTE);
     let tagged = track(&["Ann", "One", "Album", "Label", "USRC17607839"]);
-    alive.add([record(T0 + 300, 3 * MINUTE, Detail::Play(tagged.clone())), open(play("Two", T0 + 180_300, 0))], T0 + HOUR);
+    alive.add(
+        [record(T0 + 300, 3 * MINUTE, Detail::Play(tagged.clone())), open(play("Two", T0 + 180_300, 0))],
+        T0 + HOUR,
+    );
     alive.fetch(&dead);
     let plays = alive.plays(T0, T0 + HOUR);
     assert_eq!(timeline(&plays), [("One", 0, 180), ("Two", 180, 3600)]);
@@ -53,13 +59,21 @@ fn repeated_title_is_a_new_play_after_another_title_or_a_long_gap() {
 
 #[test]
 fn clock_skew_is_cut_off_but_the_plays_of_a_partition_overlap() {
-    let node = Node::with([play("One", T0, 62 * SECOND), play("Two", T0 + MINUTE, MINUTE), play("Three", T0 + 90 * SECOND, MINUTE)]);
+    let node = Node::with([
+        play("One", T0, 62 * SECOND),
+        play("Two", T0 + MINUTE, MINUTE),
+        play("Three", T0 + 90 * SECOND, MINUTE),
+    ]);
     assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), [("One", 0, 60), ("Two", 60, 120), ("Three", 90, 150)]);
 }
 
 #[test]
 fn listing_includes_the_play_that_is_on_air_at_its_start() {
-    let node = Node::with([play("One", T0 - 5 * HOUR, HOUR), play("One", T0 - 4 * HOUR, 4 * HOUR + MINUTE), listen(1, T0 - 5 * HOUR, MINUTE)]);
+    let node = Node::with([
+        play("One", T0 - 5 * HOUR, HOUR),
+        play("One", T0 - 4 * HOUR, 4 * HOUR + MINUTE),
+        listen(1, T0 - 5 * HOUR, MINUTE),
+    ]);
     let plays = node.plays(T0, T0 + HOUR);
     assert_eq!(timeline(&plays), [("One", -18_000, 60)]);
     assert_eq!(plays[0].audience.as_ref().unwrap().listeners, 1);
@@ -67,13 +81,22 @@ fn listing_includes_the_play_that_is_on_air_at_its_start() {
 
 #[test]
 fn plays_at_the_edges_of_days_are_listed_once() {
-    let node = Node::with([play("One", T0 + DAY - MINUTE, MINUTE), play("One", T0 + DAY, MINUTE), play("Two", T0 + 9 * DAY, 3 * DAY)]);
+    let node = Node::with([
+        play("One", T0 + DAY - MINUTE, MINUTE),
+        play("One", T0 + DAY, MINUTE),
+        play("Two", T0 + 9 * DAY, 3 * DAY),
+    ]);
     assert_eq!(timeline(&node.plays(T0, T0 + 30 * DAY)), [("One", 86_340, 86_460), ("Two", 777_600, 1_036_800)]);
 }
 
 #[test]
 fn source_sessions_are_merged_across_reconnects() {
-    let node = Node::with([show("ann", T0, HOUR), show("ann", T0 + HOUR + SECOND, HOUR), show("bob", T0 + 3 * HOUR, HOUR), show("eve", T0 + 5 * HOUR, HOUR)]);
+    let node = Node::with([
+        show("ann", T0, HOUR),
+        show("ann", T0 + HOUR + SECOND, HOUR),
+        show("bob", T0 + 3 * HOUR, HOUR),
+        show("eve", T0 + 5 * HOUR, HOUR),
+    ]);
     let rows = node.reader.sources(&range(T0 + 90 * MINUTE, T0 + 5 * HOUR)).unwrap();
     let found: Vec<_> = rows.iter().map(|row| (row.source.dj.as_str(), row.start_ms - T0, row.end_ms - T0)).collect();
     assert_eq!(found, [("ann", 0, 2 * HOUR + SECOND), ("bob", 3 * HOUR, 4 * HOUR)]);

@@ -20,7 +20,10 @@ fn station() -> Node {
         &["Ann", "One", "", "", "USRC17607839"],
         &["", "Jingle", "Album"],
     ];
-    let plays = tracks.into_iter().zip(0..).map(|(fields, at)| record(T0 + at * 15 * MINUTE, 15 * MINUTE, Detail::Play(track(fields))));
+    let plays = tracks
+        .into_iter()
+        .zip(0..)
+        .map(|(fields, at)| record(T0 + at * 15 * MINUTE, 15 * MINUTE, Detail::Play(track(fields))));
     Node::with(plays.chain([
         play("November", T0 - MINUTE, MINUTE),
         listen_in("US", 1, T0, HOUR),
@@ -108,7 +111,8 @@ fn plays_report_has_a_column_for_each_country() {
 #[test]
 fn play_belongs_to_the_local_month_in_which_it_started() {
     let zone = TimeZone::posix("EST5EDT,M3.2.0,M11.1.0").unwrap();
-    let node = Node::with([play("Late", time("2026-12-01T04:59Z"), 2 * MINUTE), listen(1, time("2026-12-01T05:00Z"), HOUR)]);
+    let node =
+        Node::with([play("Late", time("2026-12-01T04:59Z"), 2 * MINUTE), listen(1, time("2026-12-01T05:00Z"), HOUR)]);
     let lines = |month| {
         let (from_ms, until_ms) = month_range(2026, month, &zone).unwrap();
         report(&node, &ReportRequest { selection: range(from_ms, until_ms), ..request(ReportKind::Plays) }, &zone).0

@@ -5,13 +5,17 @@ use super::*;
 /// `listeners` sessions of an hour, and one play, at noon of each day.
 fn days_of_listening(days: i64, listeners: u64) -> Node {
     let noons = (0..days).map(|day| T0 + day * DAY + 12 * HOUR);
-    Node::with(noons.flat_map(|noon| (0..listeners).map(move |id| listen(id, noon, HOUR)).chain([play("One", noon, MINUTE)])))
+    Node::with(
+        noons.flat_map(|noon| (0..listeners).map(move |id| listen(id, noon, HOUR)).chain([play("One", noon, MINUTE)])),
+    )
 }
 
 #[test]
 fn totals_outlive_the_sessions() {
     let mut node = days_of_listening(5, 3);
-    let all = |node: &Node| [By::Day, By::Month, By::Mount, By::Country, By::Player].map(|by| node.stats(T0, T0 + 5 * DAY, by));
+    let all = |node: &Node| {
+        [By::Day, By::Month, By::Mount, By::Country, By::Player].map(|by| node.stats(T0, T0 + 5 * DAY, by))
+    };
     let before = all(&node);
     node.maintain(&keep_days(2), &UTC, T0 + 5 * DAY + HOUR);
     assert_eq!(node.count("records WHERE kind = 0"), 2 * 3);
