@@ -22,7 +22,7 @@ use crate::{
 
 /// The Dns service: a station's own DNS records. Calls fail while the daemon has no running node.
 #[must_use]
-pub fn dns_service(node: NodeHandle) -> DnsServer<AdminService> {
+pub(crate) fn dns_service(node: NodeHandle) -> DnsServer<AdminService> {
     DnsServer::new(AdminService::new(node))
 }
 
