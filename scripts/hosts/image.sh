@@ -11,7 +11,7 @@ debian_mirror() {
 
 # Sets IMAGE, and makes it where it is missing or old.
 make_image() {
-    local installed=systemd-sysv,dbus,ca-certificates,iproute2,iputils-ping,procps,curl,etcd-client,icecast2${full:+,liquidsoap,ffmpeg}
+    local installed=systemd-sysv,dbus,ca-certificates,iproute2,tzdata,iputils-ping,procps,curl,etcd-client,icecast2${full:+,liquidsoap,ffmpeg}
     # Hosts have no way out: what they install later is in a repository within the image.
     local offered='icecast2 etcd-server nginx-light systemd-resolved' lock
     IMAGE=$CACHE/$suite${full:+-full}-$(sha256sum <scripts/hosts/image.sh | cut -c 1-8)
