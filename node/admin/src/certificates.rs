@@ -12,8 +12,7 @@ use tonic::{Request, Response, Status};
 use crate::{context::NodeHandle, error::from_raft, service::AdminService};
 
 /// The Certificates service. Calls fail while the daemon has no running node.
-#[must_use]
-pub fn certificates_service(node: NodeHandle) -> CertificatesServer<impl Certificates> {
+pub(crate) fn certificates_service(node: NodeHandle) -> CertificatesServer<impl Certificates> {
     CertificatesServer::new(AdminService::new(node))
 }
 
