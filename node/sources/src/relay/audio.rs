@@ -44,16 +44,11 @@ impl Audio {
             BodyKind::Text | BodyKind::Binary => audio.detect_format().await?,
         };
         let has_end = audio.response.head.content_length().is_some_and(|length| length < ENDLESS_BYTES_MIN);
-        if has_end && !audio.has_icy_headers() && Container::of_mime(&audio.content_type) == Container::Bytes {
+        if has_end && !audio.response.has_icy_headers() && Container::of_mime(&audio.content_type) == Container::Bytes {
             // Unparsed data has no known duration, so nothing would slow the file down to real time.
             return Err(FetchError::FileFormat(format!("a file of the type {}", audio.content_type)));
         }
         Ok(audio)
-    }
-
-    /// Whether the server is a live server. Some of them declare a length too.
-    fn has_icy_headers(&self) -> bool {
-        self.icy.is_some() || !self.response.head.ice().is_empty()
     }
 
     async fn detect_format(&mut self) -> Result<String, FetchError> {
@@ -107,7 +102,7 @@ impl Audio {
         }
         let is_compressed = self.response.head.header("content-encoding").is_some();
         Ok(match self.response.head.content_length() {
-            _ if self.has_icy_headers() => None,
+            _ if self.response.has_icy_headers() => None,
             Some(length) => (is_compressed || self.received_bytes >= length).then_some(Played::File),
             None => Some(Played::FileOrStream),
         })

@@ -71,7 +71,8 @@ impl Puller<'_> {
         let pump = if is_covered { pump.covered() } else { pump };
         let mut pump = if station.is_segmented { pump.with_even_pace(HLS_LEAD_MAX) } else { pump };
         let after = {
-            let mut body = Body::framed(false, None, BytesMut::new());
+            let mut body =
+                if station.is_real_time { Body::framed(false, None, BytesMut::new()) } else { Body::unbatched() };
             tokio::select! {
                 ended = pump.run(&mut bytes, &mut body, titles) => Err(ended),
                 after = self.monitor(at, &station) => Ok(after),

@@ -32,11 +32,11 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
 const FIRST_AUDIO_TIMEOUT: Duration = Duration::from_secs(5);
 /// The minimum time between the starts of two files, so that a tiny file does not cause a flood of requests.
 const FILE_INTERVAL: Duration = Duration::from_secs(1);
-/// The size of the pipe to the mount's log. The pipe has room for the data of two reads.
+/// The size of the pipe from a live server to the mount's log. The pipe has room for the data of several reads.
 const PIPE_BYTES: usize = 64 * 1024;
-/// The size of the pipe for an HLS relay, whose audio is written in real time. It holds about a tenth of a second of
-/// audio.
-const HLS_PIPE_BYTES: usize = 2 * 1024;
+/// The size of the pipe for audio that the node slows down to real time. A read of several seconds would be followed by
+/// a pause that looks like a stall, and titles would run ahead of the audio.
+const SHORT_PIPE_BYTES: usize = 2 * 1024;
 /// The capacity of the title queue.
 const TITLES_MAX: usize = 16;
 
@@ -51,12 +51,15 @@ pub(super) struct Station {
     pub(super) ice: BTreeMap<String, String>,
     /// Whether the stream is HLS, which arrives in segments of several seconds.
     pub(super) is_segmented: bool,
+    /// Whether the server is known to send in real time. HLS segments and files arrive at line speed.
+    pub(super) is_real_time: bool,
 }
 
 impl Station {
     fn of(response: &UpstreamResponse, content_type: &str, is_segmented: bool) -> Self {
         let (url, address) = (redact::bare_url(response.url.as_str()), response.from.to_string());
-        Self { url, address, content_type: content_type.into(), ice: response.head.ice(), is_segmented }
+        let is_real_time = !is_segmented && response.has_icy_headers();
+        Self { url, address, content_type: content_type.into(), ice: response.head.ice(), is_segmented, is_real_time }
     }
 }
 
@@ -108,7 +111,7 @@ impl Fetch {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let (bytes, pipe) = duplex(if station.is_segmented { HLS_PIPE_BYTES } else { PIPE_BYTES });
+        let (bytes, pipe) = duplex(if station.is_real_time { PIPE_BYTES } else { SHORT_PIPE_BYTES });
         let (title_sender, titles) = mpsc::channel(TITLES_MAX);
         let (failure_sender, failure) = oneshot::channel();
         let sink = FetchSink::new(pipe, title_sender.clone(), failure_sender, client.charset.clone());
@@ -124,6 +127,8 @@ async fn resolve(client: &Client, url: &Url, start: StartAt) -> Result<Stream, F
         Ok(Some(stream)) => return Ok(stream),
         // A single file is an announcement. Repeating it would hide the failure of the stream after it.
         Err(error) if matches!(skipped[..], [] | [Played::File]) => return Err(error),
+        // A live stream that ended is tried again without the announcement before it.
+        Ok(None) | Err(_) if skipped.contains(&Played::FileOrStream) => client.played_files.forget_streams(),
         Ok(None) | Err(_) => client.played_files.clear(),
     }
     let stream = first_stream(client, url, start, deadline, &mut skipped).await?;

@@ -62,6 +62,11 @@ impl PlayedFiles {
         self.with(|played| played.get(entry).copied())
     }
 
+    /// Forgets the entries that may be live streams.
+    pub(super) fn forget_streams(&self) {
+        self.with(|played| played.retain(|_, kind| *kind == Played::File));
+    }
+
     pub(super) fn clear(&self) {
         self.with(BTreeMap::clear);
     }

@@ -67,6 +67,11 @@ impl UpstreamResponse {
         Ok(self)
     }
 
+    /// Whether the response has ICY headers, which only live servers send. Some of those servers declare a length too.
+    pub(super) fn has_icy_headers(&self) -> bool {
+        self.head.metaint_bytes().is_some() || !self.head.ice().is_empty()
+    }
+
     /// The start of the range in `Content-Range: bytes 100-199/500`.
     fn first_byte_position(&self) -> Option<u64> {
         let range = self.head.header("content-range")?.trim_start_matches(|c: char| !c.is_ascii_digit());

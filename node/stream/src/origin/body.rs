@@ -29,6 +29,9 @@ pub struct Body {
     may_be_unframed: bool,
     #[serde(skip)]
     overrun_deadline: Option<Instant>,
+    /// Whether the body is read as soon as it has data, even if the node batches its reads.
+    #[serde(skip)]
+    pub(super) is_unbatched: bool,
 }
 
 impl Body {
@@ -40,7 +43,14 @@ impl Body {
     /// A body with the given framing. `read` holds its first bytes. Without chunking or a length, it ends with the
     /// connection.
     pub fn framed(is_chunked: bool, length: Option<u64>, read: BytesMut) -> Self {
-        Self { framing: Framing::new(is_chunked, length), buffer: read, may_be_unframed: false, overrun_deadline: None }
+        let framing = Framing::new(is_chunked, length);
+        Self { framing, buffer: read, may_be_unframed: false, overrun_deadline: None, is_unbatched: false }
+    }
+
+    /// An unframed body that arrives through a short pipe. Its reads are not batched, because the pipe holds less audio
+    /// than plays between two batches.
+    pub fn unbatched() -> Self {
+        Self { is_unbatched: true, ..Self::framed(false, None, BytesMut::new()) }
     }
 
     /// Returns the next bytes of the stream, or `None` at its end.

@@ -50,7 +50,8 @@ impl Pump {
         body: &mut Body,
         stream: &mut (impl AsyncRead + Unpin),
     ) -> Result<Option<Instant>, EndReason> {
-        let due = next_read(self.claims.context().logs.running_sources(), Instant::now());
+        let due =
+            next_read(self.claims.context().logs.running_sources(), Instant::now()).filter(|_| !body.is_unbatched);
         for reads in 1.. {
             match read {
                 Ok(Some(data)) => self.push_bytes(&data).map_or(Ok(()), Err)?,
