@@ -207,7 +207,8 @@ make_programmes() {
 part_remove() {
     step "removing keeps the data, purging deletes it"
     run 3 'install -D /usr/share/doc/autoradio-server/examples/send.env /etc/autoradio/send/left.env'
-    run 3 'echo LISTEN=127.0.0.1:8101 >>/etc/autoradio/send/left.env && systemctl enable --now autoradio-send@left'
+    run 3 "sed -i 's/=PASSWORD/=$password/; s/^#LISTEN=.*/LISTEN=127.0.0.1:8101/' /etc/autoradio/send/left.env"
+    run 3 'systemctl enable --now autoradio-send@left'
     await 3 'ss -Hltn sport = 8101' 8101
     run 3 'apt-get remove autoradio-server && ! pgrep --uid autoradio && ls -d /var/lib/autoradio/raft /etc/default/autoradio'
     run 3 '! pgrep --exact radioctl && rm -r /etc/autoradio/send && ls /etc/logrotate.d/autoradio-server'
