@@ -9,6 +9,7 @@ mod cluster;
 mod dns_records;
 mod etcd;
 mod front;
+mod history_storage;
 mod intruders;
 mod levels;
 mod listener_accounts;

@@ -10,6 +10,7 @@ mod failover;
 mod fallback_formats;
 mod fuzz;
 mod history;
+mod history_export;
 mod https;
 mod icecast;
 mod membership;
