@@ -24,7 +24,7 @@ const TRIES: usize = 5;
 const NAME_BYTES_MAX: usize = 64;
 
 /// Users and the audit log.
-pub struct PeopleService {
+pub(crate) struct PeopleService {
     pub(super) node: NodeHandle,
 }
 
