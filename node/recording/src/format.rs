@@ -16,7 +16,7 @@ use crate::{
 };
 
 const MAGIC: &[u8; 8] = b"ARRECORD";
-const VERSION: u32 = 1;
+pub(crate) const VERSION: u32 = 1;
 pub(crate) const PREAMBLE_BYTES: usize = 16;
 /// Starts each record, so that a reader can find the next record after a damaged one.
 const MARKER: &[u8; 4] = b"\xa7REC";

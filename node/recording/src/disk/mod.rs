@@ -1,5 +1,7 @@
 //! The recording files on this node. All functions here block, so call them through `Shared::on_disk`.
 
+#[cfg(test)]
+mod fixture_tests;
 mod index;
 mod select;
 mod store;
