@@ -104,7 +104,7 @@ async fn content_codings_are_removed() {
 async fn playlist_limit_counts_decompressed_bytes() {
     let server = Server::start().await;
     server.ok("/list", encoded(GzipEncoder::new(&vec![b'#'; 256 * 1024][..])).await.repeat(65));
-    assert_eq!(reason(&server.url("/list")).await, "the playlist is larger than the limit of 16384 KiB");
+    assert_eq!(reason(&server.url("/list")).await, "the playlist is larger than the limit of 16 MiB");
 }
 
 #[tokio::test]
