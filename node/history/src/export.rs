@@ -135,7 +135,7 @@ async fn compare(database: &Database, archives: &Archives, inputs: &Inputs) -> R
         upload(database, &archive, &export).await?;
         index.add(export);
         archive.put(INDEX_KEY, index.encode()?.into()).await?;
-        database.context.metrics.exported_days_total.inc();
+        database.context.metrics.exports_total.inc();
         tracing::info!("exported the listener sessions of {} to the archive", day.date);
     }
     keep_from(next_from_ms);

@@ -23,7 +23,7 @@ pub struct Metrics {
     /// Queries that ran on this node's copy.
     pub queries_total: Counter,
     /// Days that this node exported to the archive.
-    pub exported_days_total: Counter,
+    pub exports_total: Counter,
     /// Failed attempts to export.
     pub export_failures_total: Counter,
     /// The size of the database.
@@ -46,7 +46,7 @@ impl Metrics {
             ("history_copy_failures", "Failed attempts to fetch history records", &self.copy_failures_total),
             ("history_damaged_databases", "Damaged history databases that were set aside", &self.damaged_total),
             ("history_queries", "History queries that ran on this node's copy", &self.queries_total),
-            ("history_exported_days", "Days of sessions that were exported to the archive", &self.exported_days_total),
+            ("history_exports", "Days of sessions that were exported to the archive", &self.exports_total),
             ("history_export_failures", "Failed attempts to export sessions", &self.export_failures_total),
         ] {
             registry.register(name, help, counter.clone());
