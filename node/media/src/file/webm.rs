@@ -12,6 +12,8 @@ use crate::{
 
 /// The play time of a cluster. Players seek to clusters.
 const CLUSTER_MS: u64 = 5_000;
+/// mpv warns about an index with fewer entries, and ignores it. Players seek in such a short file by reading it.
+const CUE_POINTS_MIN: usize = 4;
 const NS_PER_TICK: u64 = 1_000_000;
 const KEY_FRAME: u8 = 0x80;
 
@@ -33,6 +35,9 @@ impl WebM {
 
     /// The index. Its size does not depend on `body_offset`, because all numbers have eight bytes.
     fn cues(&self, body_offset: u64) -> Vec<u8> {
+        if self.clusters.len() < CUE_POINTS_MIN {
+            return Vec::new();
+        }
         let point = |(time_ms, offset): &(u64, u64)| {
             let position = [uint(id::CUE_TRACK, 1), uint(id::CUE_CLUSTER_POSITION, body_offset + offset)].concat();
             element(id::CUE_POINT, &[&uint(id::CUE_TIME, *time_ms), &element(id::CUE_TRACK_POSITIONS, &[&position])])

@@ -131,7 +131,10 @@ fn recording_of_each_format_equals_the_sent_frames_after_node_deaths() {
         }
         cluster.testbed.script(&["heal", &dead.to_string()]);
         cluster.restart(dead);
-        wait_until("all are well", STEP_TIMEOUT, || (cluster.status(dead)["health"] == "healthy").then_some(()));
+        // The cluster's health may be a warning, because the disk is too small for 42 days.
+        let is_back =
+            || cluster.status(dead)["nodes"].as_array()?.iter().all(|node| node["state"] == "ok").then_some(());
+        wait_until("all nodes are ok", STEP_TIMEOUT, is_back);
     }
     shows.iter_mut().for_each(|show| show.end(&cluster));
     for (show, n) in shows.iter().zip((1..=3).cycle()) {
