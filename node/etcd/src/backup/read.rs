@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use autoradio_bolt::{BoltError, Reader, Writer};
 use autoradio_machine::{
-    EtcdState, EventKind, KeyValue, Machine, Permission, PermissionKind, Record, SnapshotError, User,
+    EtcdState, EventKind, KeyValue, Level, Machine, Permission, PermissionKind, Record, SnapshotError, User,
 };
 use autoradio_proto::etcd::{authpb, authpb::permission::Type, mvccpb};
 use prost::Message;
@@ -47,6 +47,13 @@ pub enum FileError {
         /// The bucket that contains the record.
         bucket: &'static str,
     },
+    /// The backup's cluster used features that this version does not know.
+    #[error(
+        "the backup needs feature level {0}, but this version of autoradio supports only level {latest}; upgrade this \
+         node, or use a backup from before the cluster's upgrade",
+        latest = Level::LATEST
+    )]
+    LevelTooHigh(Level),
     /// The autoradio-specific state cannot be decoded.
     #[error("the snapshot cannot be read: {0}")]
     State(#[from] SnapshotError),
@@ -86,7 +93,10 @@ pub fn read(file: &[u8]) -> Result<Machine, FileError> {
     if reader.transaction() == Writer::TRANSACTION {
         let own = read_bucket(&reader, OWN_BUCKET, |key, value| (key == OWN_KEY.as_bytes()).then(|| value.to_vec()))?;
         if let Some(rest) = own.first() {
-            return Ok(Machine::from_records(rest, records)?);
+            let machine = Machine::from_records(rest, records)?;
+            // The snapshot format can be the same at a higher level, but this version could not apply any command.
+            let level = machine.level();
+            return if level > Level::LATEST { Err(FileError::LevelTooHigh(level)) } else { Ok(machine) };
         }
     }
     read_etcd_buckets(&reader, records)

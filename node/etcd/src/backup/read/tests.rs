@@ -44,6 +44,18 @@ fn machine() -> Machine {
 }
 
 #[test]
+fn backup_of_a_higher_feature_level_is_rejected() {
+    let read_at = |level: Level| {
+        let mut machine = machine();
+        machine.apply(1_000, &Command::MemberLevel { id: 0xbeef, level }).result.unwrap();
+        machine.apply(1_001, &Command::Raise { to: level }).result.unwrap();
+        read(&file(&machine)).map(|machine| machine.level())
+    };
+    assert_eq!(read_at(Level::LATEST).unwrap(), Level::LATEST);
+    assert!(matches!(read_at(Level::LATEST.next()), Err(FileError::LevelTooHigh(_))));
+}
+
+#[test]
 fn backup_round_trips_in_bounded_chunks() {
     let machine = machine();
     let chunks: Vec<_> = Backup::new(&machine, Position::default()).map(Result::unwrap).collect();
