@@ -53,13 +53,14 @@ pub(super) async fn set(context: &Context, caller: &Requester, name: &str, value
     if redact::is_redacted(value) {
         return Err(Status::invalid_argument(format!("{name} {redacted:?} is redacted: give the complete URL")));
     }
+    let given = value;
     let mut value =
-        setting.parse(value).map_err(|reason| Status::invalid_argument(format!("{name} {redacted:?}: {reason}")))?;
+        setting.parse(given).map_err(|reason| Status::invalid_argument(format!("{name} {redacted:?}: {reason}")))?;
     if setting == Setting::Timezone && !value.is_empty() {
         value = known_time_zone(&value)?;
     }
     if setting == Setting::Nameservers {
-        crate::dns::check_nameservers(view_now(context), &value)?;
+        crate::dns::check_nameservers(view_now(context), given, &value)?;
     }
     if setting == Setting::ExtraHttpPorts {
         let view = view_now(context);

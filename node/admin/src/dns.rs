@@ -72,8 +72,17 @@ impl Dns for AdminService {
     }
 }
 
-/// Rejects a value of the setting `nameservers` with which no name server has an address.
-pub(crate) fn check_nameservers(mut view: ClusterView, value: &str) -> Result<(), Status> {
+/// Rejects a value of the setting `nameservers` with which the domain would stop resolving. `given` is the user's text,
+/// and `value` is its canonical form.
+pub(crate) fn check_nameservers(mut view: ClusterView, given: &str, value: &str) -> Result<(), Status> {
+    for host in given.split(',').map(str::trim).filter(|host| host.contains('.')) {
+        if let Some(name) = relative_to_parent(host, &view.settings.domain).filter(|name| !name.contains('.')) {
+            return Err(invalid(format!(
+                "{host} would be a host outside the domain; write {name} for {}, or add a dot at the end",
+                dns::absolute(&name, &view.settings.domain)
+            )));
+        }
+    }
     Arc::make_mut(&mut view.settings).nameservers = value.split(',').map(str::to_owned).collect();
     let hosts = if value.is_empty() { Vec::new() } else { nameservers(&view) };
     match hosts.first() {
@@ -87,6 +96,15 @@ pub(crate) fn check_nameservers(mut view: ClusterView, value: &str) -> Result<()
     }
 }
 
+/// Recognizes a name that was copied from a parent zone, such as `ns1.radio` for the domain `radio.example.org`.
+/// Mail providers also write names this way. Returns the name relative to the domain.
+fn relative_to_parent(name: &str, domain: &str) -> Option<String> {
+    let name = name.trim().to_ascii_lowercase();
+    let mut parts = domain.match_indices('.').map(|(at, _)| &domain[..at]);
+    let found = parts.find_map(|part| dns::relative(&name, part));
+    found.filter(|_| dns::relative(&name, domain).is_none()).map(str::to_owned)
+}
+
 fn invalid(error: impl Display) -> Status {
     Status::invalid_argument(error.to_string())
 }
@@ -97,6 +115,13 @@ fn add(domain: &str, records: &mut Vec<Record>, request: &AddDnsRecordRequest) -
         return Err(Status::failed_precondition(
             "the cluster has no domain; set one first: radioctl cluster set domain radio.example.org",
         ));
+    }
+    if let Some(name) = relative_to_parent(&request.name, domain) {
+        let (meant, doubled) = (dns::absolute(&name, domain), dns::absolute(request.name.trim(), domain));
+        return Err(invalid(format!(
+            "names are relative to {domain}, so this name would be {doubled}; write {name} for {meant}, or give the \
+             full name"
+        )));
     }
     let kind: Kind = request.r#type.parse().map_err(invalid)?;
     let data = Data::parse(kind, &request.value, domain).map_err(invalid)?;
@@ -179,5 +204,22 @@ fn describe(view: &ClusterView, name: &str, record: &Record) -> DnsRecord {
         ttl_s: record.ttl_s,
         served: not_served.is_none(),
         problem: not_served.or_else(|| zone::target_warning(view, &record.data)).unwrap_or_default(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn name_from_the_parent_zone_is_recognized() {
+        let found = |name| relative_to_parent(name, "radio.example.org");
+        for (name, meant) in [("NS1.Radio", "ns1"), ("radio", "@"), ("s1._domainkey.radio.example", "s1._domainkey")] {
+            assert_eq!(found(name).as_deref(), Some(meant));
+        }
+        for name in ["@", "www", "webradio", "radio.www", "ns1.radio.", "radio.example.org", "radio.radio.example.org"] {
+            assert_eq!(found(name), None, "{name}");
+        }
+        assert_eq!(relative_to_parent("www.radio.radio", "radio.radio"), None);
     }
 }

@@ -45,6 +45,8 @@ async fn records_are_edited_by_owners_and_follow_the_domain() {
     assert!(!dns.add_dns_record(add("radio.test", "mx", "10 MAIL.radio.test.", None)).await.unwrap().get_ref().changed);
     dns.add_dns_record(add("@", "MX", "20 mx.example.net", Some(60))).await.unwrap();
     assert_eq!(code(dns.add_dns_record(add("www", "A", "192.0.2.7", Some(0))).await), Code::InvalidArgument);
+    assert_eq!(code(dns.add_dns_record(add("ns1.radio", "A", "192.0.2.7", None)).await), Code::InvalidArgument);
+    assert_eq!(code(admin.set_setting(set("nameservers", "ns1.radio,ns2.radio")).await), Code::InvalidArgument);
     admin.set_setting(set("domain", "new.test")).await.unwrap();
     assert_eq!(list(&station).await, ["new.test 60 10 mail.new.test.", "new.test 60 20 mx.example.net."]);
 
