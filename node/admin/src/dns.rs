@@ -197,14 +197,24 @@ fn describe(view: &ClusterView, name: &str, record: &Record) -> DnsRecord {
         Some(_) => zone::own_zone(view).conflict(name, &record.data).map(|conflict| conflict.to_string()),
         None => Some("the cluster has no domain".to_owned()),
     };
+    let warning = || zone::target_warning(view, &record.data).or_else(|| wildcard_loop(view, name, &record.data));
     DnsRecord {
         name: if domain.is_empty() { name.to_owned() } else { dns::absolute(name, domain) },
         r#type: record.data.kind().to_string(),
         value: record.data.display(domain),
         ttl_s: record.ttl_s,
         served: not_served.is_none(),
-        problem: not_served.or_else(|| zone::target_warning(view, &record.data)).unwrap_or_default(),
+        problem: not_served.or_else(warning).unwrap_or_default(),
     }
+}
+
+/// Warns about a wildcard alias whose target does not exist, so that the wildcard matches its own target.
+fn wildcard_loop(view: &ClusterView, name: &str, data: &Data) -> Option<String> {
+    let (Some(suffix), Data::Cname(target)) = (name.strip_prefix('*'), data) else { return None };
+    let host = dns::absolute(target, &view.settings.domain);
+    let target = dns::relative(&host, &view.settings.domain).filter(|it| *it != dns::APEX && it.ends_with(suffix))?;
+    let exists = view.catalog.dns_records.contains_key(target) || !zone::addresses(view, &host).is_empty();
+    (!exists).then(|| format!("{host} does not exist; add it with: radioctl dns add {target} A ADDRESS"))
 }
 
 #[cfg(test)]

@@ -68,6 +68,12 @@ async fn records_are_edited_by_owners_and_follow_the_domain() {
     admin.set_setting(set("nameservers", "ns1,ns2")).await.unwrap();
     assert_eq!(code(dns.delete_dns_records(delete("ns1", None, false)).await), Code::FailedPrecondition);
 
+    for (target, has_warning) in [("www", true), ("ns1", false), ("@", false), ("pages.example.net", false)] {
+        let added = dns.add_dns_record(add("*", "CNAME", target, None)).await.unwrap().into_inner().record.unwrap();
+        assert_eq!(added.problem.contains("does not exist"), has_warning, "{target}");
+        dns.delete_dns_records(delete("*", None, false)).await.unwrap();
+    }
+
     station.people().set_auth(SetAuthRequest { enabled: true }).await.unwrap();
     let (operator, mut port) = (station.person("dj", "operator", "/").await, DnsClient::new(station.by_port()));
     assert_eq!(code(port.list_dns_records(ListDnsRecordsRequest {}).await), Code::Unauthenticated);
