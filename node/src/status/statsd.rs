@@ -33,7 +33,7 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 /// How many times a zero is sent, because a datagram can be lost.
 const ZERO_REPEATS: u8 = 3;
 /// The gauges that count a node's own listeners.
-const LISTENER_GAUGES: [&str; 2] = ["autoradio_listeners", "autoradio_mount_listeners"];
+const LISTENER_GAUGES: [&str; 3] = ["autoradio_listeners", "autoradio_mount_listeners", "autoradio_icecast_listeners"];
 
 /// The result of the last send. Metric names begin with the node's name.
 #[derive(Default)]
@@ -147,8 +147,7 @@ fn send(
 /// Fills in `sent.zeroes` and `sent.unreachable`. The zeroes end after a few sends, because an unreachable node may be
 /// alive and still send its own values.
 fn plan_zeroes(node: &str, metrics: &[Metric<'_>], before: &Sent, sent: &mut Sent) {
-    let states = metrics.iter().filter(|metric| metric.name == "autoradio_node_up").flat_map(|metric| &metric.samples);
-    let down = states.filter(|state| state.value == 0).filter_map(|state| Some(state.labels.first()?.1));
+    let down = members(metrics).into_iter().filter(|(_, is_up)| !is_up).map(|(name, _)| name);
     // Ignore the first send: a node that has just started has not received the other nodes' load reports yet.
     let unreachable: BTreeSet<String> =
         down.filter(|other| before.unreachable.is_some() && *other != node).map(Into::into).collect();
@@ -164,10 +163,20 @@ fn plan_zeroes(node: &str, metrics: &[Metric<'_>], before: &Sent, sent: &mut Sen
     (sent.zeroes, sent.unreachable) = (zeroes, Some(unreachable));
 }
 
-/// The names of a node's listener gauges. All nodes have the same mounts, so any node's metrics give the names.
+/// The names of the cluster's members, and whether each is up.
+fn members<'a>(metrics: &[Metric<'a>]) -> Vec<(&'a str, bool)> {
+    let states = metrics.iter().filter(|metric| metric.name == "autoradio_node_up").flat_map(|metric| &metric.samples);
+    states.filter_map(|state| Some((state.labels.first()?.1, state.value != 0))).collect()
+}
+
+/// The names of a node's listener gauges. All nodes have the same mounts and members, so any node's metrics give the
+/// names.
 fn listener_gauges(node: &str, metrics: &[Metric<'_>]) -> Vec<String> {
     let gauges = metrics.iter().filter(|metric| LISTENER_GAUGES.contains(&metric.name));
-    gauges.flat_map(|metric| metric.samples.iter().map(move |sample| statsd_name(node, metric, sample))).collect()
+    let own = gauges.flat_map(|metric| metric.samples.iter().map(move |sample| statsd_name(node, metric, sample)));
+    // `autoradio_node_listeners` has no sample for a dead member, so its names cannot be taken from the metrics.
+    let of_member = |(member, _): (&str, bool)| format!("{}.node_listeners.{}", segment(node), segment(member));
+    own.chain(members(metrics).into_iter().map(of_member)).collect()
 }
 
 fn statsd_name(node: &str, metric: &Metric<'_>, sample: &Sample<'_>) -> String {
@@ -227,6 +236,7 @@ mod tests {
         let mut zeroes = |is_up: bool| {
             let mut text = gauge("autoradio_listeners", " 1") + &gauge("autoradio_mount_listeners", "{mount=\"/m\"} 1");
             text += &gauge("autoradio_node_up", &format!("{{node=\"b\"}} {}", u8::from(is_up)));
+            text += &gauge("autoradio_icecast_listeners", " 1");
             if is_up {
                 text += &gauge("autoradio_node_listeners", "{node=\"b\"} 7");
             }
@@ -234,7 +244,7 @@ mod tests {
             let lines = lines.try_iter().map(|line| String::from_utf8(line).unwrap());
             lines.filter(|line| line.ends_with(":0|g") && !line.contains("node_up")).collect::<Vec<_>>()
         };
-        let reset = ["a.node_listeners.b:0|g", "b.listeners:0|g", "b.mount_listeners.m:0|g"];
+        let reset = ["a.node_listeners.b:0|g", "b.icecast_listeners:0|g", "b.listeners:0|g", "b.mount_listeners.m:0|g", "b.node_listeners.b:0|g"];
         assert!(zeroes(false).is_empty(), "no load reports have arrived yet");
         assert!(zeroes(true).is_empty());
         assert_eq!(zeroes(false), reset);
