@@ -57,6 +57,7 @@ fn certificate_info(details: CertificateDetails, uses_files: bool) -> Certificat
 }
 
 fn acme_info(AcmeReport { directory, state, renewal_s, next_attempt_s, problem }: AcmeReport) -> AcmeInfo {
+    let failures = state.failures();
     let (delegation, delegation_reason) = match state.check {
         None => ("", String::new()),
         Some(DelegationCheck::Passed) => ("passed", String::new()),
@@ -74,7 +75,7 @@ fn acme_info(AcmeReport { directory, state, renewal_s, next_attempt_s, problem }
         next_poll_s: state.next_poll_s,
         delegation: delegation.into(),
         delegation_reason,
-        failures: state.failed_orders.saturating_add(state.failed_requests),
+        failures,
         problem: problem.unwrap_or_default(),
         next_attempt_s: next_attempt_s.unwrap_or(0),
         request_id: state.request_id,

@@ -68,10 +68,10 @@ pub struct RenewalState {
     /// Consecutive certificates that were replaced automatically in the first third of their lifetime.
     pub(crate) early_renewals: u32,
     /// Consecutive orders that reached validation and produced no certificate.
-    pub failed_orders: u32,
+    pub(crate) failed_orders: u32,
     /// Consecutive attempts that failed before validation.
-    pub failed_requests: u32,
-    /// Why the last attempt failed; empty if it did not.
+    pub(crate) failed_requests: u32,
+    /// Why the last attempt failed; empty if it did not, or if a later attempt has reached validation.
     pub(crate) last_error: String,
     /// Whether an order has reached validation and is still in progress.
     pub(crate) is_validating: bool,
@@ -195,6 +195,13 @@ impl RenewalState {
         self.backoff_until_s = now_s + delay_s(&ORDER_DELAYS_S, self.failed_orders);
         self.check_blocks_until_s = now_s + CHECK_BLOCKS_S;
         self.is_validating = true;
+        self.last_error.clear();
+    }
+
+    /// The number of failed attempts since the last certificate. An order in progress has not failed.
+    #[must_use]
+    pub fn failures(&self) -> u32 {
+        self.failed_orders.saturating_sub(self.is_validating.into()).saturating_add(self.failed_requests)
     }
 
     /// Records a failed attempt. `retry_after_s` is the delay that the CA has demanded.

@@ -103,6 +103,16 @@ fn unreachable_ca_is_retried_soon_and_then_daily() {
 }
 
 #[test]
+fn order_in_progress_is_not_shown_as_a_failure() {
+    let mut state = RenewalState::default();
+    fail_validation(&mut state, 0);
+    state.begin_validation(60);
+    assert_eq!((state.failures(), state.problem(None, 60)), (1, None));
+    state.attempt_failed("timed out".into(), None, 61);
+    assert_eq!((state.failures(), state.problem(None, 61)), (2, Some("timed out".into())));
+}
+
+#[test]
 fn request_renews_once() {
     let mut state = RenewalState::default();
     state.observe_certificate(Some(("01", LIFETIME)), 0);
