@@ -102,7 +102,7 @@ fn answer(status: &Status) -> String {
             "the request or its reply exceeds a size limit ({}); retry with fewer mounts per command",
             message.trim_start_matches("Error, ")
         ),
-        Code::Unimplemented if status.message().is_empty() => {
+        Code::Unimplemented if status.message().is_empty() || message.starts_with("unknown service") => {
             "this node's version does not support the command; upgrade the node".to_owned()
         }
         Code::Unavailable if !message.contains("majority") => {
@@ -166,6 +166,11 @@ mod tests {
         );
         assert!(refused(Status::deadline_exceeded("not done in 5 s")).contains("majority"));
         assert_eq!(refused(Status::not_found("no mount /a")), "create-mount /a failed: no mount /a");
+    }
+
+    #[test]
+    fn unknown_service_suggests_an_upgrade() {
+        assert!(answer(&Status::unimplemented("unknown service autoradio.admin.v1.Dns")).contains("upgrade the node"));
     }
 
     #[test]
