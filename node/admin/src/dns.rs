@@ -227,7 +227,8 @@ mod tests {
         for (name, meant) in [("NS1.Radio", "ns1"), ("radio", "@"), ("s1._domainkey.radio.example", "s1._domainkey")] {
             assert_eq!(found(name).as_deref(), Some(meant));
         }
-        for name in ["@", "www", "webradio", "radio.www", "ns1.radio.", "radio.example.org", "radio.radio.example.org"] {
+        for name in ["@", "www", "webradio", "radio.www", "ns1.radio.", "radio.example.org", "radio.radio.example.org"]
+        {
             assert_eq!(found(name), None, "{name}");
         }
         assert_eq!(relative_to_parent("www.radio.radio", "radio.radio"), None);

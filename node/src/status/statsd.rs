@@ -244,7 +244,13 @@ mod tests {
             let lines = lines.try_iter().map(|line| String::from_utf8(line).unwrap());
             lines.filter(|line| line.ends_with(":0|g") && !line.contains("node_up")).collect::<Vec<_>>()
         };
-        let reset = ["a.node_listeners.b:0|g", "b.icecast_listeners:0|g", "b.listeners:0|g", "b.mount_listeners.m:0|g", "b.node_listeners.b:0|g"];
+        let reset = [
+            "a.node_listeners.b:0|g",
+            "b.icecast_listeners:0|g",
+            "b.listeners:0|g",
+            "b.mount_listeners.m:0|g",
+            "b.node_listeners.b:0|g",
+        ];
         assert!(zeroes(false).is_empty(), "no load reports have arrived yet");
         assert!(zeroes(true).is_empty());
         assert_eq!(zeroes(false), reset);
