@@ -22,7 +22,7 @@ pub const REDIRECTED: &str = "redirected";
 /// player's stream request.
 #[must_use]
 pub fn redirected_target(head: &RequestHead) -> String {
-    let kept = ["v", "after", "packed"].into_iter().filter_map(|name| Some((name, head.parameter(name)?)));
+    let kept = ["v", "ago", "after", "packed"].into_iter().filter_map(|name| Some((name, head.parameter(name)?)));
     let query: String = kept.map(|(name, value)| format!("&{name}={}", percent_encode(value, b"-._~/,"))).collect();
     format!("{}?{REDIRECTED}=1{query}", encoded_path(&head.path))
 }

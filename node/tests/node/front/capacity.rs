@@ -40,6 +40,7 @@ async fn a_full_node_redirects_every_kind_of_new_listener_once_and_keeps_its_own
     assert_eq!([count(&listeners, " 200 "), count(&listeners, &format!("{at_large}/_stream/live\r\n"))], [6, 6]);
     for (target, redirected) in [
         ("/live.m3u8".to_owned(), "/live.m3u8?redirected=1".to_owned()),
+        ("/live.hls/rewind.m3u8?ago=60".into(), "/live.hls/rewind.m3u8?redirected=1&ago=60".into()),
         (format!("{segment}?v=7"), format!("{segment}?redirected=1&v=7")),
         ("/live?after=now&packed=audio/mpeg".into(), "/live?redirected=1&after=now&packed=audio/mpeg".into()),
     ] {
