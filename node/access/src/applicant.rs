@@ -73,7 +73,7 @@ impl<'a> Applicant<'a> {
     fn is_stable(&self, name: &str) -> bool {
         match name {
             "after" | "packed" | "_intro" | "redirected" | LOGIN => false,
-            "v" => paths::resource(&self.head.path).is_none(),
+            "v" | "ago" => paths::resource(&self.head.path).is_none(),
             _ => true,
         }
     }
@@ -110,6 +110,8 @@ mod tests {
             ("/a?intro=0", "intro=0", ""),
             ("/a?v=2&t=a%2Bb+c&_login=x&&flag", "v=2&t=a%2Bb+c&flag", "v=2&t=a%2Bb+c&flag"),
             ("/a.hls/1.mp3?redirected=1&v=2&t=1", "t=1", "t=1"),
+            ("/a.hls/rewind.m3u8?ago=60&t=1", "t=1", "t=1"),
+            ("/a?ago=60", "ago=60", "ago=60"),
             ("/a?after=1.2&packed=&_intro=3&_player=7&t=1#x", "_player=7&t=1", "t=1"),
             ("/a?t=\"<é>", "t=%22%3C%C3%A9%3E", "t=%22%3C%C3%A9%3E"),
         ] {
