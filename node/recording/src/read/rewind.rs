@@ -153,7 +153,7 @@ impl Marks {
         for run in runs.iter() {
             let mut marks = BTreeMap::new();
             for stored in run.files.iter().filter(|stored| stored.file.end_ms > from_ms) {
-                if missing(&stored.file, &used).is_empty() {
+                if !is_needed(&stored.file, &used, &marks) {
                     continue;
                 }
                 if let Entry::Vacant(entry) = self.by_file.entry(stored.file) {
@@ -182,11 +182,63 @@ impl Marks {
     }
 }
 
+/// Whether a file may add to the `marks` of the `used` files, which start no later than it does.
+///
+/// A node that starts to record in the middle of a segment cannot describe that segment in its first mark. Another copy
+/// of the same frames is then needed, or the playlist would show a gap.
+fn is_needed(file: &FileInfo, used: &[FileInfo], marks: &BTreeMap<u64, RecordedMark>) -> bool {
+    let mut since_start = marks.values().rev().take_while(|known| known.mark.frame.seq >= file.first_seq);
+    !missing(file, used).is_empty()
+        || since_start.any(|known| known.previous.is_none() && known.mark.frame.seq <= file.last_seq)
+}
+
 /// Of two copies of a mark, keeps the one that describes the previous segment.
 fn add_marks<'a>(marks: &mut BTreeMap<u64, RecordedMark>, more: impl Iterator<Item = &'a RecordedMark>) {
     for mark in more {
         if marks.get(&mark.mark.number).is_none_or(|known| known.previous.is_none()) {
             marks.insert(mark.mark.number, mark.clone());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_media::{
+        AudioCodec,
+        hls::{SegmentMark, playlist},
+    };
+
+    use super::*;
+    use crate::sample::{contents, frame};
+
+    #[test]
+    fn second_copy_is_read_only_if_it_may_describe_a_missing_segment() {
+        let Contents { description, blocks } = contents(20);
+        let file = |first: usize, last: usize| description.file(&blocks[first], &blocks[last], 0);
+        let recorded = |number: u64, is_described: bool| {
+            let mark = SegmentMark {
+                number,
+                frame: frame(6 * number).position,
+                packet: 0,
+                start_flicks: 0,
+                discontinuity: 0,
+                title: Default::default(),
+                wall_clock_ms: None,
+            };
+            let previous = is_described.then_some(playlist::Entry {
+                number: number - 1,
+                discontinuity: 0,
+                duration_flicks: 0,
+                wall_clock_ms: None,
+                codec: AudioCodec::Aac,
+                checksum: Some(7),
+                init: None,
+            });
+            (number, RecordedMark { mark, time_ms: 0, previous })
+        };
+        // The used file starts in the middle of segment 0, so its mark at frame 6 does not describe that segment.
+        let (used, marks) = ([file(2, 15)], BTreeMap::from([recorded(1, false), recorded(2, true)]));
+        let others = [file(4, 15), file(3, 5), file(7, 15), file(7, 20)];
+        assert_eq!(others.map(|other| is_needed(&other, &used, &marks)), [true, false, false, true]);
     }
 }
