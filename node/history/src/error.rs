@@ -49,6 +49,7 @@ impl From<HistoryError> for Status {
         match error {
             HistoryError::Rpc(status) => status,
             HistoryError::Database(db::Error::Invalid(reason)) => Self::invalid_argument(reason),
+            HistoryError::Database(db::Error::UnknownMount(_)) => Self::not_found(error.to_string()),
             HistoryError::Busy => Self::resource_exhausted(error.to_string()),
             HistoryError::QueryTimedOut(_) => Self::deadline_exceeded(error.to_string()),
             _ => Self::unavailable(error.to_string()),

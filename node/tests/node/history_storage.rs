@@ -147,3 +147,13 @@ async fn records_wait_for_a_failed_disk_and_a_backup_is_merged() {
     assert!(!has_problem(failing, "history"));
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mistyped_mount_is_not_found() {
+    let cluster = Cluster::start(1).await;
+    complete_hours(cluster.context(0)).await;
+    let request = StatsRequest { mount: "/lvie.mp3".into(), from_ms: 1, until_ms: 2, ..Default::default() };
+    let status = cluster.context(0).history.stats(request).await.err().expect("the query fails");
+    assert_eq!(status.code(), tonic::Code::NotFound, "{status}");
+    cluster.shutdown().await;
+}

@@ -30,6 +30,9 @@ pub enum Error {
     /// The request is malformed or exceeds a limit.
     #[error("{0}")]
     Invalid(String),
+    /// The requested mount does not exist, and has no records.
+    #[error("there is no mount {0}, and no history of it; see: radioctl list-mounts")]
+    UnknownMount(String),
     /// Another thread interrupted the query.
     #[error("the history query was cancelled")]
     Interrupted,

@@ -139,6 +139,15 @@ impl Reader {
         self.snapshot(|db| scan::first_ms(db, Kind::Connection, days::raw_from_ms(db)?))
     }
 
+    /// Returns whether the database has a source session or daily totals of a mount, at any time.
+    pub fn has_mount(&self, mount: &str) -> Result<bool> {
+        // A mount that was on air has source sessions, so the far more numerous connections need no scan.
+        let sql = "SELECT EXISTS (SELECT 1 FROM days CROSS JOIN totals
+                                  WHERE totals.day = days.start_ms AND dimension = 0 AND mount = ?1)
+                   OR EXISTS (SELECT 1 FROM records INDEXED BY records_by_time WHERE kind = ?2 AND mount = ?1)";
+        Ok(self.db.query_row(sql, (mount, Kind::Source as i64), |row| row.get(0))?)
+    }
+
     /// Returns the size of the database, without its write-ahead log.
     pub fn size_bytes(&self) -> Result<u64> {
         Ok(schema::size(&self.db)?.0)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_history_db::Reader;
+use autoradio_history_db::{self as db, Reader};
 use autoradio_placement::{history::HistoryRole, label::node_label};
 use autoradio_proto::{admin::HistoryCoverage, peer::HistoryQuery};
 use futures_util::{FutureExt, StreamExt, future, stream};
@@ -12,6 +12,7 @@ use tonic::Status;
 
 use super::{Encoded, QUERY_TIMEOUT, request::Query, results, sink::Sink};
 use crate::{
+    Context,
     copy::{Fetcher, Scope, update_role},
     rules::{
         coverage::{self, Absence, CopyState, MissingNode},
@@ -35,6 +36,9 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
             let (zone, settings) = (context.time_zone()?, context.raft.settings());
             let query = Query::parse(&query, now_ms, &zone, settings.domain().unwrap_or("autoradio"))?;
             let warnings = coverage::of_copy(&copy, query.selection().until_ms, &zone);
+            if warnings.is_empty() {
+                check_mount(&context, reader, &query)?;
+            }
             let found = HistoryCoverage { node: copy.node, warnings, timezone: settings.timezone.clone() };
             results::run(reader, &query, found, &zone, &sink)
         };
@@ -46,6 +50,15 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
     let failure =
         run.into_stream().filter_map(|result| future::ready(result.err().map(|error| Err(Status::from(error)))));
     stream::select(ReceiverStream::new(messages).map(Ok), failure).boxed()
+}
+
+/// Rejects a mistyped mount, whose empty result would look like a real one. A deleted mount has records, and passes.
+fn check_mount(context: &Context, reader: &Reader, query: &Query) -> db::Result<()> {
+    // Recordings request source sessions, and can be older than the history.
+    let mount = query.selection().mount.as_ref().filter(|_| !matches!(query, Query::Sources(_)));
+    let Some(mount) = mount else { return Ok(()) };
+    let exists = context.raft.with_catalog(|catalog| catalog.mounts.keys().any(|name| name.to_string() == *mount));
+    if exists || reader.has_mount(mount)? { Ok(()) } else { Err(db::Error::UnknownMount(mount.clone())) }
 }
 
 /// Fetches the newest records of one node. Returns the reason if they are missing.

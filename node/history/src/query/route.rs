@@ -32,7 +32,7 @@ pub(crate) async fn route(fetcher: &Fetcher, query: HistoryQuery) -> Result<Enco
         };
         match started {
             // Every node would give the same result.
-            Err(status) if matches!(status.code(), Code::InvalidArgument | Code::DeadlineExceeded) => {
+            Err(status) if matches!(status.code(), Code::InvalidArgument | Code::NotFound | Code::DeadlineExceeded) => {
                 return Err(status);
             }
             Err(status) => failures.push(format!("{}: {}", node_label(&view, node), status.message())),

@@ -102,3 +102,10 @@ fn full_database_rejects_writes_until_the_limit_is_raised() {
     node.add([listen(9, T0, HOUR)], T0 + DAY);
     assert_eq!(listened_ms(&node.first_day()), 4 * HOUR);
 }
+
+#[test]
+fn mount_is_known_by_its_sources_or_its_totals() {
+    let mut node = Node::with([listen(1, T0, HOUR), on("/b", show("ann", T0, HOUR))]);
+    node.maintain(&keep_days(1), &UTC, T0 + 5 * DAY);
+    assert_eq!(["/a", "/b", "/c"].map(|mount| node.reader.has_mount(mount).unwrap()), [true, true, false]);
+}
