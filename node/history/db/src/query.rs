@@ -212,6 +212,10 @@ pub struct ReportSummary {
     pub incomplete_plays: u64,
     /// Those plays by track, in order of first play, up to [`MAX_INCOMPLETE_ROWS`].
     pub incomplete: Vec<IncompletePlay>,
+    /// The performances in all countries. Only a SoundExchange report counts them.
+    pub performances: u64,
+    /// Those of the performances that a report for one country omits, because their country is unknown.
+    pub unlocated_performances: u64,
     /// Whether data was missing.
     pub coverage: Coverage,
 }

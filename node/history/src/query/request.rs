@@ -116,6 +116,9 @@ fn report(request: RoyaltyReportRequest, now_ms: i64, zone: &TimeZone, domain: &
     if !country.is_empty() && (country.len() != 2 || !country.bytes().all(|byte| byte.is_ascii_alphabetic())) {
         return Err(invalid(format!("{country:?} is not a country code; use two letters, such as US")));
     }
+    if country.eq_ignore_ascii_case("UK") {
+        return Err(invalid("the code of the United Kingdom is GB"));
+    }
     Ok(ReportRequest {
         kind,
         selection: Selection { mount: mount(&request.mount)?, from_ms: from_ms.max(0), until_ms },
@@ -164,5 +167,6 @@ mod tests {
             assert!(report(month, "", "").is_err(), "{month}");
         }
         assert!(report("2026-12", "AB", "").is_err() && report("2026-12", "", "USA").is_err());
+        assert_eq!(report("2026-12", "", "uk"), Err("the code of the United Kingdom is GB".into()));
     }
 }

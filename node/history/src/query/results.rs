@@ -153,11 +153,11 @@ impl Write for ReportOutput<'_> {
 fn report(
     reader: &Reader,
     request: &ReportRequest,
-    found: HistoryCoverage,
+    mut found: HistoryCoverage,
     zone: &TimeZone,
     sink: &Sink,
 ) -> db::Result<()> {
-    let mut output = BufWriter::with_capacity(CHUNK_BYTES, ReportOutput { coverage: Some(found), sink });
+    let mut output = BufWriter::with_capacity(CHUNK_BYTES, ReportOutput { coverage: Some(found.clone()), sink });
     let summary = match reader.report(request, zone, &mut output) {
         Ok(summary) => summary,
         Err(error) => {
@@ -166,8 +166,10 @@ fn report(
             return Err(error);
         }
     };
-    let coverage = output.into_inner().map_err(io::IntoInnerError::into_error)?.coverage;
-    let mut reply = RoyaltyReportReply { coverage, ..RoyaltyReportReply::default() };
+    output.flush()?;
+    // The coverage is sent again, because this warning is known only now.
+    found.warnings.extend(coverage::unlocated(summary.unlocated_performances, summary.performances));
+    let mut reply = RoyaltyReportReply { coverage: Some(found), ..RoyaltyReportReply::default() };
     for play in summary.incomplete {
         let (start_ms, text) = (unsigned(play.first_ms), play.track.text);
         reply.incomplete.push(IncompletePlay {

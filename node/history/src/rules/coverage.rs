@@ -78,6 +78,17 @@ pub(crate) fn dropped(node: &str, from_ms: i64, until_ms: i64, zone: &TimeZone) 
     format!("{node} dropped records between {from} and {until}, because it could not store them")
 }
 
+/// The warning for a report that omits more than 1 % of all performances, because their country is unknown. Every
+/// country database lacks a few addresses, so a smaller share is normal.
+pub(crate) fn unlocated(omitted: u64, all: u64) -> Option<String> {
+    (omitted > all / 100).then(|| {
+        format!(
+            "{omitted} of {all} performances are omitted, because the listener's country is unknown; \
+            check the cluster setting country-database, or omit --country"
+        )
+    })
+}
+
 /// The warning for a result that needed expired sessions.
 pub(crate) fn expired(before_ms: i64, zone: &TimeZone) -> String {
     format!("the sessions before {} have expired, and only their daily totals remain", time(before_ms, zone))
@@ -100,6 +111,12 @@ mod tests {
             of_copy(&copy, 60_001, &TimeZone::UTC),
             ["the records of b since 1970-01-01 00:01:00 UTC are missing, because the node is unreachable"]
         );
+    }
+
+    #[test]
+    fn only_a_large_share_of_unknown_countries_is_reported() {
+        assert_eq!((unlocated(0, 0), unlocated(10, 1_000)), (None, None));
+        assert!(unlocated(5, 5).unwrap().starts_with("5 of 5 performances are omitted"));
     }
 
     #[test]

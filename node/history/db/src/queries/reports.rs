@@ -165,11 +165,18 @@ impl Report<'_> {
         }
         let counts = |code: &str| country.as_ref().is_none_or(|only| only.eq_ignore_ascii_case(code));
         let mut tracks: BTreeMap<String, u64> = BTreeMap::new();
+        let (mut performances, mut unlocated_performances) = (0, 0);
         let summary = self.each_play(|PlayRow { track, audience, .. }| {
             let fields = [&track.artist, &track.title, &track.isrc, &track.album, &track.label];
-            let countries = audience.iter().flat_map(|audience| &audience.countries);
-            let performances: u64 = countries.filter(|(code, _)| counts(code)).map(|(_, count)| count).sum();
-            *tracks.entry(fields.map(|text| soundexchange_text(text)).join("|")).or_default() += performances;
+            let counted = tracks.entry(fields.map(|text| soundexchange_text(text)).join("|")).or_default();
+            for (code, count) in audience.iter().flat_map(|audience| &audience.countries) {
+                performances += count;
+                if counts(code) {
+                    *counted += count;
+                } else if code.is_empty() {
+                    unlocated_performances += count;
+                }
+            }
             if tracks.len() > MAX_REPORT_TRACKS {
                 let message = format!("more than {MAX_REPORT_TRACKS} different tracks: report one mount at a time");
                 return Err(Error::Invalid(message));
@@ -179,11 +186,11 @@ impl Report<'_> {
         let mut output = BufWriter::new(output);
         writeln!(output, "{}", SOUNDEXCHANGE_HEADER.map(soundexchange_text).join("|"))?;
         let (service, category) = (soundexchange_text(service), soundexchange_text(&category.to_string()));
-        for (track, performances) in tracks {
-            writeln!(output, "{service}|{category}|{track}|{performances}")?;
+        for (track, counted) in tracks {
+            writeln!(output, "{service}|{category}|{track}|{counted}")?;
         }
         output.flush()?;
-        Ok(summary)
+        Ok(ReportSummary { performances, unlocated_performances, ..summary })
     }
 
     fn ppl(&self, output: &mut dyn Write) -> Result<ReportSummary> {

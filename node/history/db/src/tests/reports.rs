@@ -56,6 +56,7 @@ fn soundexchange_can_count_one_country() {
     let (lines, summary) = report(&station(), &request, &UTC);
     assert_eq!(lines[1], "^RADIO X^|^B^|^ANN^|^ONE^|^USRC17607839^|^^|^^|2");
     assert!(summary.file_name.ends_with("_B.txt"));
+    assert_eq!((summary.performances, summary.unlocated_performances), (6, 1));
 }
 
 #[test]
