@@ -12,6 +12,8 @@ pub(crate) enum HistoryError {
     Database(#[from] db::Error),
     #[error("the history database is not open; run radioctl status for the reason")]
     NotOpen,
+    #[error("the history database was damaged or deleted, and is being refilled")]
+    Replaced,
     #[error("the disk has too little free space; free some space in the data folder")]
     NoSpace,
     #[error("the history database did not respond within {} s; check the disk", .0.as_secs())]

@@ -14,6 +14,7 @@ use super::{Encoded, QUERY_TIMEOUT, request::Query, results, sink::Sink};
 use crate::{
     Context,
     copy::{Fetcher, Scope, update_role},
+    error::HistoryError,
     rules::{
         coverage::{self, Absence, CopyState, MissingNode},
         replicas::{self, Peer},
@@ -31,7 +32,13 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
         context.metrics.queries_total.inc();
         // Take the time first, so that every heartbeat that the refresh fetches is later.
         let now_ms = context.now_ms();
+        let role = database.state(|state| state.role());
         let copy = refresh(&fetcher).await;
+        // The refresh writes to the database, so it is often the first to find damage.
+        let peers = replicas::peers(&context.view.now(), context.raft.now_ms());
+        if replicas::should_yield_query(role, copy.role, &peers) {
+            return Err(HistoryError::Replaced);
+        }
         let work = move |reader: &Reader| {
             let (zone, settings) = (context.time_zone()?, context.raft.settings());
             let query = Query::parse(&query, now_ms, &zone, settings.domain().unwrap_or("autoradio"))?;

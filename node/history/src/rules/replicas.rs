@@ -121,6 +121,11 @@ pub(crate) fn query_order(me: NodeId, role: HistoryRole, peers: &[Peer]) -> Vec<
     nodes.into_iter().map(|(_, _, id)| id).collect()
 }
 
+/// Whether another node should run a query, because this node's copy was lost after the query had been sent here.
+pub(crate) fn should_yield_query(before: HistoryRole, now: HistoryRole, peers: &[Peer]) -> bool {
+    before == HistoryRole::Complete && now == HistoryRole::Filling && peers.iter().any(Peer::is_complete)
+}
+
 /// Whether this node exports sessions. The exporter is the reachable complete replica with the lowest id.
 pub(crate) fn is_exporter(me: NodeId, role: HistoryRole, peers: &[Peer]) -> bool {
     role == HistoryRole::Complete && !peers.iter().any(|peer| peer.is_complete() && peer.id < me)
@@ -167,6 +172,15 @@ mod tests {
             let replicas = settle((1..=count).map(|id| up(id, Standby)).collect());
             assert_eq!(replicas, (1..=count.min(3)).collect::<Vec<_>>());
         }
+    }
+
+    #[test]
+    fn lost_copy_yields_a_query_only_to_a_complete_one() {
+        assert!(should_yield_query(Complete, Filling, &[up(2, Complete)]));
+        assert!(!should_yield_query(Complete, Filling, &[up(2, Standby), down(3, Complete, 1)]));
+        assert!(!should_yield_query(Complete, Complete, &[up(2, Complete)]));
+        // A copy that was already filling gets a query only after the complete copies have failed.
+        assert!(!should_yield_query(Filling, Filling, &[up(2, Complete)]));
     }
 
     #[test]
