@@ -11,7 +11,7 @@ use autoradio_proto::admin::{HistoryCoverage, StatsReply, StatsRequest};
 use futures_util::TryStreamExt;
 use jiff::Timestamp;
 
-use crate::support::{Cluster, eventually};
+use crate::support::{Cluster, eventually, put};
 
 const HOUR_MS: i64 = 3_600_000;
 
@@ -155,5 +155,23 @@ async fn mistyped_mount_is_not_found() {
     let request = StatsRequest { mount: "/lvie.mp3".into(), from_ms: 1, until_ms: 2, ..Default::default() };
     let status = cluster.context(0).history.stats(request).await.err().expect("the query fails");
     assert_eq!(status.code(), tonic::Code::NotFound, "{status}");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn period_without_recording_stays_reported() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    complete_hours(context).await;
+    put(context, "autoradio/cluster/history", "false").await;
+    wait_for_warning(context, ["the history", "is switched off"]).await;
+    // Each query makes the writer read the setting. A period needs two readings at different times.
+    hours(context, 0).await;
+    let first_ms = context.history.calendar().now_ms;
+    eventually("the clock advances", async || (context.history.calendar().now_ms > first_ms + 1).then_some(())).await;
+    hours(context, 0).await;
+    put(context, "autoradio/cluster/history", "true").await;
+    wait_for_warning(context, ["the history", "was switched off between"]).await;
+    assert_eq!(hours(context, 600_000).await.1.warnings, [""; 0]);
     cluster.shutdown().await;
 }

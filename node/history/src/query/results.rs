@@ -18,7 +18,7 @@ use autoradio_proto::{
 use jiff::tz::TimeZone;
 
 use super::{request::Query, sink::Sink};
-use crate::{rules::coverage, storage::LOSS_LOG};
+use crate::{rules::coverage, storage::{LOSS_LOG, SWITCHED_OFF}};
 
 /// The most rows in one message. With the longest texts, such a message has less than 2 MiB.
 const ROWS_PER_MESSAGE: usize = 200;
@@ -37,7 +37,10 @@ pub(super) fn run(
 ) -> db::Result<()> {
     let selection = query.selection();
     let losses = reader.sources(&Selection { mount: Some(LOSS_LOG.into()), ..selection.clone() })?;
-    let warning = |loss: &SourceRow| coverage::dropped(&loss.source.dj, loss.start_ms, loss.end_ms, zone);
+    let warning = |loss: &SourceRow| match loss.source.kind.as_str() {
+        SWITCHED_OFF => coverage::switched_off(loss.start_ms, loss.end_ms, zone),
+        _ => coverage::dropped(&loss.source.dj, loss.start_ms, loss.end_ms, zone),
+    };
     found.warnings.extend(losses.iter().take(LOSS_WARNINGS_MAX).map(warning));
     if matches!(query, Query::Plays(_) | Query::Report(_)) {
         // The first message carries the warnings, so this one cannot wait for the end of the query.

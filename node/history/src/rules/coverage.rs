@@ -78,6 +78,11 @@ pub(crate) fn dropped(node: &str, from_ms: i64, until_ms: i64, zone: &TimeZone) 
     format!("{node} dropped records between {from} and {until}, because it could not store them")
 }
 
+/// The warning for a period in which the setting `history` was off.
+pub(crate) fn switched_off(from_ms: i64, until_ms: i64, zone: &TimeZone) -> String {
+    format!("the history was switched off between {} and {}", time(from_ms, zone), time(until_ms, zone))
+}
+
 /// The warning for a report that omits more than 1 % of all performances, because their country is unknown. Every
 /// country database lacks a few addresses, so a smaller share is normal.
 pub(crate) fn unlocated(omitted: u64, all: u64) -> Option<String> {

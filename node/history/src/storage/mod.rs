@@ -10,7 +10,7 @@ mod writer;
 
 pub(crate) use self::{
     database::Database,
-    records::LOSS_LOG,
+    records::{LOSS_LOG, SWITCHED_OFF},
     state::Progress,
     tasks::{check_integrity, maintain, record},
     writer::Writer,

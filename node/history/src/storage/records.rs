@@ -8,6 +8,9 @@ use autoradio_history_db::{Connection, Detail, Record, Source, Track};
 pub(crate) const LOSS_LOG: &str = "dropped";
 /// The ids of those records start here, far above the numbers of observations.
 const FIRST_LOSS_ID: u64 = 1 << 62;
+/// The kind of a record in the [`LOSS_LOG`] for a period in which the history was switched off.
+pub(crate) const SWITCHED_OFF: &str = "off";
+const FIRST_SWITCHED_OFF_ID: u64 = 1 << 61;
 
 pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Record {
     let detail = match subject {
@@ -43,5 +46,14 @@ pub(super) fn loss(node: &str, from_ms: i64, until_ms: i64) -> Record {
         start_ms: from_ms.min(until_ms - 1),
         end_ms: Some(until_ms),
         detail: Detail::Source(Source { dj: node.into(), kind: LOSS_LOG.into(), agent: String::new() }),
+    }
+}
+
+/// The record of a period in which the history was switched off. It names no node, so queries merge those of all nodes.
+pub(super) fn switched_off(from_ms: i64, until_ms: i64) -> Record {
+    Record {
+        id: FIRST_SWITCHED_OFF_ID + until_ms.unsigned_abs(),
+        detail: Detail::Source(Source { dj: String::new(), kind: SWITCHED_OFF.into(), agent: String::new() }),
+        ..loss("", from_ms, until_ms)
     }
 }

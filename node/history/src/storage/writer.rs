@@ -46,6 +46,8 @@ pub(crate) struct Writer {
     covered_ms: i64,
     /// The start of a period whose records were dropped, until that fact is stored.
     lost_since_ms: Option<i64>,
+    /// The start of a period in which the history was switched off, until that fact is stored.
+    off_since_ms: Option<i64>,
     is_closed: bool,
     failure: Notice,
     damage: Notice,
@@ -62,6 +64,7 @@ impl Writer {
             is_observing: false,
             covered_ms: 0,
             lost_since_ms: None,
+            off_since_ms: None,
             is_closed: false,
             failure: Notice::default(),
             damage: Notice::default(),
@@ -128,6 +131,7 @@ impl Writer {
         }
         if !is_on {
             self.covered_ms = self.context.now_ms();
+            self.off_since_ms.get_or_insert(self.covered_ms);
             if self.is_observing {
                 // Open records last until their writer's last heartbeat, so the writer must end here.
                 self.context.observer.stop();
@@ -241,6 +245,8 @@ impl Writer {
             self.lost_since_ms.get_or_insert(first_ms.max(self.covered_ms));
         }
         records.extend(self.lost_since_ms.take().map(|since| records::loss(&self.context.name, since, alive_ms)));
+        let off_since_ms = self.off_since_ms.take().filter(|since| *since < self.covered_ms);
+        records.extend(off_since_ms.map(|since| records::switched_off(since, self.covered_ms)));
         let is_due = force || alive_ms.abs_diff(self.covered_ms) >= IDLE_HEARTBEAT_MS.unsigned_abs();
         let open = self.opened()?;
         if is_due || !records.is_empty() || !open.open_ids.is_empty() {
