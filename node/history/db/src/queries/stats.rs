@@ -13,7 +13,11 @@ use crate::{
         calendar::{self, DAY_MS, HOUR_MS},
         totals::{Dimension, Group, Grouping, Totals},
     },
-    tables::days::{self, Day, State},
+    tables::{
+        days::{self, Day, State},
+        records::Kind,
+        scan,
+    },
 };
 
 /// The totals of an hour or a day, or of the part of it that lies in the selection.
@@ -35,6 +39,8 @@ pub(crate) fn each_period(
     let mount = selection.mount.as_deref();
     let totals_ms = days::expiry(db)?.totals_ms;
     let mut expired_before_ms = (selection.from_ms < totals_ms).then_some(totals_ms);
+    // Days before the first connection have no cached totals, and a range may start decades earlier.
+    let first_ms = scan::first_ms(db, Kind::Connection, selection.from_ms)?.unwrap_or(i64::MAX);
     for day in days::covering(db, selection.from_ms, selection.until_ms, zone)? {
         let (from_ms, until_ms) = (day.start_ms.max(selection.from_ms), day.end_ms.min(selection.until_ms));
         let whole = (from_ms, until_ms) == (day.start_ms, day.end_ms) && !hourly;
@@ -51,10 +57,8 @@ pub(crate) fn each_period(
             continue;
         }
         let (labels, bounds) = divide(&day, from_ms, until_ms, hourly.then_some(zone))?;
-        let mut computed = match day.state {
-            State::Expired => Vec::new().into_iter(),
-            _ => rollup::periods(db, &bounds, groupings, mount)?.into_iter(),
-        };
+        let is_empty = day.state == State::Expired || until_ms <= first_ms;
+        let mut computed = if is_empty { Vec::new() } else { rollup::periods(db, &bounds, groupings, mount)? }.into_iter();
         for (label, range) in labels.into_iter().zip(bounds.windows(2)) {
             visit(Period { label, from_ms: range[0], until_ms: range[1], groups: computed.next().unwrap_or_default() });
         }
