@@ -64,7 +64,7 @@ fn check_mount(context: &Context, reader: &Reader, query: &Query) -> db::Result<
     // Recordings request source sessions, and can be older than the history.
     let mount = query.selection().mount.as_ref().filter(|_| !matches!(query, Query::Sources(_)));
     let Some(mount) = mount else { return Ok(()) };
-    let exists = context.raft.with_catalog(|catalog| catalog.mounts.keys().any(|name| name.to_string() == *mount));
+    let exists = context.raft.with_catalog(|catalog| catalog.mounts.keys().any(|name| name.as_str() == mount));
     if exists || reader.has_mount(mount)? { Ok(()) } else { Err(db::Error::UnknownMount(mount.clone())) }
 }
 

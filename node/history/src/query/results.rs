@@ -18,7 +18,10 @@ use autoradio_proto::{
 use jiff::tz::TimeZone;
 
 use super::{request::Query, sink::Sink};
-use crate::{rules::coverage, storage::{LOSS_LOG, SWITCHED_OFF}};
+use crate::{
+    rules::coverage,
+    storage::{LOSS_LOG, SWITCHED_OFF},
+};
 
 /// The most rows in one message. With the longest texts, such a message has less than 2 MiB.
 const ROWS_PER_MESSAGE: usize = 200;

@@ -165,7 +165,7 @@ impl Report<'_> {
         }
         let counts = |code: &str| country.as_ref().is_none_or(|only| only.eq_ignore_ascii_case(code));
         let mut tracks: BTreeMap<String, u64> = BTreeMap::new();
-        let (mut performances, mut unlocated_performances) = (0, 0);
+        let (mut performances, mut unlocated_performances) = (0_u64, 0_u64);
         let summary = self.each_play(|PlayRow { track, audience, .. }| {
             let fields = [&track.artist, &track.title, &track.isrc, &track.album, &track.label];
             let counted = tracks.entry(fields.map(|text| soundexchange_text(text)).join("|")).or_default();

@@ -58,7 +58,8 @@ pub(crate) fn each_period(
         }
         let (labels, bounds) = divide(&day, from_ms, until_ms, hourly.then_some(zone))?;
         let is_empty = day.state == State::Expired || until_ms <= first_ms;
-        let mut computed = if is_empty { Vec::new() } else { rollup::periods(db, &bounds, groupings, mount)? }.into_iter();
+        let computed = if is_empty { Vec::new() } else { rollup::periods(db, &bounds, groupings, mount)? };
+        let mut computed = computed.into_iter();
         for (label, range) in labels.into_iter().zip(bounds.windows(2)) {
             visit(Period { label, from_ms: range[0], until_ms: range[1], groups: computed.next().unwrap_or_default() });
         }
