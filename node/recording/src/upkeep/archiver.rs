@@ -2,11 +2,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::ControlFlow,
     time::{Duration, Instant},
 };
 
 use autoradio_machine::MountName;
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::{eligibility::is_alive, settings::ArchiveSettings};
 
 use super::rounds::{ROUND, next_round};
 use crate::{
@@ -32,15 +33,33 @@ struct Schedule {
     at: Instant,
 }
 
+/// The conditions under which a round began. A round can take hours if many files are queued, so it ends early when
+/// they change.
+#[derive(Default)]
+struct Conditions {
+    settings: Option<ArchiveSettings>,
+    /// Whether the archive failed in the previous round. The first moved file then ends the round, which clears the
+    /// problem in the status and stops other nodes from uploading their copies too.
+    has_failed: bool,
+}
+
+impl Conditions {
+    /// Whether the archive of this round is still the one that the cluster reads.
+    fn is_archive_current(&self, shared: &Shared) -> bool {
+        shared.ctx.raft.settings().archive == self.settings
+    }
+}
+
 pub(super) async fn run(shared: &Shared) {
-    let (mut schedules, mut notice, mut known_settings) = (BTreeMap::new(), Notice::default(), None);
+    let (mut schedules, mut notice, mut conditions) = (BTreeMap::new(), Notice::default(), Conditions::default());
     loop {
         next_round(shared).await;
         let settings = shared.ctx.raft.settings().archive.clone();
-        if known_settings != settings {
-            (known_settings, schedules) = (settings, BTreeMap::new());
+        if conditions.settings != settings {
+            (conditions.settings, schedules) = (settings, BTreeMap::new());
         }
-        let failure = round(shared, &mut schedules).await.err();
+        let failure = round(shared, &conditions, &mut schedules).await.err();
+        conditions.has_failed = matches!(failure, Some(RecordingError::Archive(_)));
         shared.health.with(|health| health.has_archive_failure = failure.is_some());
         let text = |error| format!("cannot move recordings to the archive, so they stay on this node for now: {error}");
         notice.set(&shared.ctx.problems, failure.as_ref().map(text));
@@ -51,7 +70,11 @@ pub(super) async fn run(shared: &Shared) {
     }
 }
 
-async fn round(shared: &Shared, schedules: &mut BTreeMap<(MountName, Day), Schedule>) -> Result<(), RecordingError> {
+async fn round(
+    shared: &Shared,
+    conditions: &Conditions,
+    schedules: &mut BTreeMap<(MountName, Day), Schedule>,
+) -> Result<(), RecordingError> {
     let summary = shared.own_summary();
     schedules.retain(|(mount, day), _| summary.get(mount).is_some_and(|days| days.contains_key(day)));
     if summary.is_empty() {
@@ -66,12 +89,14 @@ async fn round(shared: &Shared, schedules: &mut BTreeMap<(MountName, Day), Sched
             if known.is_some_and(|known| Instant::now() < known.at) {
                 continue;
             }
-            let mover = Mover { shared, archive: &archive, mount, archived: Vec::new(), checked: BTreeMap::new() };
+            let (archived, checked) = (Vec::new(), BTreeMap::new());
+            let mover = Mover { shared, conditions, archive: &archive, mount, archived, checked };
             match mover.move_day(*day).await {
                 Err(error @ RecordingError::Archive(_)) => return Err(error),
                 // A local error concerns only these files.
                 Err(error) => result = Err(error),
-                Ok(()) => {
+                Ok(ControlFlow::Break(())) => return result,
+                Ok(ControlFlow::Continue(())) => {
                     let delay = known.map_or(ROUND, |known| (known.delay * 2).min(RECHECK_DELAY_MAX));
                     schedules.insert(key, Schedule { digest: files.digest, delay, at: Instant::now() + delay });
                 }
@@ -84,6 +109,7 @@ async fn round(shared: &Shared, schedules: &mut BTreeMap<(MountName, Day), Sched
 /// Moves the files of one mount and day.
 struct Mover<'a> {
     shared: &'a Shared,
+    conditions: &'a Conditions,
     archive: &'a ArchivedRecordings,
     mount: &'a MountName,
     archived: Vec<FileInfo>,
@@ -92,25 +118,35 @@ struct Mover<'a> {
 }
 
 impl Mover<'_> {
-    async fn move_day(mut self, day: Day) -> Result<(), RecordingError> {
+    /// Returns `Break` if the round must end.
+    async fn move_day(mut self, day: Day) -> Result<ControlFlow<()>, RecordingError> {
         let (shared, mount) = (self.shared, self.mount.clone());
         let (retention, now_ms) = (shared.retention(self.mount), shared.now_ms());
         let mut files = shared.on_disk(move |store| store.finished(&mount, day)).await?;
         files.retain(|file| !file.is_for_rewind && retention.expiry_ms(file.end_ms, file.keep_s) > now_ms);
         let days: BTreeSet<_> = files.iter().flat_map(|file| days_around(file.start_ms, file.end_ms)).collect();
-        let Some((first, last)) = days.first().copied().zip(days.last().copied()) else { return Ok(()) };
+        let Some((first, last)) = days.first().copied().zip(days.last().copied()) else {
+            return Ok(ControlFlow::Continue(()));
+        };
         // List the nodes first. A file that one of them moves meanwhile is then seen twice instead of not at all.
         let elsewhere = self.files_that_others_upload(first, last).await;
         self.archived = self.archive.files(self.mount, first..=last).await?;
-        let mut result = Ok(());
+        let mut result = Ok(ControlFlow::Continue(()));
         for file in files {
+            if !self.conditions.is_archive_current(shared) {
+                return Ok(ControlFlow::Break(()));
+            }
             let is_unarchived = !missing(&file, &self.archived).is_empty();
-            if is_unarchived && missing(&file, self.archived.iter().chain(&elsewhere)).is_empty() {
+            let is_in_rewind = retention.settings.can_rewind_to(file.end_ms, now_ms);
+            let is_left_to_others = is_unarchived && missing(&file, self.archived.iter().chain(&elsewhere)).is_empty();
+            if is_left_to_others || (is_in_rewind && !is_unarchived) {
                 continue;
             }
-            match self.move_file(file, is_unarchived, retention.settings.can_rewind_to(file.end_ms, now_ms)).await {
+            match self.move_file(file, is_unarchived, is_in_rewind).await {
                 Err(error @ RecordingError::Archive(_)) => return Err(error),
-                moved => result = result.and(moved),
+                Err(error) => result = result.and(Err(error)),
+                Ok(()) if self.conditions.has_failed => return Ok(ControlFlow::Break(())),
+                Ok(()) => {}
             }
         }
         result
@@ -149,6 +185,9 @@ impl Mover<'_> {
             if !self.is_safely_archived(&file).await? {
                 return Err(RecordingError::Archive("the archive returns other data than was uploaded".into()));
             }
+        }
+        if !self.conditions.is_archive_current(self.shared) {
+            return Ok(());
         }
         let mount = self.mount.clone();
         self.shared.on_disk(move |store| store.delete(&mount, &file)).await
