@@ -74,6 +74,15 @@ impl Retention {
         };
         end_ms.saturating_add(keep_s.saturating_mul(1_000))
     }
+
+    /// Whether confirming the settings at `time_ms` deletes a file that would otherwise be kept. Each pair holds a
+    /// file's end and retention time.
+    pub(crate) fn deletes_any_early(&self, files: impl IntoIterator<Item = (u64, u64)>, time_ms: u64) -> bool {
+        let confirmed = Self { is_confirmed: true, ..*self };
+        files.into_iter().any(|(end_ms, keep_s)| {
+            confirmed.expiry_ms(end_ms, keep_s) <= time_ms && self.expiry_ms(end_ms, keep_s) > time_ms
+        })
+    }
 }
 
 /// Compares the wall clock with the monotonic clock.
@@ -115,6 +124,17 @@ mod tests {
         assert_eq!(kept_s(10, 0, false, 10), 100);
         assert_eq!(kept_s(10, 0, true, 10), 10);
         assert_eq!(kept_s(10, 30, true, 30), 30, "rewind needs the audio");
+    }
+
+    #[test]
+    fn shortening_is_detected_when_the_oldest_files_are_about_to_expire_anyway() {
+        const DAY_S: u64 = 86_400;
+        let files = || (0..42).map(|day| (day * DAY_S * 1_000, 42 * DAY_S));
+        let deletes_early = |record_days: u64| {
+            let settings = Settings { record_s: record_days * DAY_S, rewind_s: 0 };
+            Retention { settings, ..Retention::default() }.deletes_any_early(files(), 43 * DAY_S * 1_000)
+        };
+        assert_eq!([4, 41, 42, 50].map(deletes_early), [true, true, false, false]);
     }
 
     #[test]

@@ -1,19 +1,20 @@
 //! Looks after this node's disk: updates the summary, deletes expired files, and reports problems.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Instant};
 
 use autoradio_machine::MountName;
 
-use super::{rounds::next_round, scrub::Scrubber};
+use super::{
+    forecast::{PendingSetting, approximately},
+    rounds::next_round,
+    scrub::Scrubber,
+};
 use crate::{
     disk::{Index, Summary},
     error::RecordingError,
     notice::Notice,
     rules::{
-        retention::{Retention, SHORTENING_DELAY, Settings},
+        retention::Settings,
         space::{Growth, full_within},
     },
     shared::Shared,
@@ -63,7 +64,13 @@ impl Housekeeper {
         metrics.stored_bytes.set(i64::try_from(stored_bytes).unwrap_or(i64::MAX));
         metrics.room_bytes.set(i64::try_from(room_bytes).unwrap_or(i64::MAX));
         self.space.set(problems, space_problem(shared, &summary, room_bytes));
-        self.shortening.set(problems, summary.keys().find_map(|mount| shortening_problem(shared, &summary, mount)));
+        let shortening = summary.iter().find_map(|(mount, days)| {
+            let pending = PendingSetting::of(shared, mount)?;
+            pending
+                .deletes_any(days.values().filter_map(|day| day.oldest))
+                .then(|| pending.problem(mount, "recordings"))
+        });
+        self.shortening.set(problems, shortening);
         let damaged = shared.store.sweep_damaged()?;
         let text = || {
             format!(
@@ -115,21 +122,6 @@ fn expire(shared: &Shared, summary: &Summary, mount: &MountName) -> Result<(), R
     Ok(())
 }
 
-/// Announces the deletion of recordings that only the delay of a shortened setting still protects.
-fn shortening_problem(shared: &Shared, summary: &Summary, mount: &MountName) -> Option<String> {
-    let (end_ms, keep_s) = summary.get(mount)?.values().find_map(|day| day.oldest)?;
-    let (retention, now_ms) = (shared.retention(mount), shared.now_ms());
-    let (_, since) = shared.settings_since.with(|known| known.get(mount).copied())?;
-    let delay = SHORTENING_DELAY.checked_sub(since.elapsed())?;
-    let deletion_ms = now_ms.saturating_add(delay.as_secs() * 1_000);
-    let confirmed = Retention { is_confirmed: true, ..retention };
-    let is_at_risk = confirmed.expiry_ms(end_ms, keep_s) <= now_ms && retention.expiry_ms(end_ms, keep_s) > deletion_ms;
-    is_at_risk.then(|| {
-        let time = approximately(delay);
-        format!("{mount}: --record was shortened, so older recordings will be deleted in {time}; raise it to keep them")
-    })
-}
-
 fn space_problem(shared: &Shared, summary: &Summary, room_bytes: u64) -> Option<String> {
     const FIX: &str = "free disk space, shorten --record, or set an archive";
     let (catalog, health) = (shared.ctx.raft.catalog(), shared.health.with(|health| *health));
@@ -147,11 +139,4 @@ fn space_problem(shared: &Shared, summary: &Summary, room_bytes: u64) -> Option<
     };
     let time = full_within(room_bytes, &recorded.iter().filter_map(growth).collect::<Vec<_>>())?;
     Some(format!("recordings will fill the disk in {}; {FIX}", approximately(time)))
-}
-
-fn approximately(time: Duration) -> String {
-    match time.as_secs().div_ceil(3_600) {
-        hours @ 0..=47 => format!("{hours} h"),
-        hours => format!("{} days", hours / 24),
-    }
 }

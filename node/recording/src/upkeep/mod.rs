@@ -2,6 +2,7 @@
 
 mod archive_expiry;
 mod archiver;
+mod forecast;
 mod housekeeping;
 mod repair;
 mod rounds;

@@ -1,0 +1,44 @@
+//! The status lines that announce a future loss of recordings.
+
+use std::time::Duration;
+
+use autoradio_machine::MountName;
+
+use crate::{
+    rules::retention::{Retention, SHORTENING_DELAY},
+    shared::Shared,
+};
+
+/// A `record` setting that does not apply to existing recordings yet. It may be shorter than the previous one.
+pub(super) struct PendingSetting {
+    retention: Retention,
+    delay: Duration,
+    applies_ms: u64,
+}
+
+impl PendingSetting {
+    pub(super) fn of(shared: &Shared, mount: &MountName) -> Option<Self> {
+        let (_, since) = shared.settings_since.with(|known| known.get(mount).copied())?;
+        let delay = SHORTENING_DELAY.checked_sub(since.elapsed())?;
+        let applies_ms = shared.now_ms().saturating_add(delay.as_secs() * 1_000);
+        Some(Self { retention: shared.retention(mount), delay, applies_ms })
+    }
+
+    /// Whether the setting will delete one of the files early. Each pair holds a file's end and retention time.
+    pub(super) fn deletes_any(&self, files: impl IntoIterator<Item = (u64, u64)>) -> bool {
+        self.retention.deletes_any_early(files, self.applies_ms)
+    }
+
+    /// The status line for `what`, such as "recordings".
+    pub(super) fn problem(&self, mount: &MountName, what: &str) -> String {
+        let time = approximately(self.delay);
+        format!("{mount}: --record was shortened, so older {what} will be deleted in {time}; raise it to keep them")
+    }
+}
+
+pub(super) fn approximately(time: Duration) -> String {
+    match time.as_secs().div_ceil(3_600) {
+        hours @ 0..=47 => format!("{hours} h"),
+        hours => format!("{} days", hours / 24),
+    }
+}
