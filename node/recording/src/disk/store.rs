@@ -2,9 +2,10 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
+    fs::{self, DirBuilder, File},
     io::{self, ErrorKind, Write},
     ops::RangeInclusive,
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
@@ -146,7 +147,7 @@ impl Store {
 
     fn create_in(&self, folder: &str) -> io::Result<(File, PathBuf)> {
         let folder = self.root.join(folder);
-        fs::create_dir_all(&folder)?;
+        create_private_folder(&folder)?;
         let path = folder.join(format!("{:016x}", fastrand::u64(..)));
         Ok((File::create_new(&path)?, path))
     }
@@ -159,7 +160,7 @@ impl Store {
     pub(super) fn publish(&self, handle: &File, from: &Path, mount: &MountName, file: &FileInfo) -> io::Result<()> {
         handle.sync_data()?;
         let folder = self.day_path(mount, file.day());
-        fs::create_dir_all(&folder)?;
+        create_private_folder(&folder)?;
         fs::rename(from, self.path(mount, file))?;
         File::open(folder)?.sync_all()
     }
@@ -235,7 +236,7 @@ impl Store {
     /// Moves a damaged file out of the recordings, and stores its intact blocks as new files.
     fn set_aside(&self, path: &Path) -> Result<(), RecordingError> {
         let folder = self.root.join(DAMAGED);
-        fs::create_dir_all(&folder)?;
+        create_private_folder(&folder)?;
         let target = folder.join(path.file_name().unwrap_or_default());
         fs::rename(path, &target)?;
         self.damaged_files.inc();
@@ -286,4 +287,9 @@ impl Store {
         handle.set_len(file.bytes)?;
         Ok(self.publish(&handle, path, &description.mount, &file)?)
     }
+}
+
+/// Other users of the machine must not read the audio of a private mount, whatever the mode of the data folder is.
+fn create_private_folder(folder: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(folder)
 }
