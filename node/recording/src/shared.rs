@@ -194,7 +194,11 @@ impl Shared {
         let call = Box::pin(client.recording(RecordingRequest { mount: mount.to_owned(), what: Some(what) }));
         let reply = timeout(self.ctx.peers.request_timeout(node, base), call).await;
         let reply = reply.map_err(|_| failed("the request timed out".into()))?;
-        Ok(reply.map_err(|status| failed(status.message().to_owned()))?.into_inner())
+        let rejected = |status: tonic::Status| match status.code() {
+            tonic::Code::Unimplemented => failed("it runs an earlier version; upgrade it".into()),
+            _ => failed(status.message().to_owned()),
+        };
+        Ok(reply.map_err(rejected)?.into_inner())
     }
 }
 
