@@ -222,4 +222,7 @@ fn damaged_and_lost_copies_are_refilled_and_an_archive_outage_loses_nothing() {
     show.wait_for(&cluster, "only the archive has it", |span| span["is_archived"] == true && span["copies"] == 1);
     assert!(files(&cluster, 1).is_empty() && files(&cluster, 2).is_empty());
     assert!(is_whole(&cluster, 1) && is_whole(&cluster, 2), "the recording is read from the archive");
+
+    let _ = cluster.radioctl_ok(1, &["edit-mount", &show.mount, "--record", "1m"]);
+    wait_for_problem(&cluster, "older recordings in the archive will be deleted in 24 h");
 }
