@@ -1,6 +1,6 @@
 //! Tests of crashes and damage, on real files.
 
-use std::{fs, path::PathBuf};
+use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
 
 use super::{Index, OpenFile, Selection, Store};
 use crate::{
@@ -11,6 +11,13 @@ use crate::{
 fn only_path(store: &Store) -> PathBuf {
     let [file] = files(store)[..] else { panic!("there is one file") };
     store.day_path(&mount(), file.day()).join(file.to_string())
+}
+
+#[test]
+fn other_users_cannot_read_recordings() {
+    let (folder, store) = store();
+    store.put(&contents(1)).unwrap();
+    assert_eq!(fs::metadata(folder.path().join("recordings")).unwrap().permissions().mode() & 0o777, 0o700);
 }
 
 #[test]
