@@ -66,7 +66,8 @@ impl Calendar {
         if text == "now" {
             return Some(now.clone());
         }
-        if let Ok(age) = text.parse::<Span>() {
+        // jiff also reads `14:00:05` as a length of time.
+        if let Some(age) = text.parse::<Span>().ok().filter(|_| !text.contains(':')) {
             return now.checked_sub(age.abs()).ok();
         }
         if let Ok(instant) = text.parse::<Timestamp>() {
@@ -187,7 +188,7 @@ pub(crate) mod tests {
         ] {
             assert_eq!(calendar.rfc3339(calendar.parse_ms(typed).unwrap()), meant, "{typed}");
         }
-        for typed in ["", "7", "soon", "2026-13", "2026-02-30", "27.12.2026", "25:00", "today noon", "99999y"] {
+        for typed in ["", "7", "soon", "2026-13", "2026-02-30", "27.12.2026", "25:00", "25:00:00", "today noon", "99999y"] {
             assert!(matches!(calendar.parse_ms(typed), Err(TimeError::NotATime(_))), "{typed}");
         }
     }
