@@ -188,7 +188,9 @@ pub(crate) mod tests {
         ] {
             assert_eq!(calendar.rfc3339(calendar.parse_ms(typed).unwrap()), meant, "{typed}");
         }
-        for typed in ["", "7", "soon", "2026-13", "2026-02-30", "27.12.2026", "25:00", "25:00:00", "today noon", "99999y"] {
+        for typed in
+            ["", "7", "soon", "2026-13", "2026-02-30", "27.12.2026", "25:00", "25:00:00", "today noon", "99999y"]
+        {
             assert!(matches!(calendar.parse_ms(typed), Err(TimeError::NotATime(_))), "{typed}");
         }
     }

@@ -97,10 +97,10 @@ mod tests {
     fn progress_is_known_while_one_of_the_senders_frames_is_retained() {
         let mut log = MountLog::new(LogLimits::default());
         (0..1_000).for_each(|seq| append(&mut log, 3, seq, Some((9, 2 * seq))));
-        assert!(log.progress.len() <= 42, "{} marks", log.progress.len());
-        (0..39).for_each(|seq| append(&mut log, 4, seq, None));
+        assert!(log.progress.len() <= 50, "{} marks", log.progress.len());
+        (0..47).for_each(|seq| append(&mut log, 4, seq, None));
         assert_eq!((log.progress_of(9).map(|at| at.next), log.progress_of(8)), (Some(1_998), None));
-        append(&mut log, 4, 39, None);
+        append(&mut log, 4, 47, None);
         assert_eq!(log.progress_of(9), None);
     }
 }

@@ -1,6 +1,8 @@
 //! HLS and the numbered stream, fetched from different nodes. A frame lasts 26 ms. A node accepts ten seconds of frames
 //! at once, and the rest in real time.
 
+use autoradio_proto::admin::EditMountRequest;
+
 use super::{sender::frames, *};
 
 fn numbers(body: &str) -> Vec<u32> {
@@ -197,10 +199,10 @@ async fn rewind_serves_the_live_bytes_from_the_recording_under_the_current_rules
     let (head, _) = get(context, "/live.hls/rewind.m3u8?ago=600", "a").await;
     assert!(head.contains(" 302 ") && head.contains("Location: rewind.m3u8?ago="), "{head}");
     let private = MountSettings { private: Some(true), ..Default::default() };
-    let recorded_only =
-        MountSettings { private: Some(false), rewind_s: Some(0), record_s: Some(3_600), ..Default::default() };
-    for (settings, status) in [(private, " 403 "), (recorded_only, " 404 ")] {
-        super::widgets::edit(context, "/live", settings).await;
+    let recorded_only = MountSettings { private: Some(false), record_s: Some(3_600), ..Default::default() };
+    for (settings, clear, status) in [(private, vec![], " 403 "), (recorded_only, vec!["rewind".into()], " 404 ")] {
+        let request = EditMountRequest { name: "/live".into(), settings: Some(settings), clear, username: None };
+        admin(context).await.edit_mount(request).await.expect("the mount is edited");
         for target in [rewind, &segment] {
             let (head, body) = get(context, target, "b").await;
             assert!(head.contains(status), "{target}: {head}{body:.200}");
