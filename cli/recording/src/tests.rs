@@ -54,8 +54,9 @@ fn check(case: &str, file: &Path, written: &Written) {
     for length_s in [stated_s, decoded_s, written.duration.as_secs_f64()] {
         assert!((length_s - 8.0).abs() < 0.15, "{case}: stated {stated_s}, decoded {decoded_s}, {written:?}");
     }
-    let after_seek = decode(file, "-ss 4.5 -t 1");
-    let tone_hz = after_seek.windows(2).filter(|pair| pair[0] < 0 && pair[1] >= 0).count();
+    // After a seek, MP3 is silent until the decoder has refilled its bit reservoir. The first half second is skipped.
+    let after_seek = decode(file, "-ss 4.2 -t 1.5");
+    let tone_hz = after_seek[4_000..].windows(2).filter(|pair| pair[0] < 0 && pair[1] >= 0).count();
     assert!((900..1_100).contains(&tone_hz), "{case}: {tone_hz} Hz after the seek");
     let mpv = "--no-config --ao=null --ao-null-untimed --msg-level=all=error --start=7 FILE";
     assert_eq!(String::from_utf8_lossy(&run("mpv", mpv, Some(file))), "", "{case}");

@@ -4,7 +4,7 @@
 /// A metric, with its values.
 #[derive(Debug, Default)]
 pub struct Metric<'a> {
-    /// The name, without a counter's `_total` suffix.
+    /// The declared name. In OpenMetrics, it lacks a counter's `_total` suffix.
     pub name: &'a str,
     /// `counter`, `gauge` or `histogram`.
     pub kind: &'a str,

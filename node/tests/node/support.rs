@@ -104,7 +104,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Creates a cluster of `count` voters: the first node with `init`, the others with `join`.
+    /// Creates a cluster of `count` nodes: the first node with `init`, the others with `join`.
     pub(crate) async fn start(count: usize) -> Self {
         Self::start_with(count, |_, _| {}).await
     }
@@ -123,18 +123,19 @@ impl Cluster {
             let node = Node::start_as(config.clone(), start).await.expect("the node starts");
             cluster.configs.push(config);
             cluster.nodes.push(Some(node));
-            let voters = index + 1;
-            eventually("all are voters and ready", async || cluster.is_ready(voters).then_some(())).await;
+            eventually("all nodes are ready", async || cluster.is_ready(index + 1).then_some(())).await;
         }
         cluster
     }
 
-    fn is_ready(&self, voters: usize) -> bool {
+    fn is_ready(&self, members: usize) -> bool {
+        // A fourth node stays a learner.
+        let voters = if members == 4 { 3 } else { members };
         self.running().all(|context| {
             context.raft.status().voters.len() == voters
                 && context.metrics.life.ready()
                 && context.view.now().voters.len() == voters
-                && context.view.now().loads.len() == voters
+                && context.view.now().loads.len() == members
                 && context.view.now().loads.values().all(|heard| heard.load.ready)
                 && context.raft.catalog().members.values().all(|member| !member.client_urls.is_empty())
         })

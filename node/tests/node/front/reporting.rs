@@ -111,13 +111,14 @@ fn row(metric: &exposition::Metric<'_>) -> String {
     let labels = metric.samples.iter().take(1).flat_map(|it| &it.labels).map(|(name, _)| *name);
     let labels: Vec<_> = labels.filter(|name| *name != "le").collect();
     let parts: String = labels.iter().map(|name| format!(".{}", name.to_uppercase())).collect();
-    let statsd = match metric.name.strip_prefix("autoradio_") {
+    // statsd names a counter without the suffix.
+    let stem = metric.name.strip_suffix("_total").filter(|_| metric.kind == "counter").unwrap_or(metric.name);
+    let statsd = match stem.strip_prefix("autoradio_") {
         Some(name) if metric.kind == "histogram" => format!("`{}`", name.trim_end_matches("_seconds")),
         Some(name) => format!("`{name}{parts}`"),
         None => String::new(),
     };
-    let total = if metric.kind == "counter" { "_total" } else { "" };
-    format!("| `{}{total}` | {} | {statsd} | {} | {} |\n", metric.name, labels.join(", "), metric.kind, metric.help)
+    format!("| `{}` | {} | {statsd} | {} | {} |\n", metric.name, labels.join(", "), metric.kind, metric.help)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -41,18 +41,19 @@ async fn serve(folder: &TempDir) -> (Server, String) {
     (server, url)
 }
 
-async fn assert_packets_are_unchanged(source: &str, encoder: &str, packaging: &str) {
+/// Encodes the file `source`, and packages it as HLS.
+fn package(source: &str, encoder: &str, packaging: &str) -> TempDir {
     let folder = TempDir::new().unwrap();
     fs::write(folder.path().join("key"), b"0123456789abcdef").unwrap();
     fs::write(folder.path().join("key.info"), "key\nkey\n").unwrap();
     ffmpeg(&folder, &format!("{TONE} {encoder} {source}"));
     ffmpeg(&folder, &format!("-i {source} {} x.m3u8", packaging.replace("HLS", &format!("-c:a copy {HLS}"))));
-    let (_server, url) = serve(&folder).await;
-    let relayed = read_all(&mut open(&client(), &url).await.unwrap()).await;
-    fs::write(folder.path().join(format!("relayed-{source}")), relayed).unwrap();
-    let packets = |file: &str| ffmpeg(&folder, &format!("-i {file} -map 0:a -c copy -f data -"));
-    let expected = packets(source);
-    assert!(expected.len() > 1_000 && packets(&format!("relayed-{source}")) == expected, "{source} {packaging}");
+    folder
+}
+
+async fn relay_all(folder: &TempDir) -> Vec<u8> {
+    let (_server, url) = serve(folder).await;
+    read_all(&mut open(&client(), &url).await.unwrap()).await
 }
 
 #[tokio::test]
@@ -72,8 +73,16 @@ async fn every_container_and_codec_is_relayed_packet_for_packet() {
         ("a.opus", "", format!("HLS {MP4}")),
         ("a.flac", "", format!("HLS {MP4}")),
     ];
-    let checks = cases.iter().map(|(source, encoder, how)| assert_packets_are_unchanged(source, encoder, how));
-    futures_util::future::join_all(checks).await;
+    // ffmpeg blocks the runtime, so it must not run while a request's timeout does.
+    let folders: Vec<_> =
+        cases.iter().map(|(source, encoder, packaging)| package(source, encoder, packaging)).collect();
+    let streams = futures_util::future::join_all(folders.iter().map(relay_all)).await;
+    for (((source, _, packaging), folder), stream) in cases.iter().zip(&folders).zip(streams) {
+        fs::write(folder.path().join(format!("relayed-{source}")), stream).unwrap();
+        let packets = |file: &str| ffmpeg(folder, &format!("-i {file} -map 0:a -c copy -f data -"));
+        let expected = packets(source);
+        assert!(expected.len() > 1_000 && packets(&format!("relayed-{source}")) == expected, "{source} {packaging}");
+    }
 }
 
 #[tokio::test]
