@@ -42,6 +42,8 @@ const EXAMPLES: &[&str] = &[
     "dns add @ MX 10 mail.example.org --ttl 1h",
     "dns list",
     "dns delete www A",
+    "recording list /live.mp3",
+    "recording get /live.mp3 --from 20:00 --duration 1h > show.mp3",
     "route explain 203.0.113.9 /live.ogg",
     "drain host1 --wait 30m",
     "undrain host1",
