@@ -135,6 +135,11 @@ impl RequestRecord {
         part.set_end(reporter.history.now_ms().saturating_add(grace.as_millis() as u64));
     }
 
+    /// Records that the client has closed its sending side. It has probably left, but only a failed write proves that.
+    pub fn record_half_close(&mut self) {
+        self.part.iter_mut().for_each(PartGuard::mark_probable_end);
+    }
+
     /// Counts audio bytes sent to the listener.
     pub fn record_sent(&mut self, bytes: u64) {
         self.sent_bytes += bytes;

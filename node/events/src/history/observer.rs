@@ -17,6 +17,9 @@ use super::{
     ledger::{Details, Entry, Ledger},
 };
 
+/// How soon after its probable end a part must end. Two writes to a closed connection, a chunk apart, take less time.
+const PROBABLE_END_TIMEOUT_MS: u64 = 5_000;
+
 /// Supplies the facts about a listener that are too costly to look up on the audio path.
 pub trait Identify: Send + Sync {
     /// Whether the cluster's hash key is known. Until it is, a listener's part keeps all changes queued.
@@ -115,7 +118,7 @@ impl Observer {
 
     fn open(&self, mount: &MountName, start_ms: u64, details: Details) -> PartGuard {
         let number = self.with(|ledger| ledger.open(mount.clone(), start_ms, details));
-        PartGuard { observer: self.clone(), number, bytes: 0, end_ms: None }
+        PartGuard { observer: self.clone(), number, bytes: 0, end_ms: None, probable_end_ms: None }
     }
 }
 
@@ -142,6 +145,7 @@ pub struct PartGuard {
     number: u64,
     bytes: u64,
     end_ms: Option<u64>,
+    probable_end_ms: Option<u64>,
 }
 
 impl PartGuard {
@@ -154,12 +158,19 @@ impl PartGuard {
     pub fn set_end(&mut self, end_ms: u64) {
         self.end_ms = Some(end_ms);
     }
+
+    /// Makes the current time the part's end, provided that the guard is dropped soon. Only the first call has an effect.
+    pub fn mark_probable_end(&mut self) {
+        self.probable_end_ms.get_or_insert_with(|| self.observer.now_ms());
+    }
 }
 
 impl Drop for PartGuard {
     fn drop(&mut self) {
         let now_ms = self.observer.now_ms();
-        let end_ms = self.end_ms.map_or(now_ms, |end_ms| end_ms.min(now_ms));
+        let confirmed_ms =
+            self.probable_end_ms.filter(|end_ms| now_ms.saturating_sub(*end_ms) <= PROBABLE_END_TIMEOUT_MS);
+        let end_ms = self.end_ms.or(confirmed_ms).map_or(now_ms, |end_ms| end_ms.min(now_ms));
         self.observer.with(|ledger| ledger.close(self.number, end_ms, self.bytes));
     }
 }

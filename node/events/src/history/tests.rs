@@ -52,6 +52,20 @@ fn part_is_reported_only_when_it_opens_and_when_it_ends() {
 }
 
 #[test]
+fn probable_end_applies_only_if_the_part_ends_soon() {
+    for (dropped_ms, expected_s) in [(12_000, 10), (60_000, 60)] {
+        let observer = started();
+        let mut part = listen(&observer, 1_000);
+        for now_ms in [10_000, dropped_ms] {
+            observer.set_clock(now_ms + 100);
+            part.mark_probable_end();
+        }
+        drop(part);
+        assert_eq!(drained(&observer)[0].1.unwrap() / 1_000, expected_s);
+    }
+}
+
+#[test]
 fn new_run_reports_open_parts_again_without_the_earlier_time() {
     let observer = started();
     let mut part = listen(&observer, 1_000);

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use autoradio_events::RequestRecord;
 use autoradio_stream::logs::{Chunk, ListenerCommand, ListenerHandle, ListenerRegistration};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -140,7 +141,7 @@ impl Listener {
             // If the listener joined a relay that is still starting, the hold time is measured from when the listener
             // joined.
             let held = |silent: Duration| *is_transcoder || is_held(ctx, mount, silent.min(joined_at.elapsed()));
-            match next(stream, listening, progress.number, hold_of(ctx, mount), held).await? {
+            match next(stream, listening, &mut progress.visit, progress.number, hold_of(ctx, mount), held).await? {
                 Some(chunk) if progress.can_follow(&chunk) => progress.queue_next(&chunk),
                 Some(_) => return Err(DisconnectReason::FormatChanged),
                 None => {
@@ -158,12 +159,13 @@ impl Listener {
 async fn next(
     stream: &mut Transport,
     listening: &mut ListenerHandle,
+    visit: &mut RequestRecord,
     number: u64,
     hold: Duration,
     held: impl Fn(Duration) -> bool,
 ) -> Result<Option<Chunk>, DisconnectReason> {
     // Create this future outside the loop, because its timer must keep running across iterations.
-    let mut disconnected = std::pin::pin!(wait_for_disconnect(stream));
+    let mut disconnected = std::pin::pin!(wait_for_disconnect(stream, visit));
     loop {
         let left = hold.saturating_sub(listening.idle_for());
         let left = if left.is_zero() { POLL_INTERVAL } else { left.min(STARVED_POLL_INTERVAL) };
@@ -182,11 +184,12 @@ async fn next(
 }
 
 /// Returns when the player disconnects or sends too much data.
-async fn wait_for_disconnect(stream: &mut Transport) {
+async fn wait_for_disconnect(stream: &mut Transport, visit: &mut RequestRecord) {
     let mut left = EXTRA_INPUT_BYTES_MAX;
     let mut discarded = [0; 64];
     while let Ok(read) = stream.read(&mut discarded).await {
         if read == 0 {
+            visit.record_half_close();
             return sleep(HALF_CLOSED_MAX).await;
         }
         left = left.saturating_sub(read);
