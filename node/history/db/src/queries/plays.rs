@@ -13,7 +13,7 @@ use crate::{
         audience::Audiences,
         calendar::DAY_MS,
         names::Names,
-        sessions::LOOKBACK_MS,
+        sessions::{LOOKBACK_MS, MAX_UNRECORDED_MS},
         timeline::{Entry, MAX_GAP_MS, Timeline},
     },
     tables::{days, records::Kind, scan},
@@ -111,7 +111,7 @@ fn count_audiences(
         let (start_ms, end_ms) = (play.start_ms.max(range.from_ms), play.end_ms.min(range.until_ms));
         if start_ms >= raw_from_ms {
             audiences.add_play(index, names.intern(&play.mount), start_ms, end_ms);
-            (from_ms, until_ms) = (from_ms.min(start_ms - LOOKBACK_MS), until_ms.max(end_ms));
+            (from_ms, until_ms) = (from_ms.min(start_ms - LOOKBACK_MS), until_ms.max(end_ms + MAX_UNRECORDED_MS));
         }
     }
     if from_ms < until_ms {

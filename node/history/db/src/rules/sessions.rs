@@ -17,6 +17,9 @@ const MAX_PAUSE_MS: i64 = 3 * MINUTE_MS;
 const MAX_OVERLAP_MS: i64 = 10_000;
 /// The longest overlap on one node, where a player may reconnect just before it closes the old connection.
 const MAX_LOCAL_OVERLAP_MS: i64 = 2000;
+/// The longest gap after a node's death that counts as listening time. It covers the seconds after the node's last
+/// copied heartbeat, and the wait for an HLS player's next fetch.
+pub(crate) const MAX_UNRECORDED_MS: i64 = 15_000;
 /// A scan starts this long before a period, to find the sessions that continue into it.
 pub(crate) const LOOKBACK_MS: i64 = HOUR_MS;
 /// A scan ends this long after a period, to find the length class of each session that started in it.
@@ -27,6 +30,7 @@ pub(crate) const LOOKAHEAD_MS: i64 = 4 * HOUR_MS + 5 * MINUTE_MS;
 pub(crate) struct Span {
     pub start_ms: i64,
     pub end_ms: i64,
+    pub is_open: bool,
     pub writer: WriterId,
     pub mount: Name,
     pub listener: u64,
@@ -36,7 +40,8 @@ pub(crate) struct Span {
     pub transport: Name,
 }
 
-/// The part of a connection that does not overlap the previous connection of its session.
+/// The part of a connection that does not overlap the previous connection of its session. After a node's death, it
+/// includes the unrecorded time before the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Segment {
     pub start_ms: i64,
@@ -80,7 +85,7 @@ type Key = (Name, u64, i64, u64);
 #[derive(Default)]
 pub(crate) struct Merger {
     live: BTreeMap<Key, Session>,
-    /// Segments wait here if an overlap moved their start past the current connection's.
+    /// Segments wait here until no later connection can yield an earlier one.
     pending: BinaryHeap<Reverse<Segment>>,
     sessions: u64,
     swept_ms: i64,
@@ -91,7 +96,7 @@ impl Merger {
         if span.end_ms <= span.start_ms {
             return;
         }
-        self.flush(span.start_ms, sink);
+        self.flush(span.start_ms - MAX_UNRECORDED_MS, sink);
         if span.start_ms - self.swept_ms > MAX_PAUSE_MS {
             self.sweep(span.start_ms, sink);
         }
@@ -102,13 +107,8 @@ impl Merger {
             ..previous
         });
         let previous_end_ms = previous.map(|previous| previous.last.end_ms);
-        let start_ms = previous_end_ms.map_or(span.start_ms, |end_ms| end_ms.max(span.start_ms));
-        let segment = Segment { start_ms, session: session.id, previous_end_ms, span };
-        if start_ms == span.start_ms {
-            sink.segment(&segment);
-        } else {
-            self.pending.push(Reverse(segment));
-        }
+        let start_ms = previous.map_or(span.start_ms, |previous| resumes_at_ms(&previous.last, &span));
+        self.pending.push(Reverse(Segment { start_ms, session: session.id, previous_end_ms, span }));
         self.live.insert((span.mount, span.listener, span.end_ms, session.id), session);
     }
 
@@ -144,6 +144,12 @@ impl Merger {
             live
         });
     }
+}
+
+/// The time from which a session's next connection counts.
+fn resumes_at_ms(old: &Span, new: &Span) -> i64 {
+    let is_failover = old.is_open && old.writer != new.writer && new.start_ms - old.end_ms <= MAX_UNRECORDED_MS;
+    if is_failover { old.end_ms } else { old.end_ms.max(new.start_ms) }
 }
 
 /// Whether two overlapping connections belong to one player. Connections that overlap for most of their length are

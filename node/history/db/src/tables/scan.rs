@@ -86,7 +86,8 @@ pub(crate) fn connections(
         let unsigned = |column: usize| row.get::<_, i64>(column).map(|number| number as u64);
         let mut name = |column: usize| Ok::<_, Error>(names.intern(row.get_ref(column)?.as_str()?));
         let (start_ms, end_ms) = (time(row, 0)?, time(row, 3)?);
-        let bytes = if row.get(4)? {
+        let is_open = row.get(4)?;
+        let bytes = if is_open {
             unsigned(OWN + 2)?.saturating_mul(end_ms.abs_diff(start_ms)) / 1000
         } else {
             unsigned(OWN + 1)?
@@ -94,6 +95,7 @@ pub(crate) fn connections(
         let span = Span {
             start_ms,
             end_ms,
+            is_open,
             writer: unsigned(1)?,
             mount: name(5)?,
             listener: unsigned(OWN)?,

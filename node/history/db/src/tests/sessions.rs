@@ -24,13 +24,15 @@ fn figures_match_a_worked_example() {
 
 #[test]
 fn listener_who_fails_over_is_one_session() {
-    let (mut dead, mut alive) = (Node::new(1), Node::new(2));
-    dead.add([open(listen(7, T0, 0))], T0 + SECOND);
-    dead.add([], T0 + 10 * MINUTE);
-    alive.add([listen(7, T0 + 10 * MINUTE + 8 * SECOND, 10 * MINUTE)], T0 + HOUR);
-    alive.fetch(&dead);
-    assert_eq!(summary(&alive.first_day()), (20 * MINUTE, 1, 1, 1));
-    assert_eq!(alive.first_day().lengths, [0, 0, 0, 1, 0, 0, 0, 0]);
+    for (gap_ms, counted_ms) in [(8 * SECOND, 8 * SECOND), (16 * SECOND, 0)] {
+        let (mut dead, mut alive) = (Node::new(1), Node::new(2));
+        dead.add([open(listen(7, T0, 0))], T0 + SECOND);
+        dead.add([], T0 + 10 * MINUTE);
+        alive.add([listen(7, T0 + 10 * MINUTE + gap_ms, 10 * MINUTE)], T0 + HOUR);
+        alive.fetch(&dead);
+        assert_eq!(summary(&alive.first_day()), (20 * MINUTE + counted_ms, 1, 1, 1));
+        assert_eq!(alive.first_day().lengths, [0, 0, 0, 1, 0, 0, 0, 0]);
+    }
 }
 
 #[test]
