@@ -172,6 +172,7 @@ async fn period_without_recording_stays_reported() {
     hours(context, 0).await;
     put(context, "autoradio/cluster/history", "true").await;
     wait_for_warning(context, ["the history", "was switched off between"]).await;
-    assert_eq!(hours(context, 600_000).await.1.warnings, [""; 0]);
+    let is_complete = async || hours(context, 600_000).await.1.warnings.is_empty().then_some(());
+    eventually("an earlier range is complete", is_complete).await;
     cluster.shutdown().await;
 }

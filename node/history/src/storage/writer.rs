@@ -196,6 +196,10 @@ impl Writer {
 
     fn set_aside(&mut self, reason: &str) -> Result<(), HistoryError> {
         self.abandon_database();
+        // If the damage is found at startup, only the mark shows that this node is a replica.
+        if folder::is_marked_complete(&self.context.folder())? {
+            self.state.send_modify(|state| state.duty = HistoryRole::Filling);
+        }
         let aside = db::set_aside(self.context.database_file(), self.context.now_ms())?;
         tracing::error!(reason, "the history database is damaged; moved it to {}", aside.display());
         self.context.metrics.damaged_total.inc();
