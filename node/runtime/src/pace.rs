@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 /// How far a source may run ahead of real time, in microseconds. The allowance covers an HLS segment, or audio that the
 /// source buffered while connecting. Listeners receive this audio at once.
 const AHEAD_US_MAX: i64 = 10_000_000;
-/// How much audio a source may send at once to catch up after a network stall, in microseconds. It equals the duration
-/// that a mount log retains.
+/// How much audio a source may send at once to catch up after a network stall, in microseconds. It is less than the
+/// duration that a mount log retains.
 const BEHIND_US_MAX: i64 = 40_000_000;
 /// Cap on the duration counted for one frame, so that a timestamp jump does not count as audio.
 const FRAME_US_MAX: i64 = 2_000_000;

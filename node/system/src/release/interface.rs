@@ -209,8 +209,12 @@ impl Station {
 }
 
 /// Whether a recorded fact still holds. A JSON field that was null has no recorded type, so any type matches.
+///
+/// Earlier releases declared a counter on port 2379 without the suffix of its samples, so Prometheus ignored the type.
 fn holds(current: &Facts, fact: &str) -> bool {
-    current.contains(fact) || current.iter().any(|other| other.strip_prefix(fact).is_some_and(|it| it.starts_with(':')))
+    current.contains(fact)
+        || current.contains(&fact.replace(":counter", "_total:counter"))
+        || current.iter().any(|other| other.strip_prefix(fact).is_some_and(|it| it.starts_with(':')))
 }
 
 /// Subcommands, flags and variables in a help text.

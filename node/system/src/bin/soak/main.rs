@@ -15,7 +15,7 @@ use autoradio_system::{open_files, resident_kib};
 use curve::Verdict;
 use node::Node;
 
-/// The shortest run. A mount log alone takes 40 seconds to fill up.
+/// The shortest run. A mount log alone takes 48 seconds to fill up.
 const SECONDS_MIN: u64 = 120;
 /// Samples per run.
 const SAMPLES: u32 = 120;
