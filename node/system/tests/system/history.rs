@@ -11,6 +11,8 @@ use self::listeners::{Group, MOUNT, listen_by_hls, listen_by_http};
 
 /// How far the end of an HLS session may lie after the last fetch: half a segment, and the delay of the fetch's report.
 const HLS_END_MARGIN: Duration = Duration::from_secs(5);
+/// Lengthens the sessions, so that scheduling delays on a busy machine are a small part of the 1 % tolerance.
+const STEADY_LISTENING: Duration = Duration::from_secs(18);
 
 fn set_title(cluster: &Cluster, credentials: &Credentials, n: usize, query: &str) {
     let login = format!("{}:{}", credentials.username, credentials.password);
@@ -73,6 +75,7 @@ fn history_matches_200_scripted_listeners_when_the_origin_dies() {
     // These listeners share an address and a user agent with regular listeners.
     let twins = Group::start(10, |n, stop| listen_by_http(&format!("VLC/3 regular {}", 3 * n + 1), &[3], stop));
     wait_for_audiences(&cluster, 2, &json!([["Ann - One", 173], ["=Bob - Two", 153]]));
+    sleep(STEADY_LISTENING);
     cluster.kill(1);
     wait_until("on air at host2", TIMEOUT, || (cluster.origin(3, MOUNT)? == "host2").then_some(()));
     listened += stranded.stop() + hls.stop() + twins.stop();

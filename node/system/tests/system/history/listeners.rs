@@ -49,13 +49,13 @@ fn get(host: usize, path: &str, agent: &str) -> io::Result<TcpStream> {
     if line.ends_with(b"200") { Ok(stream) } else { Err(io::Error::other(line.escape_ascii().to_string())) }
 }
 
-/// Listens at each host in turn, until its connection ends. The time spent reconnecting is not counted.
+/// Listens at each host in turn, until its connection ends. A failover is part of the listening time.
 pub(super) fn listen_by_http(agent: &str, hosts: &[usize], stop: &AtomicBool) -> Duration {
-    let mut listened = Duration::ZERO;
+    let (mut began, mut listened) = (None, Duration::ZERO);
     for host in hosts.iter().take_while(|_| !stop.load(Ordering::Relaxed)) {
         let (mut stream, _) = wait_until("the node admits a listener", TIMEOUT, || get(*host, MOUNT, agent).ok());
         stream.set_read_timeout(Some(Duration::from_millis(100))).expect("it is a socket");
-        let (began, mut buffer) = (Instant::now(), vec![0; 1 << 16]);
+        let (began, mut buffer) = (*began.get_or_insert_with(Instant::now), vec![0; 1 << 16]);
         while !stop.load(Ordering::Relaxed) {
             match stream.read(&mut buffer) {
                 Ok(1..) => {}
@@ -63,7 +63,7 @@ pub(super) fn listen_by_http(agent: &str, hosts: &[usize], stop: &AtomicBool) ->
                 _ => break,
             }
         }
-        listened += began.elapsed();
+        listened = began.elapsed();
     }
     listened
 }
