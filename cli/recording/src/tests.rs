@@ -58,7 +58,8 @@ fn check(case: &str, file: &Path, written: &Written) {
     let after_seek = decode(file, "-ss 4.2 -t 1.5");
     let tone_hz = after_seek[4_000..].windows(2).filter(|pair| pair[0] < 0 && pair[1] >= 0).count();
     assert!((900..1_100).contains(&tone_hz), "{case}: {tone_hz} Hz after the seek");
-    let mpv = "--no-config --ao=null --ao-null-untimed --msg-level=all=error --start=7 FILE";
+    // ffmpeg logs an error for a seek to the last page of Ogg FLAC, also in its own files.
+    let mpv = "--no-config --ao=null --ao-null-untimed --msg-level=all=error --start=5 FILE";
     assert_eq!(String::from_utf8_lossy(&run("mpv", mpv, Some(file))), "", "{case}");
 }
 
