@@ -110,8 +110,10 @@ impl Station {
         let lost = |line: &String| {
             let (probe, facts) = line.rsplit_once(SEPARATOR).expect("a probe and its facts");
             let current = self.observe(probe);
-            let lost: Vec<_> =
-                facts.split(' ').filter(|it| !holds(&current, it) && !self.is_hidden(probe, it)).collect();
+            let lost: Vec<_> = facts
+                .split(' ')
+                .filter(|it| !holds(&current, &corrected(probe, it)) && !self.is_hidden(probe, it))
+                .collect();
             (!lost.is_empty()).then(|| format!("{probe}: lost {lost:?}, found {current:?}"))
         };
         recorded.iter().filter_map(lost).collect()
@@ -209,12 +211,17 @@ impl Station {
 }
 
 /// Whether a recorded fact still holds. A JSON field that was null has no recorded type, so any type matches.
-///
-/// Earlier releases declared a counter on port 2379 without the suffix of its samples, so Prometheus ignored the type.
 fn holds(current: &Facts, fact: &str) -> bool {
-    current.contains(fact)
-        || current.contains(&fact.replace(":counter", "_total:counter"))
-        || current.iter().any(|other| other.strip_prefix(fact).is_some_and(|it| it.starts_with(':')))
+    current.contains(fact) || current.iter().any(|other| other.strip_prefix(fact).is_some_and(|it| it.starts_with(':')))
+}
+
+/// The fact that the current build must show in place of a recorded one. Earlier releases declared a counter on port 2379
+/// without the suffix of its samples, so Prometheus ignored the type.
+fn corrected(probe: &str, fact: &str) -> String {
+    match fact.strip_suffix(":counter") {
+        Some(name) if probe == "client GET /metrics" && !name.ends_with("_total") => format!("{name}_total:counter"),
+        _ => fact.to_owned(),
+    }
 }
 
 /// Subcommands, flags and variables in a help text.
