@@ -10,9 +10,9 @@ IDLE_MEMORY_MB = 34
 
 # Printed by `scripts/bench-cluster mounts`, below its table.
 # A stream is a mount that a node receives, or a copy that it sends to another node.
-STREAM_CPU_PERCENT = 0.024
+STREAM_CPU_PERCENT = 0.0215
 # What a mount of 32 kbit/s takes on each node that holds it.
-MOUNT_MEMORY_MB = 0.28
+MOUNT_MEMORY_MB = 0.34
 
 # Printed by `scripts/bench-cluster growth`, below its tables.
 # What a node sends to each other node while no mount is on air.
