@@ -27,7 +27,34 @@ const CLIENTS: [&str; 17] = [
 /// The messages that derive serde's traits, because mount settings are converted to and from JSON. Their nested
 /// messages derive the traits too.
 const SETTINGS: [&str; 3] = ["MountSettings", "RelaySettings", "TranscodeSettings"];
-const DERIVE_SERDE: &str = "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default, deny_unknown_fields)]";
+const DERIVE_SERDE: &str =
+    "#[derive(serde::Serialize, serde::Deserialize, utoipa::ToSchema)] #[serde(default, deny_unknown_fields)]";
+
+/// The messages that the HTTP API sends as JSON.
+const RESPONSES: [&str; 21] = [
+    "NodeInfo",
+    "MountInfo",
+    "Playing",
+    "DjInfo",
+    "FileInfo",
+    "SettingInfo",
+    "ListenerInfo",
+    "BanInfo",
+    "UserInfo",
+    "AuditEntry",
+    "HookInfo",
+    "HistoryCoverage",
+    "StatsReply",
+    "StatsRow",
+    "SessionLengthCount",
+    "PlayInfo",
+    "IncompletePlay",
+    "ListRecordingsReply",
+    "RecordingSpan",
+    "RecordingGap",
+    "RecordedShow",
+];
+const DERIVE_RESPONSE: &str = "#[derive(serde::Serialize, utoipa::ToSchema)]";
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=proto");
@@ -35,6 +62,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut builder = tonic_prost_build::configure().bytes(".").codec_path("crate::codec::FittingCodec");
     for message in SETTINGS {
         builder = builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_SERDE);
+    }
+    for message in RESPONSES {
+        builder = builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_RESPONSE);
     }
     builder.compile_fds(files)?;
     let mut clients = protox::Compiler::new(["proto"])?;

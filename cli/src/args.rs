@@ -48,7 +48,11 @@ Settings:
   archive-endpoint  URL of the archive's server, unless it is Amazon S3
   archive-region    region of the archive's bucket
   archive-credentials
-                    KEY_ID:SECRET for the archive (a secret)";
+                    KEY_ID:SECRET for the archive (a secret)
+  station-name      name of the station on the public page and in the console
+  main-mount        mount that the public page lists first, and that the player plays by default
+  insecure-logins   whether console logins and API tokens are accepted over plain HTTP
+  public-metrics    whether /metrics and /status.json need no login";
 
 /// Manage an autoradio cluster through any of its nodes.
 #[derive(Debug, Parser)]

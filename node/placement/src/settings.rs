@@ -3,7 +3,7 @@
 
 use std::{fmt, time::Duration};
 
-use autoradio_machine::{DEFAULT_LB_POLICY, FOREVER, LbPolicy, Level, Setting, Settings, time_ms};
+use autoradio_machine::{DEFAULT_LB_POLICY, FOREVER, LbPolicy, Level, MountName, Setting, Settings, time_ms};
 use autoradio_text::{redact, shell};
 
 /// The settings in force.
@@ -52,6 +52,14 @@ pub struct ClusterSettings {
     pub history_totals_retention: Option<Duration>,
     /// The store for finished recordings and session exports, if one is set.
     pub archive: Option<ArchiveSettings>,
+    /// The station's name; empty if none is set.
+    pub station_name: String,
+    /// The mount that the player plays by default. It may have been deleted or hidden since.
+    pub main_mount: Option<MountName>,
+    /// Whether console logins and API tokens are accepted over plain HTTP from any address.
+    pub insecure_logins: bool,
+    /// Whether `/metrics` and `/status.json` need no login.
+    pub public_metrics: bool,
 }
 
 /// The location of an S3-compatible store, and the key for it.
@@ -129,6 +137,10 @@ impl ClusterSettings {
                 region: text(Setting::ArchiveRegion).to_owned(),
                 credentials: KeyPair::parse(text(Setting::ArchiveCredentials)),
             }),
+            station_name: text(Setting::StationName).to_owned(),
+            main_mount: MountName::parse(text(Setting::MainMount)).ok(),
+            insecure_logins: text(Setting::InsecureLogins) == "true",
+            public_metrics: text(Setting::PublicMetrics) != "false",
         }
     }
 
@@ -152,7 +164,9 @@ pub const fn default_of(setting: Setting) -> &'static str {
         | Setting::AcmeEab
         | Setting::Archive
         | Setting::ArchiveEndpoint
-        | Setting::ArchiveCredentials => "",
+        | Setting::ArchiveCredentials
+        | Setting::StationName
+        | Setting::MainMount => "",
         Setting::ArchiveRegion => "us-east-1",
         Setting::Timezone => "UTC",
         Setting::HistoryRetention => "400d",
@@ -163,8 +177,8 @@ pub const fn default_of(setting: Setting) -> &'static str {
         Setting::DnsNsTtl => "1h",
         Setting::Hold => "30s",
         Setting::LbPolicy => DEFAULT_LB_POLICY,
-        Setting::Autopilot | Setting::History => "true",
-        Setting::SourcesNeedMajority => "false",
+        Setting::Autopilot | Setting::History | Setting::PublicMetrics => "true",
+        Setting::SourcesNeedMajority | Setting::InsecureLogins => "false",
     }
 }
 

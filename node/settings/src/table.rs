@@ -142,6 +142,13 @@ mount_settings! {
     .default("no limit"),
     record_s: Setting::new("record", LongDuration(Mount::RECORD_S), "Record the mount, and keep the recordings for this long"),
     rewind_s: Setting::new("rewind", LongDuration(Mount::REWIND_S), "How far HLS listeners can go back in time"),
+    cover: Setting::new("cover", Text("URL|file:NAME"), "Picture for the public page and for songs without a cover. Upload a file with put-file")
+        .limits("an http or https URL of at most 1024 bytes, or a PNG, JPEG or WebP file"),
+    convert_sources: Setting::new(
+        "convert-sources",
+        Switch,
+        "Convert a source in another format to the mount's format, so that no listener is disconnected. Needs ffmpeg",
+    ),
     relay: Setting::new("relay", Group(RELAY), "Pull the stream from another server"),
     transcode: Setting::new("transcode", Section(TRANSCODE), "Produce the stream by transcoding another mount"),
 }

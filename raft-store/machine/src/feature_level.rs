@@ -40,8 +40,12 @@ impl Level {
     /// Adds a station's own DNS records, recording and rewind, and the cluster settings for history, the archive and
     /// external account binding. Earlier versions would ignore the records, and would not record.
     pub const SIXTH: Self = Self(6);
+    /// Adds console sessions and API tokens, weekly slots for DJs, covers, the conversion of sources, and the cluster
+    /// settings for the console and the public page. Earlier versions would admit a DJ at any time, and would keep a
+    /// restricted `/metrics` public.
+    pub const SEVENTH: Self = Self(7);
     /// The highest level that this version supports.
-    pub const LATEST: Self = Self::SIXTH;
+    pub const LATEST: Self = Self::SEVENTH;
 
     /// The level after this one.
     #[must_use]

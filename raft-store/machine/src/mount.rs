@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode, format_time, values};
+use crate::{Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode, format_time, relay, values};
 
 /// Maximum length of a mount's title, description, genre and URL, which are sent in HTTP headers.
 const TEXT_BYTES_MAX: usize = 1_024;
@@ -39,6 +39,9 @@ const FIFTH_LEVEL_FIELDS: [&str; 15] = [
 
 /// The fields that need [`Level::SIXTH`].
 const SIXTH_LEVEL_FIELDS: [&str; 2] = ["record_s", "rewind_s"];
+
+/// The fields that need [`Level::SEVENTH`].
+const SEVENTH_LEVEL_FIELDS: [&str; 2] = ["cover", "convert_sources"];
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,6 +164,12 @@ pub struct Mount {
     /// How far HLS listeners can go back in time. `None` keeps recordings private.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rewind_s: Option<u32>,
+    /// The picture that is shown when a song has none: an http or https URL, or `file:NAME`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cover: Option<String>,
+    /// Whether a source in another format is converted to the mount's format.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub convert_sources: bool,
     /// The DJs who may send in addition to `username`, by name.
     #[serde(default)]
     pub djs: BTreeMap<String, Dj>,
@@ -214,6 +223,12 @@ impl Mount {
         self.files().chain(&self.intro)
     }
 
+    /// The uploaded file that `cover` names.
+    #[must_use]
+    pub fn cover_file(&self) -> Option<FileName> {
+        self.cover.as_ref()?.strip_prefix("file:")?.parse().ok()
+    }
+
     /// The port on which the mount accepts SHOUTcast v1 sources; `None` if it accepts none.
     #[must_use]
     pub fn shoutcast_source_port(&self) -> Option<u16> {
@@ -225,7 +240,9 @@ impl Mount {
     #[must_use]
     pub fn level(&self) -> Level {
         let fields = values::object(self);
-        if SIXTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+        if SEVENTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+            Level::SEVENTH
+        } else if SIXTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::SIXTH
         } else if FIFTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::FIFTH
@@ -264,6 +281,7 @@ impl Mount {
             FIFTH_LEVEL_FIELDS
                 .into_iter()
                 .chain(SIXTH_LEVEL_FIELDS)
+                .chain(SEVENTH_LEVEL_FIELDS)
                 .map(|field| (field.to_owned(), serde_json::Value::Null)),
         );
         let is_kept = |name, value| stored.as_ref().is_some_and(|stored| stored.get(name) == Some(value));
@@ -309,6 +327,9 @@ impl Mount {
         check_text("description", self.description.as_deref())?;
         check_text("genre", self.genre.as_deref())?;
         check_text("url", self.url.as_deref())?;
+        if self.cover.as_deref().is_some_and(|cover| !relay::is_http_url(cover)) && self.cover_file().is_none() {
+            return Err("cover must be an http or https URL, or file:NAME".into());
+        }
         if self.fallback.len() > Self::FALLBACKS_MAX {
             return Err(format!("a mount can have at most {} fallbacks", Self::FALLBACKS_MAX));
         }

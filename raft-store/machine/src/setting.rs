@@ -8,11 +8,12 @@ use bytes::Bytes;
 
 use parse::{
     ARCHIVE_BYTES_MAX, DNS_NS_TTL_MS_MAX, DNS_TTL_MS_MAX, DOMAIN_BYTES_MAX, EXTRA_PORTS_MAX, HOLD_MS_MAX, HSTS_MS_MAX,
-    KEY_PAIR_BYTES_MAX, NAME_BYTES_MAX, NAMESERVERS_MAX, PATH_BYTES_MAX, RETENTION_MS_MAX, WORD_BYTES_MAX,
+    KEY_PAIR_BYTES_MAX, NAME_BYTES_MAX, NAMESERVERS_MAX, PATH_BYTES_MAX, RETENTION_MS_MAX, STATION_NAME_BYTES_MAX,
+    WORD_BYTES_MAX,
 };
 pub use parse::{FOREVER, format_time, time_ms};
 
-use crate::{LbPolicy, Level, relay};
+use crate::{LbPolicy, Level, MountName, relay};
 
 /// A setting's key is this prefix followed by its name.
 pub const SETTINGS_PREFIX: &str = "autoradio/cluster/";
@@ -68,6 +69,14 @@ pub enum Setting {
     ArchiveRegion,
     /// The access key id and secret key for the archive.
     ArchiveCredentials,
+    /// The station's name on the public page and in the console.
+    StationName,
+    /// The mount that the player plays when it is given none.
+    MainMount,
+    /// Whether console logins and API tokens are accepted over plain HTTP from any address.
+    InsecureLogins,
+    /// Whether `/metrics` and `/status.json` need no login.
+    PublicMetrics,
 }
 
 /// Values in the form that [`Setting::parse`] returns. An empty value explicitly selects the default. A missing entry
@@ -76,7 +85,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 28] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -101,6 +110,10 @@ impl Setting {
         Self::ArchiveEndpoint,
         Self::ArchiveRegion,
         Self::ArchiveCredentials,
+        Self::StationName,
+        Self::MainMount,
+        Self::InsecureLogins,
+        Self::PublicMetrics,
     ];
 
     /// The lowest feature level at which the setting may be stored.
@@ -117,6 +130,7 @@ impl Setting {
             | Self::ArchiveEndpoint
             | Self::ArchiveRegion
             | Self::ArchiveCredentials => Level::SIXTH,
+            Self::StationName | Self::MainMount | Self::InsecureLogins | Self::PublicMetrics => Level::SEVENTH,
             _ => Level::FIRST,
         }
     }
@@ -155,6 +169,10 @@ impl Setting {
             Self::ArchiveEndpoint => "archive-endpoint",
             Self::ArchiveRegion => "archive-region",
             Self::ArchiveCredentials => "archive-credentials",
+            Self::StationName => "station-name",
+            Self::MainMount => "main-mount",
+            Self::InsecureLogins => "insecure-logins",
+            Self::PublicMetrics => "public-metrics",
         }
     }
 
@@ -186,6 +204,10 @@ impl Setting {
             Self::ArchiveEndpoint => "URL of the archive's server. Without it, Amazon S3 is used",
             Self::ArchiveRegion => "Region of the archive's bucket",
             Self::ArchiveCredentials => "Access key id and secret key for the archive",
+            Self::StationName => "Name of the station on the public page and in the console",
+            Self::MainMount => "Mount that the public page lists first, and that the player plays by default",
+            Self::InsecureLogins => "Accept console logins and API tokens over plain HTTP from any address",
+            Self::PublicMetrics => "Serve /metrics and /status.json without a login or an API token",
         }
     }
 
@@ -200,7 +222,11 @@ impl Setting {
             Self::DnsNsTtl => ttl(DNS_NS_TTL_MS_MAX),
             Self::Hold => ("duration", format!("0s to {}", format_time(HOLD_MS_MAX))),
             Self::LbPolicy => ("list of filters, then a policy", String::new()),
-            Self::Autopilot | Self::SourcesNeedMajority | Self::History => ("boolean", String::new()),
+            Self::Autopilot
+            | Self::SourcesNeedMajority
+            | Self::History
+            | Self::InsecureLogins
+            | Self::PublicMetrics => ("boolean", String::new()),
             Self::AcmeEmail => ("email address", format!("{WORD_BYTES_MAX} bytes")),
             Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
             Self::Hsts => ("duration", format!("0s to {}", format_time(HSTS_MS_MAX))),
@@ -215,6 +241,8 @@ impl Setting {
             Self::Archive => ("s3 URL", format!("{ARCHIVE_BYTES_MAX} bytes")),
             Self::ArchiveEndpoint => ("http or https URL", format!("{WORD_BYTES_MAX} bytes")),
             Self::ArchiveRegion => ("name", format!("{NAME_BYTES_MAX} bytes")),
+            Self::StationName => ("text", format!("{STATION_NAME_BYTES_MAX} bytes")),
+            Self::MainMount => ("mount", String::new()),
             Self::ArchiveCredentials => ("secret KEY_ID:SECRET", format!("{KEY_PAIR_BYTES_MAX} bytes")),
         }
     }
@@ -260,7 +288,11 @@ impl Setting {
             Self::LbPolicy => {
                 text.parse().map(|policy: LbPolicy| policy.to_string()).map_err(|error| error.to_string())
             }
-            Self::Autopilot | Self::SourcesNeedMajority | Self::History => parse::switch(text),
+            Self::Autopilot
+            | Self::SourcesNeedMajority
+            | Self::History
+            | Self::InsecureLogins
+            | Self::PublicMetrics => parse::switch(text),
             Self::AcmeEmail => parse::email(text),
             Self::AcmeDirectory => parse::directory(text),
             Self::Hsts => parse::time(text, HSTS_MS_MAX),
@@ -272,6 +304,8 @@ impl Setting {
             Self::Archive => parse::archive(text),
             Self::ArchiveEndpoint => parse::archive_endpoint(text),
             Self::ArchiveRegion => parse::region(text),
+            Self::StationName => parse::station_name(text),
+            Self::MainMount => MountName::parse(text).map(|name| name.to_string()),
             Self::ArchiveCredentials => parse::key_pair(text),
             Self::HistoryRetention | Self::HistoryTotalsRetention => parse::retention(text),
         }

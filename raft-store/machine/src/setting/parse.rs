@@ -15,6 +15,8 @@ pub(super) const ARCHIVE_BYTES_MAX: usize = 200;
 pub(super) const KEY_PAIR_BYTES_MAX: usize = 1_024;
 /// Maximum length of the name of a time zone or a region.
 pub(super) const NAME_BYTES_MAX: usize = 64;
+/// Maximum length of the station's name, which is a page title.
+pub(super) const STATION_NAME_BYTES_MAX: usize = 200;
 /// Maximum length of the domain. A node's name is prepended to it, and the result must fit DNS's limit of 253 bytes.
 pub(super) const DOMAIN_BYTES_MAX: usize = 200;
 /// Maximum number of nameservers. All of them must fit in one DNS response with their addresses, and domain registries
@@ -82,6 +84,11 @@ pub(super) fn absolute_path(text: &str) -> Result<String, String> {
     let is_valid = text.starts_with('/') && text.len() <= PATH_BYTES_MAX && !text.chars().any(char::is_control);
     let invalid = || "give an absolute path, such as /var/lib/GeoIP/GeoLite2-Country.mmdb".into();
     is_valid.then(|| text.to_owned()).ok_or_else(invalid)
+}
+
+pub(super) fn station_name(text: &str) -> Result<String, String> {
+    let is_valid = text.len() <= STATION_NAME_BYTES_MAX && !text.chars().any(char::is_control);
+    is_valid.then(|| text.to_owned()).ok_or_else(|| format!("give one line of at most {STATION_NAME_BYTES_MAX} bytes"))
 }
 
 /// Sorts a list of ports and removes duplicates.
