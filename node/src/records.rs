@@ -1,7 +1,7 @@
-//! Passes other nodes' RPCs about history and recordings to those subsystems.
+//! Passes other nodes' RPCs about history, recordings and recent songs to those subsystems.
 
 use autoradio_cluster::server::{HistoryReplies, RecordsService};
-use autoradio_proto::peer::{HistoryRequest, RecordingReply, RecordingRequest};
+use autoradio_proto::peer::{HistoryRequest, RecordingReply, RecordingRequest, SongsReply, SongsRequest};
 use tonic::Status;
 
 use crate::context::Context;
@@ -14,5 +14,9 @@ impl RecordsService for Context {
 
     async fn recording(&self, request: RecordingRequest) -> Result<RecordingReply, Status> {
         self.recordings.serve_peer(request).await
+    }
+
+    fn songs(&self, _: SongsRequest) -> Result<SongsReply, Status> {
+        Err(Status::unimplemented("this node keeps no recent songs"))
     }
 }

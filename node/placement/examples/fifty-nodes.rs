@@ -32,6 +32,7 @@ fn log(n: u64, seq: u64) -> MountLoad {
     MountLoad {
         has_waiting_source: false,
         is_leftover: false,
+        song: autoradio_placement::song::Song::default(),
         epoch: 1_000 + n,
         seq,
         live: true,

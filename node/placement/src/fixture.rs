@@ -20,6 +20,7 @@ pub fn view() -> ClusterView {
             let log = MountLoad {
                 has_waiting_source: false,
                 is_leftover: false,
+                song: crate::song::Song::default(),
                 epoch: 7,
                 seq: 100 - id,
                 live: true,

@@ -39,6 +39,7 @@ pub mod rejected_sources;
 pub mod seeded_hash;
 pub mod senders;
 pub mod settings;
+pub mod song;
 pub mod status_line;
 pub mod tail_timeouts;
 pub mod takeover;

@@ -10,7 +10,7 @@ use autoradio_machine::{MountName, NodeId};
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
-use crate::{Load, MountLoad, claims::ClaimReport, link::Link};
+use crate::{Load, MountLoad, claims::ClaimReport, link::Link, song::Song};
 
 /// The difference between a load report and the previous one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -58,6 +58,8 @@ struct MountChange {
     has_waiting_source: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     is_leftover: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    song: Option<Song>,
 }
 
 fn if_changed<T: PartialEq + Clone>(before: &T, after: &T) -> Option<T> {
@@ -84,6 +86,7 @@ impl MountChange {
             title: if_changed(&before.title, &after.title),
             has_waiting_source: if_changed(&before.has_waiting_source, &after.has_waiting_source),
             is_leftover: if_changed(&before.is_leftover, &after.is_leftover),
+            song: if_changed(&before.song, &after.song),
         }
     }
 
@@ -99,6 +102,7 @@ impl MountChange {
         set_if_some(&mut to.title, self.title);
         set_if_some(&mut to.has_waiting_source, self.has_waiting_source);
         set_if_some(&mut to.is_leftover, self.is_leftover);
+        set_if_some(&mut to.song, self.song);
     }
 }
 
@@ -192,6 +196,7 @@ mod tests {
                 title,
                 has_waiting_source: seq == 0,
                 is_leftover: seq == 1,
+                song: Song { started_ms: epoch, ..Song::default() },
             }
         })
     }

@@ -15,6 +15,7 @@ use crate::{
     reach::{ConnectFailure, ReachabilityReport},
     rejected_sources::RejectedSource,
     settings::ClusterSettings,
+    song::Song,
     transcode::TranscoderLoad,
 };
 
@@ -213,4 +214,7 @@ pub struct MountLoad {
     /// as their upstream for this mount.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_leftover: bool,
+    /// The current song. Only the origin of a publicly listed mount reports it, and earlier releases never do.
+    #[serde(skip_serializing_if = "Song::is_none")]
+    pub song: Song,
 }

@@ -1,4 +1,4 @@
-//! Audio files uploaded to the cluster, stored as keys below `autoradio-files/`.
+//! Audio files and cover images uploaded to the cluster, stored as keys below `autoradio-files/`.
 //!
 //! Files are stored in ordinary keys, so they are replicated, backed up and counted towards the quota. The keys are
 //! outside `autoradio/`, so that listing that prefix does not return megabytes of audio. A file's chunks are written
@@ -31,6 +31,8 @@ pub const FILE_CHUNK_BYTES: usize = 256 << 10;
 pub const FILE_BYTES_MAX: usize = 64 << 20;
 /// Maximum total size of all files and their renditions. Every snapshot and backup contains all of them.
 pub const FILES_BYTES_MAX: usize = 256 << 20;
+/// The largest cover image. Every visitor of the public page downloads it.
+pub const COVER_BYTES_MAX: usize = 2 << 20;
 const NAME_BYTES_MAX: usize = 128;
 
 /// A file's name: `night.mp3`. Always valid.
@@ -136,6 +138,21 @@ pub fn check_audio(start: &[u8]) -> Result<(), &'static str> {
     is_audio
         .then_some(())
         .ok_or("not an audio file; supported formats are MP3, AAC, M4A, Ogg, FLAC, WebM, WAV and AIFF")
+}
+
+/// The MIME type of a PNG, JPEG or WebP image, from the file's first 16 bytes. Other formats are not accepted as
+/// covers: SVG can contain scripts.
+#[must_use]
+pub fn image_type(start: &[u8]) -> Option<&'static str> {
+    if start.starts_with(b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR") {
+        Some("image/png")
+    } else if start.starts_with(b"\xff\xd8\xff") {
+        Some("image/jpeg")
+    } else if start.starts_with(b"RIFF") && start.get(8..15) == Some(b"WEBPVP8") {
+        Some("image/webp")
+    } else {
+        None
+    }
 }
 
 fn put(key: Bytes, value: Bytes) -> Command {

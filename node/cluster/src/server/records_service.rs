@@ -1,17 +1,19 @@
-//! The peer RPCs for data that nodes keep outside the store: history and recordings.
+//! The peer RPCs for data that nodes keep outside the store: history, recordings and recent songs.
 
-use autoradio_proto::peer::{HistoryReply, HistoryRequest, RecordingReply, RecordingRequest};
+use autoradio_proto::peer::{HistoryReply, HistoryRequest, RecordingReply, RecordingRequest, SongsReply, SongsRequest};
 use futures_util::stream::BoxStream;
 use tonic::Status;
 
 /// The responses to one history request.
 pub type HistoryReplies = BoxStream<'static, Result<HistoryReply, Status>>;
 
-/// Handles other nodes' RPCs about history and recordings. The peer service has already checked the envelope.
+/// Handles other nodes' RPCs about these records. The peer service has already checked the envelope.
 #[tonic::async_trait]
 pub trait RecordsService: Send + Sync + 'static {
     /// Copies history records, or runs a query.
     fn history(&self, request: HistoryRequest) -> HistoryReplies;
     /// Lists or reads this node's recordings.
     async fn recording(&self, request: RecordingRequest) -> Result<RecordingReply, Status>;
+    /// Returns the lists of recent songs that differ from the caller's.
+    fn songs(&self, request: SongsRequest) -> Result<SongsReply, Status>;
 }

@@ -8,7 +8,7 @@ use autoradio_proto::peer::{
     HandOverReply, HandOverRequest, HeadReply, HeadRequest, HistoryRequest, KeepAliveReply, KeepAliveRequest,
     LeaseLeftReply, LeaseLeftRequest, ListenersReply, ListenersRequest, LoadReport, ProposeReply, ProposeRequest,
     RaftReply, RaftRequest, ReadIndexReply, ReadIndexRequest, RecordingReply, RecordingRequest, SealingKeyReply,
-    SealingKeyRequest, SetTitleReply, SetTitleRequest, SubscribeRequest, peer_server::Peer,
+    SealingKeyRequest, SetTitleReply, SetTitleRequest, SongsReply, SongsRequest, SubscribeRequest, peer_server::Peer,
 };
 use autoradio_store::{ConsensusError, ProposalResult, RpcKind};
 use tokio_util::sync::CancellationToken;
@@ -214,6 +214,11 @@ impl Peer for PeerService {
     async fn recording(&self, request: Request<RecordingRequest>) -> Result<Response<RecordingReply>, Status> {
         self.admit(&request)?;
         self.records.recording(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn songs(&self, request: Request<SongsRequest>) -> Result<Response<SongsReply>, Status> {
+        self.admit(&request)?;
+        self.records.songs(request.into_inner()).map(Response::new)
     }
 
     async fn set_title(&self, request: Request<SetTitleRequest>) -> Result<Response<SetTitleReply>, Status> {

@@ -454,6 +454,8 @@ impl LiveMount {
             title: title.map(|title| title.without_url()).unwrap_or_default(),
             has_waiting_source: self.has_waiting_source(),
             is_leftover: self.is_leftover(),
+            // `Public::add_songs` fills in the song later.
+            song: autoradio_placement::song::Song::default(),
         }
     }
 }

@@ -1,0 +1,29 @@
+//! The song that a mount's origin reports to the other nodes, for the public list of recent songs.
+
+use autoradio_text::Title;
+use serde::{Deserialize, Serialize};
+
+/// One play of a song. The origin sets the start time, so that all nodes show the same time.
+///
+/// Nodes exchange and store this type, so fields may be added but never renamed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Song {
+    /// When the song began, in milliseconds since 1970. It identifies the play within its mount.
+    pub started_ms: u64,
+    /// How often the title's URL or tags have changed during the play.
+    pub revision: u32,
+    /// The title, with its URL and tags.
+    pub title: Title,
+    /// The stream name that a DJ's encoder announced. It is never the DJ's login name.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub streamer: String,
+}
+
+impl Song {
+    /// Whether this is the default value, which stands for no song.
+    #[must_use]
+    pub fn is_none(&self) -> bool {
+        self.started_ms == 0
+    }
+}
