@@ -1,7 +1,9 @@
 //! Extracts the caller's credentials from a request and its connection. The services on the client port and on the
 //! admin socket share this code.
 
-use autoradio_machine::{Caller, CallerIdentity, Credentials, LogIndex, Machine, MountName, Refusal, Right};
+use autoradio_machine::{
+    Caller, CallerIdentity, Credentials, LogIndex, Machine, MountName, Refusal, Right, login::SecretHash,
+};
 use autoradio_runtime::input;
 use axum::http::{
     Extensions, HeaderMap,
@@ -63,9 +65,13 @@ impl Requester {
         Self::from_parts(request.extensions(), request.metadata().as_ref())
     }
 
-    /// Extracts the credentials of an HTTP request.
+    /// Extracts the credentials of an HTTP request. A `Requester` in the extensions takes precedence: the HTTP API
+    /// passes its authenticated caller to the services in this way.
     #[must_use]
     pub fn from_parts(extensions: &Extensions, headers: &HeaderMap) -> Self {
+        if let Some(requester) = extensions.get::<Self>() {
+            return requester.clone();
+        }
         if let Some(SocketUser(user)) = extensions.get() {
             // A user who can open the admin socket has all rights, regardless of other credentials.
             return Self::trusted(user, "admin socket");
@@ -87,6 +93,12 @@ impl Requester {
         let token_index = index.parse().unwrap_or(0);
         let credentials = Credentials::Token(Sha256::digest(secret).into());
         Self { credentials, token_index, ..Self::default() }
+    }
+
+    /// A caller at the address `from` who holds a console session or an API token.
+    #[must_use]
+    pub fn by_login(hash: SecretHash, from: impl Into<String>) -> Self {
+        Self { credentials: Credentials::Login(hash), from: from.into(), ..Self::default() }
     }
 
     /// Authenticates this one request as a user whose password has been verified.
@@ -176,6 +188,14 @@ mod tests {
         );
         extensions.insert(SocketUser("root".into()));
         assert_eq!(requester(&[(TOKEN, "abc.17")], &extensions).credentials, Credentials::Trusted("root".into()));
+    }
+
+    #[test]
+    fn requester_in_the_extensions_overrides_other_credentials() {
+        let (mut extensions, login) = (Extensions::new(), Requester::by_login(SecretHash::of("a"), "192.0.2.1"));
+        extensions.insert(SocketUser("root".into()));
+        extensions.insert(login.clone());
+        assert_eq!(requester(&[(TOKEN, "abc.17")], &extensions), login);
     }
 
     /// In etcd's CVE-2018-16886, gateway requests carried the server's certificate, and its common name was accepted as

@@ -92,7 +92,8 @@ pub(crate) fn is_internal(command: &Command) -> bool {
         | Command::Auth(_)
         | Command::MemberLevel { .. }
         | Command::Raise { .. }
-        | Command::List(_) => true,
+        | Command::List(_)
+        | Command::Login(_) => true,
         Command::As(attributed) => is_internal(&attributed.command),
     }
 }

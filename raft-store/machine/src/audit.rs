@@ -12,7 +12,7 @@ use autoradio_text::redact;
 use imbl::Vector;
 use serde::{Deserialize, Serialize};
 
-use crate::{Caller, CallerIdentity, Machine};
+use crate::{Caller, Machine};
 
 /// Number of entries kept. This covers a few months of a typical station, and takes a few megabytes at most.
 const ENTRIES_MAX: usize = 1_000;
@@ -92,17 +92,13 @@ impl Audit {
         self.seq += 1;
         let last = self.entries.back().map_or(0, |entry| entry.at_ms);
         let is_near = last.saturating_sub(caller.at_ms) <= CLOCK_SKEW_MAX_MS;
-        let who = match &caller.who {
-            CallerIdentity::Nobody => "nobody",
-            CallerIdentity::User { name, .. } | CallerIdentity::Trusted { name } => name,
-        };
         if self.entries.len() >= ENTRIES_MAX {
             self.entries.pop_front();
         }
         self.entries.push_back(Arc::new(AuditEntry {
             seq: self.seq,
             at_ms: if is_near { caller.at_ms.max(last) } else { caller.at_ms },
-            who: truncate(who),
+            who: truncate(caller.who.name()),
             from: truncate(&caller.from),
             action: truncate(&change.action),
             target: truncate(&change.target),

@@ -6,6 +6,7 @@ use crate::{
     ACME_CHALLENGE_KEY, Accounts, Ban, Bans, Event, EventKind, HOOKS_KEY, Hook, KeyValue, LinkKey, ListenerAccount,
     Member, Mount, MountName, NodeId, Origin, Revision, Settings, Transcoding, dns,
     listening::ListeningKey,
+    login::{self, Logins},
     mvcc::{Mvcc, Pair},
     schema::{self, KeyKind},
     span::Span,
@@ -43,6 +44,8 @@ pub struct Catalog {
     pub link_key: Option<LinkKey>,
     /// The station's own DNS records.
     pub dns_records: dns::Records,
+    /// The console sessions, login links and API tokens.
+    pub logins: Logins,
 }
 
 /// A node's claim to be a mount's origin.
@@ -112,6 +115,9 @@ impl Catalog {
                 }
                 KeyKind::Setting(None) if dns::name_in(&event.kv.key).is_some() => {
                     dns::apply(&mut self.dns_records, &event.kv.key, put.map(|kv| &kv.value[..]));
+                }
+                KeyKind::Setting(None) if login::is_login_key(&event.kv.key) => {
+                    self.logins.apply(&event.kv.key, put.map(|kv| &kv.value[..]));
                 }
                 KeyKind::Setting(None) => self.apply_listening_event(&event.kv.key, put.map(|kv| &kv.value[..])),
                 KeyKind::Job(None) | KeyKind::Foreign => {}

@@ -77,6 +77,8 @@ pub enum Command {
     },
     /// Write or delete listener accounts or bans.
     List(crate::ListWrite),
+    /// Create or remove console sessions, login links or API tokens.
+    Login(crate::login::LoginCommand),
 }
 
 impl Command {

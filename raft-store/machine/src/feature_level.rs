@@ -15,7 +15,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Command, Machine, Member, NodeId, Refusal, Response, member};
+use crate::{CallerIdentity, Command, Machine, Member, NodeId, Refusal, Response, member};
 
 /// A feature level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -100,6 +100,10 @@ impl Command {
             | Self::MemberLevel { .. }
             | Self::Raise { .. } => Level::FIRST,
             Self::List(_) => Level::FIFTH,
+            Self::Login(_) => Level::SEVENTH,
+            Self::As(asked) if matches!(asked.caller.who, CallerIdentity::Login { .. }) => {
+                asked.command.level().max(Level::SEVENTH)
+            }
             Self::As(asked) => asked.command.level(),
         }
     }

@@ -129,7 +129,12 @@ impl Machine {
             Command::MemberLevel { id, level } => self.record_level(*id, *level),
             Command::Raise { to } => self.raise(*to),
             Command::List(write) => self.write_list(write),
-            Command::Auth(change) => Ok(self.auth.change(index, change).map(|()| Response::Done)?),
+            Command::Login(command) => self.execute_login(command),
+            Command::Auth(change) => {
+                self.auth.change(index, change)?;
+                self.end_user_sessions(change);
+                Ok(Response::Done)
+            }
             Command::As(attributed) => {
                 self.permit_command(&attributed.caller.who, &attributed.command)?;
                 if self.level >= Level::THIRD {
@@ -178,6 +183,7 @@ impl Machine {
         }
         self.check_put(&request.key, &value, lease)?;
         let prev_kv = before.filter(|_| request.prev_kv).map(|pair| pair.to_response(budget)).transpose()?;
+        self.end_dj_sessions(&request.key, Some(&value));
         self.store.put(&request.key, value, lease);
         Ok(Response::Put { prev_kv })
     }
@@ -210,6 +216,7 @@ impl Machine {
         // A deleted mount's claim and listener accounts are deleted in the same revision.
         let mut dependents = schema::check_delete(&deleted_keys)?;
         dependents.extend(self.account_keys(&deleted_keys));
+        deleted_keys.iter().for_each(|key| self.end_dj_sessions(key, None));
         deleted_keys.iter().chain(&dependents).for_each(|key| self.store.delete(key));
         Ok(Response::Delete { deleted: i64::try_from(deleted_keys.len()).unwrap_or(i64::MAX), prev_kvs })
     }
@@ -294,6 +301,7 @@ impl Machine {
         let lease = self.leases.remove(&id).ok_or(Refusal::LeaseNotFound)?;
         let origins = if self.rules == Rules::FirstRelease { Vec::new() } else { schema::dependent_keys(&lease.keys) };
         let accounts = self.account_keys(&lease.keys);
+        lease.keys.iter().for_each(|key| self.end_dj_sessions(key, None));
         lease.keys.iter().chain(&origins).chain(&accounts).for_each(|key| self.store.delete(key));
         Ok(Response::Done)
     }

@@ -29,6 +29,11 @@ const PASSWORD_BYTES_MAX: usize = 512;
 /// The maximum number of slow hashes that [`first_match`] computes. It limits the CPU time that one request can use.
 const SLOW_ATTEMPTS_MAX: usize = 8;
 
+/// A dummy hash, verified when the user does not exist or has a fast hash, so that every failed login takes equally
+/// long.
+const DUMMY_HASH: &str =
+    "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+
 fn failed(reason: impl std::fmt::Display) -> Status {
     Status::internal(format!("cannot generate or hash the password: {reason}"))
 }
@@ -112,6 +117,20 @@ pub async fn first_match(attempts: &[(&str, &str)], from: Option<IpAddr>) -> Res
     Ok(None)
 }
 
+/// Returns the index of the first hash that matches the password of a login. A failure costs at least one slow hash, so
+/// that its duration does not reveal whether the name exists.
+///
+/// # Errors
+/// `Busy` if too many checks are queued.
+pub async fn match_login(hashes: &[&str], password: &str, from: Option<IpAddr>) -> Result<Option<usize>, Busy> {
+    let attempts: Vec<_> = hashes.iter().map(|hash| (*hash, password)).collect();
+    let found = first_match(&attempts, from).await?;
+    if found.is_none() && hashes.iter().all(|hash| hash.is_empty() || is_quick(hash)) {
+        check(DUMMY_HASH, password, from).await?;
+    }
+    Ok(found)
+}
+
 /// Validates a hash before it is stored.
 ///
 /// # Errors
@@ -145,11 +164,11 @@ fn looks_generated(password: &str) -> bool {
         && password.bytes().collect::<BTreeSet<_>>().len() >= DISTINCT_MIN
 }
 
-/// Generates `length` random characters from [`ALPHABET`].
+/// Generates `length` random letters and digits, each worth 5.7 bits.
 ///
 /// # Errors
 /// Fails if the system's random number generator fails.
-pub(crate) fn random(length: usize) -> Result<String, String> {
+pub fn random(length: usize) -> Result<String, String> {
     let mut password = String::with_capacity(length);
     // Discard bytes above the last whole multiple of the alphabet's size, to avoid modulo bias.
     let unbiased = 256 - 256 % ALPHABET.len();

@@ -16,11 +16,6 @@ const ATTEMPTS_MAX: usize = 5;
 /// Length of an auth token's secret. 30 characters give 171 bits.
 const TOKEN_LENGTH: usize = 30;
 
-/// A dummy hash, verified when the user does not exist or has a fast hash, so that every failed login takes equally
-/// long.
-const DUMMY_HASH: &str =
-    "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
-
 fn refused(refusal: AuthRefusal) -> RaftError {
     ConsensusError::Refused(Refusal::Auth(refusal)).into()
 }
@@ -78,14 +73,10 @@ impl RaftHandle {
                 Some(None) => return Err(refused(AuthRefusal::NoPasswordUser)),
                 hash => hash.flatten().unwrap_or_default(),
             };
-            let check = async |hash: &str| password::check(hash, password, from).await.map_err(|_| RaftError::Busy);
-            if check(&hash).await? {
-                return Ok(revision);
+            match password::match_login(&[&hash], password, from).await.map_err(|_| RaftError::Busy)? {
+                Some(_) => Ok(revision),
+                None => Err(refused(AuthRefusal::Failed)),
             }
-            if hash.is_empty() || password::is_quick(&hash) {
-                check(DUMMY_HASH).await?;
-            }
-            Err(refused(AuthRefusal::Failed))
         })
     }
 }

@@ -7,13 +7,15 @@ use ring::{
 
 use super::{TrustError, random};
 
-/// A key that every node of the cluster can obtain, but that is never included in a backup. It is derived from the CA
-/// key with a one-way function.
+/// A key that is derived from a secret with a one-way function. The key for secrets in the store is derived from the CA
+/// key, which every node of the cluster can obtain, but which is never included in a backup.
 #[derive(Clone)]
 pub struct SealingKey(pub(crate) [u8; 32]);
 
 impl SealingKey {
-    pub(super) fn derived_from(secret: &[u8]) -> Self {
+    /// Derives a key from a random secret.
+    #[must_use]
+    pub fn derived_from(secret: &[u8]) -> Self {
         let mut key = [0; 32];
         key.copy_from_slice(
             hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), b"autoradio sealing key 1").as_ref(),

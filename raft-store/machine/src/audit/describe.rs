@@ -10,6 +10,7 @@ use crate::{
     auth::Auth,
     dns,
     listening::ListeningKey,
+    login,
     schema::{self, KeyKind},
 };
 
@@ -50,7 +51,8 @@ impl Audit {
             return self.record(&attributed.caller, std::iter::once(list_summary(before.level, events)), 1);
         }
         // Describe the changes lazily, because a command may change 100,000 keys.
-        let internal = events.iter().filter(|event| is_internal_key(&event.kv.key));
+        let is_audited = |event: &Event| before.level < Level::SEVENTH || login::is_audited(event);
+        let internal = events.iter().filter(|event| is_internal_key(&event.kv.key) && is_audited(event));
         let count = before.changes.len() + internal.clone().count();
         self.record(
             &attributed.caller,
@@ -100,6 +102,9 @@ fn key_change(level: Level, event: &Event) -> Change {
         let new = (event.kind == EventKind::Put).then_some(&event.kv.value[..]);
         let (old, new) = dns::audit_texts(event.prev_kv.as_ref().map(|kv| &kv.value[..]), new);
         return Change { action: format!("DNS records {}", verb(event)), target: name.to_owned(), old, new };
+    }
+    if let Some(change) = login::audit_change(event).filter(|_| level >= Level::SEVENTH) {
+        return change;
     }
     let (noun, target) = match schema::kind(key) {
         Ok(KeyKind::Mount(name)) => ("mount", name.to_string()),

@@ -1,9 +1,12 @@
 //! Permission checks (etcd's `auth/store.go` and `apply_auth.go`). They run in `apply`, so a write cannot use a
 //! permission that was revoked earlier in the log.
 
-use super::{Auth, AuthRefusal, CallerIdentity, Credentials, User};
+use std::borrow::Cow;
+
+use super::{AuthRefusal, CallerIdentity, Credentials, User};
 use crate::{
     Command, DeleteRequest, LeaseId, Machine, Op, PutRequest, Refusal, Rules, TxnRequest,
+    login::{SecretHash, Subject},
     ranges::{cover, cover_keys},
     span::Span,
 };
@@ -37,61 +40,81 @@ fn denied(refusal: AuthRefusal) -> Refusal {
     Refusal::Auth(refusal)
 }
 
-impl Auth {
-    fn user(&self, name: &str) -> Option<&User> {
-        self.state.users.get(name)
+impl Machine {
+    /// Whether the caller's permissions are checked at all.
+    fn is_checked(&self, who: &CallerIdentity) -> bool {
+        self.auth.state.enabled || matches!(who, CallerIdentity::Login { .. })
     }
 
     /// Returns the user whose permissions apply, or `None` if the caller may do everything.
-    fn restricted_user(&self, who: &CallerIdentity) -> Result<Option<&User>, Refusal> {
+    fn restricted_user(&self, who: &CallerIdentity) -> Result<Option<Cow<'_, User>>, Refusal> {
         let name = match who {
-            _ if !self.state.enabled => return Ok(None),
+            CallerIdentity::Login { hash, .. } => return self.restricted_login(hash),
+            _ if !self.auth.state.enabled => return Ok(None),
             CallerIdentity::Trusted { .. } => return Ok(None),
             CallerIdentity::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
-            CallerIdentity::User { auth_revision, .. } if *auth_revision < self.state.revision => {
+            CallerIdentity::User { auth_revision, .. } if *auth_revision < self.auth.state.revision => {
                 return Err(denied(AuthRefusal::OldRevision));
             }
             CallerIdentity::User { name, .. } => name,
         };
-        let user = self.user(name).ok_or(denied(AuthRefusal::Denied))?;
+        let user = self.auth_user(name).ok_or(denied(AuthRefusal::Denied))?;
+        Ok(Some(Cow::Borrowed(user)).filter(|user| !user.is_root()))
+    }
+
+    /// Like [`Machine::restricted_user`], for a session or an API token. A token acts as a user with one role.
+    fn restricted_login(&self, hash: &SecretHash) -> Result<Option<Cow<'_, User>>, Refusal> {
+        let logins = &self.catalog.logins;
+        let user = match logins.sessions.get(hash).map(|session| &session.subject) {
+            Some(Subject::OwnerLink(_)) => return Ok(None),
+            Some(Subject::Dj { .. }) => return Err(denied(AuthRefusal::Denied)),
+            Some(Subject::User(name) | Subject::UserLink(name)) => {
+                Cow::Borrowed(self.auth_user(name).ok_or(denied(AuthRefusal::InvalidToken))?)
+            }
+            None => {
+                let token = logins.tokens.get(hash).ok_or(denied(AuthRefusal::InvalidToken))?;
+                Cow::Owned(User { password_hash: None, roles: [token.role.clone()].into() })
+            }
+        };
         Ok(Some(user).filter(|user| !user.is_root()))
     }
 
     fn check_range(&self, who: &CallerIdentity, key: &[u8], end: &[u8], write: bool) -> Result<(), Refusal> {
         let Some(user) = self.restricted_user(who)? else { return Ok(()) };
-        let allowed = self.allowed(user, write);
+        let allowed = self.auth.allowed(&user, write);
         let is_covered = self.rules.spans(Span { start: key, end }).all(|span| cover(&allowed, span.start, span.end));
         if is_covered { Ok(()) } else { Err(denied(AuthRefusal::Denied)) }
     }
 
     fn check_root(&self, who: &CallerIdentity) -> Result<(), Refusal> {
-        let name = match who {
-            _ if !self.state.enabled => return Ok(()),
-            CallerIdentity::Trusted { .. } => return Ok(()),
+        let is_root = match who {
+            CallerIdentity::Login { hash, .. } => self.restricted_login(hash)?.is_none(),
+            _ if !self.auth.state.enabled => true,
+            CallerIdentity::Trusted { .. } => true,
             CallerIdentity::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
-            CallerIdentity::User { name, .. } => name,
+            CallerIdentity::User { name, .. } => {
+                self.auth_user(name).ok_or(denied(AuthRefusal::UserNotFound))?.is_root()
+            }
         };
-        let user = self.user(name).ok_or(denied(AuthRefusal::UserNotFound))?;
-        if user.is_root() { Ok(()) } else { Err(denied(AuthRefusal::Denied)) }
+        if is_root { Ok(()) } else { Err(denied(AuthRefusal::Denied)) }
     }
 
     fn check_authenticated(&self, who: &CallerIdentity) -> Result<(), Refusal> {
         match who {
-            _ if !self.state.enabled => Ok(()),
+            CallerIdentity::Login { hash, .. } => self.restricted_login(hash).map(drop),
+            _ if !self.auth.state.enabled => Ok(()),
             CallerIdentity::Trusted { .. } => Ok(()),
             CallerIdentity::Nobody => Err(denied(AuthRefusal::UserEmpty)),
             // Deny a name that belongs to no user. Such a name can come from a client certificate.
-            CallerIdentity::User { name, .. } if self.user(name).is_none() => Err(denied(AuthRefusal::Denied)),
+            CallerIdentity::User { name, .. } if self.auth_user(name).is_none() => Err(denied(AuthRefusal::Denied)),
             CallerIdentity::User { .. } => Ok(()),
         }
     }
-}
 
-impl Machine {
     /// Resolves credentials to an identity at the current auth revision.
     ///
     /// # Errors
-    /// `InvalidToken`, if auth is enabled and the token is unknown.
+    /// `InvalidToken`, if auth is enabled and the token is unknown, or if a session or an API token has ended.
     pub fn identify(&self, credentials: &Credentials) -> Result<CallerIdentity, Refusal> {
         let state = &self.auth.state;
         let user = |name: &String| CallerIdentity::User { name: name.clone(), auth_revision: state.revision };
@@ -99,6 +122,10 @@ impl Machine {
             Credentials::None => Ok(CallerIdentity::Nobody),
             Credentials::Trusted(name) => Ok(CallerIdentity::Trusted { name: name.clone() }),
             Credentials::CommonName(name) => Ok(user(name)),
+            Credentials::Login(hash) => {
+                let name = self.catalog.logins.audit_name(hash).ok_or(denied(AuthRefusal::InvalidToken))?;
+                Ok(CallerIdentity::Login { hash: hash.clone(), name })
+            }
             // As in etcd, tokens are ignored while auth is disabled.
             Credentials::Token(_) if !state.enabled => Ok(CallerIdentity::Nobody),
             Credentials::Token(hash) => {
@@ -113,31 +140,30 @@ impl Machine {
     /// # Errors
     /// [`AuthRefusal`].
     pub fn permit(&self, who: &CallerIdentity, access: Access<'_>) -> Result<(), Refusal> {
-        let auth = &self.auth;
         match access {
-            Access::Authenticated => auth.check_authenticated(who),
-            Access::Root => auth.check_root(who),
-            Access::Read(key, end) => auth.check_range(who, key, end, false),
-            Access::Write(key, end) => auth.check_range(who, key, end, true),
+            Access::Authenticated => self.check_authenticated(who),
+            Access::Root => self.check_root(who),
+            Access::Read(key, end) => self.check_range(who, key, end, false),
+            Access::Write(key, end) => self.check_range(who, key, end, true),
             Access::LeaseKeys(id) => {
-                auth.check_authenticated(who)?;
+                self.check_authenticated(who)?;
                 self.permit_keys(who, id, false)
             }
             Access::LeaseChange(id) => {
-                auth.check_authenticated(who)?;
+                self.check_authenticated(who)?;
                 self.permit_keys(who, id, true)
             }
             Access::AllLeases => {
-                auth.check_authenticated(who)?;
+                self.check_authenticated(who)?;
                 self.leases.keys().try_for_each(|id| self.permit_keys(who, *id, false))
             }
-            Access::User(user) => match (auth.check_root(who), who) {
+            Access::User(user) => match (self.check_root(who), who) {
                 (Err(_), CallerIdentity::User { name, .. }) if name == user => Ok(()),
                 (root, _) => root,
             },
-            Access::Role(role) => match (auth.check_root(who), who) {
+            Access::Role(role) => match (self.check_root(who), who) {
                 (Err(_), CallerIdentity::User { name, .. })
-                    if auth.user(name).is_some_and(|user| user.roles.contains(role)) =>
+                    if self.auth_user(name).is_some_and(|user| user.roles.contains(role)) =>
                 {
                     Ok(())
                 }
@@ -152,48 +178,48 @@ impl Machine {
     /// # Errors
     /// [`AuthRefusal`].
     pub fn permit_command(&self, who: &CallerIdentity, command: &Command) -> Result<(), Refusal> {
-        if !self.auth.state.enabled {
+        if !self.is_checked(who) {
             return Ok(());
         }
         match command {
             Command::Put(put) => self.permit_put(who, put),
             Command::Delete(delete) => self.permit_delete(who, delete),
             Command::Txn(txn) => self.permit_txn(who, txn),
-            Command::LeaseGrant { .. } => self.auth.check_authenticated(who),
+            Command::LeaseGrant { .. } => self.check_authenticated(who),
             Command::LeaseRevoke { id } => self.permit(who, Access::LeaseChange(*id)),
             // Changing a mount's listener accounts needs write access to the mount.
             Command::List(write) => match write.mount() {
-                Some(mount) => self.auth.check_range(who, &mount.key(), b"", true),
-                None => self.auth.check_root(who),
+                Some(mount) => self.check_range(who, &mount.key(), b"", true),
+                None => self.check_root(who),
             },
             // All other commands, including future ones, require root.
-            _ => self.auth.check_root(who),
+            _ => self.check_root(who),
         }
     }
 
     /// Checks that the caller may perform a put. The caller may attach the key only to a lease that they could revoke,
     /// so that the key does not depend on another user's lease.
     fn permit_put(&self, who: &CallerIdentity, put: &PutRequest) -> Result<(), Refusal> {
-        self.auth.check_range(who, &put.key, b"", true)?;
+        self.check_range(who, &put.key, b"", true)?;
         self.permit_keys(who, put.lease, true)?;
-        if put.prev_kv { self.auth.check_range(who, &put.key, b"", false) } else { Ok(()) }
+        if put.prev_kv { self.check_range(who, &put.key, b"", false) } else { Ok(()) }
     }
 
     fn permit_delete(&self, who: &CallerIdentity, delete: &DeleteRequest) -> Result<(), Refusal> {
-        self.auth.check_range(who, &delete.key, &delete.range_end, true)?;
-        if delete.prev_kv { self.auth.check_range(who, &delete.key, &delete.range_end, false) } else { Ok(()) }
+        self.check_range(who, &delete.key, &delete.range_end, true)?;
+        if delete.prev_kv { self.check_range(who, &delete.key, &delete.range_end, false) } else { Ok(()) }
     }
 
     /// Checks the caller's permissions for both branches of a transaction, including nested transactions.
     fn permit_txn(&self, who: &CallerIdentity, txn: &TxnRequest) -> Result<(), Refusal> {
-        if !self.auth.state.enabled {
+        if !self.is_checked(who) {
             return Ok(());
         }
         for compare in &txn.compare {
-            self.auth.check_range(who, &compare.key, &compare.range_end, false)?;
+            self.check_range(who, &compare.key, &compare.range_end, false)?;
         }
         txn.success.iter().chain(&txn.failure).try_for_each(|op| match op {
-            Op::Range(range) => self.auth.check_range(who, &range.key, &range.range_end, false),
+            Op::Range(range) => self.check_range(who, &range.key, &range.range_end, false),
             Op::Put(put) => self.permit_put(who, put),
             Op::Delete(delete) => self.permit_delete(who, delete),
             Op::Txn(inner) => self.permit_txn(who, inner),
@@ -204,12 +230,14 @@ impl Machine {
     fn permit_keys(&self, who: &CallerIdentity, id: LeaseId, write: bool) -> Result<(), Refusal> {
         // When replaying the first release's entries, let root pass without checking the auth revision, as that release
         // did.
-        if self.rules == Rules::FirstRelease && self.auth.check_root(who).is_ok() {
+        if self.rules == Rules::FirstRelease && self.check_root(who).is_ok() {
             return Ok(());
         }
         let Some(lease) = self.leases.get(&id).filter(|lease| !lease.keys.is_empty()) else { return Ok(()) };
-        match self.auth.restricted_user(who)? {
-            Some(user) if !cover_keys(&self.auth.allowed(user, write), &lease.keys) => Err(denied(AuthRefusal::Denied)),
+        match self.restricted_user(who)? {
+            Some(user) if !cover_keys(&self.auth.allowed(&user, write), &lease.keys) => {
+                Err(denied(AuthRefusal::Denied))
+            }
             _ => Ok(()),
         }
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::Command;
+use crate::{Command, login::SecretHash};
 
 /// Length of [`TokenHash`].
 pub const TOKEN_HASH_BYTES: usize = 32;
@@ -23,6 +23,8 @@ pub enum Credentials {
     CommonName(String),
     /// A caller that the operating system or the node itself has authenticated. It may do everything.
     Trusted(String),
+    /// The hash of the secret of a console session or an API token.
+    Login(SecretHash),
 }
 
 /// The caller's identity at the time the entry was proposed.
@@ -43,6 +45,25 @@ pub enum CallerIdentity {
         /// The name shown in the audit log.
         name: String,
     },
+    /// A console session or an API token. Its role applies even while auth is disabled. Needs
+    /// [`crate::Level::SEVENTH`].
+    Login {
+        /// The hash of the secret. Each check looks up the record, so a login that has ended has no rights.
+        hash: SecretHash,
+        /// The name shown in the audit log.
+        name: String,
+    },
+}
+
+impl CallerIdentity {
+    /// The name shown in the audit log.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        match self {
+            Self::Nobody => "nobody",
+            Self::User { name, .. } | Self::Trusted { name } | Self::Login { name, .. } => name,
+        }
+    }
 }
 
 /// The origin of a request, for permission checks and the audit log.

@@ -35,6 +35,7 @@ fn kind(command: &Command) -> &'static str {
         Command::MemberLevel { .. } => "MemberLevel",
         Command::Raise { .. } => "Raise",
         Command::List(_) => "List",
+        Command::Login(_) => "Login",
     }
 }
 
