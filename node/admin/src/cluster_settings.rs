@@ -1,7 +1,7 @@
 //! The RPCs that list and change cluster settings.
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_machine::{Command, PutRequest, Setting, Settings};
+use autoradio_machine::{Command, Machine, Op, PutRequest, RangeRequest, Revision, Setting, Settings, TxnRequest};
 use autoradio_placement::{
     extra_ports::check_http_port,
     settings::{default_of, in_force},
@@ -10,7 +10,7 @@ use autoradio_proto::admin::{ListSettingsReply, SettingInfo};
 use autoradio_text::redact;
 use tonic::Status;
 
-use super::{context::Context, error::from_raft, service::view_now};
+use super::{context::Context, error::{from_raft, from_refusal}, etag::{ETag, IfMatch}, mounts, service::view_now};
 
 /// A setting's value without secrets.
 fn shown(setting: Setting, value: &str) -> String {
@@ -46,8 +46,38 @@ pub(super) fn list(raft: &RaftHandle) -> ListSettingsReply {
     }
 }
 
+/// Lists every setting with its effective value and its version.
+pub(super) async fn list_with_etags(raft: &RaftHandle) -> Result<Vec<(SettingInfo, ETag)>, Status> {
+    mounts::catch_up(raft).await;
+    raft.read(|machine| {
+        let stored = machine.catalog().settings;
+        let tagged = |it| Ok((info(it, &stored, raft.configured_settings()), ETag::of_revision(revision(machine, it)?)));
+        Setting::ALL.into_iter().map(tagged).collect()
+    })
+}
+
+/// The revision of a setting's last change, or 0 if it was never set.
+fn revision(machine: &Machine, setting: Setting) -> Result<Revision, Status> {
+    let found = machine.range(&RangeRequest { key: setting.key(), ..RangeRequest::default() });
+    Ok(found.map_err(|refusal| from_refusal(&refusal))?.kvs.first().map_or(0, |pair| pair.mod_revision))
+}
+
+async fn put_if_unchanged(raft: &RaftHandle, caller: &Requester, setting: Setting, put: PutRequest, expected: &IfMatch) -> Result<(), Status> {
+    for _ in 0..mounts::ATTEMPTS_MAX {
+        mounts::current(raft).await?;
+        let revision = raft.read(|machine| revision(machine, setting))?;
+        expected.check(&ETag::of_revision(revision))?;
+        let compare = vec![mounts::unchanged_since(setting.key(), revision)];
+        let txn = TxnRequest { compare, success: vec![Op::Put(put.clone())], failure: vec![] };
+        if mounts::transact(raft, caller, txn).await? {
+            return Ok(());
+        }
+    }
+    Err(mounts::conflict(setting.name()))
+}
+
 /// Changes a setting for all nodes. An empty value selects the default.
-pub(super) async fn set(context: &Context, caller: &Requester, name: &str, value: &str) -> Result<SettingInfo, Status> {
+pub(super) async fn set(context: &Context, caller: &Requester, name: &str, value: &str, expected: &IfMatch) -> Result<SettingInfo, Status> {
     let setting = Setting::from_name(name).map_err(Status::invalid_argument)?;
     let redacted = shown(setting, value);
     if redact::is_redacted(value) {
@@ -68,6 +98,10 @@ pub(super) async fn set(context: &Context, caller: &Requester, name: &str, value
         ports.try_for_each(|port| check_http_port(&view, port)).map_err(Status::invalid_argument)?;
     }
     let put = PutRequest { key: setting.key(), value: value.clone().into(), ..PutRequest::default() };
-    context.raft.propose_as(caller, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
+    if expected.is_any() {
+        context.raft.propose_as(caller, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
+    } else {
+        put_if_unchanged(&context.raft, caller, setting, put, expected).await?;
+    }
     Ok(info(setting, &Settings::from([(setting, value)]), &Settings::new()))
 }

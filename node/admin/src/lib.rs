@@ -1,19 +1,23 @@
 //! The administration API: the gRPC services behind radioctl, and the Icecast and SHOUTcast admin pages that station
 //! control panels use.
 //!
-//! Read [`services`] and [`panels`] first. Each call gets its [`Context`] from a [`NodeHandle`].
+//! Read [`services`] and [`panels`] first. Each call gets its [`Context`] from a [`NodeHandle`]. The HTTP API calls
+//! [`AdminService`] in process.
 
 mod certificates;
 mod cluster_settings;
+mod connected_listeners;
 mod context;
 mod djs;
 mod dns;
 mod error;
+mod etag;
 mod files;
 mod history;
 mod listening;
 mod mounts;
 mod ops;
+mod overview;
 mod panel;
 mod recordings;
 mod redacted_urls;
@@ -24,11 +28,14 @@ mod settings;
 mod trust;
 mod users;
 
+pub use connected_listeners::ConnectedListener;
 pub use context::{Context, NoNode, NodeHandle};
 pub use error::from_raft;
+pub use etag::{ETag, IfMatch};
 pub use listening::upkeep::maintain_listener_access;
 pub use ops::authorize_apply;
 pub use panel::panels;
+pub use service::AdminService;
 pub use trust::trust_service;
 
 use autoradio_proto::admin::{

@@ -1,18 +1,32 @@
 //! Changes mounts with transactions on their keys, so that concurrent changes never overwrite each other.
 
+use std::time::Duration;
+
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
-    Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, PutRequest,
+    Access, CallerIdentity, Machine, Refusal, Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, PutRequest,
     RangeRequest, Response, Revision, TxnRequest,
 };
 use autoradio_text::shell;
 use bytes::Bytes;
 use tonic::Status;
 
-use super::error::{from_raft, from_refusal, no_mount};
+use super::{error::{from_raft, from_refusal, no_mount}, etag::{ETag, IfMatch}, settings};
 
 /// How many times a change is attempted when it conflicts with a concurrent one.
 pub(super) const ATTEMPTS_MAX: usize = 5;
+
+/// How long a read waits for the leader before it uses this node's state.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Rejects a caller who may not change the mount or manage its listeners.
+pub(super) fn permit_change(machine: &Machine, who: &CallerIdentity, name: &MountName) -> Result<(), Refusal> {
+    machine.permit(who, Access::Write(&name.key(), b""))
+}
+
+pub(super) fn etag(mount: &Mount) -> ETag {
+    ETag::of_mount(&mount.username, Some(&settings::to_wire(mount)))
+}
 
 pub(super) fn compare(key: Bytes, result: CompareResult, target: CompareTarget) -> Compare {
     Compare { key, range_end: Bytes::new(), result, target }
@@ -27,6 +41,25 @@ pub(super) fn unchanged_since(key: Bytes, revision: Revision) -> Compare {
 pub(super) async fn current(raft: &RaftHandle) -> Result<Catalog, Status> {
     raft.barrier().await.map_err(|error| from_raft(&error))?;
     Ok(raft.read(|machine| machine.catalog()))
+}
+
+/// Brings the local state up to date for display. Without a majority, it stays as it is (invariant 5).
+pub(super) async fn catch_up(raft: &RaftHandle) {
+    if raft.has_majority() && !matches!(tokio::time::timeout(CATCH_UP_TIMEOUT, raft.barrier()).await, Ok(Ok(()))) {
+        tracing::debug!("the leader did not confirm a read; using the last known state");
+    }
+}
+
+/// Reads the catalog for display, with or without a majority.
+pub(super) async fn latest(raft: &RaftHandle) -> Catalog {
+    catch_up(raft).await;
+    raft.read(|machine| machine.catalog())
+}
+
+/// Reads a mount for display, like [`latest`].
+pub(super) async fn find(raft: &RaftHandle, name: &MountName) -> Result<Mount, Status> {
+    catch_up(raft).await;
+    read_local(raft, name).map(|(mount, _)| mount)
 }
 
 pub(super) fn put(name: &MountName, mount: &Mount) -> Op {
@@ -67,19 +100,34 @@ pub(super) async fn create(
 }
 
 /// Deletes a mount, and with it the claim of its source.
-pub(super) async fn delete(raft: &RaftHandle, caller: &Requester, name: &MountName) -> Result<(), Status> {
-    let delete = Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() });
-    let txn = TxnRequest {
-        compare: vec![compare(name.key(), CompareResult::Greater, CompareTarget::Create(0))],
-        success: vec![delete],
-        failure: vec![],
+pub(super) async fn delete(raft: &RaftHandle, caller: &Requester, name: &MountName, expected: &IfMatch) -> Result<(), Status> {
+    let delete_if = |result, target| {
+        let delete = Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() });
+        let compare = vec![compare(name.key(), result, target)];
+        transact(raft, caller, TxnRequest { compare, success: vec![delete], failure: vec![] })
     };
-    if transact(raft, caller, txn).await? { Ok(()) } else { Err(no_mount(name.as_str())) }
+    // An unconditional delete does not read the mount, so it also removes one that cannot be parsed.
+    if expected.is_any() {
+        let existed = delete_if(CompareResult::Greater, CompareTarget::Create(0)).await?;
+        return if existed { Ok(()) } else { Err(no_mount(name.as_str())) };
+    }
+    for _ in 0..ATTEMPTS_MAX {
+        let (mount, revision) = get(raft, name).await?;
+        expected.check(&etag(&mount))?;
+        if delete_if(CompareResult::Equal, CompareTarget::Mod(revision)).await? {
+            return Ok(());
+        }
+    }
+    Err(conflict(name.as_str()))
 }
 
 /// Reads a mount linearizably, with the revision of its last change.
 pub(super) async fn get(raft: &RaftHandle, name: &MountName) -> Result<(Mount, Revision), Status> {
     raft.barrier().await.map_err(|error| from_raft(&error))?;
+    read_local(raft, name)
+}
+
+fn read_local(raft: &RaftHandle, name: &MountName) -> Result<(Mount, Revision), Status> {
     let request = RangeRequest { key: name.key(), ..RangeRequest::default() };
     let found =
         raft.read(|machine| machine.range(&request)).map_err(|refusal| Status::internal(refusal.to_string()))?;
@@ -96,9 +144,20 @@ pub(super) async fn change(
     name: &MountName,
     change: impl Fn(&mut Mount) -> Result<(), String>,
 ) -> Result<Mount, Status> {
+    try_change(raft, caller, name, |mount| change(mount).map_err(Status::invalid_argument)).await
+}
+
+/// Like [`change`], for a change that chooses its own status. The write succeeds only if the stored mount is still the
+/// one that `change` saw.
+pub(super) async fn try_change(
+    raft: &RaftHandle,
+    caller: &Requester,
+    name: &MountName,
+    change: impl Fn(&mut Mount) -> Result<(), Status>,
+) -> Result<Mount, Status> {
     for _ in 0..ATTEMPTS_MAX {
         let (mut mount, revision) = get(raft, name).await?;
-        change(&mut mount).map_err(Status::invalid_argument)?;
+        change(&mut mount)?;
         let txn = TxnRequest {
             compare: vec![compare(name.key(), CompareResult::Equal, CompareTarget::Mod(revision))],
             success: vec![put(name, &mount)],
@@ -108,7 +167,9 @@ pub(super) async fn change(
             return Ok(mount);
         }
     }
-    Err(Status::aborted(format!(
-        "cannot change {name}: {ATTEMPTS_MAX} attempts conflicted with concurrent changes; try again"
-    )))
+    Err(conflict(name.as_str()))
+}
+
+pub(super) fn conflict(name: &str) -> Status {
+    Status::aborted(format!("cannot change {name}: {ATTEMPTS_MAX} attempts conflicted with concurrent changes; try again"))
 }

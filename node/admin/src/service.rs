@@ -24,19 +24,22 @@ use super::{
     context::NodeHandle,
     djs,
     error::{from_raft, from_refusal},
+    etag::{ETag, IfMatch},
     files,
     listening::{accounts, bans, links},
     mounts, replies, roles, settings,
 };
 use crate::context::Context;
 
-/// The gRPC service that handles radioctl's requests.
-pub(crate) struct AdminService {
+/// The service that handles the requests of radioctl and of the HTTP API.
+pub struct AdminService {
     node: NodeHandle,
 }
 
 impl AdminService {
-    pub(super) fn new(node: NodeHandle) -> Self {
+    /// Creates the service. Its calls fail while the daemon has no running node.
+    #[must_use]
+    pub fn new(node: NodeHandle) -> Self {
         Self { node }
     }
 
@@ -55,8 +58,8 @@ impl AdminService {
     /// Returns the node's context if the caller may change this mount. This rejects other callers before any work is
     /// done.
     pub(super) async fn for_mount(&self, asker: &Requester, name: &MountName) -> Result<Context, Status> {
-        let (context, key) = (self.context()?, name.key());
-        let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Write(&key, b""))).await;
+        let context = self.context()?;
+        let permitted = context.raft.read_as(asker, |machine, who| mounts::permit_change(machine, who, name)).await;
         permitted.map_err(|refusal| from_refusal(&refusal))?;
         Ok(context)
     }
@@ -110,12 +113,7 @@ impl Admin for AdminService {
     async fn get_mount(&self, request: Request<GetMountRequest>) -> Result<Response<MountInfo>, Status> {
         let context = self.for_viewer(&Requester::of(&request)).await?;
         let name = parse(&request.into_inner().name)?;
-        // This call only reports status, so a node without a majority responds from its last known configuration.
-        let known = context.raft.catalog().mounts.get(&name).cloned();
-        if let Some(mount) = known.filter(|_| !context.raft.has_majority()) {
-            return Ok(Response::new(info(&context, &name, &mount)));
-        }
-        let (mount, _) = mounts::get(&context.raft, &name).await?;
+        let mount = mounts::find(&context.raft, &name).await?;
         Ok(Response::new(info(&context, &name, &mount)))
     }
 
@@ -141,12 +139,12 @@ impl Admin for AdminService {
     }
 
     async fn edit_mount(&self, request: Request<EditMountRequest>) -> Result<Response<MountInfo>, Status> {
-        let asker = Requester::of(&request);
+        let (asker, expected) = (Requester::of(&request), IfMatch::of(&request));
         let EditMountRequest { name, settings, username, clear } = request.into_inner();
         let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
         let settings = settings.unwrap_or_default();
-        let mount = mounts::change(&context.raft, &asker, &name, |mount| {
+        let edit = |mount: &mut Mount| -> Result<(), String> {
             for setting in &clear {
                 settings::clear(mount, setting)?;
             }
@@ -172,14 +170,18 @@ impl Admin for AdminService {
                 fallback::check(&view_now(&context), &name, mount)?;
             }
             Ok(())
+        };
+        let mount = mounts::try_change(&context.raft, &asker, &name, |mount| {
+            expected.check(&mounts::etag(mount))?;
+            edit(mount).map_err(Status::invalid_argument)
         });
         Ok(Response::new(info(&context, &name, &mount.await?)))
     }
 
     async fn delete_mount(&self, request: Request<DeleteMountRequest>) -> Result<Response<DeleteMountReply>, Status> {
-        let (asker, name) = (Requester::of(&request), parse(&request.into_inner().name)?);
+        let (asker, name) = (Requester::of(&request), parse(&request.get_ref().name)?);
         let context = self.for_mount(&asker, &name).await?;
-        mounts::delete(&context.raft, &asker, &name).await?;
+        mounts::delete(&context.raft, &asker, &name, &IfMatch::of(&request)).await?;
         Ok(Response::new(DeleteMountReply {}))
     }
 
@@ -201,9 +203,15 @@ impl Admin for AdminService {
     }
 
     async fn set_drained(&self, request: Request<SetDrainedRequest>) -> Result<Response<SetDrainedReply>, Status> {
-        let (asker, request) = (Requester::of(&request), request.into_inner());
+        let (asker, expected, request) = (Requester::of(&request), IfMatch::of(&request), request.into_inner());
         let context = self.for_viewer(&asker).await?;
         let id = find_node(&view_now(&context), &request.node)?;
+        // Membership changes have no comparison. None is needed for a single flag: two requests that expect the same
+        // value and change it also write the same value.
+        if !expected.is_any() {
+            let is_drained = mounts::current(&context.raft).await?.members.get(&id).is_some_and(|it| it.drained);
+            expected.check(&ETag::of_node(&hex_id(id), is_drained))?;
+        }
         let update = MemberUpdate { id, drained: Some(request.drained), ..MemberUpdate::default() };
         context.raft.propose_as(&asker, Command::MemberUpdate(update)).await.map_err(|error| from_raft(&error))?;
         Ok(Response::new(SetDrainedReply {}))
@@ -220,7 +228,7 @@ impl Admin for AdminService {
     async fn list_djs(&self, request: Request<ListDjsRequest>) -> Result<Response<ListDjsReply>, Status> {
         let context = self.for_viewer(&Requester::of(&request)).await?;
         let name = parse(&request.into_inner().mount)?;
-        let (mount, _) = mounts::get(&context.raft, &name).await?;
+        let mount = mounts::find(&context.raft, &name).await?;
         Ok(Response::new(ListDjsReply { djs: djs::list(&view_now(&context), &name, &mount) }))
     }
 
@@ -286,9 +294,9 @@ impl Admin for AdminService {
     }
 
     async fn set_setting(&self, request: Request<SetSettingRequest>) -> Result<Response<SettingInfo>, Status> {
-        let (asker, SetSettingRequest { name, value }) = (Requester::of(&request), request.into_inner());
+        let (asker, SetSettingRequest { name, value }) = (Requester::of(&request), request.get_ref());
         let context = self.for_viewer(&asker).await?;
-        Ok(Response::new(cluster_settings::set(&context, &asker, &name, &value).await?))
+        Ok(Response::new(cluster_settings::set(&context, &asker, name, value, &IfMatch::of(&request)).await?))
     }
 
     async fn add_listeners(
@@ -327,7 +335,7 @@ impl Admin for AdminService {
 
     async fn list_bans(&self, request: Request<ListBansRequest>) -> Result<Response<ListBansReply>, Status> {
         let context = self.for_owner(&Requester::of(&request)).await?;
-        Ok(Response::new(ListBansReply { bans: bans::list(&context.raft).await? }))
+        Ok(Response::new(ListBansReply { bans: bans::list(&context.raft).await }))
     }
 
     async fn delete_bans(&self, request: Request<DeleteBansRequest>) -> Result<Response<DeleteBansReply>, Status> {

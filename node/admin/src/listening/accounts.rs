@@ -127,12 +127,13 @@ fn hash_scheme(hash: &str) -> &'static str {
 }
 
 pub(crate) async fn list(raft: &RaftHandle, mount: &MountName) -> Result<ListListenersReply, Status> {
-    let catalog = catalog_with(raft, mount).await?;
+    let catalog = mounts::latest(raft).await;
+    let required = catalog.mounts.get(mount).ok_or_else(|| no_mount(mount.as_str()))?.require_account;
     let accounts = catalog.accounts.get(mount).into_iter().flatten();
     let listeners = accounts
         .map(|(name, it)| ListenerInfo { name: name.clone(), hash_scheme: hash_scheme(&it.password_hash).into() })
         .collect();
-    Ok(ListListenersReply { listeners, required: catalog.mounts.get(mount).is_some_and(|it| it.require_account) })
+    Ok(ListListenersReply { listeners, required })
 }
 
 pub(crate) async fn delete(raft: &RaftHandle, caller: &Requester, mount: &MountName, name: &str) -> Result<(), Status> {

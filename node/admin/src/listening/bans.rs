@@ -8,7 +8,7 @@ use autoradio_proto::admin::{AddBansReply, AddBansRequest, BanInfo};
 use tonic::Status;
 
 use super::{check_count, conflict, now_ms, write};
-use crate::mounts::{ATTEMPTS_MAX, current};
+use crate::mounts::{ATTEMPTS_MAX, current, latest};
 
 fn target(info: &BanInfo) -> Result<BanTarget, String> {
     match (info.network.as_str(), info.user_agent.as_str()) {
@@ -66,10 +66,10 @@ pub(crate) async fn add(
 }
 
 /// Lists the active bans. Without a majority, the node lists them from its local state.
-pub(crate) async fn list(raft: &RaftHandle) -> Result<Vec<BanInfo>, Status> {
-    let catalog = if raft.has_majority() { current(raft).await? } else { raft.catalog() };
+pub(crate) async fn list(raft: &RaftHandle) -> Vec<BanInfo> {
+    let catalog = latest(raft).await;
     let now_ms = now_ms(raft);
-    Ok(catalog.bans.iter().filter(|(_, ban)| ban.is_active(now_ms)).map(|(target, ban)| info(target, ban)).collect())
+    catalog.bans.iter().filter(|(_, ban)| ban.is_active(now_ms)).map(|(target, ban)| info(target, ban)).collect()
 }
 
 /// Deletes the given bans, and returns the bans that existed.

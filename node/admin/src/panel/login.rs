@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_http::panel::rules::ADMIN;
-use autoradio_machine::{Access, Catalog, Mount, MountName};
+use autoradio_machine::{Catalog, Mount, MountName};
 use tonic::Status;
 
 use super::{PanelRequest, no_source};
-use crate::error::{from_raft, from_refusal};
+use crate::{error::{from_raft, from_refusal}, mounts};
 
 /// Maximum number of slow password hashes that are checked when a request names no mount. Without a limit, one request
 /// could trigger a thousand checks.
@@ -74,7 +74,7 @@ pub(super) async fn login(call: &PanelRequest, only: Option<&MountName>) -> Resu
     checked.map_err(|error| if error.refusal().is_some() { unauthenticated() } else { from_raft(&error) })?;
     let asker = Requester::at(from.to_string()).as_user(&user);
     let permitted = raft.read_as(&asker, |machine, who| {
-        let may = |name: &&MountName| machine.permit(who, Access::Write(&name.key(), b"")).is_ok();
+        let may = |name: &&MountName| mounts::permit_change(machine, who, name).is_ok();
         Ok(candidates.iter().map(|(name, _)| *name).filter(may).cloned().collect::<Vec<_>>())
     });
     let mounts = permitted.await.map_err(|refusal| from_refusal(&refusal))?;

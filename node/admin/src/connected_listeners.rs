@@ -1,0 +1,135 @@
+//! Lists, disconnects and moves a mount's listeners on all reachable nodes, for the HTTP API and the admin pages.
+
+use std::time::Duration;
+
+use autoradio_cluster::{caller::Requester, peer::Lane, server::ReplicationService};
+use autoradio_machine::{MountName, NodeId};
+use autoradio_placement::{eligibility::is_alive, label::node_label};
+use autoradio_proto::peer::{ListenerInfo, ListenersReply, ListenersRequest, listeners_request::Action};
+use futures_util::future::join_all;
+use tokio::time::timeout;
+use tonic::Status;
+
+use crate::{
+    context::Context,
+    error::no_mount,
+    service::{AdminService, parse},
+};
+
+/// Timeout for one node to return all pages of its listener list.
+const NODE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A listener who is connected now.
+#[derive(Clone, Debug)]
+pub struct ConnectedListener {
+    /// The name of the node that serves the listener.
+    pub node: String,
+    /// The listener's connection.
+    pub info: ListenerInfo,
+}
+
+impl AdminService {
+    /// Lists a mount's listeners, longest connected first.
+    ///
+    /// # Errors
+    /// The mount does not exist, or the caller may not change it. Viewers do not get the list of addresses.
+    pub async fn connected_listeners(&self, caller: &Requester, mount: &str) -> Result<Vec<ConnectedListener>, Status> {
+        let (context, mount) = self.for_existing_mount(caller, mount).await?;
+        Ok(list(&context, &mount).await)
+    }
+
+    /// Disconnects a listener. This needs no majority.
+    ///
+    /// # Errors
+    /// The caller may not change the mount, the listener is not connected, or a node did not respond.
+    pub async fn kick_listener(&self, caller: &Requester, mount: &str, id: u64) -> Result<(), Status> {
+        let (context, mount) = self.for_existing_mount(caller, mount).await?;
+        if apply_action(&context, &mount, &Action::Kill(id)).await? == 0 {
+            return Err(Status::not_found(format!("{mount} has no listener {id}; they may have disconnected")));
+        }
+        tracing::info!(%mount, id, "disconnected a listener on request");
+        Ok(())
+    }
+
+    async fn for_existing_mount(&self, caller: &Requester, mount: &str) -> Result<(Context, MountName), Status> {
+        let mount = parse(mount)?;
+        let context = self.for_mount(caller, &mount).await?;
+        if !context.raft.with_catalog(|catalog| catalog.mounts.contains_key(&mount)) {
+            return Err(no_mount(mount.as_str()));
+        }
+        Ok((context, mount))
+    }
+}
+
+/// Lists the listeners, longest connected first. A node that does not respond is skipped: it has probably died, and its
+/// listeners with it.
+pub(crate) async fn list(context: &Context, mount: &MountName) -> Vec<ConnectedListener> {
+    let (replies, _unreachable) = request_all(context, mount, &Action::ListAfter(0)).await;
+    let mut all = Vec::new();
+    for (node, reply) in replies {
+        all.extend(reply.listeners.into_iter().map(|info| ConnectedListener { node: node.clone(), info }));
+    }
+    all.sort_by_key(|listener| std::cmp::Reverse(listener.info.connected_s));
+    all
+}
+
+/// Disconnects or moves listeners. Returns how many were affected.
+pub(crate) async fn apply_action(context: &Context, mount: &MountName, action: &Action) -> Result<u32, Status> {
+    let (replies, unreachable) = request_all(context, mount, action).await;
+    let affected = replies.iter().map(|(_, reply)| reply.affected).sum();
+    if unreachable.is_empty() || (matches!(action, Action::Kill(_)) && affected > 0) {
+        return Ok(affected);
+    }
+    Err(Status::unavailable(format!(
+        "the command was applied to {affected} listeners, but {} did not respond; try again",
+        unreachable.join(", ")
+    )))
+}
+
+/// Returns each response with the name of its node, and the names of the nodes that did not respond.
+async fn request_all(
+    context: &Context,
+    mount: &MountName,
+    action: &Action,
+) -> (Vec<(String, ListenersReply)>, Vec<String>) {
+    let view = context.view.now();
+    let nodes: Vec<NodeId> =
+        view.catalog.members.keys().copied().filter(|id| *id == view.me || is_alive(&view, *id)).collect();
+    let results =
+        join_all(nodes.iter().map(|node| timeout(NODE_TIMEOUT, request_pages(context, *node, mount, action.clone()))))
+            .await;
+    let (mut replies, mut unreachable) = (Vec::new(), Vec::new());
+    for (node, result) in nodes.into_iter().zip(results) {
+        let node = node_label(&view, node);
+        match result.unwrap_or_else(|_| Err(Status::deadline_exceeded("timed out"))) {
+            Ok(pages) => replies.extend(pages.into_iter().map(|page| (node.clone(), page))),
+            Err(status) => {
+                tracing::info!(%mount, node, "request for the node's listeners failed: {}", status.message());
+                unreachable.push(node);
+            }
+        }
+    }
+    (replies, unreachable)
+}
+
+async fn request_pages(
+    context: &Context,
+    node: NodeId,
+    mount: &MountName,
+    action: Action,
+) -> Result<Vec<ListenersReply>, Status> {
+    let (mut pages, mut action) = (Vec::new(), Some(action));
+    while action.is_some() {
+        let request = ListenersRequest { mount: mount.to_string(), action };
+        let page = if node == context.raft.node_id() {
+            autoradio_http::PeerService::new(context.http.clone()).listeners(request).await?
+        } else {
+            let mut client =
+                context.peers.client_on(node, Lane::Data).map_err(|error| Status::unavailable(error.to_string()))?;
+            client.listeners(request).await?.into_inner()
+        };
+        action = page.listeners.last().filter(|_| page.more).map(|last| Action::ListAfter(last.id));
+        pages.push(page);
+    }
+    Ok(pages)
+}
