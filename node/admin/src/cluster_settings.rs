@@ -10,7 +10,13 @@ use autoradio_proto::admin::{ListSettingsReply, SettingInfo};
 use autoradio_text::redact;
 use tonic::Status;
 
-use super::{context::Context, error::{from_raft, from_refusal}, etag::{ETag, IfMatch}, mounts, service::view_now};
+use super::{
+    context::Context,
+    error::{from_raft, from_refusal},
+    etag::{ETag, IfMatch},
+    mounts,
+    service::view_now,
+};
 
 /// A setting's value without secrets.
 fn shown(setting: Setting, value: &str) -> String {
@@ -51,7 +57,8 @@ pub(super) async fn list_with_etags(raft: &RaftHandle) -> Result<Vec<(SettingInf
     mounts::catch_up(raft).await;
     raft.read(|machine| {
         let stored = machine.catalog().settings;
-        let tagged = |it| Ok((info(it, &stored, raft.configured_settings()), ETag::of_revision(revision(machine, it)?)));
+        let tagged =
+            |it| Ok((info(it, &stored, raft.configured_settings()), ETag::of_revision(revision(machine, it)?)));
         Setting::ALL.into_iter().map(tagged).collect()
     })
 }
@@ -62,7 +69,13 @@ fn revision(machine: &Machine, setting: Setting) -> Result<Revision, Status> {
     Ok(found.map_err(|refusal| from_refusal(&refusal))?.kvs.first().map_or(0, |pair| pair.mod_revision))
 }
 
-async fn put_if_unchanged(raft: &RaftHandle, caller: &Requester, setting: Setting, put: PutRequest, expected: &IfMatch) -> Result<(), Status> {
+async fn put_if_unchanged(
+    raft: &RaftHandle,
+    caller: &Requester,
+    setting: Setting,
+    put: PutRequest,
+    expected: &IfMatch,
+) -> Result<(), Status> {
     for _ in 0..mounts::ATTEMPTS_MAX {
         mounts::current(raft).await?;
         let revision = raft.read(|machine| revision(machine, setting))?;
@@ -77,7 +90,13 @@ async fn put_if_unchanged(raft: &RaftHandle, caller: &Requester, setting: Settin
 }
 
 /// Changes a setting for all nodes. An empty value selects the default.
-pub(super) async fn set(context: &Context, caller: &Requester, name: &str, value: &str, expected: &IfMatch) -> Result<SettingInfo, Status> {
+pub(super) async fn set(
+    context: &Context,
+    caller: &Requester,
+    name: &str,
+    value: &str,
+    expected: &IfMatch,
+) -> Result<SettingInfo, Status> {
     let setting = Setting::from_name(name).map_err(Status::invalid_argument)?;
     let redacted = shown(setting, value);
     if redact::is_redacted(value) {

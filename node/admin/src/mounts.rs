@@ -4,14 +4,18 @@ use std::time::Duration;
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
-    Access, CallerIdentity, Machine, Refusal, Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, PutRequest,
-    RangeRequest, Response, Revision, TxnRequest,
+    Access, CallerIdentity, Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Machine, Mount,
+    MountName, Op, PutRequest, RangeRequest, Refusal, Response, Revision, TxnRequest,
 };
 use autoradio_text::shell;
 use bytes::Bytes;
 use tonic::Status;
 
-use super::{error::{from_raft, from_refusal, no_mount}, etag::{ETag, IfMatch}, settings};
+use super::{
+    error::{from_raft, from_refusal, no_mount},
+    etag::{ETag, IfMatch},
+    settings,
+};
 
 /// How many times a change is attempted when it conflicts with a concurrent one.
 pub(super) const ATTEMPTS_MAX: usize = 5;
@@ -100,7 +104,12 @@ pub(super) async fn create(
 }
 
 /// Deletes a mount, and with it the claim of its source.
-pub(super) async fn delete(raft: &RaftHandle, caller: &Requester, name: &MountName, expected: &IfMatch) -> Result<(), Status> {
+pub(super) async fn delete(
+    raft: &RaftHandle,
+    caller: &Requester,
+    name: &MountName,
+    expected: &IfMatch,
+) -> Result<(), Status> {
     let delete_if = |result, target| {
         let delete = Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() });
         let compare = vec![compare(name.key(), result, target)];
@@ -171,5 +180,7 @@ pub(super) async fn try_change(
 }
 
 pub(super) fn conflict(name: &str) -> Status {
-    Status::aborted(format!("cannot change {name}: {ATTEMPTS_MAX} attempts conflicted with concurrent changes; try again"))
+    Status::aborted(format!(
+        "cannot change {name}: {ATTEMPTS_MAX} attempts conflicted with concurrent changes; try again"
+    ))
 }

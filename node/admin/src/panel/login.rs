@@ -8,7 +8,10 @@ use autoradio_machine::{Catalog, Mount, MountName};
 use tonic::Status;
 
 use super::{PanelRequest, no_source};
-use crate::{error::{from_raft, from_refusal}, mounts};
+use crate::{
+    error::{from_raft, from_refusal},
+    mounts,
+};
 
 /// Maximum number of slow password hashes that are checked when a request names no mount. Without a limit, one request
 /// could trigger a thousand checks.

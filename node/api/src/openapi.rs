@@ -1,0 +1,29 @@
+//! Completes the OpenAPI document with the parts that all operations share.
+
+use utoipa::{
+    PartialSchema,
+    openapi::{Content, InfoBuilder, OpenApi, Ref, ResponseBuilder},
+};
+
+use crate::web::Problem;
+
+const DESCRIPTION: &str = "Manages an autoradio cluster through any of its nodes. Send an API token from `radioctl \
+    api-token create` as a bearer token. Times are in milliseconds since 1970. Errors are problem details (RFC 9457).";
+
+pub(crate) fn complete(document: &mut OpenApi) {
+    document.info =
+        InfoBuilder::new().title("autoradio").version(env!("CARGO_PKG_VERSION")).description(Some(DESCRIPTION)).build();
+    document.components.get_or_insert_default().schemas.insert("Problem".into(), Problem::schema());
+    let problem = |description: &str| {
+        let content = Content::new(Some(Ref::from_schema_name("Problem")));
+        ResponseBuilder::new().description(description).content(Problem::MEDIA_TYPE, content).build()
+    };
+    for path in document.paths.paths.values_mut() {
+        let operations = [&mut path.get, &mut path.post, &mut path.put, &mut path.patch, &mut path.delete];
+        for operation in operations.into_iter().flatten() {
+            let responses = &mut operation.responses.responses;
+            responses.insert("4XX".into(), problem("The request was rejected").into());
+            responses.insert("5XX".into(), problem("The cluster has no majority, or the node failed").into());
+        }
+    }
+}

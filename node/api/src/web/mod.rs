@@ -1,0 +1,13 @@
+//! The parts that all routes share: state, errors, extractors, paging and compression.
+
+mod compression;
+mod extract;
+mod paging;
+mod problem;
+mod state;
+
+pub(crate) use compression::compress;
+pub(crate) use extract::{Json, Path, Query};
+pub(crate) use paging::{Page, Paging};
+pub(crate) use problem::Problem;
+pub(crate) use state::Api;
