@@ -4,13 +4,14 @@
 const INTERNAL: [&str; 2] = ["proto/peer.proto", "proto/keep.proto"];
 
 /// Services on the client port (2379), which also offers them through reflection and as JSON.
-const CLIENTS: [&str; 17] = [
+const CLIENTS: [&str; 18] = [
     "proto/admin.proto",
     "proto/ops.proto",
     "proto/records_dns.proto",
     "proto/certificates.proto",
     "proto/history.proto",
     "proto/recordings.proto",
+    "proto/logins.proto",
     "proto/etcd/mvccpb.proto",
     "proto/etcd/authpb.proto",
     "proto/etcd/kv.proto",
@@ -31,7 +32,8 @@ const DERIVE_SERDE: &str =
     "#[derive(serde::Serialize, serde::Deserialize, utoipa::ToSchema)] #[serde(default, deny_unknown_fields)]";
 
 /// The messages that the HTTP API sends as JSON.
-const RESPONSES: [&str; 21] = [
+const RESPONSES: [&str; 22] = [
+    "ApiTokenInfo",
     "NodeInfo",
     "MountInfo",
     "Playing",

@@ -27,6 +27,7 @@ mod job;
 mod kv;
 mod lb_policy;
 mod listening;
+pub mod login;
 mod machine;
 mod member;
 mod mount;
