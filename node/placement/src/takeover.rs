@@ -124,18 +124,19 @@ pub fn is_idle_since(answer: HolderResponse, waited_ms: u64) -> bool {
     matches!(answer, HolderResponse::Responded { has_source: true, source_idle_ms, .. } if source_idle_ms >= waited_ms)
 }
 
-/// Decides whether a new source takes over the mount because its priority is higher than the current source's.
+/// Decides whether a new source takes over the mount because its rank is higher than the current source's.
 #[must_use]
 pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     let expected_mod_revision = Revision::try_from(present.epoch).ok()?;
     let why = || match present.origin.is_fallback() || present.origin.is_relay() {
         true => "a source has connected".to_owned(),
+        false if newcomer.priority == present.origin.priority => "a DJ's slot has begun".to_owned(),
         false => format!(
             "a source with priority {} is replaced by a source with priority {}",
             present.origin.priority, newcomer.priority
         ),
     };
-    (newcomer.priority > present.origin.priority).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
+    (newcomer.rank() > present.origin.rank()).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
 
 /// Whether the node that holds a claim still works, and only this node's link to it is broken. Two conditions must
@@ -155,7 +156,7 @@ pub fn may_return(view: &ClusterView, mount: &MountName, claim: Option<&Claim>, 
         let present = &claim.origin;
         // The challenger never completed its takeover, so the claim still belongs to this source.
         let is_own = (present.node, &present.source, &present.dj) == (source.node, &source.source, &source.dj);
-        present.priority < source.priority
+        present.rank() < source.rank()
             || is_own
             || !(is_alive(view, present.node) || is_received(view, mount, claim.epoch))
     })

@@ -1,11 +1,15 @@
 //! DJs: people who may send to a mount, each with their own password.
 
+mod slot;
+mod spelling;
+
+use std::ops::RangeInclusive;
+
 use serde::{Deserialize, Serialize};
+pub use slot::Slot;
+pub use spelling::SlotError;
 
 use crate::mount::check_hash;
-
-/// The valid priorities of a DJ. The mount's own user has priority 0.
-const PRIORITIES: std::ops::RangeInclusive<i32> = -100..=100;
 
 /// A DJ's account on a mount.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,14 +25,14 @@ pub struct Dj {
     /// When the DJ's access ends, in milliseconds since 1970; `None` for never.
     #[serde(default)]
     pub until_ms: Option<u64>,
+    /// The weekly slots in which the DJ may send, in the cluster's time zone. An empty list means no restriction.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub slots: Vec<Slot>,
 }
 
 impl Dj {
-    /// Whether `now_ms` is within the DJ's time window.
-    #[must_use]
-    pub fn may_send(&self, now_ms: u64) -> bool {
-        self.from_ms.is_none_or(|from| from <= now_ms) && self.until_ms.is_none_or(|until| now_ms < until)
-    }
+    /// The valid priorities of a DJ. The mount's own user has priority 0.
+    pub const PRIORITIES: RangeInclusive<i32> = -100..=100;
 
     /// Validates the account.
     ///
@@ -36,11 +40,14 @@ impl Dj {
     /// A message that names the invalid field and its valid values.
     pub fn check(&self) -> Result<(), String> {
         check_hash(&self.password_hash)?;
-        if !PRIORITIES.contains(&self.priority) {
-            return Err(format!("the priority must be {} to {}", PRIORITIES.start(), PRIORITIES.end()));
+        if !Self::PRIORITIES.contains(&self.priority) {
+            return Err(format!("the priority must be {} to {}", Self::PRIORITIES.start(), Self::PRIORITIES.end()));
         }
         if self.from_ms.zip(self.until_ms).is_some_and(|(from, until)| from >= until) {
             return Err("the start time must be before the end time".into());
+        }
+        if self.slots.len() > Slot::PER_DJ_MAX {
+            return Err(format!("a DJ can have at most {} slots", Slot::PER_DJ_MAX));
         }
         Ok(())
     }
@@ -65,7 +72,28 @@ impl Takeover {
     /// Creates a takeover that outranks the previous one.
     #[must_use]
     pub fn after(before: Option<&Self>, dj: &str, now_ms: u64) -> Self {
-        let priority = before.map_or(0, |before| before.priority).max(*PRIORITIES.end()).saturating_add(1);
+        let priority = before.map_or(0, |before| before.priority).max(*Dj::PRIORITIES.end()).saturating_add(1);
         Self { dj: dj.to_owned(), priority, until_ms: now_ms.saturating_add(Self::OPEN_MS) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Level, Mount};
+
+    #[test]
+    fn slots_are_stored_as_text_and_need_the_seventh_level() {
+        for (stored, level) in [
+            (r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null}"#, Level::FIRST),
+            (
+                r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null,"slots":["Mon 00:00-24:00","Fri 22:00-Sun 06:00","Sun 23:00-01:00"]}"#,
+                Level::SEVENTH,
+            ),
+        ] {
+            let dj: Dj = serde_json::from_str(stored).unwrap();
+            assert_eq!(serde_json::to_string(&dj).unwrap(), stored);
+            assert_eq!(Mount { djs: [("anna".into(), dj)].into(), ..Mount::default() }.level(), level);
+        }
     }
 }

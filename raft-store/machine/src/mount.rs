@@ -240,7 +240,8 @@ impl Mount {
     #[must_use]
     pub fn level(&self) -> Level {
         let fields = values::object(self);
-        if SEVENTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+        let has_slots = self.djs.values().any(|dj| !dj.slots.is_empty());
+        if has_slots || SEVENTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::SEVENTH
         } else if SIXTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::SIXTH

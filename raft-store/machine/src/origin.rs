@@ -35,6 +35,9 @@ pub struct Origin {
     /// The DJ who is sending; empty for the mount's own user.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub dj: String,
+    /// When the DJ's weekly slot began, in milliseconds since 1970; `None` for a source without slots.
+    #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
+    pub slot_start_ms: Option<u64>,
     /// Identifies the source's connection, if the source numbers its frames.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<SenderTurn>,
@@ -75,6 +78,13 @@ pub const FALLBACK_PRIORITY: i32 = i32::MIN;
 pub const RELAY_PRIORITY: i32 = FALLBACK_PRIORITY + 1;
 
 impl Origin {
+    /// Orders sources: the one with the highest rank is on air. At equal priority, a DJ in a weekly slot outranks a
+    /// source without slots, and a later slot outranks an earlier one.
+    #[must_use]
+    pub fn rank(&self) -> (i32, Option<u64>) {
+        (self.priority, self.slot_start_ms)
+    }
+
     /// Whether the mount is fetched from another station.
     #[must_use]
     pub fn is_relay(&self) -> bool {

@@ -15,11 +15,12 @@ use tokio::time::timeout;
 use super::{
     Credentials, Identity, Ingest, IngestError, PublishRequest, Publisher,
     publisher::{Start, new_seat},
-    rules,
+    rules::{self, Deferral},
 };
 use crate::{
     logs::{LiveMount, SourceControl},
     origin::{Login, Urgency, seize},
+    schedule::Access,
 };
 
 /// How long to wait for the leader to confirm its majority when `sources-need-majority` is set. This is long enough for
@@ -33,9 +34,9 @@ const USER_AGENT_CHARS_MAX: usize = 200;
 impl Ingest {
     /// Authenticates a source, applies priorities, and claims the mount.
     ///
-    /// A source whose priority differs from that of the mount's current source may be accepted without a claim. It then
-    /// waits, and goes on air later. `permit` is the connection's permit from the connection limiter. Once
-    /// authenticated, the connection cannot be evicted.
+    /// A source whose priority differs from that of the mount's current source may be accepted without a claim, and so
+    /// is a DJ who connects before their slot. Such a source waits, and goes on air later. `permit` is the connection's
+    /// permit from the connection limiter. Once authenticated, the connection cannot be evicted.
     ///
     /// # Errors
     /// The reason to send to the client. It has been logged, and nothing needs to be released.
@@ -56,13 +57,18 @@ impl Ingest {
             return Err(IngestError::Drained);
         }
         let live = ctx.logs.open(&request.mount, &ctx.raft.catalog());
+        let is_early = identity.access == Access::Early;
         let origin = self.origin(&request, identity);
         let (mut seat, titles) = new_seat(ctx, origin.priority);
         if let Credentials::Transcoder { stop, .. } = request.credentials {
             seat.stop = stop;
         }
-        let start = self.claim_or_defer(&live, (&origin, &seat), request.sender_options).await?;
         let kind = rules::source_kind(&origin, request.sender_options);
+        let start = if is_early {
+            Start::Deferred(Deferral::UntilSlot)
+        } else {
+            self.claim_or_defer(&live, (&origin, &seat), request.sender_options).await?
+        };
         let (claims, from, user_agent) = (self.claims().clone(), request.from, request.user_agent);
         Ok(Publisher { claims, live, seat, titles, origin, login, start, kind, from, user_agent })
     }
@@ -83,8 +89,8 @@ impl Ingest {
         if self.is_drained() {
             return Err(IngestError::Drained);
         }
-        let is_other =
-            ctx.raft.catalog().origins.get(mount).is_some_and(|claim| claim.origin.source != from.to_string());
+        let is_rival = |holder: &Origin| identity.ties_with(holder) && holder.source != from.to_string();
+        let is_other = ctx.raft.catalog().origins.get(mount).is_some_and(|claim| is_rival(&claim.origin));
         let local = ctx.logs.get(mount).and_then(|live| live.source());
         if is_other
             && local.is_some_and(|it| it.priority == identity.priority && it.idle < WORKING_WITHIN && !it.is_dead_air)
@@ -109,7 +115,7 @@ impl Ingest {
         let live = ctx.logs.open(mount, &catalog);
         // Ignore a holder with the same address, because it may be this encoder's own broken connection.
         let holder = catalog.origins.get(mount).map(|claim| &claim.origin);
-        if let Some(rival) = holder.filter(|it| it.priority == identity.priority && it.source != from.to_string())
+        if let Some(rival) = holder.filter(|it| identity.ties_with(it) && it.source != from.to_string())
             && rival.node != ctx.raft.node_id()
             && let HolderResponse::Responded { has_source: true, source_idle_ms: ..SOURCE_STALLED_MS, .. } =
                 self.claims().elsewhere().query_holder(rival.node, &live).await
@@ -178,6 +184,7 @@ impl Ingest {
             ice: request.stream_info.clone(),
             since_ms: Some(ctx.peers.keyring().time().now_ms()),
             priority: identity.priority,
+            slot_start_ms: identity.access.slot_start_ms(),
             dj: identity.dj.unwrap_or_default(),
             sender: request.sender,
             ..Origin::default()
@@ -187,8 +194,8 @@ impl Ingest {
             origin = rules::transcoded(origin, input, &catalog);
         }
         if let Some(own) = catalog.origins.get(&request.mount).filter(|claim| is_same_sender(&claim.origin, &origin)) {
-            // A sender whose priority was raised by a takeover keeps that priority when it reconnects.
-            origin.priority = origin.priority.max(own.origin.priority);
+            // A sender whose priority was raised by a takeover keeps its rank when it reconnects.
+            (origin.priority, origin.slot_start_ms) = origin.rank().max(own.origin.rank());
         }
         origin
     }

@@ -3,17 +3,21 @@
 use std::net::IpAddr;
 
 use autoradio_cluster::password;
-use autoradio_machine::{Mount, MountName, TRANSCODER_PRIORITY};
+use autoradio_machine::{Mount, MountName, Origin, TRANSCODER_PRIORITY};
 
 use super::{
     Credentials, Ingest, IngestError, OutsideSlot,
     logins::{Reading, readings, unnamed_djs},
     password_rehash::Rehash,
 };
+use crate::schedule::{self, Access};
 
 /// The maximum number of DJs whose hashes are checked when a title update has a password but no name. A check takes
 /// only microseconds, but any client can trigger the checks.
 const UNNAMED_DJS_MAX: usize = 400;
+
+/// The access of a source that is not a DJ.
+const UNRESTRICTED: Access = Access::Open { slot_start_ms: None };
 
 /// The purpose of a request that has a password but names no mount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +35,7 @@ pub struct Identity {
     /// The DJ's name, or the empty string for the mount's own user. `None` if the credentials name no user.
     pub(super) dj: Option<String>,
     pub(super) priority: i32,
+    pub(super) access: Access,
 }
 
 impl Identity {
@@ -38,6 +43,11 @@ impl Identity {
     #[must_use]
     pub fn account(&self) -> &str {
         self.dj.as_deref().unwrap_or_default()
+    }
+
+    /// Whether this source would compete with `holder` for the mount, instead of replacing it or waiting.
+    pub(super) fn ties_with(&self, holder: &Origin) -> bool {
+        self.access != Access::Early && holder.rank() == (self.priority, self.access.slot_start_ms())
     }
 }
 
@@ -107,7 +117,13 @@ impl Ingest {
             Credentials::User { user, password } if user.is_empty() && password.is_empty() => {
                 return Err(IngestError::NoCredentials);
             }
-            Credentials::Transcoder { .. } => return Ok(Identity { dj: None, priority: TRANSCODER_PRIORITY }),
+            Credentials::Transcoder { .. } => {
+                return Ok(Identity { dj: None, priority: TRANSCODER_PRIORITY, access: UNRESTRICTED });
+            }
+            Credentials::Session { dj } if mount.djs.contains_key(dj) => {
+                return self.identity(mount, Some(dj.as_str())).await;
+            }
+            Credentials::Session { .. } => return Err(IngestError::Unauthorized),
             Credentials::User { user, password } => (Some(user.as_str()), password),
             Credentials::Password(password) => (None, password),
             Credentials::GenericUser { user, password } => {
@@ -119,19 +135,27 @@ impl Ingest {
         let attempts: Vec<_> = readings.iter().map(|reading| (reading.hash, reading.password)).collect();
         let found = password::first_match(&attempts, Some(from)).await?.and_then(|index| readings.get(index));
         let reading = found.filter(|reading| reading.is_user_valid).ok_or(IngestError::Unauthorized)?;
-        let (account, now_ms) = (reading.account.unwrap_or_default(), self.context().peers.keyring().time().now_ms());
-        let priority = match mount.djs.get(account) {
-            Some(dj) if dj.may_send(now_ms) => dj.priority,
+        if reading.account.is_none_or(str::is_empty) {
+            self.upgrade_hash(name, reading);
+        }
+        self.identity(mount, reading.account).await
+    }
+
+    /// Applies the schedule and the priority of an authenticated account.
+    async fn identity(&self, mount: &Mount, named: Option<&str>) -> Result<Identity, IngestError> {
+        let (account, now_ms) = (named.unwrap_or_default(), self.context().peers.keyring().time().now_ms());
+        let (priority, access) = match mount.djs.get(account) {
             Some(dj) => {
-                return Err(OutsideSlot { dj: account.into(), from_ms: dj.from_ms, until_ms: dj.until_ms }.into());
+                let zone = schedule::time_zone(dj, &self.context().raft.settings().timezone).await?;
+                match schedule::access(dj, &zone, now_ms) {
+                    Access::Closed => return Err(OutsideSlot::new(account, dj, zone, now_ms).into()),
+                    access => (dj.priority, access),
+                }
             }
-            None => {
-                self.upgrade_hash(name, reading);
-                0
-            }
+            None => (0, UNRESTRICTED),
         };
         let priority = mount.takeover_priority(account, now_ms).unwrap_or(priority);
-        Ok(Identity { dj: reading.account.map(str::to_owned), priority })
+        Ok(Identity { dj: named.map(str::to_owned), priority, access })
     }
 
     /// Queues an upgrade of the mount's own hash if it is outdated. The password must have been verified.

@@ -4,9 +4,13 @@ use std::fmt;
 
 use autoradio_cluster::password;
 use autoradio_icy::sender_messages::OUTSIDE_SLOT;
-use jiff::Timestamp;
+use autoradio_machine::Dj;
+use jiff::{Timestamp, tz::TimeZone};
 
-use crate::origin::{ClaimError, StoreError};
+use crate::{
+    origin::{ClaimError, StoreError},
+    schedule::{self, EARLY_MS, UnknownTimeZone},
+};
 
 /// Why a source or a title was rejected. Each protocol maps this to its own response.
 ///
@@ -50,6 +54,9 @@ pub enum IngestError {
     /// The sender already has a working connection to this node.
     #[error("this sender is already connected to this node and on air")]
     AlreadyOnAir,
+    /// This node cannot tell when the DJ's slots are.
+    #[error(transparent)]
+    UnknownTimeZone(#[from] UnknownTimeZone),
     /// The claim on the mount could not be recorded.
     #[error(transparent)]
     ClaimNotRecorded(StoreError),
@@ -58,9 +65,22 @@ pub enum IngestError {
 /// The allowed time slot of a DJ who connected outside that slot.
 #[derive(Debug, thiserror::Error)]
 pub struct OutsideSlot {
-    pub(super) dj: String,
-    pub(super) from_ms: Option<u64>,
-    pub(super) until_ms: Option<u64>,
+    dj: String,
+    from_ms: Option<u64>,
+    until_ms: Option<u64>,
+    /// The cluster's time zone, if the times are those of the DJ's next weekly slot.
+    weekly: Option<TimeZone>,
+}
+
+impl OutsideSlot {
+    pub(super) fn new(name: &str, dj: &Dj, zone: TimeZone, now_ms: u64) -> Self {
+        let next = schedule::periods(dj, &zone, now_ms).into_iter().next().filter(|_| !dj.slots.is_empty());
+        let (from_ms, until_ms, weekly) = match next {
+            Some(next) => (Some(next.start), Some(next.end).filter(|end| *end < u64::MAX), Some(zone)),
+            None => (dj.from_ms, dj.until_ms, None),
+        };
+        Self { dj: name.into(), from_ms, until_ms, weekly }
+    }
 }
 
 impl fmt::Display for OutsideSlot {
@@ -69,9 +89,14 @@ impl fmt::Display for OutsideSlot {
         for (word, ms) in [("from", self.from_ms), ("until", self.until_ms)] {
             let Some(ms) = ms else { continue };
             let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-            write!(f, " {word} {}", time.unwrap_or(Timestamp::MAX).strftime("%Y-%m-%d %H:%M:%S UTC"))?;
+            let time = time.unwrap_or(Timestamp::MAX);
+            match &self.weekly {
+                Some(zone) => write!(f, " {word} {}", zone.to_datetime(time).strftime("%a %Y-%m-%d %H:%M"))?,
+                None => write!(f, " {word} {}", time.strftime("%Y-%m-%d %H:%M:%S UTC"))?,
+            }
         }
-        Ok(())
+        let Some(zone) = &self.weekly else { return Ok(()) };
+        write!(f, " ({}), and may connect {} minutes early", zone.iana_name().unwrap_or("UTC"), EARLY_MS / 60_000)
     }
 }
 
@@ -90,7 +115,9 @@ mod tests {
 
     #[test]
     fn time_slot_is_named_in_utc() {
-        let slot = |from_ms, until_ms| OutsideSlot { dj: "anna".into(), from_ms, until_ms }.to_string();
+        let slot = |from_ms, until_ms| {
+            OutsideSlot::new("anna", &Dj { from_ms, until_ms, ..Dj::default() }, TimeZone::UTC, 0).to_string()
+        };
         assert_eq!(slot(None, Some(60_000)), "outside the DJ's time slot: anna may send until 1970-01-01 00:01:00 UTC");
         assert!(slot(Some(0), Some(u64::MAX)).contains("from 1970-01-01 00:00:00 UTC until 9999-"));
     }

@@ -28,6 +28,11 @@ pub enum Credentials {
         /// The password that came with the name.
         password: String,
     },
+    /// A DJ who is logged in to the console. The caller has already verified the session.
+    Session {
+        /// The DJ's name.
+        dj: String,
+    },
     /// A transcoder that this node started. The caller has already checked its password against the node's list of
     /// transcoders.
     Transcoder {

@@ -16,6 +16,8 @@ pub(super) enum Deferral {
     /// The new source stays off air until a source with a higher priority ends, or until the new source has dropped its
     /// backlog of audio.
     Covered,
+    /// The new source stays off air until its DJ's slot starts.
+    UntilSlot,
 }
 
 /// Compares a new source's priority with that of the source that holds the mount. `None` means that the new source
@@ -27,10 +29,10 @@ pub(super) fn deferral(
     options: SenderOptions,
     may_return: impl FnOnce() -> bool,
 ) -> Option<Deferral> {
-    if holder.priority > newcomer.priority && !may_return() {
+    if holder.rank() > newcomer.rank() && !may_return() {
         return Some(Deferral::Covered);
     }
-    if holder.priority >= newcomer.priority || is_same_sender(holder, newcomer) {
+    if holder.rank() >= newcomer.rank() || is_same_sender(holder, newcomer) {
         return None;
     }
     match newcomer.sender {

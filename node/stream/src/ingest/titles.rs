@@ -83,8 +83,8 @@ impl Ingest {
         if is_dj_on_air != Some(false) && set_at_origin(ctx, mount, &title).await {
             return;
         }
-        if let (Some(false), Some(live), Some(dj)) = (is_dj_on_air, ctx.logs.get(mount), &dj) {
-            // Another source is on air, and this DJ's source may wait for hours, far beyond the timeout below.
+        if let (Some(false) | None, Some(live), Some(dj)) = (is_dj_on_air, ctx.logs.get(mount), &dj) {
+            // This DJ's source may wait for hours, for another source or for its slot, far beyond the timeout below.
             live.store_title(dj, title.clone());
         }
         let (ingest, mount) = (self.clone(), mount.clone());

@@ -29,7 +29,7 @@ pub async fn seize(
 ) -> Result<(SourceHandle, HeldClaim), ClaimError> {
     let ctx = claims.context();
     let present = ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.origin.clone());
-    if !present.is_some_and(|present| present.priority < origin.priority || has_moved(&present, origin)) {
+    if !present.is_some_and(|present| present.rank() < origin.rank() || has_moved(&present, origin)) {
         let handle = free_slot(ctx, live, (origin, seat), urgency).await.ok_or(ClaimError::MountInUse)?;
         return Ok((handle, claim(claims, live, origin, urgency).await?));
     }

@@ -312,7 +312,7 @@ fn lag_ms(live: &LiveMount, copy: &CopyState<'_>, subscription: &Subscription) -
 /// the other side of a network partition, and the current source is about to reclaim the mount.
 fn will_be_contested(live: &LiveMount, followed: &Claim, new: &Claim) -> bool {
     let frame = live.player_buffer(None).frame;
-    new.origin.priority < followed.origin.priority
+    new.origin.rank() < followed.origin.rank()
         && live.newest().is_some_and(|newest| newest.epoch == followed.epoch)
         && live.idle_for().is_some_and(|silent| silent < FRAME_INTERVAL_MAX + frame)
 }
