@@ -24,6 +24,7 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
         | Route::Playlist { mount, .. }
         | Route::Source { mount, .. }
         | Route::Numbered(mount) => catalog.mounts.contains_key(mount),
+        Route::Web => return direct,
         _ => false,
     };
     if mount_exists {

@@ -7,6 +7,9 @@ use crate::target::percent_encode;
 /// Path prefix under which a node serves mounts itself and never redirects.
 pub const STREAM_PREFIX: &str = "/_stream";
 
+/// The start of every path of the HTTP API.
+pub const API_PREFIX: &str = "/api/v1/";
+
 /// The suffix of the folder that holds a mount's HLS segments.
 pub const HLS_FOLDER: &str = ".hls";
 

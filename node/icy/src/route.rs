@@ -36,6 +36,19 @@ pub fn is_never_redirected(head: &RequestHead) -> bool {
     strip_stream(&head.path).1 || head.parameter(REDIRECTED).is_some() || head.header("cdn-loop").is_some()
 }
 
+/// Whether a request for `/admin/` comes from a browser, which gets the console. Programs get Icecast's statistics:
+/// they send a password, or they expect a 401 challenge first.
+#[must_use]
+pub fn wants_console(head: &RequestHead) -> bool {
+    // A browser repeats the Basic credentials that it has used for one of Icecast's pages below `/admin/`.
+    let is_navigation = head.header("sec-fetch-dest") == Some("document");
+    let has_password = head.parameter("pass").is_some() || (head.header("authorization").is_some() && !is_navigation);
+    // Java's HTTP client asks for HTML by default.
+    let asks_for_html = head.header("accept").is_some_and(|types| types.contains("text/html"))
+        && !head.user_agent().starts_with("Java");
+    asks_for_html && !has_password
+}
+
 /// A playlist format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PlaylistKind {
@@ -98,6 +111,8 @@ pub enum Route {
     IcecastLogin,
     /// A page, served by the daemon's router.
     Http,
+    /// An API request, or a file of the console or the public page. The daemon's router serves it, with keep-alive.
+    Web,
     /// The request is rejected.
     Bad {
         /// The HTTP status.
@@ -125,6 +140,7 @@ pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -
         Some(Handler::Options) => Route::Options,
         _ if method == "CONNECT" || head.path == "*" => bad(400, "this server is not a proxy"),
         Some(Handler::Source) => source(&head.path, is_built_in),
+        Some(Handler::Web) => Route::Web,
         Some(Handler::Poke) => Route::Poke,
         Some(Handler::IcecastLogin) => Route::IcecastLogin,
         Some(Handler::ShoutcastAdmin) if head.parameter("mode") != Some("updinfo") => Route::Http,
@@ -138,6 +154,7 @@ pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -
             | Handler::Alias
             | Handler::Page(_)
             | Handler::PanelPage
+            | Handler::Console
             | Handler::IcecastAdmin,
         ) => get(head, method == "HEAD", is_built_in),
         None if is_built_in(&head.path) => Route::Http,

@@ -3,6 +3,7 @@
 //! These rules cannot enable request smuggling, because the server never reads another request from such a connection.
 
 use super::{RequestHead, Version};
+use crate::paths::API_PREFIX;
 
 /// The prefixes of the request targets that title updates use.
 const TITLE_TARGETS: [&[u8]; 3] = [b"/admin/metadata?", b"/admin/metadata.xsl?", b"/admin.cgi?"];
@@ -18,7 +19,7 @@ pub(super) fn is_source_method(method: &[u8]) -> bool {
 
 /// Whether the relaxed rules apply to a request.
 pub(super) fn applies(method: &[u8], target: &[u8]) -> bool {
-    is_source_method(method)
+    (is_source_method(method) && !target.starts_with(API_PREFIX.as_bytes()))
         || (method == b"GET"
             && TITLE_TARGETS.iter().any(|start| target.starts_with(start))
             && target.windows(TITLE_MODE.len()).any(|part| part == TITLE_MODE))

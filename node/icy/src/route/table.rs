@@ -10,9 +10,12 @@ use super::PlaylistKind;
 /// The path of the health check.
 pub const HEALTH_PATH: &str = "/healthz";
 
+/// The path of the web console.
+pub const CONSOLE_PATH: &str = "/admin/";
+
 /// Paths that are reserved although no route uses them.
-pub const UNUSED_RESERVED_PATHS: [&str; 6] =
-    ["/.well-known", "/api", "/debug", "/favicon.ico", "/readyz", "/robots.txt"];
+pub const UNUSED_RESERVED_PATHS: [&str; 5] =
+    ["/.well-known", "/debug", "/favicon.ico", "/readyz", "/robots.txt"];
 
 /// One route.
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +39,8 @@ pub enum PathPattern {
     Any,
     /// Exactly this path.
     Exact(&'static str),
+    /// Every path that starts with the text before the `{parameter}`.
+    Subtree(&'static str),
     /// A mount's path followed by this suffix.
     Mount(&'static str),
     /// A target with `{parameters}` or a query. [`find`] skips such routes; they are matched by the code that their
@@ -74,14 +79,18 @@ pub enum Handler {
     Options,
     /// A page of the daemon's status router.
     Page(Page),
+    /// The web console for a browser, and Icecast's statistics for any other client.
+    Console,
+    /// A route of the HTTP API or the now-playing API, or a file of the console or the public page.
+    Web,
 }
 
 /// A page of the daemon's status router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Page {
-    /// The status page.
+    /// The public page.
     Index,
-    /// Icecast's status page, which redirects to autoradio's status page.
+    /// Icecast's status page, which redirects to the public page.
     IcecastIndex,
     /// The web player's script.
     PlayerScript,
@@ -102,6 +111,10 @@ pub enum Page {
 pub enum Access {
     /// No credentials are needed.
     Anyone,
+    /// A console login or an API token.
+    Login,
+    /// No credentials are needed, unless the cluster setting `public-metrics` is false.
+    Monitoring,
     /// The password of the mount or of one of its DJs.
     Source,
     /// The mount's password, or a user who is an operator of the mount.
@@ -120,16 +133,22 @@ const fn page(path: &'static str, page: Page, summary: &'static str) -> RouteEnt
     public(PathPattern::Exact(path), Handler::Page(page), summary)
 }
 
+const fn monitoring(path: &'static str, page: Page, summary: &'static str) -> RouteEntry {
+    admin(PathPattern::Exact(path), Handler::Page(page), Access::Monitoring, summary)
+}
+
 const fn admin(path: PathPattern, handler: Handler, access: Access, summary: &'static str) -> RouteEntry {
     RouteEntry { methods: READ, path, handler, access, summary }
 }
 
 /// All routes. The first match wins, so exact paths come before suffixes, and the plain stream comes after both.
 pub const ROUTES: &[RouteEntry] = {
-    use Handler::{Alias, Hls, IcecastAdmin, Listen, Metadata, Numbered, PanelPage, Playlist, Poke, ShoutcastAdmin};
-    use PathPattern::{Any, Exact, Mount, Template};
+    use Handler::{
+        Alias, Console, Hls, IcecastAdmin, Listen, Metadata, Numbered, PanelPage, Playlist, Poke, ShoutcastAdmin, Web,
+    };
+    use PathPattern::{Any, Exact, Mount, Subtree, Template};
     &[
-        page("/", Page::Index, "The status page, with the stations and their players."),
+        page("/", Page::Index, "The public page, with each public mount and its player."),
         page("/player.html", Page::PlayerFrame, "The web player, for embedding in a frame."),
         page("/player.js", Page::PlayerScript, "The web player's script."),
         page(
@@ -138,16 +157,16 @@ pub const ROUTES: &[RouteEntry] = {
             "The web player's script, as loaded by the node's own pages. This path is reserved, so a mount with \
              the same name cannot hide the script.",
         ),
-        page("/status.json", Page::Status, "The cluster's nodes and mounts as JSON."),
+        monitoring("/status.json", Page::Status, "The cluster's nodes and mounts as JSON."),
         page(
             "/status-json.xsl",
             Page::IcecastStatus,
             "The cluster's totals in Icecast's JSON format. `mount=/PATH` selects one mount.",
         ),
-        page("/status.xsl", Page::IcecastIndex, "Redirects to the status page."),
-        public(Exact("/auth.xsl"), PanelPage, "Redirects to the status page."),
+        page("/status.xsl", Page::IcecastIndex, "Redirects to the public page."),
+        public(Exact("/auth.xsl"), PanelPage, "Redirects to the public page."),
         public(Exact("/server_version.xsl"), PanelPage, "The server's version and start time as HTML."),
-        page("/metrics", Page::Metrics, "The node's metrics in OpenMetrics format."),
+        monitoring("/metrics", Page::Metrics, "The node's metrics in OpenMetrics format."),
         page(HEALTH_PATH, Page::Health, "200 if the node should get listeners, otherwise 503 with the reason."),
         public(Exact("/stats"), PanelPage, "SHOUTcast's statistics as XML, or as JSON with `json=1`."),
         public(Exact("/7.html"), PanelPage, "SHOUTcast's one-line statistics."),
@@ -165,7 +184,27 @@ pub const ROUTES: &[RouteEntry] = {
             Access::Panel,
             "SHOUTcast's modes `viewxml`, `viewjson`, `kicksrc` and `kickdst`. Mode `updinfo` sets the title and needs a source's password.",
         ),
-        admin(Exact("/admin/"), IcecastAdmin, Access::Panel, "The same as `/admin/stats.xsl`."),
+        RouteEntry {
+            methods: &["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"],
+            path: Subtree("/api/v1/{route}"),
+            handler: Web,
+            access: Access::Login,
+            summary: "The HTTP API. `/api/v1/openapi.json` describes it and needs no login.",
+        },
+        public(Exact("/api/nowplaying"), Web, "The current and recent songs of all public mounts, in AzuraCast's format."),
+        public(Subtree("/api/nowplaying/{station}"), Web, "The same for one mount."),
+        public(Subtree("/api/nowplaying_static/{file}"), Web, "The same for one mount, at AzuraCast's static URL."),
+        public(Exact("/api/live/nowplaying/sse"), Web, "Now-playing updates as server-sent events."),
+        public(Subtree("/api/cover/{mount}"), Web, "The cover image of a public mount."),
+        public(Subtree("/static/public/{file}"), Web, "The scripts, styles and images of the public page."),
+        public(Subtree("/static/console/{file}"), Web, "The scripts, styles and images of the web console."),
+        public(Exact("/admin"), Console, "Redirects to `/admin/`."),
+        public(
+            Exact(CONSOLE_PATH),
+            Console,
+            "The web console, which asks for a login. For a client that sends a password or does not ask for HTML, the \
+             same as `/admin/stats.xsl`.",
+        ),
         admin(
             Template("/admin/{command}"),
             IcecastAdmin,
@@ -236,6 +275,7 @@ pub fn find(method: &str, path: &str) -> Option<Handler> {
     let matches = |route: &&RouteEntry| match route.path {
         PathPattern::Any => true,
         PathPattern::Exact(exact) => path == exact,
+        PathPattern::Subtree(template) => template.split_once('{').is_some_and(|(start, _)| path.starts_with(start)),
         PathPattern::Mount(suffix) => path.ends_with(suffix),
         PathPattern::Template(_) => false,
     };
@@ -265,6 +305,7 @@ pub fn panel_paths() -> impl Iterator<Item = &'static str> {
             PathPattern::Exact(path) | PathPattern::Template(path),
             Handler::PanelPage | Handler::ShoutcastAdmin | Handler::IcecastAdmin,
         ) => Some(path),
+        (PathPattern::Exact(CONSOLE_PATH), Handler::Console) => Some(CONSOLE_PATH),
         _ => None,
     })
 }

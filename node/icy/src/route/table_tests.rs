@@ -39,7 +39,7 @@ A new mount cannot have a reserved path. A mount that was created before its pat
 fn path_text(route: &RouteEntry) -> String {
     match route.path {
         PathPattern::Any => "*".to_owned(),
-        PathPattern::Exact(path) | PathPattern::Template(path) => path.to_owned(),
+        PathPattern::Exact(path) | PathPattern::Subtree(path) | PathPattern::Template(path) => path.to_owned(),
         PathPattern::Mount(suffix) => format!("/{{mount}}{suffix}"),
     }
 }
@@ -47,6 +47,8 @@ fn path_text(route: &RouteEntry) -> String {
 fn access_text(access: Access) -> &'static str {
     match access {
         Access::Anyone => "anyone",
+        Access::Login => "a console login or an API token",
+        Access::Monitoring => "anyone; with `public-metrics` off, a console login or an API token",
         Access::Source => "a source, with the mount's or a DJ's password",
         Access::Panel => "anyone with the mount's password, or an operator of the mount",
         Access::LocalIcecast => "the node's own Icecast",
@@ -133,6 +135,8 @@ fn every_route_reaches_its_handler() {
             | (Handler::Metadata, Route::Metadata { .. })
             | (Handler::IcecastLogin, Route::IcecastLogin)
             | (Handler::Poke, Route::Poke)
+            | (Handler::Web, Route::Web)
+            | (Handler::Console, Route::Http)
             | (Handler::Options, Route::Options)
             | (Handler::Page(_) | Handler::PanelPage | Handler::ShoutcastAdmin | Handler::IcecastAdmin, Route::Http) => {
                 true

@@ -31,6 +31,7 @@ fn route_of(text: &str) -> String {
         Route::Poke => "poke".into(),
         Route::IcecastLogin => "icecast-login".into(),
         Route::Http => "http".into(),
+        Route::Web => "web".into(),
         Route::Numbered(mount) => format!("numbered {mount}"),
         Route::Hls(mount, resource) => format!("hls {mount} {resource:?}"),
         Route::Bad { status, .. } => format!("bad {status}"),
@@ -194,4 +195,42 @@ fn title_update_carries_tags_in_the_declared_charset() {
     let title = title(&head).unwrap();
     assert_eq!(title.text(), "A - B - C");
     assert_eq!(title.tags(), Tags { artist: "A - B", title: "C", album: "Zürich", label: "L", isrc: "USRC17607839" });
+}
+
+#[test]
+fn api_requests_do_not_reach_the_stream_handlers() {
+    for (head, expected) in [
+        ("PUT /api/v1/files/a.mp3 HTTP/1.1", "web"),
+        ("OPTIONS /api/v1/session HTTP/1.1", "web"),
+        ("GET /api/v1/mounts/dj%2Flive.m3u HTTP/1.1", "web"),
+        ("DELETE /api/v1/mounts/a?after=1 HTTP/1.1", "web"),
+        ("SOURCE /api/v1/files/a.mp3 HTTP/1.1", "bad 403"),
+        ("PUT /api/nowplaying HTTP/1.1", "bad 403"),
+        ("OPTIONS /api/nowplaying HTTP/1.1", "options"),
+        ("GET /apiary.mp3 HTTP/1.1", "listen /apiary.mp3"),
+    ] {
+        assert_eq!(route_of(head), expected, "{head}");
+    }
+}
+
+#[test]
+fn api_uploads_are_parsed_strictly() {
+    let head = b"PUT /api/v1/files/a HTTP/1.1\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n";
+    assert!(matches!(parse_head(head), HeadResult::Bad { status: 400, .. }));
+}
+
+#[test]
+fn browsers_get_the_console_and_programs_get_statistics() {
+    for (query, headers, expected) in [
+        ("", "Accept: text/html,*/*;q=0.8", true),
+        ("", "Accept: text/html|Authorization: Basic YTpi|Sec-Fetch-Dest: document", true),
+        ("", "Accept: text/html|Authorization: Basic YTpi", false),
+        ("?pass=secret", "Accept: text/html|Sec-Fetch-Dest: document", false),
+        ("", "Accept: */*", false),
+        ("", "Accept: text/html, image/gif, image/jpeg|User-Agent: Java/17.0.2", false),
+    ] {
+        let request = format!("GET /admin/{query} HTTP/1.1|{headers}||").replace('|', "\r\n");
+        let HeadResult::Head { head, .. } = parse_head(request.as_bytes()) else { panic!("{request}") };
+        assert_eq!(wants_console(&head), expected, "{request}");
+    }
 }
