@@ -14,6 +14,7 @@ pub mod pages;
 pub mod panel;
 mod peer_service;
 mod redirect;
+mod response_extensions;
 mod server;
 pub mod status_json;
 
@@ -25,4 +26,5 @@ pub use https_ports::HttpsPorts;
 pub use metrics::Metrics;
 pub use open_ports::OpenPorts;
 pub use peer_service::PeerService;
+pub use response_extensions::{SharedResponse, Upgrade, Upgraded};
 pub use server::start;

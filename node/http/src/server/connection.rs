@@ -5,6 +5,7 @@ use std::{net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
 use autoradio_icy::{
     forwarded::{Client, is_trusted},
     head::{HeadResult, MAX_HEAD_BYTES, RequestHead, parse_head, parse_head_with_charset},
+    paths::API_PREFIX,
     proxy_protocol::{Preamble, preamble},
     response_heads::{RefusalReason, refusal},
     route::Route,
@@ -15,14 +16,14 @@ use hyper::http::request::Parts;
 use tokio::io::AsyncReadExt;
 
 use super::{
-    ConnectionError, auth,
-    dispatch::{self, RawHead},
-    hls,
+    ConnectionError, auth, dispatch, hls,
+    pages::{Prepared, api_refusal},
     request::{HandlerFuture, Request, close_with},
     short_responses,
     state::ServerState,
     transport::{Transport, http2_head},
 };
+use crate::context::Context;
 
 /// How long a client may take to send its request head. Encoders on bad links need a few seconds.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
@@ -85,7 +86,8 @@ async fn open_http2(
     let mut head = match http2_head::request(&parts, None) {
         Ok(head) => head,
         Err((status, reason)) => {
-            return reject_head(&mut stream, status, reason).await.map(|()| ConnectionOutcome::Closed);
+            let target = parts.uri.path().as_bytes();
+            return reject_head(&mut stream, target, status, reason).await.map(|()| ConnectionOutcome::Closed);
         }
     };
     let route = dispatch::route(&state, &mut head, |charset| http2_head::request(&parts, Some(charset)).ok());
@@ -96,15 +98,37 @@ async fn open_http2(
             .map(|()| ConnectionOutcome::ClosedAfterHls);
     }
     match dispatch::short_response(&state, &request, &route).await? {
-        Some(response) => request.respond(&response).await.map(|()| ConnectionOutcome::Closed),
-        None => Ok(ConnectionOutcome::TakenOver(dispatch::start_handler(state, request, route, RawHead::Http2(parts)))),
+        Prepared::Short(response) => request.respond(&response).await.map(|()| ConnectionOutcome::Closed),
+        Prepared::Long(page) => {
+            Ok(ConnectionOutcome::TakenOver(dispatch::start_handler(state, request, route, BytesMut::new(), page)))
+        }
     }
 }
 
-async fn reject_head(stream: &mut Transport, status: u16, reason: &str) -> Result<(), ConnectionError> {
-    let unsent =
-        stream.start_response(&refusal(&RefusalReason::Other(status, reason.to_owned()), &date::now(), true))?;
+/// Rejects an invalid head. The start of its `target` selects the format of the error.
+async fn reject_head(stream: &mut Transport, target: &[u8], status: u16, reason: &str) -> Result<(), ConnectionError> {
+    let response = if target.starts_with(API_PREFIX.as_bytes()) {
+        api_refusal(status, reason)
+    } else {
+        refusal(&RefusalReason::Other(status, reason.to_owned()), &date::now(), true)
+    };
+    let unsent = stream.start_response(&response)?;
     close_with(stream, &unsent).await
+}
+
+/// Rejects the invalid head in `read`, and reports it if it comes from a source.
+async fn reject_http1_head(
+    ctx: &Context,
+    stream: &mut Transport,
+    (read, peer): (&[u8], &Client),
+    status: u16,
+    reason: &'static str,
+) -> Result<(), ConnectionError> {
+    let target = read.split(|byte| *byte == b' ').nth(1).unwrap_or_default();
+    if !target.starts_with(API_PREFIX.as_bytes()) {
+        auth::report_bad_head(ctx, read, peer.address.ip(), reason);
+    }
+    reject_head(stream, target, status, reason).await
 }
 
 async fn read_requests(
@@ -114,6 +138,7 @@ async fn read_requests(
     mut permit: Arc<ConnectionPermit>,
 ) -> Result<ConnectionOutcome, ConnectionError> {
     let (ctx, mut read, mut idle) = (state.context(), BytesMut::new(), None);
+    let mut idle_timeout = Duration::ZERO;
     for number in 1..=short_responses::REQUESTS_MAX {
         if number == 2 && !read.is_empty() {
             yield_to_accept_loop().await;
@@ -123,7 +148,7 @@ async fn read_requests(
             && read.is_empty()
             && !idle
                 .get_or_insert_with(|| short_responses::IdleTimer::new(ctx))
-                .next_request_arrives(&mut stream, &mut read)
+                .next_request_arrives(&mut stream, &mut read, idle_timeout)
                 .await?
         {
             break;
@@ -141,8 +166,7 @@ async fn read_requests(
             Head::Complete { head, body_offset } => (head, body_offset),
             Head::Closed => break,
             Head::Bad { status, reason } => {
-                auth::report_bad_head(ctx, &read, peer.address.ip(), reason);
-                reject_head(&mut stream, status, reason).await?;
+                reject_http1_head(ctx, &mut stream, (&read, &peer), status, reason).await?;
                 break;
             }
         };
@@ -156,14 +180,14 @@ async fn read_requests(
                 .await
                 .map(|()| ConnectionOutcome::ClosedAfterHls);
         }
-        let Some(response) = dispatch::short_response(&state, &request, &route).await? else {
-            return Ok(ConnectionOutcome::TakenOver(dispatch::start_handler(
-                state.clone(),
-                request,
-                route,
-                RawHead::Http1(read),
-            )));
+        let response = match dispatch::short_response(&state, &request, &route).await? {
+            Prepared::Short(response) => response,
+            Prepared::Long(page) => {
+                let handler = dispatch::start_handler(state.clone(), request, route, read, page);
+                return Ok(ConnectionOutcome::TakenOver(handler));
+            }
         };
+        idle_timeout = short_responses::idle_timeout_after(&route);
         if number == short_responses::REQUESTS_MAX || !request.is_keep_alive(ctx) {
             request.respond(&response).await?;
             break;

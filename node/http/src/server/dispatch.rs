@@ -5,25 +5,22 @@ use std::sync::Arc;
 use autoradio_icy::{
     alias,
     head::RequestHead,
-    response_heads::{RefusalReason, Response, options, poke},
+    response_heads::{RefusalReason, options, poke},
     route::Route,
 };
 use autoradio_runtime::date;
 use bytes::BytesMut;
-use hyper::http::request::Parts;
 
 use super::{
-    ConnectionError, auth, icecast_login, icecast_redirect, metadata, numbered_stream, pages, plain_stream, playlist,
+    ConnectionError, auth, icecast_login, icecast_redirect, metadata, numbered_stream,
+    pages::{self, PageRequest, PageResponse, Prepared},
+    plain_stream, playlist,
     request::{HandlerFuture, Request},
-    retired_output, source,
+    retired_output,
+    short_responses::has_no_body,
+    source,
     state::ServerState,
 };
-
-/// A request's head as it was received. The daemon's router needs it in this form.
-pub(crate) enum RawHead {
-    Http1(BytesMut),
-    Http2(Box<Parts>),
-}
 
 /// Routes a request. If the mount of a source or of a title update has a charset, `decode_in` decodes the head again.
 pub(crate) fn route(
@@ -49,22 +46,32 @@ pub(crate) async fn short_response(
     state: &ServerState,
     request: &Request,
     route: &Route,
-) -> Result<Option<Arc<Response>>, ConnectionError> {
-    Ok(match route {
+) -> Result<Prepared, ConnectionError> {
+    let response = match route {
         Route::Playlist { mount, kind, head_only } => {
             Some(playlist::answer(state, request, mount, *kind, !head_only).await.into())
         }
         Route::Listen { mount, head_only, passthrough: false } if icecast_redirect::applies(state, request) => {
             icecast_redirect::listener(state, request, mount, *head_only).await.map(Arc::new)
         }
-        Route::Http if pages::is_health(&request.head) => Some(state.pages().health(&request.client).await?),
+        Route::Http if pages::is_health(&request.head) => {
+            Some(state.pages().health(&request.client, &request.head).await?)
+        }
+        Route::Web if has_no_body(&request.head) => return state.pages().prepare(&request.client, &request.head).await,
         _ => None,
-    })
+    };
+    Ok(response.map_or(Prepared::Long(None), Prepared::Short))
 }
 
 /// Starts a handler that takes over the connection. Each future is boxed separately, so that a listener's task is not
-/// as large as a source's.
-pub(crate) fn start_handler(state: ServerState, request: Request, route: Route, raw_head: RawHead) -> HandlerFuture {
+/// as large as a source's. `raw_head` is the head as it was received, and is empty on HTTP/2.
+pub(crate) fn start_handler(
+    state: ServerState,
+    request: Request,
+    route: Route,
+    raw_head: BytesMut,
+    prepared: Option<Box<PageResponse>>,
+) -> HandlerFuture {
     let is_retired = |mount| {
         let ctx = state.context();
         let sending = ctx.transcoders.sender(&ctx.config.http_listen, mount, &request.head, request.from.ip());
@@ -99,20 +106,18 @@ pub(crate) fn start_handler(state: ServerState, request: Request, route: Route, 
             }
             Box::pin(async move { request.refuse(&RefusalReason::Other(status, reason)).await })
         }
-        Route::Http => start_page(state, request, raw_head),
+        Route::Http | Route::Web => start_page(state, request, raw_head, prepared),
         Route::Playlist { .. } | Route::Hls(..) => unreachable!("playlists and HLS are answered before this point"),
     }
 }
 
-fn start_page(state: ServerState, request: Request, raw_head: RawHead) -> HandlerFuture {
-    let Request { stream, client, head, rest, visit, .. } = request;
-    match raw_head {
-        RawHead::Http1(mut read) => {
-            read.unsplit(rest);
-            Box::pin(async move { state.pages().serve_http1(stream, read.freeze(), (client, head), visit).await })
-        }
-        RawHead::Http2(parts) => {
-            Box::pin(async move { state.pages().serve_http2(stream, *parts, (client, head), visit).await })
-        }
-    }
+fn start_page(
+    state: ServerState,
+    request: Request,
+    raw_head: BytesMut,
+    prepared: Option<Box<PageResponse>>,
+) -> HandlerFuture {
+    let Request { stream, client, permit, head, rest, visit, .. } = request;
+    let request = PageRequest { stream, raw_head, rest, client, head, permit, visit };
+    Box::pin(async move { state.pages().serve(request, prepared).await })
 }

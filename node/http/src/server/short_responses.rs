@@ -1,5 +1,5 @@
-//! Writes short responses in one piece. After a playlist, a redirect or `/healthz`, the connection stays open if the
-//! client wants keep-alive.
+//! Writes short responses in one piece. After a playlist, a redirect, `/healthz` or a small API response, the
+//! connection stays open if the client wants keep-alive.
 
 use std::{
     io::{self, IoSlice},
@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_icy::head::RequestHead;
+use autoradio_icy::{head::RequestHead, route::Route};
 use bytes::{Buf, BytesMut};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -23,6 +23,8 @@ pub(crate) const REQUESTS_MAX: u32 = 1_000;
 /// The keep-alive timeout. It is as short as Apache's, because some players read a playlist until the connection
 /// closes.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The keep-alive timeout after an API request. It exceeds the usual polling intervals of 5 to 15 s.
+const API_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a client may take to read a short response.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of bytes that are read and discarded after the last response.
@@ -31,6 +33,11 @@ const DISCARD_BYTES_MAX: u64 = 64 * 1024;
 /// Whether a request has no body.
 pub(crate) fn has_no_body(head: &RequestHead) -> bool {
     matches!(head.method.as_str(), "GET" | "HEAD") && !head.is_chunked() && head.content_length().unwrap_or(0) == 0
+}
+
+/// How long the connection stays open after a request for this route.
+pub(crate) fn idle_timeout_after(route: &Route) -> Duration {
+    if matches!(route, Route::Web) { API_IDLE_TIMEOUT } else { IDLE_TIMEOUT }
 }
 
 /// Writes a response and leaves the connection open.
@@ -61,8 +68,9 @@ impl<'a> IdleTimer<'a> {
         &mut self,
         stream: &mut Transport,
         read: &mut BytesMut,
+        timeout: Duration,
     ) -> io::Result<bool> {
-        self.limit.as_mut().reset(Instant::now() + IDLE_TIMEOUT);
+        self.limit.as_mut().reset(Instant::now() + timeout);
         tokio::select! {
             biased;
             count = stream.read_buf(read) => Ok(count? > 0),

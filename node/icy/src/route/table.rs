@@ -14,8 +14,7 @@ pub const HEALTH_PATH: &str = "/healthz";
 pub const CONSOLE_PATH: &str = "/admin/";
 
 /// Paths that are reserved although no route uses them.
-pub const UNUSED_RESERVED_PATHS: [&str; 5] =
-    ["/.well-known", "/debug", "/favicon.ico", "/readyz", "/robots.txt"];
+pub const UNUSED_RESERVED_PATHS: [&str; 5] = ["/.well-known", "/debug", "/favicon.ico", "/readyz", "/robots.txt"];
 
 /// One route.
 #[derive(Clone, Copy, Debug)]
@@ -191,7 +190,11 @@ pub const ROUTES: &[RouteEntry] = {
             access: Access::Login,
             summary: "The HTTP API. `/api/v1/openapi.json` describes it and needs no login.",
         },
-        public(Exact("/api/nowplaying"), Web, "The current and recent songs of all public mounts, in AzuraCast's format."),
+        public(
+            Exact("/api/nowplaying"),
+            Web,
+            "The current and recent songs of all public mounts, in AzuraCast's format.",
+        ),
         public(Subtree("/api/nowplaying/{station}"), Web, "The same for one mount."),
         public(Subtree("/api/nowplaying_static/{file}"), Web, "The same for one mount, at AzuraCast's static URL."),
         public(Exact("/api/live/nowplaying/sse"), Web, "Now-playing updates as server-sent events."),

@@ -19,6 +19,7 @@ pub(crate) struct Http2Stream {
     /// resets the HTTP/2 stream, so reads must not report end-of-file before that reset.
     body: Option<RecvStream>,
     response: ResponseState,
+    resets_on_drop: bool,
 }
 
 enum ResponseState {
@@ -33,7 +34,18 @@ impl Http2Stream {
     pub(crate) fn new(request: Request<RecvStream>, respond: SendResponse<Bytes>) -> (Box<Self>, Box<Parts>) {
         let (parts, body) = request.into_parts();
         let body = (!parts.method.is_safe()).then_some(body);
-        (Box::new(Self { unread: Bytes::new(), body, response: ResponseState::Head(respond) }), Box::new(parts))
+        let response = ResponseState::Head(respond);
+        (Box::new(Self { unread: Bytes::new(), body, response, resets_on_drop: false }), Box::new(parts))
+    }
+
+    /// Takes the request body. Afterwards, a read waits until the client resets the stream.
+    pub(crate) fn take_body(&mut self) -> Option<RecvStream> {
+        self.body.take()
+    }
+
+    /// Resets the stream if it is dropped before `shutdown`, so that the client notices an incomplete response.
+    pub(crate) fn reset_unless_shut_down(&mut self) {
+        self.resets_on_drop = true;
     }
 
     /// Sends the response's head. Call this once, before the first write.
@@ -54,9 +66,12 @@ impl Http2Stream {
 }
 
 impl Drop for Http2Stream {
-    /// Ends the stream normally, because a reset would discard data in flight.
+    /// By default, ends the stream normally, because a reset would discard data in flight.
     fn drop(&mut self) {
-        let _gone = self.end();
+        match &mut self.response {
+            ResponseState::Body(body) if self.resets_on_drop => body.send_reset(h2::Reason::INTERNAL_ERROR),
+            _ => drop(self.end()),
+        }
     }
 }
 
