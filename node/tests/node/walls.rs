@@ -90,6 +90,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 36] = [
             "settings",
             "sources",
             "store",
+            "stream",
             "text",
         ],
     ),

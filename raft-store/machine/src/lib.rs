@@ -68,7 +68,7 @@ pub use command::{
     Command, Compare, CompareResult, CompareTarget, DeleteRequest, InitRequest, MemberAdd, MemberUpdate, Op,
     PutRequest, RangeRequest, RangeResponse, SortOrder, SortTarget, TxnRequest,
 };
-pub use dj::{Dj, Takeover};
+pub use dj::{Dj, Slot, SlotError, Takeover};
 pub use fallback::Fallback;
 pub use feature_level::Level;
 pub use file::{

@@ -35,6 +35,7 @@ pub(crate) fn rejection(error: IngestError) -> RefusalReason {
         | IngestError::SenderNeedsMajority
         | IngestError::ClusterNeedsMajority
         | IngestError::AlreadyOnAir
+        | IngestError::UnknownTimeZone(_)
         | IngestError::ClaimNotRecorded(_) => RefusalReason::Busy(error.to_string()),
     }
 }

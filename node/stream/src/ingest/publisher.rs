@@ -67,6 +67,10 @@ impl Publisher {
                 tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected; it is on standby while other audio is on air");
                 (None, true)
             }
+            Start::Deferred(Deferral::UntilSlot) => {
+                tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected early, and goes on air when the DJ's slot starts");
+                (None, kind != SourceKind::File)
+            }
             Start::Deferred(Deferral::UntilFirstFrame) => {
                 tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected, and goes on air when its first frame arrives");
                 (None, false)

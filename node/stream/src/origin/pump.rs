@@ -23,7 +23,10 @@ use tokio::{
 };
 
 use super::{Body, ClaimStatus, Claims, HeldClaim, Writer, health::SourceHealth};
-use crate::logs::{LiveMount, SourceControl, SourceHandle, WaitingSource};
+use crate::{
+    logs::{LiveMount, SourceControl, SourceHandle, WaitingSource},
+    schedule::Access,
+};
 
 mod ended;
 mod limits;
@@ -31,6 +34,7 @@ mod playout;
 mod read_interval;
 mod saved;
 mod sender_frames;
+mod slots;
 mod titles;
 mod waiting;
 
@@ -40,6 +44,7 @@ pub use limits::source_timeout;
 use read_interval::read_at;
 pub use saved::SavedPump;
 use sender_frames::SenderState;
+use slots::ScheduleState;
 
 /// The longest pause in reading a source that is ahead of real time. After each pause the source is marked as active.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -70,6 +75,7 @@ pub struct Pump {
     live: Arc<LiveMount>,
     origin: Origin,
     login: Login,
+    schedule: ScheduleState,
     seat: SourceControl,
     /// Set while the source is on air.
     writer: Option<Writer>,
@@ -145,6 +151,7 @@ impl Pump {
             live,
             origin,
             login,
+            schedule: ScheduleState::default(),
             seat,
             writer,
             next_attempt: now,
@@ -202,6 +209,7 @@ impl Pump {
         let stop = self.seat.stop.clone();
         let (_counted, mut read_due) = (self.claims.context().logs.count_source(), None);
         self.last_buffer = self.buffer();
+        self.check_schedule(&raft.catalog()).await;
         loop {
             // Time during which this process was suspended does not count.
             let left = self.idle_timeout().saturating_sub(self.now().saturating_sub(self.last_received));
@@ -245,8 +253,11 @@ impl Pump {
         }
     }
 
-    /// How long to pause reading because the source is ahead of real time.
+    /// How long to pause reading because the source is ahead of real time or of its slot.
     fn pause(&mut self) -> Duration {
+        if self.is_early_file() {
+            return QUEUE_POLL_INTERVAL;
+        }
         let ahead = self.resume_at.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
         let ahead = if self.regulator.wants_more(self.live.playout_time()) { Duration::ZERO } else { ahead };
         let pause = if self.regulator.is_full() { ahead.max(QUEUE_POLL_INTERVAL / 2) } else { ahead };
@@ -259,6 +270,7 @@ impl Pump {
     /// Plays the frames that are due, and reacts to changes of the mount's claim. If the source must be disconnected,
     /// returns the reason.
     async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<EndReason> {
+        self.check_schedule(catalog).await;
         if let Some(ended) = self.end_reason(catalog).or_else(|| self.unplayable().map(EndReason::Unplayable)) {
             return Some(ended);
         }
@@ -301,10 +313,9 @@ impl Pump {
         if self.writer.as_ref().is_some_and(|writer| mount.kicked_epoch == writer.epoch()) {
             return Some(EndReason::Stopped);
         }
-        let now_ms = self.claims.context().peers.keyring().time().now_ms();
         let may_send = match mount.djs.get(&self.origin.dj) {
             // Compare the password hash too, to detect a DJ who was deleted and created again.
-            Some(dj) => dj.may_send(now_ms) && dj.password_hash == self.login.dj_hash,
+            Some(dj) => self.schedule.access != Access::Closed && dj.password_hash == self.login.dj_hash,
             None => self.origin.dj.is_empty() && self.login.revision >= mount.logins_from,
         };
         (!may_send).then_some(EndReason::Revoked)

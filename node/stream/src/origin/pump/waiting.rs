@@ -60,7 +60,7 @@ impl Pump {
         // A working encoder that loses the mount after a partition stays connected, because the winning source's
         // password may turn out to be revoked.
         let stays = contests && self.login != Login::internal();
-        if (rival.priority == self.origin.priority && !stays) || self.reconnects_by_itself() {
+        if (rival.rank() == self.origin.rank() && !stays) || self.reconnects_by_itself() {
             return Some(EndReason::Overtaken);
         }
         self.step_aside("another source took the mount over");
@@ -82,6 +82,9 @@ impl Pump {
     pub(super) async fn try_to_return(&mut self, catalog: &Catalog) {
         if self.now() < self.next_attempt || !self.regulator.is_ready(self.live.playout_time()) {
             return;
+        }
+        if self.is_early() {
+            return self.regulator.cover();
         }
         let (name, view) = (self.live.name(), self.claims.context().view.now());
         let present = catalog.origins.get(name);
