@@ -2,10 +2,11 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use autoradio_machine::{Slot, SlotError};
 use autoradio_proto::admin::{
-    CreateDjRequest, DeleteDjRequest, DjInfo, KickSourceRequest, ListDjsRequest, TakeOverRequest,
+    CreateDjRequest, DeleteDjRequest, DjInfo, EditDjRequest, KickSourceRequest, ListDjsRequest, TakeOverRequest,
 };
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use crate::{
@@ -19,7 +20,10 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(crate) enum DjCommand {
     /// Add a DJ to a mount and print their password (shown only once)
-    #[command(after_help = "Example: radioctl dj create /live.ogg anna --priority 10 --until 2027-01-01T00:00Z")]
+    #[command(
+        visible_alias = "add",
+        after_help = "Example: radioctl dj create /live.ogg anna --priority 10 --until 2027-01-01T00:00Z"
+    )]
     Create {
         /// The mount's path
         mount: String,
@@ -35,6 +39,22 @@ pub(crate) enum DjCommand {
         /// When the DJ's access ends; a connected DJ is disconnected at that time
         #[arg(long, value_name = "TIME", value_parser = parse_time)]
         until: Option<u64>,
+        /// A weekly slot in the cluster's time zone, such as "Tue 20:00-22:00" or "Mon-Fri 7-9am"; repeatable. Without
+        /// slots, the DJ may send at any time
+        #[arg(long = "slot", value_name = "SLOT", value_parser = check_slot)]
+        slots: Vec<String>,
+    },
+    /// Change a DJ's weekly slots, priority or dates, without changing their password
+    #[command(
+        after_help = "Example: radioctl dj edit /live.ogg anna --slot \"Tue 20:00-22:00\" --slot \"Sat 22:00-02:00\""
+    )]
+    Edit {
+        /// The mount's path
+        mount: String,
+        /// The DJ's name
+        name: String,
+        #[command(flatten)]
+        changes: DjChanges,
     },
     /// List a mount's DJs
     List {
@@ -51,6 +71,32 @@ pub(crate) enum DjCommand {
         #[arg(short, long)]
         yes: bool,
     },
+}
+
+/// Options of `dj edit`.
+#[derive(Debug, Args)]
+#[group(required = true, multiple = true)]
+pub(crate) struct DjChanges {
+    /// A weekly slot in the cluster's time zone, such as "Tue 20:00-22:00" or "Mon-Fri 7-9am"; repeatable. The given
+    /// slots replace all of the DJ's slots
+    #[arg(long = "slot", value_name = "SLOT", value_parser = check_slot)]
+    slots: Vec<String>,
+    /// The DJ's priority. A DJ who is on air keeps the old priority until they go off air
+    #[arg(long, value_name = "-100..100", allow_hyphen_values = true)]
+    priority: Option<i32>,
+    /// When the DJ's access starts: a time such as 2026-12-31T22:00Z, or a delay such as 2h
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    from: Option<u64>,
+    /// When the DJ's access ends; a connected DJ is disconnected at that time
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    until: Option<u64>,
+    /// Remove a restriction; repeatable. Without slots, the DJ may send at any time
+    #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = ["slots", "from", "until"])]
+    clear: Vec<String>,
+}
+
+fn check_slot(text: &str) -> Result<String, SlotError> {
+    Slot::parse_all(&[text.to_owned()]).map(|_| text.to_owned())
 }
 
 /// Subcommands of `source`.
@@ -95,6 +141,7 @@ struct Dj {
     /// When the DJ's access starts, in milliseconds since the Unix epoch.
     from_ms: Option<u64>,
     until_ms: Option<u64>,
+    slots: Vec<String>,
     on_air: bool,
     /// Present only in the output of `dj create`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -103,8 +150,8 @@ struct Dj {
 
 impl Dj {
     fn new(info: DjInfo, password: Option<String>) -> Self {
-        let DjInfo { name, priority, from_ms, until_ms, on_air } = info;
-        Self { name, priority, from_ms, until_ms, on_air, password }
+        let DjInfo { name, priority, from_ms, until_ms, on_air, slots } = info;
+        Self { name, priority, from_ms, until_ms, slots, on_air, password }
     }
 }
 
@@ -126,17 +173,19 @@ struct KickOutput<'a> {
 impl Session {
     pub(crate) async fn dj(&self, command: &DjCommand) -> Result<Outcome, CliError> {
         match command {
-            DjCommand::Create { mount, name, priority, from, until } => {
-                let (name, priority) = (name.clone(), *priority);
-                let dj = DjInfo { name, priority, from_ms: *from, until_ms: *until, on_air: false };
+            DjCommand::Create { mount, name, priority, from, until, slots } => {
+                let (name, priority, slots) = (name.clone(), *priority, slots.clone());
+                let dj = DjInfo { name, priority, from_ms: *from, until_ms: *until, on_air: false, slots };
                 self.create_dj(mount, dj).await
             }
+            DjCommand::Edit { mount, name, changes } => self.edit_dj(mount, name, changes).await,
             DjCommand::List { mount } => {
                 let request = ListDjsRequest { mount: mount.clone() };
                 let call = async |mut admin: Admin| admin.list_djs(request).await;
                 let djs = self.call(&format!("dj list {mount}"), Effect::Reads, call).await?.djs;
                 let to_json = || Djs { djs: djs.iter().cloned().map(|dj| Dj::new(dj, None)).collect() };
-                Ok(self.format_outcome(|| render::djs(mount, &djs, self.style), to_json))
+                let note = self.time_zone_note(&djs).await;
+                Ok(self.format_outcome(|| render::djs(mount, &djs, self.style) + &note, to_json))
             }
             DjCommand::Delete { mount, name, .. } => {
                 let request = DeleteDjRequest { mount: mount.clone(), name: name.clone() };
@@ -149,14 +198,54 @@ impl Session {
     }
 
     async fn create_dj(&self, mount: &str, dj: DjInfo) -> Result<Outcome, CliError> {
-        let what = format!("dj create {mount} {}", dj.name);
+        let (what, has_slots) = (format!("dj create {mount} {}", dj.name), !dj.slots.is_empty());
         let request = CreateDjRequest { mount: mount.into(), dj: Some(dj) };
         let call = async |mut admin: Admin| admin.create_dj(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
         let lacks = |lacks| CliError::Incomplete { what: what.clone(), lacks };
         let (dj, mount) = (reply.dj.ok_or_else(|| lacks("the DJ"))?, reply.mount.ok_or_else(|| lacks("the mount"))?);
+        if has_slots && dj.slots.is_empty() {
+            // An earlier release ignores the slots, and has created a DJ who may send at any time.
+            let request = DeleteDjRequest { mount: mount.name, name: dj.name };
+            self.call(&what, Effect::Changes, async |mut admin: Admin| admin.delete_dj(request).await).await?;
+            return Err(lacks("the slots, so the DJ was deleted again"));
+        }
+        let note = self.time_zone_note(std::slice::from_ref(&dj)).await;
         let to_json = || OneDj { dj: Dj::new(dj.clone(), Some(reply.password.clone())) };
-        Ok(self.format_outcome(|| render::new_dj(&mount, &dj, &reply.password), to_json))
+        Ok(self.format_outcome(|| render::new_dj(&mount, &dj, &reply.password) + &note, to_json))
+    }
+
+    async fn edit_dj(&self, mount: &str, name: &str, changes: &DjChanges) -> Result<Outcome, CliError> {
+        let what = format!("dj edit {mount} {name}");
+        let request = EditDjRequest {
+            mount: mount.into(),
+            name: name.into(),
+            priority: changes.priority,
+            from_ms: changes.from,
+            until_ms: changes.until,
+            slots: changes.slots.clone(),
+            clear: changes.clear.clone(),
+        };
+        let call = async |mut admin: Admin| admin.edit_dj(request).await;
+        let reply = self.call(&what, Effect::Changes, call).await?;
+        let dj = reply.dj.ok_or(CliError::Incomplete { what, lacks: "the DJ" })?;
+        let edited = std::slice::from_ref(&dj);
+        let note = self.time_zone_note(edited).await;
+        let to_json = || OneDj { dj: Dj::new(dj.clone(), None) };
+        Ok(self.format_outcome(|| render::djs(mount, edited, self.style) + &note, to_json))
+    }
+
+    /// The line that names the time zone of the DJs' slots; empty if they have none.
+    async fn time_zone_note(&self, djs: &[DjInfo]) -> String {
+        if djs.iter().all(|dj| dj.slots.is_empty()) {
+            return String::new();
+        }
+        // The command itself has succeeded, so it must not fail because the zone's name is unavailable.
+        let name = match self.calendar("read the time zone").await {
+            Ok((_, calendar)) => format!(", {}", sanitize::line(calendar.zone_name())),
+            Err(_) => String::new(),
+        };
+        format!("Slots are in the cluster's time zone{name}.\n")
     }
 
     pub(crate) async fn source(&self, command: &SourceCommand) -> Result<Outcome, CliError> {

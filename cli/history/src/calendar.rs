@@ -134,6 +134,12 @@ impl Calendar {
         self.at(time_ms).strftime("%Y-%m-%d %H:%M:%S").to_string()
     }
 
+    /// The IANA name of the cluster's time zone.
+    #[must_use]
+    pub fn zone_name(&self) -> &str {
+        self.now.time_zone().iana_name().unwrap_or("UTC")
+    }
+
     /// Formats a time for programs: `2026-12-27T14:00:05+01:00`.
     #[must_use]
     pub fn rfc3339(&self, time_ms: u64) -> String {

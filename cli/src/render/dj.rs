@@ -22,7 +22,8 @@ pub(crate) fn new_dj(mount: &MountInfo, dj: &DjInfo, password: &str) -> String {
     );
     // SHOUTcast has no username, so the DJ's name goes into the password.
     let encoders = encoder(&own, password, &reset_hint) + &shoutcast(mount, &format!("{}:{password}", dj.name));
-    format!("{name} can stream to {path}{}.\n{encoders}", times(dj))
+    let on = if dj.slots.is_empty() { "" } else { " on" };
+    format!("{name} can stream to {path}{on}{}.\n{encoders}", times(dj))
 }
 
 /// The table of a mount's DJs.
@@ -44,7 +45,8 @@ pub(crate) fn djs(mount: &str, djs: &[DjInfo], style: OutputStyle) -> String {
 fn times(dj: &DjInfo) -> String {
     let from = dj.from_ms.map_or_else(String::new, |ms| format!(" from {}", time(ms)));
     let until = dj.until_ms.map_or_else(String::new, |ms| format!(" until {}", time(ms)));
-    from + &until
+    let slots = if dj.slots.is_empty() { String::new() } else { format!(" {}", sanitize::line(&dj.slots.join(", "))) };
+    slots + &from + &until
 }
 
 #[cfg(test)]

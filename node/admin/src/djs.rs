@@ -1,13 +1,18 @@
 //! DJ accounts of a mount, and the commands that disconnect or replace its source.
 
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
-use autoradio_machine::{Dj, Mount, MountName, Takeover};
+use autoradio_machine::{Dj, Mount, MountName, Slot, Takeover};
 use autoradio_placement::ClusterView;
-use autoradio_proto::admin::DjInfo;
+use autoradio_proto::admin::{DjInfo, EditDjRequest};
+use autoradio_stream::schedule::{self, Access};
 use autoradio_text::shell;
 use tonic::Status;
 
-use super::{mounts, settings::check_username};
+use super::{
+    etag::{ETag, IfMatch},
+    mounts,
+    settings::check_username,
+};
 
 /// Adds a DJ. Returns the DJ, the updated mount and the generated password.
 pub(super) async fn create(
@@ -19,7 +24,7 @@ pub(super) async fn create(
     check_username(&info.name).map_err(Status::invalid_argument)?;
     let (password, password_hash) = password::generate()?;
     let DjInfo { priority, from_ms, until_ms, .. } = info;
-    let dj = Dj { password_hash, priority, from_ms, until_ms };
+    let dj = Dj { password_hash, priority, from_ms, until_ms, slots: parse_slots(&info.slots)? };
     dj.check().map_err(Status::invalid_argument)?;
     let mount = mounts::change(raft, asker, name, |mount| {
         if mount.username == info.name || mount.djs.contains_key(&info.name) {
@@ -29,29 +34,78 @@ pub(super) async fn create(
         mount.check_settings()
     });
     let mount = mount.await?;
-    Ok((DjInfo { on_air: false, ..info }, mount, password))
+    Ok((describe(&info.name, &dj, false), mount, password))
+}
+
+/// Changes a DJ's priority, dates or slots. Returns the DJ and the updated mount.
+pub(super) async fn edit(
+    raft: &RaftHandle,
+    asker: &Requester,
+    name: &MountName,
+    edit: &EditDjRequest,
+    expected: &IfMatch,
+) -> Result<(DjInfo, Mount), Status> {
+    let slots = parse_slots(&edit.slots)?;
+    let mount = mounts::try_change(raft, asker, name, |mount| {
+        let dj = mount.djs.get_mut(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
+        expected.check(&ETag::of_dj(&describe(&edit.name, dj, false)))?;
+        apply_edit(dj, edit, &slots).map_err(Status::invalid_argument)
+    });
+    let mount = mount.await?;
+    let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
+    let is_on_air = raft.catalog().origins.get(name).is_some_and(|claim| claim.origin.dj == edit.name);
+    Ok((describe(&edit.name, dj, is_on_air), mount))
+}
+
+fn apply_edit(dj: &mut Dj, edit: &EditDjRequest, slots: &[Slot]) -> Result<(), String> {
+    for field in &edit.clear {
+        match field.as_str() {
+            "slots" if slots.is_empty() => dj.slots.clear(),
+            "from" if edit.from_ms.is_none() => dj.from_ms = None,
+            "until" if edit.until_ms.is_none() => dj.until_ms = None,
+            "slots" | "from" | "until" => return Err(format!("cannot both set and clear {field}")),
+            _ => return Err(format!("cannot clear {field:?}; choose slots, from or until")),
+        }
+    }
+    dj.priority = edit.priority.unwrap_or(dj.priority);
+    (dj.from_ms, dj.until_ms) = (edit.from_ms.or(dj.from_ms), edit.until_ms.or(dj.until_ms));
+    if !slots.is_empty() {
+        dj.slots = slots.to_vec();
+    }
+    dj.check()
+}
+
+fn parse_slots(texts: &[String]) -> Result<Vec<Slot>, Status> {
+    Slot::parse_all(texts).map_err(|error| Status::invalid_argument(error.to_string()))
+}
+
+fn describe(name: &str, dj: &Dj, on_air: bool) -> DjInfo {
+    let slots = dj.slots.iter().map(Slot::to_string).collect();
+    DjInfo { name: name.to_owned(), priority: dj.priority, from_ms: dj.from_ms, until_ms: dj.until_ms, on_air, slots }
+}
+
+fn no_dj(mount: &MountName, dj: &str) -> Status {
+    Status::not_found(format!("{mount} has no dj {dj}; list them with: radioctl dj list {}", shell::quote(mount)))
 }
 
 /// Lists the mount's DJs and marks the one who is on air.
 pub(super) fn list(view: &ClusterView, name: &MountName, mount: &Mount) -> Vec<DjInfo> {
     let on_air = view.catalog.origins.get(name).map(|claim| claim.origin.dj.as_str()).unwrap_or_default();
-    let info = |(name, dj): (&String, &Dj)| DjInfo {
-        name: name.clone(),
-        priority: dj.priority,
-        from_ms: dj.from_ms,
-        until_ms: dj.until_ms,
-        on_air: name == on_air,
-    };
-    mount.djs.iter().map(info).collect()
+    mount.djs.iter().map(|(name, dj)| describe(name, dj, name == on_air)).collect()
 }
 
 /// Deletes a DJ. The node that the DJ is connected to closes the connection when it applies the change.
-pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &MountName, dj: &str) -> Result<(), Status> {
-    let deleted = mounts::change(raft, asker, name, |mount| {
-        let there = mount.djs.remove(dj).is_some();
-        there
-            .then_some(())
-            .ok_or_else(|| format!("{name} has no dj {dj}; list them with: radioctl dj list {}", shell::quote(name)))
+pub(super) async fn delete(
+    raft: &RaftHandle,
+    asker: &Requester,
+    name: &MountName,
+    dj: &str,
+    expected: &IfMatch,
+) -> Result<(), Status> {
+    let deleted = mounts::try_change(raft, asker, name, |mount| {
+        // Released versions report a missing DJ as an invalid argument, on which radioctl's exit code depends.
+        let removed = mount.djs.remove(dj).ok_or_else(|| Status::invalid_argument(no_dj(name, dj).message()))?;
+        expected.check(&ETag::of_dj(&describe(dj, &removed, false)))
     });
     deleted.await.map(drop)
 }
@@ -78,9 +132,12 @@ pub(super) async fn take_over(
     user: &str,
 ) -> Result<(), Status> {
     let now_ms = raft.peers().keyring().time().now_ms();
+    let stored = mounts::get(raft, name).await?.0.djs.remove(user).unwrap_or_default();
+    let zone = schedule::time_zone(&stored, &raft.settings().timezone).await;
+    let zone = zone.map_err(|error| Status::unavailable(error.to_string()))?;
     let given = mounts::change(raft, asker, name, |mount| {
         let dj = match mount.djs.get(user) {
-            Some(dj) if dj.may_send(now_ms) => user,
+            Some(dj) if matches!(schedule::access(dj, &zone, now_ms), Access::Open { .. }) => user,
             None if user == mount.username => "",
             _ => {
                 return Err(format!(
