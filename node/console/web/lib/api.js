@@ -1,0 +1,189 @@
+// The client for /api/v1/. Paths are relative to that prefix.
+
+import { credentialsFor, failOver, isReachable, nodeBase, nodeSignal } from "./connection.js";
+import { h } from "./dom.js";
+
+/** Longer than a node waits for a majority, so that the node's own explanation arrives first. */
+const TIMEOUT_MS = 15_000;
+/** For uploads and downloads. A dead node is detected sooner, by the connection check. */
+const TRANSFER_TIMEOUT_MS = 30 * 60_000;
+/** The largest page that the API returns. */
+const PAGE_ITEMS = 1000;
+/** The browser needs the object URL only until the download has started. */
+const OBJECT_URL_LIFETIME_MS = 60_000;
+
+/** @typedef {Record<string, string | number | boolean | null | undefined>} Query */
+/**
+ * @typedef {object} Options
+ * @property {Query} [query]
+ * @property {AbortSignal} [signal]
+ * @property {string | null} [etag] Sent as If-Match.
+ * @property {number} [timeoutMs]
+ * @property {unknown} [body] A Blob is sent as it is, anything else as JSON.
+ * @property {string} [filename] For downloads whose response names no file.
+ */
+
+export class ApiError extends Error {
+  /**
+   * @param {number} status 0 if no response arrived.
+   * @param {string} message
+   * @param {Record<string, any>} [problem] The RFC 9457 problem details.
+   */
+  constructor(status, message, problem = {}) {
+    super(message);
+    this.status = status;
+    this.problem = problem;
+  }
+}
+
+/**
+ * A sentence that describes any caught value.
+ * @param {unknown} error
+ */
+export function errorText(error) {
+  const text = (error instanceof Error ? error.message : String(error)).trim();
+  return text.replace(/^(?!radioctl|autoradio|ffmpeg)[a-z](?=[a-z]*[ :,])/, first => first.toUpperCase()) + (/[.!?]$/.test(text) ? "" : ".");
+}
+
+/**
+ * Whether the error only reports that the user left the page.
+ * @param {unknown} error
+ */
+export function isAbort(error) {
+  return error instanceof DOMException && error.name === "AbortError";
+}
+
+/**
+ * The API path of a mount, or of a resource below it.
+ * @param {string} mount
+ * @param {(string | number)[]} segments
+ */
+export function mountPath(mount, ...segments) {
+  return ["mounts", mount.replace(/^\//, ""), ...segments].map(encodeURIComponent).join("/");
+}
+
+/**
+ * @param {string} path
+ * @param {Query} [query]
+ */
+function url(path, query = {}) {
+  const result = new URL(`${nodeBase()}/api/v1/${path}`);
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== null && value !== undefined) result.searchParams.set(name, String(value));
+  }
+  return result.href;
+}
+
+/** @param {Response} response */
+async function toError(response) {
+  const isJson = response.headers.get("Content-Type")?.includes("json");
+  const problem = isJson ? await response.json() : {};
+  const fallback = `The server responded with status ${response.status}. Try again in a moment.`;
+  return new ApiError(response.status, problem.detail || problem.title || fallback, problem);
+}
+
+/**
+ * @param {string} method
+ * @param {string} path
+ * @param {Options} options
+ */
+function send(method, path, { query, signal, etag, timeoutMs, body }) {
+  const { credentials, headers } = credentialsFor(nodeBase());
+  const isRaw = body instanceof Blob;
+  if (etag) headers["If-Match"] = etag;
+  if (body !== undefined) headers["Content-Type"] = isRaw ? "application/octet-stream" : "application/json";
+  const timeout = AbortSignal.timeout(timeoutMs ?? (isRaw ? TRANSFER_TIMEOUT_MS : TIMEOUT_MS));
+  return fetch(url(path, query), {
+    method, credentials, headers, cache: "no-store",
+    body: isRaw ? body : JSON.stringify(body),
+    signal: AbortSignal.any([nodeSignal(), timeout, ...(signal ? [signal] : [])]),
+  });
+}
+
+/**
+ * Sends a request and reads its response. A read that fails is retried once, at another node if necessary. A change is
+ * never retried, because the first attempt may have been applied.
+ * @template T
+ * @param {string} method
+ * @param {string} path
+ * @param {Options} options
+ * @param {(response: Response) => Promise<T>} read
+ * @returns {Promise<T>}
+ */
+async function exchange(method, path, options, read) {
+  for (let mayRetry = method === "GET"; ; mayRetry = false) {
+    try {
+      const response = await send(method, path, options);
+      if (!response.ok) throw await toError(response);
+      return await read(response);
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (error instanceof ApiError) {
+        // The check shows the login page if the session has ended.
+        if (error.status === 401) await failOver();
+        throw error;
+      }
+      await failOver();
+      if (mayRetry && isReachable()) continue;
+      throw new ApiError(0, method === "GET" || path === "session"
+        ? "The server did not respond. Check your network connection, and try again."
+        : "The server did not respond, so the change may not have been saved. Check the result, and try again.");
+    }
+  }
+}
+
+/** @type {(response: Response) => Promise<any>} */
+async function readJson(response) {
+  const text = await response.text();
+  return text ? JSON.parse(text) : null;
+}
+
+/** @type {(path: string, options?: Options) => Promise<any>} */
+const get = (path, options = {}) => exchange("GET", path, options, readJson);
+
+/** @type {(method: string) => (path: string, body?: unknown, options?: Options) => Promise<any>} */
+const withBody = method => (path, body, options = {}) => exchange(method, path, { ...options, body }, readJson);
+
+/** @type {(path: string, options?: Options) => Promise<any[]>} */
+async function all(path, options = {}) {
+  const items = [];
+  let cursor = null;
+  do {
+    const page = await get(path, { ...options, query: { limit: PAGE_ITEMS, ...options.query, cursor } });
+    items.push(...page.items);
+    cursor = page.next_cursor;
+  } while (cursor);
+  return items;
+}
+
+/** @param {Response} response */
+function filenameOf(response) {
+  const header = response.headers.get("Content-Disposition") ?? "";
+  const encoded = /filename\*=UTF-8''([^;]+)/i.exec(header)?.[1];
+  return encoded ? decodeURIComponent(encoded) : /filename="?([^";]+)/i.exec(header)?.[1];
+}
+
+/** @type {(path: string, options?: Options) => Promise<void>} */
+function download(path, options = {}) {
+  return exchange("GET", path, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }, async response => {
+    const href = URL.createObjectURL(await response.blob());
+    h("a", { href, download: filenameOf(response) ?? options.filename ?? "download" }).click();
+    setTimeout(() => URL.revokeObjectURL(href), OBJECT_URL_LIFETIME_MS);
+  });
+}
+
+export const api = {
+  url, get, all, download,
+  post: withBody("POST"),
+  put: withBody("PUT"),
+  patch: withBody("PATCH"),
+  /** @type {(path: string, options?: Options) => Promise<any>} */
+  delete: (path, options = {}) => exchange("DELETE", path, options, readJson),
+  /** @type {(path: string, options?: Options) => Promise<{data: any, etag: string | null}>} */
+  read: (path, options = {}) =>
+    exchange("GET", path, options, async response => ({ data: await readJson(response), etag: response.headers.get("ETag") })),
+  /** @type {(path: string, options?: Options) => Promise<Blob>} */
+  blob: (path, options = {}) => exchange("GET", path, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }, response => response.blob()),
+  /** @type {(method: string, path: string, options?: Options) => Promise<Response>} */
+  request: (method, path, options = {}) => exchange(method, path, options, async response => response),
+};

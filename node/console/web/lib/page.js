@@ -1,0 +1,46 @@
+// The contract between the shell and a page. A page is a module whose default export takes a `Page` and fills its root.
+
+/**
+ * @typedef {object} Page
+ * @property {HTMLElement} root
+ * @property {string[]} params The decoded path segments after the route's name.
+ * @property {URLSearchParams} query
+ * @property {AbortSignal} signal Aborts when the user leaves the page.
+ * @property {(intervalMs: number, refresh: () => unknown) => void} every Repeats while the page is visible.
+ * @property {() => Promise<void>} reload Renders the page again.
+ * @property {(changes: Record<string, string | null | undefined>) => void} setQuery Changes only the address.
+ * @property {(reason: () => string) => void} hold While the function returns text, leaving needs a confirmation.
+ */
+
+/**
+ * @param {string} mount
+ * @param {string} [tab]
+ */
+export function mountHref(mount, tab) {
+  return `#/mounts/${encodeURIComponent(mount.replace(/^\//, ""))}${tab ? `/${tab}` : ""}`;
+}
+
+/** @param {string} hash */
+export function navigate(hash) {
+  location.hash = hash;
+}
+
+/**
+ * Calls `refresh` at an interval until the signal aborts. Calls never overlap, and pause while the tab is hidden.
+ * @param {number} intervalMs
+ * @param {AbortSignal} signal
+ * @param {() => Promise<void>} refresh Must not reject.
+ */
+export function repeat(intervalMs, signal, refresh) {
+  if (signal.aborted) return;
+  let isRunning = false;
+  const run = async () => {
+    if (isRunning || document.hidden) return;
+    isRunning = true;
+    await refresh();
+    isRunning = false;
+  };
+  const timer = setInterval(run, intervalMs);
+  document.addEventListener("visibilitychange", run, { signal });
+  signal.addEventListener("abort", () => clearInterval(timer));
+}

@@ -1,0 +1,86 @@
+// Starts the console, and switches between the login page and the pages behind it.
+
+import { ApiError, api, errorText } from "./lib/api.js";
+import { connectionEvents, endSession, watchConnection } from "./lib/connection.js";
+import { fill } from "./lib/dom.js";
+import { isDj, isLoggedIn, session, sessionEvents, setSession } from "./lib/session.js";
+import { watchStatus } from "./lib/status.js";
+import { clearToasts } from "./lib/toast.js";
+import { banner } from "./shell/banner.js";
+import { announceMove, moveIfIdle, takeSecret } from "./shell/handover.js";
+import { confirmLeaving } from "./shell/holds.js";
+import { layout } from "./shell/layout.js";
+import { loginPage } from "./shell/login.js";
+import { startRouter } from "./shell/router.js";
+import { applyTheme } from "./shell/theme.js";
+
+const app = document.getElementById("app") ?? document.body;
+/** Exists while a user is logged in. @type {AbortController | undefined} */
+let loggedIn;
+/** Identifies the session on screen. A login in another tab replaces the cookie, and so the session. */
+let shownLogin = "";
+
+/** @param {string} [message] Why the user must log in. */
+function showLogin(message) {
+  loggedIn?.abort();
+  loggedIn = undefined;
+  clearToasts();
+  fill(app, loginPage(message));
+  document.title = "Log in · autoradio";
+  app.querySelector("input")?.focus();
+}
+
+function showConsole() {
+  loggedIn?.abort();
+  shownLogin = session().csrf_token;
+  loggedIn = new AbortController();
+  const { signal } = loggedIn;
+  const frame = layout({ banner: banner(signal), logOut, signal });
+  fill(app, frame.element);
+  if (!isDj()) watchStatus(signal);
+  startRouter(frame, signal);
+}
+
+async function logOut() {
+  if (!await confirmLeaving()) return;
+  await api.delete("session").catch(error => {
+    if (!(error instanceof ApiError && error.status === 401)) throw error;
+  });
+  showLogin();
+  endSession();
+}
+
+/** Logs in with the secret in the address, or else with the cookie. */
+async function start() {
+  const secret = takeSecret();
+  let message;
+  if (secret) {
+    try {
+      setSession(await api.post("session", secret.login));
+      return announceMove(secret.hasMoved);
+    } catch (error) {
+      message = errorText(error);
+    }
+  }
+  try {
+    // A link works once, but whoever opens it again usually still has the cookie.
+    setSession(await api.get("session"));
+  } catch (error) {
+    showLogin(message ?? (error instanceof ApiError && error.status === 401 ? undefined : errorText(error)));
+  }
+}
+
+sessionEvents.addEventListener("change", () => {
+  if (isLoggedIn() && (!loggedIn || session().csrf_token !== shownLogin)) showConsole();
+  else if (!isLoggedIn() && loggedIn) showLogin("Your session has ended. Log in again.");
+});
+connectionEvents.addEventListener("change", moveIfIdle);
+// A link that is pasted into a tab with the console changes only the fragment, and does not load the page.
+addEventListener("hashchange", event => {
+  if (!/^#(link|ticket)=/.test(location.hash)) return;
+  event.stopImmediatePropagation();
+  location.reload();
+});
+applyTheme();
+watchConnection();
+await start();

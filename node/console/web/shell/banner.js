@@ -1,0 +1,56 @@
+// The banner above every page. It says when the console is cut off, and why changes must wait.
+
+import { errorText } from "../lib/api.js";
+import { connectionEvents, isHomeNode, isReachable, nodeBase } from "../lib/connection.js";
+import { h, patch } from "../lib/dom.js";
+import { clusterStatus, onStatus, statusFailure } from "../lib/status.js";
+import { notice } from "../lib/ui.js";
+
+const events = new EventTarget();
+/** The errors of the current page's live updates. @type {Map<object, unknown>} */
+const refreshFailures = new Map();
+
+/**
+ * @param {object} source
+ * @param {unknown} error Undefined once the source works again.
+ */
+export function reportRefresh(source, error) {
+  if (error === undefined) refreshFailures.delete(source);
+  else refreshFailures.set(source, error);
+  events.dispatchEvent(new Event("change"));
+}
+
+function connectionNotice() {
+  if (!isReachable()) {
+    return notice("bad", h("strong", {}, "No node responds. "),
+      "This page shows the last known state, and reconnects by itself. Check your network connection.");
+  }
+  const failure = [...refreshFailures.values()][0] ?? statusFailure();
+  if (failure) return notice("warn", h("strong", {}, "This page may be out of date. "), errorText(failure));
+  return !isHomeNode() && notice("info", h("strong", {}, `${location.host} stopped responding. `),
+    `The console now uses ${new URL(nodeBase()).host}, and you can carry on.`);
+}
+
+function majorityNotice() {
+  const status = clusterStatus();
+  if (!status || status.quorum || !isReachable()) return null;
+  const needed = Math.floor(status.voters / 2) + 1;
+  const unreachable = status.nodes.filter(node => node.state === "silent").map(node => node.name);
+  return notice("warn", h("strong", {}, "Changes must wait: the cluster has no majority. "),
+    `A change needs ${needed} of the ${status.voters} voting nodes. `,
+    unreachable.length > 0 && `Start or reconnect ${unreachable.join(", ")}. `,
+    "Streams stay on air, and you can still read every page.");
+}
+
+/** @param {AbortSignal} signal */
+export function banner(signal) {
+  const slots = [h("div"), h("div")];
+  // The texts contain no changing figures, so screen readers speak each of them once.
+  const draw = () => {
+    patch(slots[0], connectionNotice());
+    patch(slots[1], majorityNotice());
+  };
+  onStatus(signal, draw);
+  for (const source of [connectionEvents, events]) source.addEventListener("change", draw, { signal });
+  return h("div", { class: "banner", "aria-live": "polite" }, slots);
+}

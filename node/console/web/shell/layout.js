@@ -1,0 +1,86 @@
+// The frame around every page: the station's name, the menu and the user.
+
+import { fill, h, setText } from "../lib/dom.js";
+import { icon } from "../lib/icons.js";
+import { isDj, session, sessionEvents } from "../lib/session.js";
+import { button } from "../lib/ui.js";
+import { ROUTES } from "./routes.js";
+import { themeButton } from "./theme.js";
+
+/**
+ * @typedef {object} Frame
+ * @property {HTMLElement} element
+ * @property {HTMLElement} content Holds the page.
+ * @property {(route: string | undefined) => void} markCurrent
+ */
+
+export function logo() {
+  return h("span", { class: "logo" }, icon("radio"));
+}
+
+function menuItems() {
+  let previousGroup = "";
+  return ROUTES.filter(route => route.isAllowed()).map(({ name, menu }) => {
+    if (!menu) return null;
+    const heading = menu.group !== previousGroup && h("p", { class: "nav-group" }, menu.group);
+    previousGroup = menu.group;
+    return [heading, h("a", { href: `#/${name}`, class: "nav-item", "data-route": name }, icon(menu.icon), menu.label)];
+  });
+}
+
+function roleText() {
+  const { role, prefixes, mount } = session();
+  if (isDj()) return `DJ on ${mount}`;
+  return role === "operator" ? `Operator of ${prefixes.join(", ")}` : { owner: "Owner", viewer: "Viewer" }[role ?? ""] ?? "No console role";
+}
+
+/**
+ * @param {{banner: HTMLElement, logOut: () => unknown, signal: AbortSignal}} parts
+ * @returns {Frame}
+ */
+export function layout({ banner, logOut, signal }) {
+  const [station, user, role] = [h("span"), h("strong"), h("span", { class: "small muted" })];
+  const content = h("div");
+  const main = h("main", { tabindex: -1 }, banner, content);
+  const nav = h("nav", { "aria-label": "Main" });
+  const logOutButton = button("Log out", logOut, { icon: "logout" });
+  logOutButton.className = "nav-item";
+  const toggle = h("button", { type: "button", class: "button quiet menu-toggle", "aria-controls": "menu" }, icon("menu"), "Menu");
+  /** @param {boolean} isOpen */
+  const setMenuOpen = isOpen => toggle.setAttribute("aria-expanded", String(isOpen));
+  const isMenuOpen = () => toggle.getAttribute("aria-expanded") === "true";
+  toggle.addEventListener("click", () => setMenuOpen(!isMenuOpen()));
+  nav.addEventListener("click", () => setMenuOpen(false));
+  const sidebar = h("header", { class: "sidebar" },
+    h("button", { type: "button", class: "button skip-link", onclick: () => main.focus() }, "Skip to the content"),
+    h("a", { href: "#/", class: "brand" }, logo(), station),
+    toggle,
+    h("div", { id: "menu" }, nav, h("div", { class: "sidebar-footer" },
+      h("a", { href: "/", target: "_blank", class: "nav-item" }, icon("link"), "Public page"),
+      themeButton(), logOutButton, h("p", { class: "user" }, user, role))));
+  sidebar.addEventListener("keydown", event => {
+    if (event.key !== "Escape" || !isMenuOpen()) return;
+    setMenuOpen(false);
+    toggle.focus();
+  });
+
+  /** @type {string | undefined} */
+  let currentRoute;
+  /** @param {string | undefined} route */
+  const markCurrent = route => {
+    currentRoute = route;
+    for (const link of nav.querySelectorAll("a")) link.ariaCurrent = link.dataset.route === route ? "page" : null;
+  };
+  // An owner may rename the station or change this user's role at any time.
+  const drawSession = () => {
+    if (role.textContent !== roleText()) fill(nav, menuItems());
+    markCurrent(currentRoute);
+    setText(station, session().station_name || "autoradio");
+    setText(user, session().name);
+    setText(role, roleText());
+  };
+  sessionEvents.addEventListener("change", drawSession, { signal });
+  drawSession();
+  setMenuOpen(false);
+  return { element: h("div", { class: "frame" }, sidebar, main), content, markCurrent };
+}
