@@ -9,12 +9,12 @@ use autoradio_proto::admin::{
     AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, CreateDjRequest, CreateLinkReply,
     CreateLinkRequest, CreateMountReply, CreateMountRequest, DeleteBansReply, DeleteBansRequest, DeleteDjReply,
     DeleteDjRequest, DeleteFileReply, DeleteFileRequest, DeleteListenerReply, DeleteListenerRequest, DeleteMountReply,
-    DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply, ExplainRouteRequest, GetMountRequest,
-    KickSourceReply, KickSourceRequest, LinkSecretReply, LinkSecretRequest, ListBansReply, ListBansRequest,
-    ListDjsReply, ListDjsRequest, ListFilesReply, ListFilesRequest, ListListenersReply, ListListenersRequest,
-    ListMountsReply, ListMountsRequest, ListSettingsReply, ListSettingsRequest, MountInfo, PutFileReply,
-    PutFileRequest, ResetPasswordRequest, SetDrainedReply, SetDrainedRequest, SetSettingRequest, SettingInfo,
-    StatusReply, StatusRequest, TakeOverReply, TakeOverRequest, admin_server::Admin,
+    DeleteMountRequest, DjReply, EditDjRequest, EditMountRequest, ExplainRouteReply, ExplainRouteRequest,
+    GetMountRequest, KickSourceReply, KickSourceRequest, LinkSecretReply, LinkSecretRequest, ListBansReply,
+    ListBansRequest, ListDjsReply, ListDjsRequest, ListFilesReply, ListFilesRequest, ListListenersReply,
+    ListListenersRequest, ListMountsReply, ListMountsRequest, ListSettingsReply, ListSettingsRequest, MountInfo,
+    PutFileReply, PutFileRequest, ResetPasswordRequest, SetDrainedReply, SetDrainedRequest, SetSettingRequest,
+    SettingInfo, StatusReply, StatusRequest, TakeOverReply, TakeOverRequest, admin_server::Admin,
 };
 use autoradio_sources::relay::rules as relay;
 use tonic::{Request, Response, Status};
@@ -232,11 +232,20 @@ impl Admin for AdminService {
         Ok(Response::new(ListDjsReply { djs: djs::list(&view_now(&context), &name, &mount) }))
     }
 
+    async fn edit_dj(&self, request: Request<EditDjRequest>) -> Result<Response<DjReply>, Status> {
+        let (asker, expected, edit) = (Requester::of(&request), IfMatch::of(&request), request.into_inner());
+        let name = parse(&edit.mount)?;
+        let context = self.for_mount(&asker, &name).await?;
+        let (dj, mount) = djs::edit(&context.raft, &asker, &name, &edit, &expected).await?;
+        Ok(Response::new(DjReply { dj: Some(dj), password: String::new(), mount: Some(info(&context, &name, &mount)) }))
+    }
+
     async fn delete_dj(&self, request: Request<DeleteDjRequest>) -> Result<Response<DeleteDjReply>, Status> {
+        let expected = IfMatch::of(&request);
         let (asker, DeleteDjRequest { mount, name: dj }) = (Requester::of(&request), request.into_inner());
         let name = parse(&mount)?;
         let context = self.for_mount(&asker, &name).await?;
-        djs::delete(&context.raft, &asker, &name, &dj).await?;
+        djs::delete(&context.raft, &asker, &name, &dj, &expected).await?;
         Ok(Response::new(DeleteDjReply {}))
     }
 
