@@ -1,11 +1,14 @@
 //! DJ accounts of a mount, and the commands that disconnect or replace its source.
 
+mod session;
+
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
 use autoradio_machine::{Dj, Mount, MountName, Slot, Takeover};
 use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{DjInfo, EditDjRequest};
 use autoradio_stream::schedule::{self, Access};
 use autoradio_text::shell;
+pub use session::{DjSession, DjState};
 use tonic::Status;
 
 use super::{

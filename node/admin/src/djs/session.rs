@@ -1,0 +1,157 @@
+//! The calls of a DJ who is logged in. A DJ has no rights in the cluster, so each call here grants only their own data.
+
+use std::{net::IpAddr, ops::Range};
+
+use autoradio_cluster::caller::Requester;
+use autoradio_machine::MountName;
+use autoradio_placement::log_holders::LogHolders;
+use autoradio_proto::admin::{DjInfo, ListRecordingsRequest, RecordedShow, recordings_server::Recordings};
+use autoradio_stream::{
+    ingest::{Credentials, IngestError},
+    schedule::{self, Access},
+};
+use autoradio_text::Title;
+use tonic::{Request, Status};
+
+use crate::{
+    context::{Context, NodeHandle},
+    replies,
+    service::{AdminService, view_now},
+};
+
+/// A DJ's view of their mount.
+#[derive(Debug)]
+pub struct DjState {
+    /// The DJ's account, and whether they are on air.
+    pub info: DjInfo,
+    /// The time zone of the DJ's slots.
+    pub timezone: String,
+    /// The time on this node, in milliseconds since 1970.
+    pub now_ms: u64,
+    /// Whether the DJ may be on air now.
+    pub may_send: bool,
+    /// Whether the DJ may connect now, if only to wait for their slot.
+    pub may_connect: bool,
+    /// The mount's listeners while the DJ is on air, and otherwise 0.
+    pub listeners: u32,
+    /// The mount's title while the DJ is on air, and otherwise empty.
+    pub title: String,
+    /// The current and the next periods in which the DJ may send; empty if there is no restriction. A period without
+    /// an end lasts until `u64::MAX`.
+    pub periods: Vec<Range<u64>>,
+}
+
+/// Acts for a DJ whose session the caller has verified. Every call works without a majority.
+pub struct DjSession {
+    context: Context,
+    admin: AdminService,
+    mount: MountName,
+    name: String,
+    from: IpAddr,
+}
+
+impl DjSession {
+    /// `from` is the address of the DJ's browser.
+    ///
+    /// # Errors
+    /// The node is not running.
+    pub fn new(node: &NodeHandle, mount: MountName, name: String, from: IpAddr) -> Result<Self, Status> {
+        Ok(Self { context: node.context()?, admin: AdminService::new(node.clone()), mount, name, from })
+    }
+
+    /// Reports whether the DJ is on air, and when they may send.
+    ///
+    /// # Errors
+    /// The DJ was deleted, or this node does not know the cluster's time zone.
+    pub async fn state(&self) -> Result<DjState, Status> {
+        let (view, now_ms) = (view_now(&self.context), self.context.peers.keyring().time().now_ms());
+        let mount = view.catalog.mounts.get(&self.mount).ok_or_else(deleted)?;
+        let dj = mount.djs.get(&self.name).ok_or_else(deleted)?;
+        let zone = schedule::time_zone(dj, &view.settings.timezone).await;
+        let zone = zone.map_err(|error| Status::unavailable(error.to_string()))?;
+        let access = schedule::access(dj, &zone, now_ms);
+        let mut periods = schedule::periods(dj, &zone, now_ms);
+        periods.retain(|period| period.start > now_ms || period.end < u64::MAX);
+        let playing = replies::mount(&view, &LogHolders::of(&view), &self.mount, mount);
+        let is_on_air = playing.dj == self.name;
+        Ok(DjState {
+            info: super::describe(&self.name, dj, is_on_air),
+            timezone: view.settings.timezone.clone(),
+            now_ms,
+            may_send: matches!(access, Access::Open { .. }),
+            may_connect: access != Access::Closed,
+            listeners: if is_on_air { playing.listeners } else { 0 },
+            title: if is_on_air { playing.title } else { String::new() },
+            periods,
+        })
+    }
+
+    /// Sets the title of the DJ's own source. It never replaces the title of another source.
+    ///
+    /// # Errors
+    /// The title is too long, or the DJ may not connect now.
+    pub async fn set_title(&self, text: &str) -> Result<(), Status> {
+        if text.len() > Title::MAX_BYTES {
+            return Err(Status::invalid_argument(format!("a title can have at most {} bytes", Title::MAX_BYTES)));
+        }
+        let (credentials, title) = (Credentials::Session { dj: self.name.clone() }, Title::new(text, ""));
+        match self.context.http.ingest.update_title(&self.mount, &credentials, self.from, Some(title)).await {
+            Ok(_) => Ok(()),
+            Err(IngestError::UnknownMount | IngestError::Unauthorized) => Err(deleted()),
+            Err(IngestError::OutsideSlot(slot)) => Err(Status::permission_denied(slot.to_string())),
+            Err(error) => Err(Status::unavailable(error.to_string())),
+        }
+    }
+
+    /// Lists the DJ's own shows of which audio is stored, newest first.
+    ///
+    /// # Errors
+    /// The mount was deleted.
+    pub async fn shows(&self) -> Result<Vec<RecordedShow>, Status> {
+        let mut request =
+            Request::new(ListRecordingsRequest { mount: self.mount.to_string(), from_ms: 0, until_ms: 0 });
+        request.extensions_mut().insert(self.requester());
+        let shows = Recordings::list(&self.admin, request).await?.into_inner().shows;
+        Ok(shows.into_iter().rev().filter(|show| show.dj == self.name).collect())
+    }
+
+    /// Checks that the DJ may download a range of the mount's recording. Returns the requester for that one download.
+    ///
+    /// # Errors
+    /// The range does not lie within one of the DJ's own shows.
+    pub async fn permit_download(&self, range_ms: Range<u64>) -> Result<Requester, Status> {
+        if !is_within_a_show(&range_ms, &self.shows().await?) {
+            return Err(Status::permission_denied("a DJ can download only a range within one of their own shows"));
+        }
+        Ok(self.requester())
+    }
+
+    fn requester(&self) -> Requester {
+        Requester::trusted(format!("DJ {}", self.name), self.from.to_string())
+    }
+}
+
+fn deleted() -> Status {
+    Status::unauthenticated("this DJ's account was deleted")
+}
+
+/// An empty range is not within any show, because the Recordings service takes an end of 0 to mean "until now".
+fn is_within_a_show(range_ms: &Range<u64>, shows: &[RecordedShow]) -> bool {
+    !range_ms.is_empty() && shows.iter().any(|show| show.from_ms <= range_ms.start && range_ms.end <= show.until_ms)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn download_must_lie_within_one_show() {
+        let shows =
+            [(10, 20), (30, 40)].map(|(from_ms, until_ms)| RecordedShow { from_ms, until_ms, ..Default::default() });
+        for (start, end, expected) in
+            [(10, 20, true), (31, 39, true), (9, 20, false), (10, 21, false), (10, 40, false), (10, 0, false)]
+        {
+            assert_eq!(is_within_a_show(&(start..end), &shows), expected, "{start}..{end}");
+        }
+    }
+}

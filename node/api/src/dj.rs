@@ -1,0 +1,138 @@
+//! The routes of a DJ's session. [`DjSession`] decides which data the DJ may see.
+
+use autoradio_admin::{DjSession, DjState};
+use autoradio_proto::admin::RecordedShow;
+use axum::{
+    extract::State,
+    http::{HeaderMap, StatusCode},
+    response::Response,
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::{
+    auth::DjLogin,
+    resources::{AudioQuery, audio_file},
+    web::{Api, Json, Page, Paging, Problem, Query},
+};
+
+pub(crate) fn routes() -> OpenApiRouter<Api> {
+    OpenApiRouter::default()
+        .routes(routes!(status))
+        .routes(routes!(set_title))
+        .routes(routes!(recordings))
+        .routes(routes!(audio))
+}
+
+/// The state of the DJ who is logged in.
+#[derive(Serialize, ToSchema)]
+struct DjStatus {
+    mount: String,
+    name: String,
+    /// The time zone of `slots`.
+    timezone: String,
+    now_ms: u64,
+    on_air: bool,
+    /// Whether the DJ may be on air now.
+    may_send: bool,
+    /// Whether the DJ may connect now. This is true from an hour before a slot.
+    may_connect: bool,
+    /// The mount's listeners while the DJ is on air, and otherwise 0.
+    listeners: u32,
+    /// The mount's title while the DJ is on air, and otherwise empty.
+    title: String,
+    /// The weekly slots, such as `Tue 20:00-22:00`.
+    slots: Vec<String>,
+    /// The current and the next periods in which the DJ may send, for about two weeks. Empty if the DJ may always send,
+    /// or never again.
+    next_slots: Vec<DjPeriod>,
+}
+
+/// A period in which a DJ may send.
+#[derive(Serialize, ToSchema)]
+struct DjPeriod {
+    /// 0 if the period has no start.
+    from_ms: u64,
+    /// Null if the period has no end.
+    #[schema(required)]
+    until_ms: Option<u64>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct DjTitle {
+    /// The song title, usually `Artist - Title`. At most 1,024 bytes.
+    title: String,
+}
+
+fn session(api: &Api, login: &DjLogin) -> Result<DjSession, Problem> {
+    Ok(DjSession::new(&api.node, login.mount.clone(), login.name.clone(), login.address.ip())?)
+}
+
+/// Get your state as a DJ
+#[utoipa::path(get, path = "/dj", tag = "dj", operation_id = "get_own_dj_status",
+    responses((status = 200, description = "The DJ's state", body = DjStatus)))]
+async fn status(State(api): State<Api>, login: DjLogin) -> Result<Json<DjStatus>, Problem> {
+    let DjState { info, timezone, now_ms, may_send, may_connect, listeners, title, periods } =
+        session(&api, &login)?.state().await?;
+    let next_slots = periods
+        .into_iter()
+        .map(|period| DjPeriod { from_ms: period.start, until_ms: Some(period.end).filter(|end| *end < u64::MAX) })
+        .collect();
+    let (mount, name, on_air, slots) = (login.mount.to_string(), info.name, info.on_air, info.slots);
+    Ok(Json(DjStatus {
+        mount,
+        name,
+        timezone,
+        now_ms,
+        on_air,
+        may_send,
+        may_connect,
+        listeners,
+        title,
+        slots,
+        next_slots,
+    }))
+}
+
+/// Set the title of your stream
+///
+/// If the DJ is not on air yet, the title applies when they go on air.
+#[utoipa::path(put, path = "/dj/title", tag = "dj", operation_id = "set_own_dj_title", request_body = DjTitle,
+    responses((status = 204, description = "The title is set, or waits for the DJ's source")))]
+async fn set_title(State(api): State<Api>, login: DjLogin, Json(body): Json<DjTitle>) -> Result<StatusCode, Problem> {
+    session(&api, &login)?.set_title(&body.title).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// List your recorded shows
+#[utoipa::path(get, path = "/dj/recordings", tag = "dj", operation_id = "list_own_dj_recordings", params(Paging),
+    responses((status = 200, description = "The DJ's shows, newest first", body = Page<RecordedShow>)))]
+async fn recordings(
+    State(api): State<Api>,
+    login: DjLogin,
+    Query(paging): Query<Paging>,
+) -> Result<Json<Page<RecordedShow>>, Problem> {
+    let shows = session(&api, &login)?.shows().await?;
+    Ok(Json(paging.page(shows, |show| show.from_ms.to_string())?))
+}
+
+/// Download one of your recorded shows
+///
+/// The range must lie within one of the DJ's own shows.
+#[utoipa::path(get, path = "/dj/recordings/audio", tag = "dj", operation_id = "get_own_dj_recording",
+    params(AudioQuery),
+    responses(
+        (status = 200, description = "The audio file", content_type = "*/*"),
+        (status = 206, description = "The requested bytes of the file", content_type = "*/*"),
+    ))]
+async fn audio(
+    State(api): State<Api>,
+    login: DjLogin,
+    Query(query): Query<AudioQuery>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let requester = session(&api, &login)?.permit_download(query.from_ms..query.until_ms).await?;
+    audio_file(&api, &requester, login.mount.as_str(), &query, &headers).await
+}
