@@ -30,6 +30,7 @@ mod users;
 
 pub use connected_listeners::ConnectedListener;
 pub use context::{Context, NoNode, NodeHandle};
+pub use djs::{DjSession, DjState};
 pub use error::from_raft;
 pub use etag::{ETag, IfMatch};
 pub use listening::upkeep::maintain_listener_access;

@@ -32,6 +32,7 @@ mod relay;
 mod reporting;
 mod sender;
 mod short;
+mod slots;
 mod status;
 mod untrusted;
 mod widgets;
