@@ -59,8 +59,8 @@ pub(super) async fn short_response(page: PageResponse, request: &RequestHead) ->
 }
 
 fn problem_json(status: StatusCode, detail: &str) -> String {
-    let title = status.canonical_reason();
-    serde_json::json!({ "type": "about:blank", "title": title, "status": status.as_u16(), "detail": detail })
+    let (title, status) = (status.canonical_reason(), status.as_u16());
+    serde_json::json!({ "type": "about:blank", "title": title, "status": status, "detail": detail, "code": "invalid" })
         .to_string()
 }
 
