@@ -1,0 +1,17 @@
+//! Authenticates HTTP requests by cookie, ticket or API token, and serves the session routes.
+//!
+//! Read [`Login`] first. Sessions and tokens are stored and verified by `autoradio_admin::logins`. This module adds the
+//! parts that belong to HTTP: cookies, the HTTPS rule, CSRF protection, CORS and throttling.
+
+mod cookie;
+mod cors;
+mod extract;
+mod rules;
+mod session;
+mod throttle;
+
+pub(crate) use cors::cors;
+pub use extract::require_login;
+pub(crate) use extract::{DjLogin, Login};
+pub use session::node_urls;
+pub(crate) use session::{SecuritySchemes, routes};

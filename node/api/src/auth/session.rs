@@ -1,0 +1,222 @@
+//! The routes that start, describe and end a session.
+
+use std::{
+    net::IpAddr,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Instant,
+};
+
+use autoradio_admin::{
+    Context,
+    logins::{self, Login},
+};
+use autoradio_icy::forwarded::Client;
+use autoradio_placement::extra_ports::base_url_for;
+use axum::{
+    Extension,
+    extract::State,
+    http::{StatusCode, header::SET_COOKIE, request::Parts},
+    response::{IntoResponse, Response},
+};
+use serde::{Deserialize, Serialize};
+use tonic::Code;
+use utoipa::{
+    Modify, ToSchema,
+    openapi::{
+        OpenApi,
+        security::{ApiKey, ApiKeyValue, Http, HttpAuthScheme, SecurityRequirement, SecurityScheme},
+    },
+};
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::{cookie, extract::Connection, throttle::Throttle};
+use crate::web::{Api, Json, Problem};
+
+/// The caller's identity, and the data that the console needs to keep working when a node dies.
+#[derive(Serialize, ToSchema)]
+struct Session {
+    /// `user`, `link`, `dj` or `token`.
+    kind: &'static str,
+    name: String,
+    /// `owner`, `operator`, `viewer` or `dj`. A user whose roles were made with etcdctl has `custom` or `none`.
+    role: String,
+    /// The mount prefixes that an operator manages.
+    prefixes: Vec<String>,
+    /// A DJ's mount.
+    mount: Option<String>,
+    /// The value of `X-CSRF-Token` for changes that are authenticated by the cookie. Null for an API token.
+    csrf_token: Option<String>,
+    /// A bearer token for this session, valid at every node for 10 minutes. Null for an API token.
+    ticket: Option<String>,
+    /// When the session or token expires.
+    expires_ms: Option<u64>,
+    /// The base URLs of all nodes. Behind a proxy, only the proxy's URL.
+    nodes: Vec<String>,
+    /// The cluster's time zone.
+    timezone: String,
+    station_name: String,
+}
+
+/// Either `username` and `password`, or `link`, or `ticket`.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct LoginRequest {
+    /// The name of a user, or else of a DJ.
+    username: Option<String>,
+    password: Option<String>,
+    /// With `username`: log in as a DJ of this mount.
+    mount: Option<String>,
+    /// The secret in a link from `radioctl console`.
+    link: Option<String>,
+    /// The ticket of an existing session.
+    ticket: Option<String>,
+}
+
+#[derive(Clone, Default)]
+struct SharedThrottle(Arc<Mutex<Throttle>>);
+
+impl SharedThrottle {
+    fn lock(&self) -> MutexGuard<'_, Throttle> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+pub(crate) fn routes() -> OpenApiRouter<Api> {
+    OpenApiRouter::default().routes(routes!(show, log_in, log_out)).layer(Extension(SharedThrottle::default()))
+}
+
+/// Show the caller's session or token
+///
+/// Works without a majority.
+#[utoipa::path(get, path = "/session", tag = "session", operation_id = "get_session",
+    responses((status = 200, description = "The session, with a new ticket", body = Session)))]
+async fn show(State(api): State<Api>, parts: Parts) -> Result<Json<Session>, Problem> {
+    let connection = Connection::of(&parts)?;
+    // Check this even without credentials, so that the console can warn before anybody types a password.
+    connection.require_encryption(&api.context)?;
+    let login = connection.authenticate(&api.context).await?;
+    describe(&api.context, connection.client, &login)
+}
+
+/// Log in
+///
+/// Sets the session cookie. A ticket works without a majority. Wrong passwords are throttled with status 429.
+#[utoipa::path(post, path = "/session", tag = "session", operation_id = "log_in", security(()),
+    request_body = LoginRequest,
+    responses((status = 200, description = "The session", body = Session)))]
+async fn log_in(
+    State(api): State<Api>,
+    Extension(throttle): Extension<SharedThrottle>,
+    parts: Parts,
+    body: Result<Json<LoginRequest>, Problem>,
+) -> Result<Response, Problem> {
+    let connection = Connection::of(&parts)?;
+    connection.require_encryption(&api.context)?;
+    connection.require_same_origin()?;
+    let (raft, from) = (&api.context.raft, connection.client.address.ip());
+    // Links and tickets are not throttled. They cannot be guessed, and an owner needs them while passwords are.
+    let login = match body?.0 {
+        LoginRequest { username: Some(name), password: Some(password), mount, link: None, ticket: None } => {
+            check_password(&api, &throttle, (&name, &password, mount.as_deref()), from).await?
+        }
+        LoginRequest { username: None, password: None, mount: None, link: Some(link), ticket: None } => {
+            api.require_majority().await?;
+            logins::log_in_with_link(raft, &link, from).await?
+        }
+        LoginRequest { username: None, password: None, mount: None, link: None, ticket: Some(ticket) } => {
+            logins::authenticate_ticket(raft, &ticket, from).await?
+        }
+        _ => return Err(Problem::invalid("send either username and password, or link, or ticket")),
+    };
+    let (secret, expires_ms) =
+        login.secret().zip(login.expires_ms).ok_or_else(|| Problem::internal("the login has no session"))?;
+    let max_age_s = expires_ms.saturating_sub(api.now_ms()) / 1_000;
+    let cookie = cookie::write(connection.client, connection.head, secret, max_age_s);
+    Ok(([(SET_COOKIE, cookie)], describe(&api.context, connection.client, &login)?).into_response())
+}
+
+async fn check_password(
+    api: &Api,
+    throttle: &SharedThrottle,
+    (name, password, mount): (&str, &str, Option<&str>),
+    from: IpAddr,
+) -> Result<Login, Problem> {
+    api.require_majority().await?;
+    let attempt = throttle.lock().admit(name, from, Instant::now()).map_err(|wait| {
+        let wait_s = wait.as_secs() + 1;
+        let detail = format!(
+            "too many wrong passwords; try again in {wait_s} s. An owner can log in at once with: radioctl console"
+        );
+        Problem::new(StatusCode::TOO_MANY_REQUESTS, detail).with_code("throttled").retry_after(wait_s)
+    })?;
+    let login = logins::log_in_with_password(&api.context.raft, name, password, mount, from).await;
+    if login.as_ref().is_err_and(|status| status.code() == Code::Unauthenticated) {
+        // The name is not logged, because people type their password into that field by mistake.
+        tracing::info!(%from, "console login rejected: wrong name or password");
+    } else {
+        throttle.lock().refund(attempt, Instant::now());
+    }
+    Ok(login?)
+}
+
+/// Log out
+///
+/// Ends the session and its tickets at every node.
+#[utoipa::path(delete, path = "/session", tag = "session", operation_id = "log_out",
+    responses((status = 204, description = "The session has ended")))]
+async fn log_out(State(api): State<Api>, parts: Parts) -> Result<Response, Problem> {
+    let connection = Connection::of(&parts)?;
+    let login = connection.authenticate(&api.context).await?;
+    api.require_majority().await?;
+    logins::log_out(&api.context.raft, &login).await?;
+    let cookie = cookie::write(connection.client, connection.head, "", 0);
+    Ok((StatusCode::NO_CONTENT, [(SET_COOKIE, cookie)]).into_response())
+}
+
+fn describe(context: &Context, client: &Client, login: &Login) -> Result<Json<Session>, Problem> {
+    let view = context.view.now();
+    Ok(Json(Session {
+        kind: login.kind.as_str(),
+        name: login.name.clone(),
+        role: login.role.clone(),
+        prefixes: login.prefixes.clone(),
+        mount: login.mount.as_ref().map(ToString::to_string),
+        csrf_token: login.csrf_token(),
+        ticket: login.ticket()?,
+        expires_ms: login.expires_ms,
+        nodes: node_urls(context, client),
+        timezone: view.settings.timezone.clone(),
+        station_name: view.settings.station_name.clone(),
+    }))
+}
+
+/// The base URLs at which this client can reach the nodes. A client behind a proxy gets only the proxy's URL.
+#[must_use]
+pub fn node_urls(context: &Context, client: &Client) -> Vec<String> {
+    if client.is_proxied {
+        return client.base_url().into_iter().collect();
+    }
+    let view = context.view.now();
+    let members = view.catalog.members.values();
+    members.filter_map(|member| base_url_for(&view, member, client.is_secure, client.extra_port)).collect()
+}
+
+/// Adds the two ways to authenticate to the OpenAPI document, as the default of all operations.
+pub(crate) struct SecuritySchemes;
+
+impl Modify for SecuritySchemes {
+    fn modify(&self, document: &mut OpenApi) {
+        let mut bearer = Http::new(HttpAuthScheme::Bearer);
+        bearer.description = Some("An API token, or the ticket of a session.".into());
+        let about_cookie = format!(
+            "Set by `POST /api/v1/session`. Over plain HTTP it is named `{}`. Changes also need the header \
+             `X-CSRF-Token`.",
+            cookie::PLAIN_NAME
+        );
+        let cookie = ApiKey::Cookie(ApiKeyValue::with_description(cookie::SECURE_NAME, about_cookie.as_str()));
+        let components = document.components.get_or_insert_default();
+        components.add_security_scheme("bearer", SecurityScheme::Http(bearer));
+        components.add_security_scheme("cookie", SecurityScheme::ApiKey(cookie));
+        document.security = Some(["bearer", "cookie"].map(|name| SecurityRequirement::new(name, [""; 0])).into());
+    }
+}
