@@ -35,6 +35,14 @@ pub enum UnplayableError {
         "no audio found in the stream; send MP3 or AAC (ADTS), or Ogg, WebM or FLAC with their headers, and do not mix formats"
     )]
     NoFrames,
+    /// The stream must be converted to the mount's format, and the conversion failed.
+    #[error("cannot convert {format} to the mount's format: {why}")]
+    NotConverted {
+        /// The name of the source's format.
+        format: String,
+        /// The cause.
+        why: String,
+    },
 }
 
 /// Whether the MIME type names a specific format that this crate cannot parse. Such streams are passed through

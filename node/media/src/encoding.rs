@@ -52,6 +52,12 @@ impl Encoding {
         Self { options: self.options.replacen("-af ", &format!("-af {},", Intro::filters()), 1), ..*self }
     }
 
+    /// The same encoding for a live source. Its time stamps are ignored, so that lost frames leave no gap in the output.
+    #[must_use]
+    pub fn for_live_input(&self) -> Self {
+        Self { options: self.options.replacen("-af ", "-af asetpts=N/SR/TB,", 1), ..*self }
+    }
+
     fn all(description: &str, header: &[u8], kbit_per_s: u64) -> Option<Vec<Self>> {
         let (kind, channels) = description.split_once(" Hz ")?;
         let (kind, rate_hz) = kind.rsplit_once(' ')?;

@@ -59,7 +59,7 @@ impl Change {
 }
 
 /// Returns a frame's sample rate and, for AAC, its channel count.
-fn frame_format(container: Container, frame: &[u8]) -> Option<(u32, u8)> {
+pub(crate) fn frame_format(container: Container, frame: &[u8]) -> Option<(u32, u8)> {
     let is_aac = container == Container::Adts;
     let HeaderMatch::Header(header) = (if is_aac { Adts::header(frame) } else { MpegAudio::header(frame) }) else {
         return None;

@@ -43,6 +43,30 @@ impl Format {
         Some(Self { content_type: content_type.to_owned(), header, frames })
     }
 
+    /// Returns the format that a header describes, or the format of a frame in a stream that has no headers.
+    pub(crate) fn of_cut(content_type: &str, cut: &Cut) -> Self {
+        let header = (cut.kind == FrameKind::Header).then(|| cut.data.clone());
+        let mut parser = Parser::new(content_type);
+        if header.is_none() {
+            parser.push(&cut.data.repeat(FRAMES).into());
+        }
+        Self { content_type: content_type.to_owned(), header, frames: without_bit_rate(&parser) }
+    }
+
+    /// Whether the container is one that the mount's file extension promises. True if the extension is not known.
+    #[must_use]
+    pub fn suits_mount_name(&self, mount: &str) -> bool {
+        let container = Container::of_mime(&self.content_type);
+        match mount.rsplit('.').next().unwrap_or_default() {
+            "mp3" => container == Container::Mp3,
+            "aac" => container == Container::Adts,
+            "ogg" | "oga" | "opus" => container == Container::Ogg,
+            "webm" => container == Container::WebM,
+            "flac" => matches!(container, Container::Flac | Container::Ogg),
+            _ => true,
+        }
+    }
+
     /// Returns a description such as `ogg vorbis 44100 Hz stereo`.
     #[must_use]
     pub fn describe(&self) -> String {

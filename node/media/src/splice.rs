@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Container, Cut, Frame, FrameKind, MountLog, Position, flac::FlacSplice, ogg_splice::OggSplice,
+    Container, Cut, Frame, FrameKind, LogLimits, MountLog, Position, flac::FlacSplice, ogg_splice::OggSplice,
     webm_splice::WebmSplice,
 };
 
@@ -67,6 +67,16 @@ impl Splicer {
             Container::Mp3 | Container::Adts | Container::Bytes => Codec::Plain { joint },
         };
         Self { epoch, next_seq: 0, joint: None, codec }
+    }
+
+    /// Creates a splicer that merges the compatible chains of one source, for a decoder that stops at a second header.
+    #[must_use]
+    pub fn single_chain(content_type: &str) -> Self {
+        let mut splicer = Self::new(0, content_type, &MountLog::new(LogLimits::default()));
+        if let Codec::Ogg(splice) = &mut splicer.codec {
+            **splice = OggSplice::single_chain();
+        }
+        splicer
     }
 
     /// Switches to a new epoch after the same source has claimed the mount again, with no other source in between.

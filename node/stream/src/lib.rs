@@ -7,6 +7,7 @@
 mod audio_connections;
 mod chunk_clock;
 mod context;
+pub mod convert;
 pub mod ingest;
 mod isolation_monitor;
 pub mod logs;

@@ -7,6 +7,7 @@ use autoradio_machine::{
 };
 use autoradio_media::{Encoding, Format};
 use autoradio_runtime::child::Ffmpeg;
+use autoradio_stream::convert::choose_encoding;
 use tokio::{
     fs::File,
     io::{AsyncReadExt, AsyncSeekExt, AsyncWrite, AsyncWriteExt},
@@ -158,25 +159,14 @@ async fn encode_and_store(
 /// returns the first one that ffmpeg can produce.
 async fn choose(wanted: &RenditionRequest, original: &[Value]) -> Result<(Encoding, Format), String> {
     let own = wanted.format.as_ref().map(|format| Encoding::candidates(format, wanted.bitrate_bits_per_s));
-    let mut nearest = Err("the file has no audio; upload another with radioctl put-file".to_owned());
-    for candidates in [own.unwrap_or_default(), Encoding::default_for(wanted.mount.as_str())] {
-        for encoding in candidates {
-            let mut sample = Vec::new();
-            let encoded = encode(original, &format!("-t 2 {}", encoding.options), &mut sample).await;
-            match encoded.map(|_| Format::of_file(encoding.content_type, &sample.into())) {
-                Ok(Some(format)) if is_compatible(wanted.format.as_ref(), Some(&format)) => {
-                    return Ok((encoding, format));
-                }
-                Ok(Some(format)) => nearest = nearest.or(Ok((encoding, format))),
-                Ok(None) => {}
-                Err(why) => nearest = nearest.or(Err(why)),
-            }
-        }
-        if nearest.is_ok() {
-            break;
-        }
-    }
-    nearest
+    let groups = vec![own.unwrap_or_default(), Encoding::default_for(wanted.mount.as_str())];
+    let encode_sample = |options: String| async move {
+        let mut sample = Vec::new();
+        encode(original, &format!("-t 2 {options}"), &mut sample).await?;
+        Ok(sample)
+    };
+    let chosen = choose_encoding(groups, wanted.format.as_ref(), encode_sample).await?;
+    chosen.ok_or_else(|| "the file has no audio; upload another with radioctl put-file".to_owned())
 }
 
 fn spool_failed(error: io::Error) -> String {

@@ -60,6 +60,7 @@ impl From<UnplayableError> for FetchError {
         match error {
             UnplayableError::FileFormat(name) => Self::FileFormat(name),
             UnplayableError::NoFrames => Self::NotAudio("data that is not MP3, AAC, Ogg, WebM or FLAC".into()),
+            UnplayableError::NotConverted { .. } => Self::Unsupported(error.to_string()),
         }
     }
 }

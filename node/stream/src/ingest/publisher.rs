@@ -6,7 +6,10 @@ use std::{net::SocketAddr, sync::Arc};
 use autoradio_machine::{MountName, Origin, TRANSCODER_PRIORITY};
 use autoradio_media::playout::SourceKind;
 use autoradio_text::Title;
-use tokio::{io::AsyncRead, sync::mpsc};
+use tokio::{
+    io::AsyncRead,
+    sync::{mpsc, watch},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{Ingest, rules::Deferral};
@@ -106,6 +109,16 @@ impl Publication {
         Self { pump: self.pump.with_metaint(bytes), ..self }
     }
 
+    /// Converts the audio to the mount's format, whatever the mount's settings are.
+    pub fn always_converted(self) -> Self {
+        Self { pump: self.pump.always_converted(), ..self }
+    }
+
+    /// Watches whether listeners are receiving this source's audio.
+    pub fn watch_playing(&self) -> watch::Receiver<bool> {
+        self.pump.watch_playing()
+    }
+
     /// Splits this value into the pump, which reads the source, and its title queue. For protocols that decide for
     /// themselves when to release the claim.
     pub fn into_parts(self) -> (Pump, mpsc::Receiver<Title>) {
@@ -122,6 +135,7 @@ impl Publication {
         let Self { claims, mount, from, mut pump, titles } = self;
         let reason = handover.run_until_cancelled(pump.run(stream, body, titles)).await;
         if reason.is_none() {
+            pump.drain_conversion().await;
             pump.flush();
         }
         let (epoch, is_on_air) = (pump.epoch(), pump.is_on_air());
@@ -146,6 +160,12 @@ impl StoppedSource {
     /// Why the source ended; `None` if a handover interrupted it.
     pub fn reason(&self) -> Option<&EndReason> {
         self.reason.as_ref()
+    }
+
+    /// Whether an operator disconnected the source.
+    pub fn is_kicked(&self) -> bool {
+        let catalog = self.claims.context().raft.catalog();
+        self.is_on_air && catalog.mounts.get(&self.mount).is_some_and(|mount| mount.kicked_epoch == self.epoch)
     }
 
     /// Whether the next process can continue this source. A transcoder cannot be continued: it exits with this process.

@@ -9,7 +9,7 @@ use autoradio_machine::{Catalog, LeaseId, Origin};
 use autoradio_media::{
     Cut, Detection, Detector, FrameKind, Overlap, Parser, PlayTime, StreamItem, UnplayableError,
     icy::IcyExtractor,
-    playout::{PlayerBuffer, Regulator, SourceKind, is_timed},
+    playout::{PlayerBuffer, Regulator, SourceKind},
 };
 use autoradio_runtime::pace::Pacer;
 use autoradio_text::Title;
@@ -18,7 +18,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::AsyncRead,
-    sync::mpsc,
+    sync::{mpsc, watch},
     time::{Instant, sleep},
 };
 
@@ -28,6 +28,7 @@ use crate::{
     schedule::Access,
 };
 
+mod conversion;
 mod ended;
 mod limits;
 mod playout;
@@ -38,6 +39,7 @@ mod slots;
 mod titles;
 mod waiting;
 
+use conversion::Conversion;
 pub use ended::EndReason;
 use limits::JunkTracker;
 pub use limits::source_timeout;
@@ -95,6 +97,9 @@ pub struct Pump {
     /// Inspects the first bytes until the format is known.
     detector: Detector,
     parser: Option<Parser>,
+    conversion: Conversion,
+    /// Whether listeners are receiving this source's audio.
+    is_playing: watch::Sender<bool>,
     /// The newest codec headers. When the source goes back on air, its stream starts with these headers and with
     /// `title`.
     header: Option<Cut>,
@@ -156,6 +161,8 @@ impl Pump {
             writer,
             next_attempt: now,
             parser: None,
+            conversion: Conversion::default(),
+            is_playing: watch::Sender::new(false),
             header: None,
             title: None,
             overlap: None,
@@ -193,6 +200,11 @@ impl Pump {
         self.writer.is_some()
     }
 
+    /// Watches whether listeners are receiving this source's audio.
+    pub fn watch_playing(&self) -> watch::Receiver<bool> {
+        self.is_playing.subscribe()
+    }
+
     fn now(&self) -> Duration {
         self.claims.context().logs.clock().now()
     }
@@ -223,6 +235,7 @@ impl Pump {
                     Ok(due) => read_due = due,
                     Err(ended) => return ended,
                 },
+                converted = self.conversion.next() => self.receive_converted(converted),
                 Some(title) = titles.recv() => self.set_title(&title),
                 () = stop.cancelled() => return EndReason::Stopped,
                 () = aside.cancelled(), if self.reconnects_by_itself() => return EndReason::Overtaken,
@@ -239,12 +252,14 @@ impl Pump {
                 Some(Some(ended)) => return ended,
                 Some(None) => {}
             }
+            let is_playing = self.is_on_air() && self.has_played;
+            self.is_playing.send_if_modified(|known| std::mem::replace(known, is_playing) != is_playing);
         }
     }
 
     /// The longest time between two calls of [`Pump::react`].
     fn poll_interval(&self) -> Duration {
-        if self.overlap.is_some() || self.regulator.has_queued() {
+        if self.overlap.is_some() || self.regulator.has_queued() || self.conversion.has_pending() {
             QUEUE_POLL_INTERVAL
         } else if self.origin.dj.is_empty() && !self.health.is_enabled() {
             Duration::MAX
@@ -260,7 +275,8 @@ impl Pump {
         }
         let ahead = self.resume_at.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
         let ahead = if self.regulator.wants_more(self.live.playout_time()) { Duration::ZERO } else { ahead };
-        let pause = if self.regulator.is_full() { ahead.max(QUEUE_POLL_INTERVAL / 2) } else { ahead };
+        let is_full = self.regulator.is_full() || self.conversion.is_full();
+        let pause = if is_full { ahead.max(QUEUE_POLL_INTERVAL / 2) } else { ahead };
         if !pause.is_zero() {
             self.regulator.note_throttled();
         }
@@ -271,6 +287,7 @@ impl Pump {
     /// returns the reason.
     async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<EndReason> {
         self.check_schedule(catalog).await;
+        self.poll_conversion();
         if let Some(ended) = self.end_reason(catalog).or_else(|| self.unplayable().map(EndReason::Unplayable)) {
             return Some(ended);
         }
@@ -394,6 +411,7 @@ impl Pump {
             cuts.extend(overlap.finish());
         }
         self.append(cuts);
+        self.drain_conversion().await;
         if !self.is_on_air() && !self.regulator.is_covered() {
             // Try to go on air now, because a short file may end before its source has claimed the mount.
             self.try_to_return(&self.claims.context().raft.catalog()).await;
@@ -401,7 +419,7 @@ impl Pump {
         self.flush();
         match ended {
             EndReason::Closed if was_junk && self.codec.is_empty() => EndReason::Unplayable(UnplayableError::NoFrames),
-            ended => ended,
+            ended => self.conversion.failure().map_or(ended, EndReason::Unplayable),
         }
     }
 
@@ -424,27 +442,15 @@ impl Pump {
         {
             self.set_title(&title);
         }
-        if let Some(writer) = &mut self.writer {
-            writer.begin(&self.origin.content_type);
-        }
+        self.begin_stream();
         cuts
     }
 
     fn append(&mut self, mut cuts: Vec<Cut>) {
         let Some(parser) = &mut self.parser else { return };
-        self.health.feed(&self.origin.content_type, &cuts);
+        self.health.feed(self.conversion.source.content_type(), &cuts);
         // A title embedded in the stream applies from its header on.
-        let title = parser.take_title();
-        let header = cuts.iter().rfind(|cut| cut.kind == FrameKind::Header);
-        if header.is_some() || (self.codec.is_empty() && !cuts.is_empty()) {
-            self.codec = parser.describe();
-            self.regulator.set_timed(is_timed(&self.codec));
-            if let Some(writer) = &self.writer {
-                writer.handle().set_codec(self.codec.clone());
-            }
-        }
-        self.header = header.cloned().or(self.header.take());
-        if let Some(title) = title {
+        if let Some(title) = parser.take_title() {
             let from = cuts.iter().rposition(|cut| cut.kind == FrameKind::Header).unwrap_or(0);
             self.enqueue(cuts.drain(..from).map(StreamItem::Cut));
             self.set_title(&title);

@@ -69,6 +69,9 @@ impl Pump {
 
     /// Returns the reason if the source sends data that cannot be played.
     pub(super) fn unplayable(&mut self) -> Option<UnplayableError> {
+        if let Some(failure) = self.conversion.failure() {
+            return Some(failure);
+        }
         let (certain, limit) = match &self.parser {
             None => (self.detector.unplayable(), JUNK_AT_START_TIMEOUT),
             Some(parser) if parser.is_in_tag() => {

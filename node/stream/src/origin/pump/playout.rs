@@ -17,9 +17,9 @@ impl Pump {
 
     /// Passes received frames and titles to the regulator.
     pub(super) fn enqueue(&mut self, pieces: impl IntoIterator<Item = StreamItem>) {
-        let (now, next) = (self.live.playout_time(), self.numbering.as_ref().map_or(0, |numbering| numbering.received));
-        for piece in pieces {
-            self.regulator.push(now, NumberedItem { next, item: piece }, self.last_buffer);
+        let next = self.numbering.as_ref().map_or(0, |numbering| numbering.received);
+        for item in pieces {
+            self.route(NumberedItem { next, item });
         }
     }
 

@@ -54,7 +54,15 @@ impl Pump {
             next_read(self.claims.context().logs.running_sources(), Instant::now()).filter(|_| !body.is_unbatched);
         for reads in 1.. {
             match read {
-                Ok(Some(data)) => self.push_bytes(&data).map_or(Ok(()), Err)?,
+                Ok(Some(data)) => match self.push_bytes(&data) {
+                    Some(EndReason::Finished) => {
+                        self.drain_conversion().await;
+                        self.flush();
+                        return Err(self.conversion.failure().map_or(EndReason::Finished, EndReason::Unplayable));
+                    }
+                    Some(ended) => return Err(ended),
+                    None => {}
+                },
                 Ok(None) => return Err(self.finish(EndReason::Closed).await),
                 Err(error) => return Err(self.finish(EndReason::ReadFailed(error)).await),
             }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::Origin;
 use autoradio_media::{
-    Cut, Detector, Parser, Splicer,
+    Cut, Detector, FormatTracker, Parser, Splicer,
     icy::IcyExtractor,
     playout::{SourceKind, is_timed},
 };
@@ -42,25 +42,62 @@ pub struct SavedPump {
     joins: bool,
     icy: Option<IcyExtractor>,
     codec: String,
+    /// The format that the source sends, if it is converted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    converted: Option<FormatTracker>,
 }
 
 impl Pump {
     /// Saves the pump's state. Frees the source slot on this node, but keeps the claim.
     pub fn save(self) -> SavedPump {
         let joins = self.regulator.is_covered();
-        let Self { origin, login, epoch, writer, detector, parser, header, title, icy, codec, .. } = self;
+        let Self { origin, login, epoch, writer, detector, parser, header, title, icy, codec, conversion, .. } = self;
         let (is_on_air, splicer) = (writer.is_some(), writer.and_then(Writer::into_splicer));
-        SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, icy, codec }
+        let converted = conversion.save();
+        // The next process starts a new ffmpeg, whose output needs a new splice.
+        let splicer = splicer.filter(|_| converted.is_none());
+        SavedPump {
+            origin,
+            login,
+            epoch,
+            is_on_air,
+            detector,
+            parser,
+            splicer,
+            header,
+            title,
+            joins,
+            icy,
+            codec,
+            converted,
+        }
     }
 
     /// Restores a saved pump. It continues with the next byte of the stream, under a new epoch.
     pub async fn resume(claims: Claims, live: Arc<LiveMount>, seat: SourceControl, saved: SavedPump) -> Self {
-        let SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, icy, codec } =
-            saved;
+        let SavedPump {
+            origin,
+            login,
+            epoch,
+            is_on_air,
+            detector,
+            parser,
+            splicer,
+            header,
+            title,
+            joins,
+            icy,
+            codec,
+            converted,
+        } = saved;
         let fresh = Self::start(claims, live, seat, (origin, login), None, SourceKind::Live).await;
         let mut pump = Self { epoch, detector, parser, header, title, icy, codec, ..fresh };
         pump.regulator.set_header(pump.header.clone());
         pump.regulator.set_timed(pump.codec.is_empty() || is_timed(&pump.codec));
+        match converted {
+            Some(source) => pump.resume_conversion(source),
+            None => pump.conversion.source = FormatTracker::new(&pump.origin.content_type, pump.header.clone()),
+        }
         let catalog = pump.claims.context().raft.catalog();
         // The source was kicked during the handover. Stop it here, because the kick would not apply to a new epoch.
         if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch == epoch) {

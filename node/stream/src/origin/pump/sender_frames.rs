@@ -109,9 +109,6 @@ impl Pump {
         let now = Instant::now();
         self.resume_at = now + self.pace.record(now.into_std(), durations_us.into_iter());
         self.numbering.iter_mut().for_each(|numbering| numbering.read = std::mem::take(&mut read));
-        if matches!(ended, Some(EndReason::Finished)) {
-            self.flush();
-        }
         ended
     }
 
@@ -140,9 +137,7 @@ impl Pump {
         {
             self.set_title(&title);
         }
-        if let Some(writer) = &mut self.writer {
-            writer.begin(&self.origin.content_type);
-        }
+        self.begin_stream();
     }
 
     /// Passes a frame to the parser, only to identify the codec and to check that it is audio. The log keeps the

@@ -116,7 +116,11 @@ impl Pump {
     /// Puts the waiting source on air with `writer`, replacing the audio that the mount has played meanwhile.
     pub(super) fn return_with(&mut self, mut writer: Writer) {
         self.epoch = writer.epoch();
-        writer.begin(&self.origin.content_type);
+        // The writer has fetched the end of the log, which may show another format than this node knew.
+        self.review_route();
+        if !self.conversion.awaits_output {
+            writer.begin(&self.origin.content_type);
+        }
         writer.handle().set_codec(self.codec.clone());
         let stored_title = self.live.take_title(&self.origin.dj);
         self.title = stored_title.clone().or(self.title.take()).or_else(|| self.first_title());

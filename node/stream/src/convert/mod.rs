@@ -1,0 +1,13 @@
+//! Converts a live source to its mount's format with ffmpeg (`--convert-sources`).
+//!
+//! `rules` decides whether a source needs conversion. A `Converter` takes the source's frames and titles, and returns
+//! them in the mount's format. The pump places it between the source's parser and the playout regulator.
+
+mod converter;
+mod encoding_choice;
+mod process;
+pub(crate) mod rules;
+mod timeline;
+
+pub(crate) use converter::{ConvertError, Converted, Converter};
+pub use encoding_choice::choose_encoding;

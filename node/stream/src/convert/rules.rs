@@ -1,0 +1,104 @@
+//! Decides whether a source is converted, and to which format.
+
+use autoradio_media::{Encoding, Format, MountLog};
+
+/// When a source is converted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Policy {
+    Never,
+    IfDifferent,
+    Always,
+}
+
+/// The format of the audio that a mount played last.
+#[derive(Clone, Debug)]
+pub(crate) struct MountFormat {
+    format: Format,
+    bitrate_bits_per_s: u64,
+}
+
+impl MountFormat {
+    /// `None` if the log has no audio in a known format.
+    pub(crate) fn of(log: &MountLog) -> Option<Self> {
+        let format = Format::of(log).filter(|format| !format.describe().is_empty())?;
+        Some(Self { format, bitrate_bits_per_s: log.bitrate_bits_per_s() })
+    }
+}
+
+/// The goal of a conversion.
+#[derive(Clone, Debug)]
+pub(crate) struct Target {
+    /// The format that listeners are decoding. `None` if any of `encodings` will do.
+    pub(super) format: Option<Format>,
+    /// The ffmpeg options that may produce the format, most likely first.
+    pub(super) encodings: Vec<Encoding>,
+}
+
+impl Target {
+    /// Whether a conversion to this target also serves `other`.
+    pub(crate) fn serves(&self, other: &Self) -> bool {
+        match (&self.format, &other.format) {
+            (Some(own), Some(other)) => own.is_compatible_with(other),
+            (_, other) => other.is_none(),
+        }
+    }
+}
+
+/// Returns the target to which a source must be converted, or `None` if the source plays as it is.
+///
+/// A mount without audio has no listeners to protect. It accepts any source in the container that its name promises.
+pub(crate) fn target(policy: Policy, mount: &str, current: Option<MountFormat>, source: &Format) -> Option<Target> {
+    let by_name = || Target { format: None, encodings: Encoding::default_for(mount) };
+    let is_forced = match policy {
+        Policy::Never => return None,
+        Policy::IfDifferent => false,
+        Policy::Always => true,
+    };
+    let Some(MountFormat { format, bitrate_bits_per_s }) = current else {
+        return (is_forced || !source.suits_mount_name(mount)).then(by_name);
+    };
+    let encodings = Encoding::candidates(&format, bitrate_bits_per_s);
+    if encodings.is_empty() {
+        // The mount plays video, or a codec that ffmpeg cannot encode.
+        return is_forced.then(by_name);
+    }
+    (is_forced || !format.is_compatible_with(source)).then_some(Target { format: Some(format), encodings })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mp3(rates: u8, length: usize) -> Format {
+        let frame = [&[0xff, 0xfb, rates, 0x44][..], &vec![0x55; length - 4]].concat();
+        Format::of_file("audio/mpeg", &frame.repeat(6).into()).unwrap()
+    }
+
+    #[test]
+    fn source_is_converted_to_the_format_that_the_mount_played_last() {
+        let (at_44_khz, faster, at_48_khz) = (mp3(0x90, 417), mp3(0xb0, 626), mp3(0x94, 384));
+        let options = |policy, source| {
+            let current = MountFormat { format: at_44_khz.clone(), bitrate_bits_per_s: 96_000 };
+            target(policy, "/live.ogg", Some(current), source).map(|target| target.encodings[0].options.clone())
+        };
+        assert_eq!(options(Policy::Never, &at_48_khz), None);
+        assert_eq!(options(Policy::IfDifferent, &faster), None);
+        for converted in [options(Policy::IfDifferent, &at_48_khz), options(Policy::Always, &faster)] {
+            assert!(converted.unwrap().contains("sample_rates=44100:channel_layouts=stereo -c:a libmp3lame -b:a 96k"));
+        }
+    }
+
+    #[test]
+    fn name_decides_the_format_of_a_mount_without_audio() {
+        for (policy, mount, expected) in [
+            (Policy::IfDifferent, "/live.mp3", None),
+            (Policy::IfDifferent, "/live", None),
+            (Policy::IfDifferent, "/live.aac", Some("audio/aac")),
+            (Policy::IfDifferent, "/live.opus", Some("application/ogg")),
+            (Policy::Always, "/live", Some("audio/mpeg")),
+        ] {
+            let target = target(policy, mount, None, &mp3(0x94, 384));
+            assert_eq!(target.map(|target| target.encodings[0].content_type), expected, "{policy:?} {mount}");
+        }
+    }
+}
