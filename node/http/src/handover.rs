@@ -105,7 +105,7 @@ impl Handover {
 
     /// Returns a token for a listener or source. The connection holds the token until it ends or pauses for the
     /// handover.
-    pub(crate) fn stream(&self) -> TaskTrackerToken {
+    pub fn stream(&self) -> TaskTrackerToken {
         self.streams.token()
     }
 
