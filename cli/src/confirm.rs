@@ -123,6 +123,8 @@ fn question(command: &Command) -> Option<Question> {
         Command::Raft(_)
         | Command::Restore { .. }
         | Command::Token { .. }
+        | Command::ApiToken(_)
+        | Command::Console
         | Command::Cluster { command: ClusterCommand::Show | ClusterCommand::Set { .. } }
         | Command::Cluster { command: ClusterCommand::Unset { .. } }
         | Command::Node(NodeCommand::List)

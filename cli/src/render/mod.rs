@@ -1,5 +1,6 @@
 //! Formats replies as human-readable text. Performs no I/O.
 
+mod api_tokens;
 mod certificate;
 mod cluster_settings;
 mod dj;
@@ -27,6 +28,7 @@ mod users;
 #[cfg(test)]
 pub(crate) mod example;
 
+pub(crate) use api_tokens::{api_tokens, console_link_notes, new_api_token};
 pub(crate) use certificate::certificate;
 pub(crate) use cluster_settings::{setting, settings};
 pub(crate) use dj::{djs, new_dj};

@@ -83,19 +83,23 @@ impl Role {
         all
     }
 
+    /// The commands that create this role, or restore the permissions that were removed from it with etcdctl.
+    pub(super) fn missing_definition(&self, machine: &Machine) -> Vec<AuthCommand> {
+        let (role, mut commands) = (self.name(), Vec::new());
+        let granted = machine.auth_role(&role);
+        if granted.is_none() && *self != Self::Owner {
+            commands.push(AuthCommand::RoleAdd { role: role.clone() });
+        }
+        let granted = granted.unwrap_or_default();
+        let missing = self.permissions().into_iter().filter(|permission| !granted.contains(permission));
+        commands.extend(missing.map(|permission| AuthCommand::RoleGrant { role: role.clone(), permission }));
+        commands
+    }
+
     /// The commands that grant this role to a new user. They create the role if it is missing.
     pub(super) fn grant_commands(&self, machine: &Machine, user: &str) -> Vec<AuthCommand> {
-        let role = self.name();
-        let mut commands = Vec::new();
-        if *self != Self::Owner {
-            if machine.auth_role(&role).is_none() {
-                commands.push(AuthCommand::RoleAdd { role: role.clone() });
-            }
-            // Grant even if the role exists, because it may have been edited.
-            let grant = |permission| AuthCommand::RoleGrant { role: role.clone(), permission };
-            commands.extend(self.permissions().into_iter().map(grant));
-        }
-        commands.push(AuthCommand::UserGrant { user: user.to_owned(), role });
+        let mut commands = self.missing_definition(machine);
+        commands.push(AuthCommand::UserGrant { user: user.to_owned(), role: self.name() });
         commands
     }
 }
@@ -116,6 +120,22 @@ pub(super) fn of(user: &User) -> (Vec<String>, Vec<String>) {
         }
     }
     (roles, prefixes)
+}
+
+/// The most powerful of radioctl's roles among these etcd roles, and the prefixes if that role is `operator`. Returns
+/// `custom` if there are only roles that were created with etcdctl, and `none` if there are no roles.
+pub(super) fn summary<'a>(roles: impl IntoIterator<Item = &'a String>) -> (&'static str, Vec<String>) {
+    let roles: Vec<&str> = roles.into_iter().map(String::as_str).collect();
+    let prefixes: Vec<_> = roles.iter().filter_map(|role| role.strip_prefix(OPERATOR)).map(str::to_owned).collect();
+    if roles.contains(&ROOT) {
+        ("owner", Vec::new())
+    } else if !prefixes.is_empty() {
+        ("operator", prefixes)
+    } else if roles.contains(&VIEWER) {
+        ("viewer", Vec::new())
+    } else {
+        (if roles.is_empty() { "none" } else { "custom" }, Vec::new())
+    }
 }
 
 fn check_prefix(prefix: &str) -> Result<(), String> {

@@ -13,6 +13,7 @@ use tonic::{Request, Response, Status};
 use super::{
     context::NodeHandle,
     error::{from_raft, from_refusal},
+    mounts,
     roles::{self, Role},
 };
 use crate::context::Context;
@@ -24,19 +25,36 @@ const TRIES: usize = 5;
 const NAME_BYTES_MAX: usize = 64;
 
 /// Users and the audit log.
-pub(crate) struct PeopleService {
-    pub(super) node: NodeHandle,
+pub struct PeopleService {
+    node: NodeHandle,
 }
 
 impl PeopleService {
+    /// Creates the service. Its calls fail while the daemon has no running node.
+    #[must_use]
+    pub fn new(node: NodeHandle) -> Self {
+        Self { node }
+    }
+
     /// Waits for a linearizable read, checks that the caller is an owner, and returns the node's context.
     async fn for_owner(&self, asker: &Requester) -> Result<Context, Status> {
         let context = self.node.context()?;
         context.raft.barrier().await.map_err(|error| from_raft(&error))?;
-        let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Root)).await;
-        permitted.map_err(|refusal| from_refusal(&refusal))?;
-        Ok(context)
+        permit_owner(context, asker).await
     }
+
+    /// Like [`Self::for_owner`], but a node without a majority uses its last known state.
+    async fn for_reading(&self, asker: &Requester) -> Result<Context, Status> {
+        let context = self.node.context()?;
+        mounts::catch_up(&context.raft).await;
+        permit_owner(context, asker).await
+    }
+}
+
+async fn permit_owner(context: Context, asker: &Requester) -> Result<Context, Status> {
+    let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Root)).await;
+    permitted.map_err(|refusal| from_refusal(&refusal))?;
+    Ok(context)
 }
 
 /// Accepts only names that work in `etcdctl --user NAME:PASSWORD`.
@@ -104,7 +122,7 @@ impl People for PeopleService {
     }
 
     async fn list_users(&self, request: Request<ListUsersRequest>) -> Result<Response<ListUsersReply>, Status> {
-        let context = self.for_owner(&Requester::of(&request)).await?;
+        let context = self.for_reading(&Requester::of(&request)).await?;
         let (users, enabled) = context.raft.read(|machine| {
             let users = machine.auth_users().map(|(name, user)| info(name, user)).collect();
             (users, machine.auth_enabled())
@@ -146,7 +164,7 @@ impl People for PeopleService {
 
     async fn audit(&self, request: Request<AuditRequest>) -> Result<Response<AuditReply>, Status> {
         let (asker, limit) = (Requester::of(&request), request.into_inner().limit);
-        let context = self.for_owner(&asker).await?;
+        let context = self.for_reading(&asker).await?;
         let limit = if limit == 0 { usize::MAX } else { usize::try_from(limit).unwrap_or(usize::MAX) };
         let shown = |entry: &autoradio_machine::AuditEntry| {
             let autoradio_machine::AuditEntry { seq, at_ms, who, from, action, target, old, new } = entry.redacted();

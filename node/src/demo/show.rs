@@ -73,6 +73,8 @@ struct Demo {
     drained: Option<usize>,
     /// The error of the last key command, if it failed.
     note: Option<String>,
+    /// The latest login link for the console.
+    console_link: String,
 }
 
 impl Demo {
@@ -91,10 +93,14 @@ impl Demo {
             deaths: 0,
             drained: None,
             note: None,
+            console_link: String::new(),
         };
         for (mount, form) in MOUNTS {
             let name = MountName::parse(mount).map_err(DemoError::Admin)?;
             demo.put_on_air(name, AudioLoop::new(form)).await?;
+        }
+        if let Some(node) = demo.running_node() {
+            demo.console_link = node.console_link().await?;
         }
         Ok(demo)
     }
@@ -117,6 +123,9 @@ impl Demo {
         let on_terminal = std::io::stdout().is_terminal();
         let _screen = if on_terminal { Some(Screen::open()?) } else { None };
         let mut keys = if on_terminal { Some(read_keys()) } else { None };
+        if !on_terminal {
+            println!("{}", sanitize::line(&self.console_line()));
+        }
         let began = Instant::now();
         let (mut printed, mut killed, mut restarted) = (None::<Instant>, false, false);
         while limit.is_none_or(|limit| began.elapsed() < limit) {
@@ -124,7 +133,7 @@ impl Demo {
             if on_terminal {
                 let mut lines = self.table().lines();
                 lines.extend(self.note.iter().flat_map(|note| [String::new(), note.clone()]));
-                draw(&lines).map_err(DemoError::Terminal)?;
+                draw(&self.console_line(), &lines).map_err(DemoError::Terminal)?;
             } else if printed.is_none_or(|at| at.elapsed() >= LINE_EVERY) {
                 printed = Some(Instant::now());
                 println!(
@@ -157,12 +166,24 @@ impl Demo {
                 }
                 Some('r') => self.restart().await,
                 Some('d') => self.drain().await,
+                Some('c') => self.renew_console_link().await,
                 Some('q') => break,
                 _ => continue,
             };
             // Show the error and keep running, so that the user can see a node without a majority reject changes.
             self.note = done.err().map(|error| error.to_string());
         }
+        Ok(())
+    }
+
+    fn console_line(&self) -> String {
+        format!("Console (the link works once): {}", self.console_link)
+    }
+
+    async fn renew_console_link(&mut self) -> Result<(), DemoError> {
+        let Some(node) = self.running_node() else { return Err(no_majority()) };
+        let link = timeout(COMMAND_TIMEOUT, node.console_link()).await.map_err(|_| no_majority())??;
+        self.console_link = link;
         Ok(())
     }
 
@@ -217,7 +238,7 @@ impl Demo {
         let Some(index) = self.drained.or_else(origin) else { return Ok(()) };
         let (Some(asked), Some(member)) = (self.running_node(), self.members.get(index)) else { return Ok(()) };
         let done = timeout(COMMAND_TIMEOUT, asked.set_drained(member.name(), drains)).await;
-        done.map_err(|_| DemoError::Admin("the cluster has no majority; press r to restart the dead nodes".into()))??;
+        done.map_err(|_| no_majority())??;
         self.drained = drains.then_some(index);
         Ok(())
     }
@@ -255,6 +276,10 @@ impl Demo {
     }
 }
 
+fn no_majority() -> DemoError {
+    DemoError::Admin("the cluster has no majority; press r to restart the dead nodes".into())
+}
+
 /// Puts the terminal in raw mode, and restores it on drop.
 struct Screen;
 
@@ -275,12 +300,12 @@ impl Drop for Screen {
     }
 }
 
-fn draw(lines: &[String]) -> std::io::Result<()> {
+fn draw(console: &str, lines: &[String]) -> std::io::Result<()> {
     let mut out = std::io::stdout();
     queue!(out, cursor::MoveTo(0, 0), terminal::Clear(terminal::ClearType::FromCursorDown))?;
     let play = format!("Play http://{0}/demo.mp3 or http://{0}/demo.opus", http_address(LISTENERS_NODE));
-    let keys = "k kills the origin, r starts it again, d drains it, q quits";
-    for line in [play.as_str(), keys, ""].into_iter().chain(lines.iter().map(String::as_str)) {
+    let keys = "k kills the origin, r starts it again, d drains it, c makes a new link, q quits";
+    for line in [play.as_str(), console, keys, ""].into_iter().chain(lines.iter().map(String::as_str)) {
         write!(out, "{}\r\n", sanitize::line(line))?;
     }
     out.flush()

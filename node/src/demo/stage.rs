@@ -7,12 +7,16 @@ use std::{
 };
 
 use autoradio_machine::{MountName, Settings};
-use autoradio_proto::admin::{CreateMountRequest, SetDrainedRequest, admin_client::AdminClient};
+use autoradio_proto::admin::{
+    CreateConsoleLinkRequest, CreateMountRequest, SetDrainedRequest, admin_client::AdminClient,
+    logins_client::LoginsClient,
+};
 use autoradio_runtime::{open_files::ConnectionLimits, port_owner};
 use tokio::{
     runtime::Runtime,
     time::{sleep, timeout},
 };
+use tonic::{Code, transport::Channel};
 
 use super::DemoError;
 use crate::{
@@ -183,11 +187,28 @@ impl DemoNode {
         Ok(())
     }
 
-    async fn admin(&self) -> Result<AdminClient<tonic::transport::Channel>, DemoError> {
+    /// Creates a link that logs in to this node's console once. Waits until the new cluster supports logins.
+    pub(super) async fn console_link(&self) -> Result<String, DemoError> {
+        let (mut logins, began) = (LoginsClient::new(self.channel().await?), Instant::now());
+        loop {
+            match logins.create_console_link(CreateConsoleLinkRequest {}).await {
+                Err(status) if status.code() == Code::FailedPrecondition && began.elapsed() < START_TIMEOUT => {
+                    sleep(START_EVERY).await;
+                }
+                result => return result.map(|reply| reply.into_inner().url).map_err(DemoError::refused),
+            }
+        }
+    }
+
+    async fn admin(&self) -> Result<AdminClient<Channel>, DemoError> {
+        self.channel().await.map(AdminClient::new)
+    }
+
+    async fn channel(&self) -> Result<Channel, DemoError> {
         let url = self.config.client_urls.first().cloned().unwrap_or_default();
         let endpoint = tonic::transport::Endpoint::from_shared(url).map_err(|e| DemoError::Admin(e.to_string()))?;
         let endpoint = endpoint.connect_timeout(Duration::from_secs(2)).timeout(Duration::from_secs(10));
-        Ok(AdminClient::new(endpoint.connect().await.map_err(|e| DemoError::Admin(e.to_string()))?))
+        endpoint.connect().await.map_err(|e| DemoError::Admin(e.to_string()))
     }
 
     /// The URL that other nodes use to join.

@@ -18,7 +18,7 @@ pub use command::{
     API_TOKENS_MAX, LINKS_MAX, LoginCommand, Proof, REMOVALS_MAX, SESSIONS_MAX, SESSIONS_PER_SUBJECT_MAX,
 };
 
-use crate::{MountName, SharedMap};
+use crate::{Machine, MountName, SharedMap, TOKEN_HASH_BYTES};
 
 const PREFIX: &str = "autoradio/cluster/logins/";
 
@@ -34,6 +34,13 @@ impl SecretHash {
     #[must_use]
     pub fn of(secret: &str) -> Self {
         Self(Sha256::digest(secret).iter().map(|byte| format!("{byte:02x}")).collect())
+    }
+
+    /// Parses the output of [`SecretHash::as_str`].
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let is_hash = text.len() == 2 * TOKEN_HASH_BYTES && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        is_hash.then(|| Self(text.to_owned()))
     }
 
     /// The hash as text.
@@ -185,6 +192,14 @@ impl Logins {
             Some((RecordKind::Token, hash)) => update(&mut self.tokens, hash, value),
             None => {}
         }
+    }
+}
+
+impl Machine {
+    /// The sessions, links and API tokens.
+    #[must_use]
+    pub fn logins(&self) -> &Logins {
+        &self.catalog.logins
     }
 }
 

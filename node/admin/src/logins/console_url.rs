@@ -1,0 +1,85 @@
+//! Chooses an address at which a node accepts console logins. No IO.
+
+use std::net::SocketAddr;
+
+use autoradio_placement::{ClusterView, extra_ports::base_url_for};
+use tonic::Status;
+
+const HOW_TO_GET_HTTPS: &str = "To get HTTPS, set a domain and run: radioctl cluster set acme-email ADDRESS. If a \
+    trusted proxy serves HTTPS, replace the start of the link with the proxy's address.";
+
+/// The base URL for a login link.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct ConsoleUrl {
+    pub(super) base: String,
+    /// How to use the link from another machine; empty if it works from anywhere.
+    pub(super) advice: String,
+}
+
+/// Prefers HTTPS, at this node if possible. Plain HTTP is accepted only from loopback, unless `insecure-logins` is on.
+/// `http_listen` holds the addresses of this node's HTTP server.
+pub(super) fn choose(view: &ClusterView, http_listen: &[SocketAddr]) -> Result<ConsoleUrl, Status> {
+    let members = &view.catalog.members;
+    let me = members.get(&view.me);
+    let https = me.into_iter().chain(members.values()).find_map(|member| base_url_for(view, member, true, None));
+    if let Some(base) = https {
+        return Ok(ConsoleUrl { base, advice: String::new() });
+    }
+    let plain = me.and_then(|me| base_url_for(view, me, false, None));
+    without_https(plain, view.settings.insecure_logins, http_listen, me.map_or("this node", |me| me.name.as_str()))
+}
+
+fn without_https(
+    public: Option<String>,
+    insecure_logins: bool,
+    http_listen: &[SocketAddr],
+    node: &str,
+) -> Result<ConsoleUrl, Status> {
+    let local = http_listen.iter().find(|address| address.ip().is_loopback() || address.ip().is_unspecified());
+    let (base, advice) = match (public, local) {
+        (Some(base), _) if insecure_logins => {
+            (base, "The link uses plain HTTP, so others on the network can take over the session.".to_owned())
+        }
+        (_, Some(local)) => {
+            let address =
+                if local.ip().is_unspecified() { format!("localhost:{}", local.port()) } else { local.to_string() };
+            let advice = format!(
+                "The cluster has no HTTPS, so the link works only on {node} itself. From another machine, run \
+                 `ssh -L 8080:{address} HOST`, and replace the start of the link with http://localhost:8080."
+            );
+            (format!("http://{}", address.strip_suffix(":80").unwrap_or(&address)), advice)
+        }
+        (Some(base), None) => {
+            let advice = format!(
+                "The cluster has no HTTPS and {node} does not listen on loopback, so it will refuse this link. To \
+                 accept logins over plain HTTP, run: radioctl cluster set insecure-logins true."
+            );
+            (base, advice)
+        }
+        (None, None) => return Err(Status::failed_precondition(format!("{node} has no HTTP port; use another node"))),
+    };
+    Ok(ConsoleUrl { base, advice: format!("{advice}\n{HOW_TO_GET_HTTPS}") })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn url(insecure_logins: bool, listen: &str) -> ConsoleUrl {
+        without_https(Some("http://192.0.2.1".into()), insecure_logins, &[listen.parse().unwrap()], "host1").unwrap()
+    }
+
+    #[test]
+    fn plain_http_uses_loopback_unless_insecure_logins_are_allowed() {
+        assert_eq!(url(false, "[::]:80").base, "http://localhost");
+        assert_eq!(url(false, "127.0.0.2:8080").base, "http://127.0.0.2:8080");
+        assert!(url(false, "0.0.0.0:80").advice.contains("ssh -L 8080:localhost:80 HOST"));
+        assert_eq!(url(true, "[::]:80").base, "http://192.0.2.1");
+    }
+
+    #[test]
+    fn node_without_loopback_explains_the_opt_out() {
+        assert!(url(false, "192.0.2.1:80").advice.contains("insecure-logins true"));
+        assert!(without_https(None, false, &[], "host1").is_err());
+    }
+}

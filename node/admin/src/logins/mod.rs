@@ -1,0 +1,45 @@
+//! Logins to the console and the HTTP API: sessions, tickets, one-time links and API tokens.
+//!
+//! Read [`Login`] first. The HTTP layer passes secrets to the functions here and gets a [`Login`], whose requester it
+//! hands to the services. [`LoginsService`] issues links and API tokens.
+
+mod authenticate;
+mod console_url;
+mod identity;
+mod secret;
+mod service;
+mod sessions;
+mod ticket;
+mod upkeep;
+
+pub use authenticate::{authenticate_bearer, authenticate_cookie, authenticate_ticket};
+pub use identity::{Login, LoginKind};
+pub use service::LoginsService;
+pub use sessions::{SESSION_LIFETIME, log_in_with_link, log_in_with_password, log_out};
+pub use ticket::TICKET_LIFETIME;
+pub use upkeep::remove_expired_logins;
+
+use std::time::Duration;
+
+use autoradio_cluster::raft::RaftHandle;
+use autoradio_machine::Level;
+use tonic::Status;
+
+use crate::error::from_raft;
+
+/// Catches up with the leader, and checks that all nodes support logins. An older node could not read their commands.
+async fn prepare_to_issue(raft: &RaftHandle) -> Result<(), Status> {
+    raft.barrier().await.map_err(|error| from_raft(&error))?;
+    let supported = raft.read(|machine| machine.require_level(Level::SEVENTH));
+    supported.map_err(|refusal| Status::failed_precondition(refusal.to_string()))
+}
+
+/// The cluster time, in milliseconds since 1970. All nodes judge expiry by it.
+fn now_ms(raft: &RaftHandle) -> u64 {
+    raft.peers().keyring().time().now_ms()
+}
+
+/// The end of a lifetime that starts at `start_ms`.
+fn end_ms(start_ms: u64, lifetime: Duration) -> u64 {
+    start_ms.saturating_add(u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX))
+}
