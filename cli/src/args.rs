@@ -5,6 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use clap::{Parser, Subcommand, ValueEnum};
 
 use crate::{
+    api_tokens::ApiTokenCommand,
     bans::BanCommand,
     cert::CertCommand,
     dj::{DjCommand, SourceCommand},
@@ -297,6 +298,12 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: UserCommand,
     },
+    /// Print a link that logs in to the web console once, as an owner
+    #[command(after_help = "Example: radioctl console")]
+    Console,
+    /// Manage the tokens with which programs use the HTTP API
+    #[command(subcommand, after_help = "Example: radioctl api-token create --role operator --prefix /dj/")]
+    ApiToken(ApiTokenCommand),
     /// Enable or disable authentication on the client port (2379)
     Auth {
         #[command(subcommand)]

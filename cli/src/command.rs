@@ -97,6 +97,8 @@ impl Session {
                 ClusterCommand::Secure { wait, .. } => self.secure(*wait).await,
             },
             Command::User { command } => self.user(command).await,
+            Command::Console => self.console().await,
+            Command::ApiToken(command) => self.api_token(command).await,
             Command::Auth { command } => self.auth(*command).await,
             Command::Audit { number } => self.audit(*number).await,
             Command::Version => {

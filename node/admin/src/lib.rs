@@ -15,6 +15,7 @@ mod etag;
 mod files;
 mod history;
 mod listening;
+pub mod logins;
 mod mounts;
 mod ops;
 mod overview;
@@ -38,9 +39,11 @@ pub use ops::authorize_apply;
 pub use panel::panels;
 pub use service::AdminService;
 pub use trust::trust_service;
+pub use users::PeopleService;
 
 use autoradio_proto::admin::{
-    APPLY_BYTES_MAX, admin_server::AdminServer, ops_server::OpsServer, people_server::PeopleServer,
+    APPLY_BYTES_MAX, admin_server::AdminServer, logins_server::LoginsServer, ops_server::OpsServer,
+    people_server::PeopleServer,
 };
 use tonic::service::Routes;
 
@@ -50,7 +53,8 @@ pub fn services(node: &NodeHandle) -> Routes {
     let admin = || service::AdminService::new(node.clone());
     Routes::new(AdminServer::new(admin()))
         .add_service(OpsServer::new(admin()).max_decoding_message_size(APPLY_BYTES_MAX))
-        .add_service(PeopleServer::new(users::PeopleService { node: node.clone() }))
+        .add_service(PeopleServer::new(PeopleService::new(node.clone())))
+        .add_service(LoginsServer::new(logins::LoginsService::new(node.clone())))
         .add_service(certificates::certificates_service(node.clone()))
         .add_service(dns::dns_service(node.clone()))
         .add_service(history::history(node.clone()))

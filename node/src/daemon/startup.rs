@@ -36,6 +36,11 @@ pub(super) async fn start(
     context.supervisor.supervise_to_completion("nightly snapshots", context.etcd.clone(), |etcd, _| {
         backup::run_nightly_backups(etcd.clone())
     });
+    context.supervisor.supervise("login upkeep", context.raft.clone(), |raft, stop| {
+        Box::pin(async move {
+            stop.run_until_cancelled(autoradio_admin::logins::remove_expired_logins(raft.clone())).await;
+        })
+    });
     context.supervisor.supervise("listener access upkeep", context.raft.clone(), |raft, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(autoradio_admin::maintain_listener_access(raft.clone())).await;
