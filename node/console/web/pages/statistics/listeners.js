@@ -1,0 +1,125 @@
+// Charts and tables of listeners.
+
+import { api } from "../../lib/api.js";
+import { barList, timeChart } from "../../lib/chart.js";
+import { h } from "../../lib/dom.js";
+import { formatDate, formatDateTime, formatDuration, formatNumber } from "../../lib/format.js";
+import { table } from "../../lib/table.js";
+import { card, emptyState, linkButton, stat } from "../../lib/ui.js";
+import { filtered, incomplete } from "./filters.js";
+
+/**
+ * @typedef {object} Row
+ * @property {string} key
+ * @property {number} from_ms
+ * @property {number} listened_ms
+ * @property {number} average_listeners
+ * @property {number | null} peak_listeners
+ * @property {number | null} unique_listeners
+ * @property {boolean} unique_is_estimate
+ * @property {number} sessions
+ * @property {number} mean_session_ms
+ * @property {{from_s: number, sessions: number}[]} session_lengths
+ */
+
+const HOUR_MS = 3_600_000;
+/** Longer periods are shown by day. */
+const BY_HOUR_MAX_MS = 8 * 24 * HOUR_MS;
+const BARS_MAX = 10;
+const countries = new Intl.DisplayNames("en", { type: "region" });
+
+/** @param {Row} row */
+const hours = row => formatNumber(row.listened_ms / HOUR_MS, row.listened_ms < HOUR_MS ? 2 : 1);
+/** @param {Row} row */
+const peak = row => (row.peak_listeners === null ? "–" : formatNumber(row.peak_listeners));
+/** @param {Row} row */
+const unique = row => (row.unique_listeners === null ? "–" : `${row.unique_is_estimate ? "~" : ""}${formatNumber(row.unique_listeners)}`);
+
+/**
+ * Ranks rows by the time listened, and sums up those that do not fit.
+ * @param {string} title
+ * @param {Row[]} rows
+ * @param {(key: string) => string | undefined} [name]
+ */
+function shares(title, rows, name = key => key) {
+  const ranked = rows.map(row => ({ label: (row.key && name(row.key)) || "Unknown", value: row.listened_ms })).sort((a, b) => b.value - a.value);
+  const sum = (/** @type {typeof ranked} */ bars) => bars.reduce((total, bar) => total + bar.value, 0);
+  const total = sum(ranked) || 1;
+  if (ranked.length > BARS_MAX) ranked.push({ label: "Others", value: sum(ranked.splice(BARS_MAX - 1)) });
+  return card({ title, description: "Share of the time listened" },
+    barList(title, ranked.map(bar => ({ ...bar, text: `${formatNumber(100 * bar.value / total, 1)} %` }))));
+}
+
+/** @param {Row[]} rows */
+function countryShares(rows) {
+  if (rows.some(row => row.key)) return shares("Countries", rows, code => (/^[A-Z]{2}$/.test(code) ? countries.of(code) : code));
+  return card("Countries", h("p", { class: "muted" }, "No listener's country is known. To record countries, set the cluster setting ", h("code", {}, "country-database"), "."));
+}
+
+/** @param {Row["session_lengths"]} lengths */
+function sessionLengths(lengths) {
+  const bars = lengths.map(({ from_s: fromS, sessions }, index) => {
+    const [from, until] = [formatDuration(fromS * 1000), lengths[index + 1] && formatDuration(lengths[index + 1].from_s * 1000)];
+    return { label: !until ? `${from} or more` : fromS === 0 ? `Under ${until}` : `${from} to ${until}`, value: sessions };
+  });
+  return card({ title: "Session length", description: "Number of sessions" }, barList("Session length", bars));
+}
+
+/**
+ * @param {Row[]} rows
+ * @param {"hour" | "day"} by
+ */
+function figures(rows, by) {
+  const list = table({
+    label: `Listeners by ${by}`, key: (/** @type {Row} */ row) => row.from_ms, pageSize: 12,
+    columns: [
+      { label: by === "hour" ? "Hour" : "Day", cell: row => (by === "hour" ? formatDateTime : formatDate)(row.from_ms), sort: row => row.from_ms },
+      { label: "Hours", numeric: true, cell: hours, sort: row => row.listened_ms },
+      { label: "Average", numeric: true, cell: row => formatNumber(row.average_listeners, 1), sort: row => row.average_listeners },
+      { label: "Peak", numeric: true, cell: peak, sort: row => row.peak_listeners ?? 0 },
+      { label: "Unique", numeric: true, cell: unique, sort: row => row.unique_listeners ?? 0 },
+      { label: "Sessions", numeric: true, cell: row => formatNumber(row.sessions), sort: row => row.sessions },
+    ],
+  });
+  list.update([...rows].reverse());
+  return card(`By ${by}`, list.element);
+}
+
+/** @param {import("./filters.js").Selection} selection */
+async function load({ mount, fromMs, untilMs, signal }) {
+  const by = untilMs - fromMs <= BY_HOUR_MAX_MS ? "hour" : "day";
+  /** @type {(grouping: string) => Promise<{rows: Row[], total: Row, coverage: {warnings: string[]}}>} */
+  const stats = grouping => api.get("stats", { signal, query: { mount: mount || null, from_ms: fromMs, until_ms: untilMs, by: grouping } });
+  const { rows, total, coverage } = await stats(by);
+  if (total.listened_ms === 0 && total.sessions === 0) {
+    const text = "Choose a longer period, or share the public page. New listeners appear here within a minute.";
+    return [incomplete(coverage), card(null, emptyState({ icon: "chart", title: "No listeners in this period", text, action: linkButton("Open the public page", "/") }))];
+  }
+  const players = await stats("player");
+  const places = await stats("country");
+  const mounts = mount ? null : await stats("mount");
+  const chart = timeChart({ label: `Listeners by ${by}`, height: 260 });
+  chart.update({
+    series: [
+      { name: "Average", points: rows.map(row => [row.from_ms, row.average_listeners]) },
+      { name: "Peak", points: rows.map(row => [row.from_ms, row.peak_listeners]) },
+    ],
+  });
+  return [
+    incomplete(coverage),
+    h("div", { class: "stats" },
+      stat("Unique listeners", unique(total)),
+      stat("Peak listeners", peak(total), `${formatNumber(total.average_listeners, 1)} on average`),
+      stat("Listener hours", hours(total)),
+      stat("Sessions", formatNumber(total.sessions), `${formatDuration(total.mean_session_ms)} on average`)),
+    card("Listeners", chart.element),
+    h("div", { class: "columns statistics-shares" },
+      mounts && shares("Mounts", mounts.rows), shares("Players", players.rows), countryShares(places.rows), sessionLengths(total.session_lengths)),
+    figures(rows, by),
+  ];
+}
+
+/** @param {import("./filters.js").Context} context */
+export function listenersView(context) {
+  return filtered(context, { mount: context.query.get("mount") ?? "", all: "All mounts" }, load);
+}

@@ -1,0 +1,42 @@
+// The titles that a mount has played.
+
+import { api, mountPath } from "../../lib/api.js";
+import { h } from "../../lib/dom.js";
+import { formatDateTime, formatDuration, formatNumber, plural } from "../../lib/format.js";
+import { noMounts } from "../../lib/mount-picker.js";
+import { table } from "../../lib/table.js";
+import { card, emptyState } from "../../lib/ui.js";
+import { filtered, incomplete } from "./filters.js";
+
+/** @typedef {{start_ms: number, length_ms: number, text: string, album: string, dj: string, listeners: number | null}} Play */
+
+/** The largest page of the API, which holds about three days of songs. */
+const PLAYS_MAX = 1000;
+
+/** @param {import("./filters.js").Selection} selection */
+async function load({ mount, fromMs, untilMs, signal }) {
+  const query = { from_ms: fromMs, until_ms: untilMs, limit: PLAYS_MAX };
+  const { items, total, coverage } = await api.get(mountPath(mount, "plays"), { signal, query });
+  const list = table({
+    label: "Plays", key: (/** @type {Play} */ play) => `${play.start_ms} ${play.text}`, search: play => `${play.text} ${play.album} ${play.dj}`,
+    empty: emptyState({ icon: "disc", title: "No titles in this period", text: "Choose a longer period, or set the encoder to send song titles." }),
+    columns: [
+      { label: "Title", wide: true, cell: play => [h("strong", {}, play.text), play.album && h("div", { class: "muted small" }, play.album)], sort: play => play.text },
+      { label: "Start", cell: play => formatDateTime(play.start_ms), sort: play => play.start_ms },
+      { label: "DJ", cell: play => play.dj },
+      { label: "Length", numeric: true, cell: play => formatDuration(play.length_ms), sort: play => play.length_ms },
+      { label: "Listeners", numeric: true, cell: play => (play.listeners === null ? "–" : formatNumber(play.listeners)), sort: play => play.listeners ?? 0 },
+    ],
+  });
+  list.update(items);
+  const description = total > items.length
+    ? `The newest ${formatNumber(items.length)} of ${plural(total, "play")}. For the others, choose earlier days or download a report.`
+    : total > 0 && plural(total, "play");
+  return [incomplete(coverage), card({ title: "Play log", description }, list.element)];
+}
+
+/** @param {import("./filters.js").Context} context */
+export async function playsView(context) {
+  const mount = context.query.get("mount") || context.mounts[0]?.name;
+  return mount ? filtered(context, { mount }, load) : noMounts("The play log lists the song titles that a mount has played.");
+}

@@ -1,0 +1,86 @@
+// Monthly reports for collecting societies.
+
+import { api } from "../../lib/api.js";
+import { fill, h, setText } from "../../lib/dom.js";
+import { field, form, input, select } from "../../lib/form.js";
+import { formatNumber, plural, zonedParts } from "../../lib/format.js";
+import { mountPicker } from "../../lib/mount-picker.js";
+import { session } from "../../lib/session.js";
+import { table } from "../../lib/table.js";
+import { card, notice } from "../../lib/ui.js";
+import { incomplete } from "./filters.js";
+
+/** @typedef {{mount: string, text: string, missing: string[], plays: number}} IncompletePlay */
+
+const KINDS = [
+  ["plays", "All plays (CSV)", "Every play with its tags and its listeners, for a spreadsheet or any society."],
+  ["soundexchange", "SoundExchange", "The report of use for the United States."],
+  ["ppl", "PPL", "The report for the United Kingdom."],
+];
+const MONTHS_LISTED = 36;
+/** The report of a busy month takes a while to compute. */
+const SUMMARY_TIMEOUT_MS = 120_000;
+const monthNames = new Intl.DateTimeFormat("en", { month: "long", year: "numeric", timeZone: "UTC" });
+
+function months() {
+  const { year, month } = zonedParts(Date.now());
+  return Array.from({ length: MONTHS_LISTED }, (_, ago) => {
+    const first = new Date(Date.UTC(year, month - 1 - ago));
+    return [first.toISOString().slice(0, 7), monthNames.format(first) + (ago === 0 ? " (so far)" : "")];
+  });
+}
+
+/** @param {{file_name: string, plays: number, incomplete_plays: number, incomplete: IncompletePlay[], coverage: {warnings: string[]}}} summary */
+function outcome({ file_name: fileName, plays, incomplete_plays: incompletePlays, incomplete: titles, coverage }) {
+  const list = table({
+    label: "Titles with missing fields", key: (/** @type {IncompletePlay} */ title) => titles.indexOf(title), pageSize: 20,
+    columns: [
+      { label: "Title", wide: true, cell: title => title.text },
+      { label: "Mount", cell: title => title.mount },
+      { label: "Missing", cell: title => title.missing.join(", ") },
+      { label: "Plays", numeric: true, cell: title => formatNumber(title.plays) },
+    ],
+  });
+  list.update(titles);
+  const description = `Required fields are missing from ${plural(incompletePlays, "play")}. Complete them in the file, and remove jingles and talk.`;
+  return [
+    h("div", { role: "status" }, notice(plays > 0 ? "ok" : "warn", `Downloaded ${fileName}, with ${plural(plays, "play")}.`)),
+    incomplete(coverage),
+    incompletePlays > 0 && card({ title: "Missing fields", description }, list.element),
+  ];
+}
+
+/** @param {import("./filters.js").Context} context */
+export async function reportsView({ mounts, query, remember, signal }) {
+  const kind = select("kind", KINDS);
+  const about = h("span");
+  const soundExchange = h("div", { class: "fields" },
+    field("Name of the service", input("service", { value: session().station_name }), { hint: "As it is registered with SoundExchange." }),
+    field("Transmission category", input("category", { value: "A", maxlength: 1 }), { hint: "One letter, from your licence." }),
+    field("Country of listeners", input("country", { maxlength: 2, placeholder: "All countries" }), { hint: "A code such as US. It needs a country database." }));
+  const showKind = () => {
+    setText(about, KINDS[kind.selectedIndex][2]);
+    soundExchange.hidden = kind.value !== "soundexchange";
+  };
+  kind.addEventListener("change", showKind);
+  showKind();
+  const result = h("div", { class: "stack" });
+
+  /** @param {import("../../lib/form.js").Values} values */
+  async function onSubmit({ month, mount, service, category, country }) {
+    fill(result);
+    const options = { signal, query: { month, mount: mount || null, ...(!soundExchange.hidden && { service, category, country }) } };
+    const path = `reports/${kind.value}`;
+    await api.download(path, options);
+    fill(result, outcome(await api.get(`${path}/summary`, { ...options, timeoutMs: SUMMARY_TIMEOUT_MS })));
+  }
+  return [
+    card({ title: "Royalty reports", description: "Each report covers one month of the play log." },
+      form({ submit: "Download report", onSubmit, guard: false },
+        h("div", { class: "fields" },
+          field("Report", kind, { hint: about }), field("Month", select("month", months())),
+          mountPicker(mounts, query.get("mount") ?? "", mount => remember({ mount }), "All mounts")),
+        soundExchange)),
+    result,
+  ];
+}
