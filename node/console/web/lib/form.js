@@ -97,7 +97,10 @@ export function form({ submit, onSubmit, actions, danger, guard = true }, ...chi
   /** @param {boolean} isUnsaved */
   const markUnsaved = isUnsaved => element.toggleAttribute("data-unsaved", guard && isUnsaved);
   element.addEventListener("input", () => markUnsaved(true));
-  element.addEventListener("reset", () => markUnsaved(false));
+  element.addEventListener("reset", () => {
+    markUnsaved(false);
+    fill(errors);
+  });
   element.addEventListener("submit", event => {
     event.preventDefault();
     whileBusy(submitButton, async () => {

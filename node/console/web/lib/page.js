@@ -20,6 +20,14 @@ export function mountHref(mount, tab) {
   return `#/mounts/${encodeURIComponent(mount.replace(/^\//, ""))}${tab ? `/${tab}` : ""}`;
 }
 
+/**
+ * A mount's name as the path of a URL.
+ * @param {string} name
+ */
+export function urlPath(name) {
+  return name.split("/").map(encodeURIComponent).join("/");
+}
+
 /** @param {string} hash */
 export function navigate(hash) {
   location.hash = hash;

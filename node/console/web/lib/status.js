@@ -5,6 +5,7 @@ import { repeat } from "./page.js";
 
 /**
  * @typedef {object} NodeInfo
+ * @property {string} id
  * @property {string} name
  * @property {string} role
  * @property {string} state "ok", "drained" or "silent" (unreachable).

@@ -56,6 +56,11 @@ export async function whileBusy(control, action) {
   }
 }
 
+/** @param {unknown} error */
+export function showError(error) {
+  if (!isAbort(error)) toast(errorText(error), "bad");
+}
+
 /**
  * A button that is busy while its action runs, and shows the action's error as a toast.
  * @param {string} label
@@ -64,9 +69,7 @@ export async function whileBusy(control, action) {
  */
 export function button(label, onClick, options = {}) {
   const element = h("button", { type: "button", ...buttonAttributes(options) }, options.icon && icon(options.icon), label);
-  element.addEventListener("click", event => whileBusy(element, () => onClick(event)).catch(error => {
-    if (!isAbort(error)) toast(errorText(error), "bad");
-  }));
+  element.addEventListener("click", event => whileBusy(element, () => onClick(event)).catch(showError));
   return element;
 }
 

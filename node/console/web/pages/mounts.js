@@ -1,0 +1,93 @@
+// The list of mounts at #/mounts, and one mount at #/mounts/NAME/TAB.
+
+import { ApiError, api, mountPath } from "../lib/api.js";
+import { h, patch } from "../lib/dom.js";
+import { mountHref } from "../lib/page.js";
+import { canEdit } from "../lib/session.js";
+import { card, emptyState, linkButton, pageHeader, tabs } from "../lib/ui.js";
+import { djsTab } from "./mounts/djs.js";
+import { encoderTab } from "./mounts/encoder.js";
+import { fallbackTab } from "./mounts/fallback.js";
+import { listenersTab } from "./mounts/listeners.js";
+import { needsEncoder } from "./mounts/mount.js";
+import { nowTab } from "./mounts/now.js";
+import { settingsTab } from "./mounts/settings.js";
+import { shareTab } from "./mounts/share.js";
+import { MOUNTS_REFRESH_MS, mountTable, newMountButton, stateBadge } from "./parts/mount-table.js";
+
+/** @typedef {import("../lib/page.js").Page} Page */
+/** @typedef {import("./mounts/mount.js").Mount} Mount */
+/** @typedef {import("./mounts/mount.js").MountView} MountView */
+
+/** @type {{name: string, label: string, render: (view: MountView) => Promise<Node[]>, isShown?: (mount: Mount) => boolean}[]} */
+const TABS = [
+  { name: "", label: "Now playing", render: nowTab },
+  { name: "listeners", label: "Listeners", render: listenersTab, isShown: mount => canEdit(mount.name) },
+  { name: "encoder", label: "Encoder", render: encoderTab, isShown: needsEncoder },
+  { name: "djs", label: "DJs", render: djsTab },
+  { name: "fallback", label: "Fallback", render: fallbackTab },
+  { name: "share", label: "Share", render: shareTab },
+  { name: "settings", label: "Settings", render: settingsTab },
+];
+
+/** @param {Page} page */
+async function renderList(page) {
+  const mounts = mountTable(50);
+  const refresh = async () => mounts.update(await api.all("mounts", { signal: page.signal }));
+  await refresh();
+  page.every(MOUNTS_REFRESH_MS, refresh);
+  page.root.append(pageHeader("Mounts", { description: "Each mount is one stream.", actions: newMountButton() }), card(null, mounts.element));
+}
+
+/**
+ * @param {Page} page
+ * @param {string} name
+ */
+async function loadView(page, name) {
+  /** @type {((mount: Mount) => void)[]} */
+  const listeners = [];
+  const read = () => api.read(mountPath(name), { signal: page.signal });
+  const { data, etag } = await read();
+  /** @type {MountView} */
+  const view = {
+    page, etag, mount: data,
+    async refresh() {
+      ({ data: view.mount, etag: view.etag } = await read());
+      for (const listener of listeners) listener(view.mount);
+    },
+    watch(listener) {
+      listeners.push(listener);
+      listener(view.mount);
+    },
+  };
+  page.every(MOUNTS_REFRESH_MS, view.refresh);
+  return view;
+}
+
+/**
+ * @param {Page} page
+ * @param {string} name
+ */
+async function renderMount(page, name) {
+  const view = await loadView(page, name).catch(error => {
+    if (!(error instanceof ApiError && error.status === 404)) throw error;
+  });
+  if (!view) {
+    const action = linkButton("Show all mounts", "#/mounts");
+    return page.root.append(pageHeader(name), card(null, emptyState({ icon: "radio", title: "This mount does not exist", text: "It may have been deleted.", action })));
+  }
+  const shown = TABS.filter(tab => tab.isShown?.(view.mount) ?? true);
+  const current = shown.find(tab => tab.name === page.params[1]) ?? shown[0];
+  const description = h("span", { class: "row" });
+  view.watch(({ playing, settings }) =>
+    patch(description, stateBadge(playing.kind, playing.impaired), settings.title && h("span", { class: "mounts-name" }, settings.title)));
+  page.root.append(
+    pageHeader(name, { description }),
+    tabs("Mount", shown.map(tab => ({ label: tab.label, href: mountHref(name, tab.name), current: tab === current }))),
+    ...await current.render(view));
+}
+
+/** @param {Page} page */
+export default function render(page) {
+  return page.params.length > 0 ? renderMount(page, `/${page.params[0]}`) : renderList(page);
+}

@@ -1,0 +1,140 @@
+// The tab "DJs": the people who may send to the mount with a password of their own.
+
+import { api, mountPath } from "../../lib/api.js";
+import { confirmDialog, formDialog, showDialog } from "../../lib/dialog.js";
+import { h } from "../../lib/dom.js";
+import { field, input, textarea } from "../../lib/form.js";
+import { formatDateTime, formatDuration, fromLocalInput, timeZone, toLocalInput } from "../../lib/format.js";
+import { canEdit } from "../../lib/session.js";
+import { table } from "../../lib/table.js";
+import { toast } from "../../lib/toast.js";
+import { badge, button, card, emptyState, linkButton, notice } from "../../lib/ui.js";
+import { encoderSettings } from "../parts/encoder-settings.js";
+
+/** @typedef {import("./mount.js").Mount} Mount */
+/** @typedef {import("../../lib/form.js").Values} Values */
+/** @typedef {{name: string, priority: number, from_ms: number | null, until_ms: number | null, slots: string[], on_air: boolean}} Dj */
+
+const REFRESH_MS = 5000;
+/** A new DJ takes over from the mount's own encoder, which has priority 0. */
+const PRIORITY_DEFAULT = 10;
+
+/** @param {number | null | undefined} ms */
+const timeValue = ms => (ms ? toLocalInput(ms) : "");
+
+/** @param {Dj} [dj] */
+function djFields(dj) {
+  return [
+    field("Weekly slots (optional)", textarea("slots", { value: dj?.slots.join("\n"), rows: 2, placeholder: "Tue 20:00-22:00" }),
+      { hint: `One per line, in ${timeZone()}. Without slots, the DJ may go on air at any time.` }),
+    field("Priority", input("priority", { type: "number", min: -100, max: 100, required: true, value: dj?.priority ?? PRIORITY_DEFAULT }),
+      { hint: "The source with the highest priority is on air. The mount's own encoder has 0." }),
+    h("div", { class: "mounts-pair" },
+      field("Valid from (optional)", input("from", { type: "datetime-local", value: timeValue(dj?.from_ms) })),
+      field("Valid until (optional)", input("until", { type: "datetime-local", value: timeValue(dj?.until_ms) }))),
+  ];
+}
+
+/**
+ * @param {Values} values
+ * @param {Dj} [dj] Its times are left alone unless they were edited, because the form drops their seconds.
+ */
+function djBody({ slots, priority, from, until }, dj) {
+  /** @type {(text: string, stored: number | null | undefined) => number | undefined} */
+  const time = (text, stored) => (text && text !== timeValue(stored) ? fromLocalInput(text) : undefined);
+  const lines = slots.split("\n").map(line => line.trim()).filter(Boolean);
+  return { slots: lines, priority: Number(priority), from_ms: time(from, dj?.from_ms), until_ms: time(until, dj?.until_ms) };
+}
+
+/** @param {Mount} mount */
+async function add(mount) {
+  /** @param {Values} values */
+  const onSubmit = values => api.post(mountPath(mount.name, "djs"), { name: values.name.trim(), ...djBody(values) });
+  const reply = await formDialog({ title: "Add a DJ", submit: "Add DJ", onSubmit }, field("Name", input("name", { required: true })), djFields());
+  if (!reply) return;
+  await showDialog(`Settings for ${reply.dj.name}`,
+    notice("warn", h("strong", {}, "Pass the password on now. "),
+      "It is shown only once. With it, the DJ can also log in to this console and go on air from the browser."),
+    encoderSettings(mount, reply.dj.name, reply.password).element);
+}
+
+/**
+ * @param {string} mount
+ * @param {string} name
+ */
+async function edit(mount, name) {
+  const path = mountPath(mount, "djs", name);
+  const { data: dj, etag } = await api.read(path);
+  /** @param {Values} values */
+  const onSubmit = values => api.patch(path, { ...djBody(values, dj), clear: ["from", "until"].filter(key => !values[key]) }, { etag }).catch(error => {
+    throw error.status === 412 ? new Error(`Somebody else changed ${name} meanwhile, so nothing was saved. Cancel, and edit the DJ again.`) : error;
+  });
+  if (await formDialog({ title: `Edit ${name}`, submit: "Save", onSubmit }, djFields(dj))) toast(`Saved ${name}.`);
+}
+
+/**
+ * @param {string} mount
+ * @param {string} name
+ */
+async function takeOver(mount, name) {
+  const reply = await formDialog({ title: `Put ${name} on air?`, submit: "Put on air", onSubmit: () => api.post(mountPath(mount, "takeover"), { user: name }) },
+    h("p", {}, "The DJ replaces the source on air, whatever its priority, and stays on air until they disconnect."));
+  if (reply) toast(`${name} goes on air if they are connected, or connect within ${formatDuration(reply.open_ms)}.`);
+}
+
+/**
+ * @param {string} mount
+ * @param {string} name
+ */
+async function remove(mount, name) {
+  const text = "The DJ's password stops working, and they are disconnected if they are on air.";
+  const action = () => api.delete(mountPath(mount, "djs", name));
+  if (await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete DJ", action })) toast(`Deleted ${name}.`);
+}
+
+/** @param {Dj} dj */
+function times({ slots, from_ms, until_ms }) {
+  const period = [from_ms && `from ${formatDateTime(from_ms)}`, until_ms && `until ${formatDateTime(until_ms)}`].filter(Boolean).join(" ");
+  return [h("div", {}, slots.join(", ") || "Any time"), period && h("div", { class: "muted small" }, period)];
+}
+
+/** @param {import("./mount.js").MountView} view */
+export async function djsTab(view) {
+  const { page, mount: { name: mount } } = view;
+  const refresh = async () => djs.update(await api.all(mountPath(mount, "djs"), { signal: page.signal }));
+  /** @type {import("../../lib/table.js").Column<Dj>} */
+  const actions = {
+    label: "Actions", actions: true,
+    cell: ({ name }) => h("div", { class: "row" },
+      button("Put on air", () => takeOver(mount, name).then(refresh), { small: true, ariaLabel: `Put on air: ${name}` }),
+      button("Edit", () => edit(mount, name).then(refresh), { small: true, ariaLabel: `Edit ${name}` }),
+      button("Delete", () => remove(mount, name).then(refresh), { small: true, kind: "danger", ariaLabel: `Delete ${name}` })),
+  };
+  /** @type {{element: HTMLElement, update: (rows: Dj[]) => void}} */
+  const djs = table({
+    label: "DJs",
+    key: dj => dj.name,
+    search: dj => dj.name,
+    columns: [
+      { label: "DJ", sort: dj => dj.name, cell: dj => [h("strong", {}, dj.name), " ", dj.on_air && badge("On air", "ok")] },
+      { label: "May send", wide: true, cell: times },
+      { label: "Priority", numeric: true, sort: dj => dj.priority, cell: dj => dj.priority },
+      ...(canEdit(mount) ? [actions] : []),
+    ],
+    empty: emptyState({
+      icon: "mic",
+      title: "No DJs yet",
+      text: `${canEdit(mount) ? "Add" : "An operator can add"} a DJ to give them their own password and weekly slots.`,
+    }),
+  });
+  await refresh();
+  page.every(REFRESH_MS, refresh);
+  return [card({
+    title: "DJs",
+    description: "Each DJ has a password for their encoder and for the console.",
+    actions: [
+      linkButton("Week view", `#/schedule?${new URLSearchParams({ mount })}`, { icon: "calendar" }),
+      canEdit(mount) && button("Add DJ", () => add(view.mount).then(refresh), { kind: "primary", icon: "plus" }),
+    ],
+  }, djs.element)];
+}

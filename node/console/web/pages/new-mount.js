@@ -1,0 +1,62 @@
+// Creates a mount.
+
+import { api } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { checkbox, field, form, input, select } from "../lib/form.js";
+import { mountHref, navigate } from "../lib/page.js";
+import { isOwner, session } from "../lib/session.js";
+import { toast } from "../lib/toast.js";
+import { card, linkButton, pageHeader } from "../lib/ui.js";
+import { handOverPassword } from "./parts/new-passwords.js";
+
+const CODECS = [["mp3", "MP3"], ["aac", "AAC"], ["opus", "Opus"], ["vorbis", "Vorbis"], ["flac", "FLAC"]];
+
+/** @param {string} text */
+const withSlash = text => text.trim().replace(/^\/?/, "/");
+
+/** The choice of the audio's origin. The fields of the other choices are disabled, so that the form ignores them. */
+function sourceFields() {
+  const kind = select("kind", [["encoder", "An encoder or DJs"], ["relay", "Another server (relay)"], ["transcode", "Another mount, in another format"]]);
+  const groups = {
+    relay: h("fieldset", {}, field("URL to relay", input("relay", { type: "url", required: true, placeholder: "https://example.org/stream.mp3" }))),
+    transcode: h("fieldset", { class: "form" },
+      field("Mount to transcode", input("source", { required: true, placeholder: "/live.flac" })),
+      field("Codec", select("codec", CODECS)),
+      field("Bit rate in kbit/s (optional)", input("bitrate", { type: "number", min: 1 }))),
+  };
+  const show = () => Object.entries(groups).forEach(([name, group]) => { group.hidden = group.disabled = name !== kind.value; });
+  kind.addEventListener("change", show);
+  show();
+  return [field("The audio comes from", kind), groups.relay, groups.transcode];
+}
+
+/** @param {import("../lib/form.js").Values} values */
+async function create({ path, title, hidden, kind, relay, source, codec, bitrate }) {
+  const settings = {
+    title: title.trim() || undefined,
+    hidden: hidden ? true : undefined,
+    relay: kind === "relay" ? { urls: [relay.trim()], on_demand: false, allow_private: false } : undefined,
+    transcode: kind === "transcode" ? { source: withSlash(source), codec, bitrate_kbit_per_s: bitrate ? Number(bitrate) : undefined } : undefined,
+  };
+  const { mount, password } = await api.post("mounts", { name: withSlash(path), settings });
+  toast(`Created ${mount.name}.`);
+  if (kind === "encoder") handOverPassword(mount.name, password);
+  navigate(mountHref(mount.name, kind === "encoder" ? "encoder" : undefined));
+}
+
+/** @param {import("../lib/page.js").Page} page */
+export default function render(page) {
+  const prefixes = isOwner() ? [] : session().prefixes.filter(prefix => prefix !== "/");
+  const hint = [
+    "The end of the stream's URL. Its extension should name the format, such as .mp3, .aac or .ogg. ",
+    prefixes.length > 0 && `Your mounts start with ${prefixes.join(" or ")}`,
+  ];
+  page.root.classList.add("narrow");
+  page.root.append(
+    pageHeader("New mount", { description: "A mount is one stream. You can change everything but its path later." }),
+    card(null, form({ submit: "Create mount", onSubmit: create, actions: linkButton("Cancel", "#/mounts") },
+      field("Path", input("path", { required: true, placeholder: "/live.mp3", value: prefixes[0], spellcheck: "false" }), { hint }),
+      field("Stream name (optional)", input("title", { autocapitalize: "words" }), { hint: "Players and the public page show this name." }),
+      sourceFields(),
+      checkbox("hidden", "Keep it off the public page", { hint: "Anybody who knows its URL can still listen." }))));
+}

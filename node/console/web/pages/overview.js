@@ -1,0 +1,142 @@
+// The overview: listeners, mounts, nodes and problems, live.
+
+import { api, errorText } from "../lib/api.js";
+import { h, patch } from "../lib/dom.js";
+import { formatBitrate, formatDuration, formatNumber, plural } from "../lib/format.js";
+import { mountHref } from "../lib/page.js";
+import { clusterStatus, onStatus, refreshStatus, statusFailure } from "../lib/status.js";
+import { table } from "../lib/table.js";
+import { announce } from "../lib/toast.js";
+import { badge, card, meter, notice, pageHeader, stat } from "../lib/ui.js";
+import { listenerChart } from "./parts/listener-chart.js";
+import { MOUNTS_REFRESH_MS, mountTable, newMountButton } from "./parts/mount-table.js";
+
+/** @typedef {import("../lib/status.js").Status} Status */
+/** @typedef {import("../lib/status.js").NodeInfo} NodeInfo */
+/** @typedef {import("./parts/mount-table.js").MountRow} MountRow */
+
+/** Further problems are behind a disclosure, so that they do not push the rest off the screen. */
+const PROBLEMS_SHOWN = 4;
+
+/** @param {NodeInfo} node */
+const isUnreachable = node => node.state === "silent";
+
+/**
+ * Whether the cluster can lose a node, and what to do if it cannot.
+ * @param {Status} status
+ * @returns {{tone: string, value: string, hint: string}}
+ */
+function faultTolerance({ quorum, can_lose, voters }) {
+  if (!quorum) return { tone: "bad", value: "No majority", hint: "Changes must wait" };
+  if (can_lose > 0) return { tone: "ok", value: `Can lose ${plural(can_lose, "node")}`, hint: `${voters} voting nodes` };
+  const hint = ["Add two nodes with autoradio-node join", "Streams would continue, but changes need a third node"][voters - 1];
+  return { tone: "warn", value: "Cannot lose a node", hint: hint ?? "Bring back the missing nodes" };
+}
+
+/** @param {Status} status */
+function figures(status) {
+  const running = status.nodes.filter(node => !isUnreachable(node));
+  const bytesPerS = running.reduce((sum, node) => sum + node.sent_bytes_per_s, 0);
+  const { tone, value, hint } = faultTolerance(status);
+  const mountsHint = status.mounts_impaired ? `${formatNumber(status.mounts_impaired)} without a working source` : "With audio now";
+  return [
+    stat("Listeners now", formatNumber(status.listeners), "On all mounts"),
+    stat("Mounts playing", `${formatNumber(status.mounts_playing)} of ${formatNumber(status.mounts)}`, mountsHint),
+    stat("Bandwidth", formatBitrate(8 * bytesPerS), `From ${plural(running.length, "node")}`),
+    stat("Cluster", h("span", { class: `stat-words tone-text tone-${tone}` }, value), hint),
+  ];
+}
+
+/** @param {NodeInfo} node */
+function nodeLoad(node) {
+  if (isUnreachable(node)) return node.heard_ms !== null && h("span", { class: "muted small" }, `Last seen ${formatDuration(node.heard_ms)} ago`);
+  const bitsPerS = 8 * node.sent_bytes_per_s;
+  const shares = [node.max_clients && node.listeners / node.max_clients, node.bwlimit_mbit_per_s && bitsPerS / (node.bwlimit_mbit_per_s * 1e6)];
+  const share = Math.max(...shares);
+  return [
+    h("div", { class: "small nowrap" }, formatBitrate(bitsPerS), h("span", { class: "muted" }, ` · ${formatNumber(100 * share)} %`)),
+    meter(share, `Capacity in use on ${node.name}`),
+  ];
+}
+
+function nodeTable() {
+  return table({
+    label: "Nodes",
+    pageSize: 6,
+    key: (/** @type {NodeInfo} */ node) => node.id,
+    columns: [
+      { label: "Node", sort: node => node.name, cell: node => [h("strong", {}, node.name), h("div", { class: "muted small" }, node.role)] },
+      { label: "State", cell: node => (isUnreachable(node) ? badge("Unreachable", "bad") : node.state === "drained" ? badge("Drained", "info") : badge("Up", "ok")) },
+      { label: "Load", cell: nodeLoad },
+      { label: "Listeners", numeric: true, sort: node => node.listeners, cell: node => !isUnreachable(node) && formatNumber(node.listeners) },
+    ],
+  });
+}
+
+/**
+ * @param {Status} status
+ * @param {MountRow[]} mounts
+ */
+function problemNotices(status, mounts) {
+  const impaired = mounts.filter(mount => mount.impaired).map(({ name, playing, reason }) => notice("warn",
+    h("a", { href: mountHref(name) }, name), ` ${playing === "fallback" ? "plays its fallback" : "has no audio"}: ${reason}. `,
+    reason.includes("relay") ? "Check the relay's URLs in the mount's settings." : "Start its encoder, or check the encoder's connection."));
+  return [
+    ...status.problems.map(problem => notice(status.quorum ? "warn" : "bad", problem)),
+    ...impaired,
+    ...status.rejected_sources.map(rejection => notice("info", `${rejection} Compare the encoder's settings with the mount's page.`)),
+  ];
+}
+
+function problemCard() {
+  const [first, rest] = [h("div", { class: "notices" }), h("div", { class: "notices" })];
+  const summary = h("summary");
+  const more = h("details", {}, summary, rest);
+  const element = card("Needs attention", first, more);
+  /** @param {HTMLElement[]} notices */
+  const update = notices => {
+    element.hidden = notices.length === 0;
+    more.hidden = notices.length <= PROBLEMS_SHOWN;
+    patch(first, notices.slice(0, PROBLEMS_SHOWN));
+    patch(summary, `${formatNumber(notices.length - PROBLEMS_SHOWN)} more`);
+    patch(rest, notices.slice(PROBLEMS_SHOWN));
+  };
+  return { element, update };
+}
+
+/** @param {import("../lib/page.js").Page} page */
+export default async function render(page) {
+  const { signal } = page;
+  const [stats, health] = [h("div", { class: "stats" }), h("span")];
+  const [mounts, nodes, problems, chart] = [mountTable(10), nodeTable(), problemCard(), listenerChart(page)];
+  /** @type {[MountRow[], unknown]} */
+  let [rows] = await Promise.all([api.all("mounts", { signal }), clusterStatus() ?? refreshStatus(signal)]);
+  if (!clusterStatus()) throw new Error(errorText(statusFailure()));
+
+  let previousHealth = clusterStatus()?.health;
+  const draw = () => {
+    const status = clusterStatus();
+    if (!status) return;
+    patch(stats, figures(status));
+    patch(health, status.health === "healthy" ? badge("Healthy", "ok") : status.quorum ? badge("Degraded", "warn") : badge("No majority", "bad"));
+    nodes.update(status.nodes.toSorted((a, b) => Number(isUnreachable(b)) - Number(isUnreachable(a))));
+    problems.update(problemNotices(status, rows));
+    // Screen readers hear only changes of health, not the figures. The banner reports a lost majority.
+    if (status.health !== previousHealth && status.quorum) announce(`The cluster is ${status.health}.`);
+    previousHealth = status.health;
+  };
+  mounts.update(rows);
+  draw();
+  onStatus(signal, draw);
+  page.every(MOUNTS_REFRESH_MS, async () => {
+    rows = await api.all("mounts", { signal });
+    mounts.update(rows);
+    draw();
+  });
+  page.root.append(
+    pageHeader("Overview", { actions: newMountButton() }),
+    stats,
+    problems.element,
+    card("Mounts", mounts.element),
+    h("div", { class: "columns level" }, chart, card({ title: "Nodes", actions: health }, nodes.element)));
+}
