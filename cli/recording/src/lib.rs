@@ -2,13 +2,7 @@
 //!
 //! Read [`Download`] first. It turns recorded frames into one audio file.
 
-mod convert;
-mod download;
-mod error;
 mod listing;
-#[cfg(test)]
-mod tests;
 
-pub use download::{Download, Written};
-pub use error::DownloadError;
+pub use autoradio_recording_file::{Download, DownloadError, Written};
 pub use listing::{Interval, Listing, Show, Span};
