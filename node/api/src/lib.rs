@@ -3,9 +3,14 @@
 //! Read [`router`] first. Handlers translate between HTTP and the admin service of `autoradio-admin`, which radioctl
 //! also calls. Permissions and validation live there, not here.
 
+mod auth;
+mod dj;
+mod live;
 mod openapi;
+mod resources;
 mod web;
 
+pub use auth::{node_urls, require_login};
 use autoradio_admin::Context;
 use axum::{
     Router,
@@ -22,14 +27,14 @@ use crate::web::{Api, Problem};
 const BASE: &str = "/api/v1";
 
 /// All routes, relative to [`BASE`].
-fn routes(_api: &Api) -> OpenApiRouter<Api> {
-    OpenApiRouter::default()
+fn routes() -> OpenApiRouter<Api> {
+    resources::routes().merge(auth::routes()).merge(dj::routes()).merge(live::routes())
 }
 
 /// The routes below `/api/v1/`, including the OpenAPI document that describes them.
 pub fn router(context: Context) -> Router {
     let api = Api::new(context);
-    let (router, mut document) = OpenApiRouter::default().nest(BASE, routes(&api)).split_for_parts();
+    let (router, mut document) = OpenApiRouter::default().nest(BASE, routes()).split_for_parts();
     openapi::complete(&mut document);
     let document = document.to_json().map(Bytes::from).map_err(|error| Problem::internal(error.to_string()));
     let document = document.map(|json| ([(header::CONTENT_TYPE, "application/json")], json));
@@ -39,6 +44,7 @@ pub fn router(context: Context) -> Router {
         .route(&format!("{BASE}/"), any(no_route))
         .route(&format!("{BASE}/{{*rest}}"), any(no_route))
         .layer(from_fn(web::compress))
+        .layer(from_fn(auth::cors))
         .with_state(api)
 }
 

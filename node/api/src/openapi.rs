@@ -1,11 +1,14 @@
 //! Completes the OpenAPI document with the parts that all operations share.
 
 use utoipa::{
-    PartialSchema,
-    openapi::{Content, InfoBuilder, OpenApi, Ref, ResponseBuilder},
+    Modify, PartialSchema,
+    openapi::{
+        Content, InfoBuilder, OpenApi, Ref, RefOr, Required, ResponseBuilder,
+        path::{Operation, ParameterBuilder, ParameterIn},
+    },
 };
 
-use crate::web::Problem;
+use crate::{auth::SecuritySchemes, web::Problem};
 
 const DESCRIPTION: &str = "Manages an autoradio cluster through any of its nodes. Send an API token from `radioctl \
     api-token create` as a bearer token. Times are in milliseconds since 1970. Errors are problem details (RFC 9457).";
@@ -13,12 +16,16 @@ const DESCRIPTION: &str = "Manages an autoradio cluster through any of its nodes
 pub(crate) fn complete(document: &mut OpenApi) {
     document.info =
         InfoBuilder::new().title("autoradio").version(env!("CARGO_PKG_VERSION")).description(Some(DESCRIPTION)).build();
+    SecuritySchemes.modify(document);
     document.components.get_or_insert_default().schemas.insert("Problem".into(), Problem::schema());
     let problem = |description: &str| {
         let content = Content::new(Some(Ref::from_schema_name("Problem")));
         ResponseBuilder::new().description(description).content(Problem::MEDIA_TYPE, content).build()
     };
     for path in document.paths.paths.values_mut() {
+        if path.get.as_ref().is_some_and(returns_etag) {
+            [&mut path.put, &mut path.patch, &mut path.delete].into_iter().flatten().for_each(add_if_match);
+        }
         let operations = [&mut path.get, &mut path.post, &mut path.put, &mut path.patch, &mut path.delete];
         for operation in operations.into_iter().flatten() {
             let responses = &mut operation.responses.responses;
@@ -26,4 +33,18 @@ pub(crate) fn complete(document: &mut OpenApi) {
             responses.insert("5XX".into(), problem("The cluster has no majority, or the node failed").into());
         }
     }
+}
+
+fn returns_etag(operation: &Operation) -> bool {
+    matches!(operation.responses.responses.get("200"), Some(RefOr::T(response)) if response.headers.contains_key("ETag"))
+}
+
+fn add_if_match(operation: &mut Operation) {
+    let parameter = ParameterBuilder::new()
+        .name("If-Match")
+        .parameter_in(ParameterIn::Header)
+        .required(Required::False)
+        .description(Some("The `ETag` that you read. If the resource has changed since, the request fails with 412."))
+        .schema(Some(String::schema()));
+    operation.parameters.get_or_insert_default().push(RefOr::T(parameter.build()));
 }

@@ -1,0 +1,165 @@
+//! Serves a file that was built for one request, with support for ranges.
+
+use std::{
+    io::{self, SeekFrom},
+    ops::Range,
+};
+
+use axum::{
+    body::Body,
+    http::{HeaderMap, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use futures_util::StreamExt;
+use tokio::{
+    fs::File,
+    io::{AsyncReadExt, AsyncSeekExt},
+    sync::{Semaphore, SemaphorePermit},
+};
+use tokio_util::io::ReaderStream;
+use utoipa::ToSchema;
+
+use crate::web::Problem;
+
+/// Maximum size of one download: nine hours at 128 kbit/s.
+const FILE_MIB_MAX: u64 = 512;
+/// Limits the total size of the downloads in progress, in MiB, because the temporary folder may be in memory.
+static SPACE_MIB: Semaphore = Semaphore::const_new(1_024);
+const READ_BYTES: usize = 64 << 10;
+const RETRY_AFTER_S: u64 = 30;
+
+/// The content of a file.
+#[derive(ToSchema)]
+#[schema(value_type = String, format = Binary)]
+pub(super) struct Binary(#[expect(dead_code, reason = "the type only describes a schema")] Vec<u8>);
+
+/// A download's share of the temporary space. Dropping it frees the share.
+#[derive(Default)]
+pub(super) struct Reservation(Option<SemaphorePermit<'static>>);
+
+impl Reservation {
+    pub(super) fn grow_to(&mut self, bytes: u64) -> Result<(), Problem> {
+        let mib = bytes.div_ceil(1 << 20);
+        if mib > FILE_MIB_MAX {
+            return Err(Problem::invalid(format!(
+                "the file is larger than the limit of {FILE_MIB_MAX} MiB; download a smaller part, or use radioctl"
+            )));
+        }
+        let missing = mib.saturating_sub(self.0.as_ref().map_or(0, |held| held.num_permits() as u64));
+        let more = SPACE_MIB.try_acquire_many(missing as u32).map_err(|_| {
+            let detail = "too many downloads are in progress on this node; try again later, or use another node";
+            Problem::new(StatusCode::TOO_MANY_REQUESTS, detail).retry_after(RETRY_AFTER_S)
+        })?;
+        match &mut self.0 {
+            Some(held) => held.merge(more),
+            None => self.0 = Some(more),
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn temporary_file_problem(error: io::Error) -> Problem {
+    Problem::internal(format!("cannot use a temporary file: {error}; free space in the node's TMPDIR"))
+}
+
+/// Runs file operations outside the runtime's threads.
+pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Problem> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|error| Problem::internal(format!("cannot build the file: {error}")))
+}
+
+/// A complete file without a path. It disappears when the response ends.
+pub(super) struct TemporaryFile {
+    pub(super) file: File,
+    pub(super) space: Reservation,
+    /// The name under which a browser saves the file.
+    pub(super) name: String,
+    pub(super) content_type: &'static str,
+    pub(super) is_attachment: bool,
+}
+
+/// Parses a `Range` header. An empty range cannot be satisfied. `None` means that the header is ignored, which
+/// RFC 9110 allows for several ranges and for invalid ones.
+fn requested_range(header: &str, bytes: u64) -> Option<Range<u64>> {
+    match header.strip_prefix("bytes=")?.trim().split_once('-')? {
+        ("", suffix) => Some(bytes.saturating_sub(suffix.parse().ok()?)..bytes),
+        (first, "") => Some(first.parse().ok()?..bytes),
+        (first, last) => {
+            let (first, last): (u64, u64) = (first.parse().ok()?, last.parse().ok()?);
+            (first <= last).then(|| first..last.saturating_add(1).min(bytes))
+        }
+    }
+}
+
+fn disposition(name: &str, is_attachment: bool) -> String {
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c), "_");
+    format!("{}; filename=\"{name}\"", if is_attachment { "attachment" } else { "inline" })
+}
+
+impl TemporaryFile {
+    /// Responds with the file, or with the part that the request's `Range` header selects.
+    pub(super) async fn respond(self, request: &HeaderMap) -> Result<Response, Problem> {
+        let Self { mut file, mut space, name, content_type, is_attachment } = self;
+        let bytes = file.metadata().await.map_err(temporary_file_problem)?.len();
+        space.grow_to(bytes)?;
+        // A recording changes only by gaining or losing audio, so its size identifies its version.
+        let etag = format!("\"{bytes}\"");
+        let is_same_file = request.get(header::IF_RANGE).is_none_or(|value| *value == etag);
+        let range = request.get(header::RANGE).filter(|_| is_same_file);
+        let range = range.and_then(|value| requested_range(value.to_str().ok()?, bytes));
+        if range.as_ref().is_some_and(Range::is_empty) {
+            let problem = Problem::new(StatusCode::RANGE_NOT_SATISFIABLE, format!("the file has only {bytes} bytes"));
+            return Ok(([(header::CONTENT_RANGE, format!("bytes */{bytes}"))], problem).into_response());
+        }
+        let status = if range.is_some() { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK };
+        let part =
+            range.as_ref().map(|it| [(header::CONTENT_RANGE, format!("bytes {}-{}/{bytes}", it.start, it.end - 1))]);
+        let Range { start, end } = range.unwrap_or(0..bytes);
+        file.seek(SeekFrom::Start(start)).await.map_err(temporary_file_problem)?;
+        let chunks = ReaderStream::with_capacity(file.take(end - start), READ_BYTES).inspect(move |_| {
+            let _held_until_the_end = &space;
+        });
+        let headers = [
+            (header::CONTENT_TYPE, content_type.to_owned()),
+            (header::CONTENT_LENGTH, (end - start).to_string()),
+            (header::CONTENT_DISPOSITION, disposition(&name, is_attachment)),
+            (header::ETAG, etag),
+        ];
+        Ok((status, headers, part, Body::from_stream(chunks)).into_response())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ranges_are_clamped_to_the_file() {
+        for (header, expected) in [("0-", 0..10), ("2-4", 2..5), ("8-99", 8..10), ("-3", 7..10), ("-99", 0..10)] {
+            assert_eq!(requested_range(&format!("bytes={header}"), 10), Some(expected), "{header}");
+        }
+        for unsatisfiable in ["bytes=10-", "bytes=11-12", "bytes=-0"] {
+            assert!(requested_range(unsatisfiable, 10).unwrap().is_empty(), "{unsatisfiable}");
+        }
+        for ignored in ["bytes=4-2", "bytes=0-1,3-4", "bytes=-", "lines=0-1", ""] {
+            assert_eq!(requested_range(ignored, 10), None, "{ignored}");
+        }
+    }
+
+    #[test]
+    fn file_name_cannot_leave_its_quotes() {
+        assert_eq!(disposition("a\"\r\n/é.mp3", true), "attachment; filename=\"a_____.mp3\"");
+    }
+
+    #[test]
+    fn space_is_limited_and_freed() {
+        let largest = FILE_MIB_MAX << 20;
+        let [mut first, mut second, mut third] = <[Reservation; 3]>::default();
+        assert_eq!(first.grow_to(largest + 1).unwrap_err().status(), StatusCode::BAD_REQUEST);
+        assert!(first.grow_to(1).is_ok() && first.grow_to(largest).is_ok() && second.grow_to(largest).is_ok());
+        assert_eq!(third.grow_to(1).unwrap_err().status(), StatusCode::TOO_MANY_REQUESTS);
+        drop(first);
+        assert!(third.grow_to(largest).is_ok());
+    }
+}

@@ -1,0 +1,166 @@
+//! Lists a mount's recordings, and serves a time range of them as an audio file.
+
+use std::io::BufWriter;
+
+use autoradio_cluster::caller::Requester;
+use autoradio_proto::admin::{
+    GetRecordingRequest, ListRecordingsReply, ListRecordingsRequest, get_recording_reply::Item,
+    recordings_server::Recordings,
+};
+use autoradio_recording_file::{Download, DownloadError};
+use axum::{
+    extract::State,
+    http::{HeaderMap, HeaderValue, header},
+    response::Response,
+};
+use futures_util::TryStreamExt;
+use jiff::{Timestamp, tz::TimeZone};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::{
+    download::{Binary, Reservation, TemporaryFile, blocking, temporary_file_problem},
+    params::MountPath,
+};
+use crate::{
+    auth::Login,
+    web::{Api, Json, Path, Problem, Query},
+};
+
+pub(super) fn routes() -> OpenApiRouter<Api> {
+    OpenApiRouter::default().routes(routes!(list_recordings)).routes(routes!(download_recording))
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct RecordingsQuery {
+    from_ms: Option<u64>,
+    until_ms: Option<u64>,
+}
+
+/// List what was recorded of a mount
+#[utoipa::path(
+    get, path = "/mounts/{mount}/recordings", tag = "recordings", params(MountPath, RecordingsQuery),
+    responses((status = 200, description = "The recorded times, the gaps and the shows", body = ListRecordingsReply))
+)]
+async fn list_recordings(
+    State(api): State<Api>,
+    login: Login,
+    Path(mount): Path<MountPath>,
+    Query(range): Query<RecordingsQuery>,
+) -> Result<Json<ListRecordingsReply>, Problem> {
+    let [from_ms, until_ms] = [range.from_ms, range.until_ms].map(Option::unwrap_or_default);
+    let request = ListRecordingsRequest { mount: mount.name(), from_ms, until_ms };
+    Ok(Json(api.admin.list(login.request(request)).await?.into_inner()))
+}
+
+/// The time range of an audio file.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct AudioQuery {
+    pub(crate) from_ms: u64,
+    /// The end, at most 25 hours after the start.
+    pub(crate) until_ms: u64,
+    /// Whether a browser saves the file instead of playing it.
+    #[serde(default)]
+    pub(crate) download: bool,
+}
+
+/// Download or play a recording
+///
+/// The file is seekable and leaves out the gaps. `Range` requests are supported.
+#[utoipa::path(
+    get, path = "/mounts/{mount}/recordings/audio", tag = "recordings", params(MountPath, AudioQuery),
+    responses(
+        (status = 200, description = "The audio file", body = Binary, content_type = "audio/*"),
+        (status = 206, description = "The requested bytes of the file", body = Binary, content_type = "audio/*"),
+    )
+)]
+async fn download_recording(
+    State(api): State<Api>,
+    login: Login,
+    Path(mount): Path<MountPath>,
+    Query(query): Query<AudioQuery>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    audio_file(&api, &login.requester(), &mount.name(), &query, &headers).await
+}
+
+/// Responds with the audio that `mount` played in a time range, if `requester` may download it.
+pub(crate) async fn audio_file(
+    api: &Api,
+    requester: &Requester,
+    mount: &str,
+    query: &AudioQuery,
+    headers: &HeaderMap,
+) -> Result<Response, Problem> {
+    let AudioQuery { from_ms, until_ms, download: is_attachment } = *query;
+    if until_ms <= from_ms || u128::from(until_ms - from_ms) > Download::DURATION_MAX.as_millis() {
+        let hours = Download::DURATION_MAX.as_secs() / 3_600;
+        return Err(Problem::invalid(format!("until_ms must be after from_ms, by at most {hours} hours")));
+    }
+    let mut request = tonic::Request::new(GetRecordingRequest { mount: mount.to_owned(), from_ms, until_ms });
+    request.extensions_mut().insert(requester.clone());
+    let mut replies = api.admin.get(request).await?.into_inner();
+    let mut download = blocking(move || Download::new(from_ms..until_ms)).await?.map_err(download_problem)?;
+    let (mut space, mut bytes) = (Reservation::default(), 0);
+    while let Some(reply) = replies.try_next().await? {
+        match reply.item {
+            Some(Item::Start(start)) => download.start(&start.content_type),
+            Some(Item::Frames(batch)) => {
+                bytes += batch.frames.iter().map(|frame| frame.data.len() as u64).sum::<u64>();
+                space.grow_to(bytes)?;
+                let pushed = blocking(move || download.push(batch).map(|()| download));
+                download = pushed.await?.map_err(download_problem)?;
+            }
+            // The list of recordings reports the same gaps and warnings.
+            Some(Item::Gap(_) | Item::Warning(_)) | None => {}
+        }
+    }
+    // The reservation moves into the task, which goes on even if the client disconnects.
+    let finish = move || {
+        let file = tempfile::tempfile().map_err(temporary_file_problem)?;
+        let written = download.finish(&mut BufWriter::new(&file)).map_err(download_problem)?;
+        Ok::<_, Problem>((file, written.extension, space))
+    };
+    let (file, extension, space) = blocking(finish).await??;
+    let name = file_name(mount, from_ms, &api.context.raft.settings().timezone, extension);
+    let file = TemporaryFile { file: file.into(), space, name, content_type: media_type(extension), is_attachment };
+    let mut response = file.respond(headers).await?;
+    response.headers_mut().insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
+    Ok(response)
+}
+
+fn download_problem(error: DownloadError) -> Problem {
+    const USE_RAW: &str = "download it with: radioctl recording get --raw";
+    match error {
+        DownloadError::Empty => Problem::not_found("no audio was recorded in this time"),
+        DownloadError::NotAudio(error) => Problem::conflict(format!("{error}; {USE_RAW}")),
+        DownloadError::Convert(error) => Problem::conflict(format!(
+            "the audio format changes in this time, and ffmpeg could not convert it: {error}; select a single show, \
+             install ffmpeg on this node, or {USE_RAW}"
+        )),
+        DownloadError::Spool(error) | DownloadError::Output(error) => temporary_file_problem(error),
+    }
+}
+
+fn media_type(extension: &str) -> &'static str {
+    match extension {
+        "mp3" => "audio/mpeg",
+        "m4a" => "audio/mp4",
+        "flac" => "audio/flac",
+        "webm" => "audio/webm",
+        "mka" => "audio/x-matroska",
+        _ => "audio/ogg",
+    }
+}
+
+/// A name such as `live-2026-12-28-2005.mp3`, with the start in the cluster's time zone.
+fn file_name(mount: &str, from_ms: u64, timezone: &str, extension: &str) -> String {
+    let mount = mount.trim_start_matches('/');
+    let stem = mount.rsplit_once('.').map_or(mount, |(stem, _)| stem).replace('/', "-");
+    let start = i64::try_from(from_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
+    let start = start.to_zoned(TimeZone::get(timezone).unwrap_or(TimeZone::UTC));
+    format!("{stem}-{}.{extension}", start.strftime("%Y-%m-%d-%H%M"))
+}
