@@ -1,6 +1,7 @@
 //! Status pages, metrics, and the load report sent to other nodes.
 
 mod by_mount;
+mod console;
 pub mod exposition;
 pub mod load;
 mod router;

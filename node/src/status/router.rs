@@ -1,10 +1,10 @@
-//! Connects the public pages of the route table to their handlers.
+//! The daemon's router for the HTTP and HTTPS ports: the status pages, the HTTP API, the console and the panels.
 
 use std::sync::Arc;
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
 use autoradio_http::pages::{self, StatusPages};
-use autoradio_icy::route::table::{Page, status_pages};
+use autoradio_icy::route::table::{Access, Page, PathPattern, ROUTES, RouteEntry, status_pages};
 use axum::{
     Router,
     extract::{Request, State},
@@ -16,6 +16,7 @@ use axum::{
 use prometheus_client::registry::Registry;
 
 use super::{
+    console,
     scrape::{self, ByLabel},
     web,
 };
@@ -45,10 +46,29 @@ impl MetricsPage {
     }
 }
 
-/// The pages of this node.
+/// All routes that the HTTP server passes to the daemon.
 pub fn router(ctx: Context) -> Router {
     let metrics = MetricsPage::new(&ctx, ByLabel::of(&ctx).without_hidden_mounts());
+    let admin = ctx.admin();
+    let web = autoradio_api::router(admin.clone())
+        .merge(autoradio_console::assets())
+        .merge(console::with_panels(admin.clone()))
+        .route_layer(middleware::from_fn(secure));
     routes(StatusPages::new(ctx.view, ctx.metrics.life.clone(), Some(ctx.raft), ctx.stop), &metrics)
+        .route_layer(middleware::from_fn_with_state(admin, restrict_monitoring))
+        .merge(web)
+}
+
+/// Requires a login for the monitoring pages if the cluster setting `public-metrics` is false.
+async fn restrict_monitoring(State(admin): State<autoradio_admin::Context>, request: Request, next: Next) -> Response {
+    let path = request.uri().path();
+    let is_monitoring = |route: &RouteEntry| {
+        route.access == Access::Monitoring && matches!(route.path, PathPattern::Exact(exact) if exact == path)
+    };
+    if !admin.view.now().settings.public_metrics && ROUTES.iter().any(is_monitoring) {
+        return autoradio_api::require_login(&admin, request, next).await;
+    }
+    next.run(request).await
 }
 
 fn routes(status: StatusPages, metrics_page: &MetricsPage) -> Router {
@@ -69,7 +89,7 @@ fn routes(status: StatusPages, metrics_page: &MetricsPage) -> Router {
         .with_state(status)
 }
 
-/// Adds the security and caching headers to every response.
+/// Adds the security and caching headers that a handler has not set itself.
 async fn secure(request: Request, next: Next) -> Response {
     let is_framed = request.uri().path() == "/player.html";
     let mut response = next.run(request).await;
@@ -82,11 +102,9 @@ async fn secure(request: Request, next: Next) -> Response {
         (header::REFERRER_POLICY, "no-referrer"),
         (header::CACHE_CONTROL, "no-store"),
         (HeaderName::from_static("cross-origin-opener-policy"), "same-origin"),
+        (header::CONTENT_SECURITY_POLICY, "default-src 'none'"),
     ] {
-        headers.insert(name, HeaderValue::from_static(value));
-    }
-    if !headers.contains_key(header::CONTENT_SECURITY_POLICY) {
-        headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("default-src 'none'"));
+        headers.entry(name).or_insert(HeaderValue::from_static(value));
     }
     response
 }
