@@ -218,6 +218,34 @@ async fn private_mount_needs_a_link_over_https_and_http2() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn api_streams_bodies_over_http2() {
+    let station = Station::start().await;
+    let password = super::web_sessions::add_owner(station.context(), "olga").await;
+    let (client, connection) = h2::client::handshake(station.connect("h2").await).await.unwrap();
+    let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
+    let call = async |request: hyper::http::request::Builder, body: Vec<u8>| {
+        let request = request.header("content-length", body.len()).body(()).unwrap();
+        let (response, mut sender) = client.clone().ready().await.unwrap().send_request(request, false).unwrap();
+        sender.send_data(body.into(), true).unwrap();
+        timeout(TIMEOUT, response).await.unwrap().unwrap()
+    };
+    let url = |route: &str| format!("https://radio.test/api/v1/{route}");
+    let log_in = Request::post(url("session")).header("content-type", "application/json");
+    let session = call(log_in, password.to_string().into()).await.into_body().data().await.unwrap().unwrap();
+    let session: serde_json::Value = serde_json::from_slice(&session).unwrap();
+    let bearer = format!("Bearer {}", session["ticket"].as_str().unwrap());
+    // More than the flow-control window.
+    let uploaded = call(Request::put(url("files/a.mp3")).header("authorization", &bearer), frames(0..1_000)).await;
+    assert!(uploaded.status().is_success(), "{uploaded:?}");
+    let mut events = call(Request::get(url("events")).header("authorization", &bearer), Vec::new()).await.into_body();
+    let mut text = String::new();
+    while !text.contains("event: status") {
+        text += &String::from_utf8_lossy(&timeout(TIMEOUT, events.data()).await.unwrap().unwrap().unwrap());
+    }
+    station.cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn sender_connects_over_https() {
     let station = Station::start().await;
     let context = station.context();
