@@ -125,7 +125,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 36] = [
     ),
     ("node/send", &["icy", "machine", "media", "placement", "runtime"]),
     ("cli/history", &["proto", "text"]),
-    ("cli/recording", &["history-cli", "media", "proto"]),
+    ("cli/recording", &["history-cli", "proto", "recording-file"]),
     ("cli", &["history-cli", "recording-cli", "machine", "proto", "runtime", "send", "settings", "text", "watched"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),
