@@ -47,7 +47,7 @@ pub(super) async fn start(
         })
     });
     let icecast = autoradio_icecast::start(&icecast_context(context)).map_err(|error| failed("Icecast", &error))?;
-    let pages = status::router(context.clone()).merge(autoradio_admin::panels(context.admin()));
+    let pages = status::router(context.clone());
     Box::pin(http.access.start()).await;
     let addresses = autoradio_http::start(http, listeners, pages, saved, icecast.map(Inlets::new));
     tracing::info!(?addresses, "accepting sources and listeners");

@@ -35,6 +35,7 @@ mod short;
 mod slots;
 mod status;
 mod untrusted;
+mod web_sessions;
 mod widgets;
 
 /// The `Authorization` header value for a mount's source.
