@@ -1,1 +1,14 @@
-//! The public page and the now-playing API.
+//! The listeners' side of a station: the public page, the now-playing API in AzuraCast's format, recent songs and
+//! covers.
+//!
+//! The daemon creates a [`Public`] from a [`Context`], starts it, and merges its router into the HTTP server's. Read
+//! `rules/stations.rs` first, which decides what is listed, and then `songs/mod.rs`.
+
+mod context;
+mod handle;
+mod http;
+mod rules;
+mod songs;
+
+pub use context::Context;
+pub use handle::{PlayerDefaults, Public};

@@ -1,0 +1,57 @@
+//! Serves `/api/cover/{mount}`.
+
+use std::{io, sync::Arc};
+
+use autoradio_machine::{COVER_BYTES_MAX, StoredFile, image_type};
+use axum::{
+    extract::{Path, State},
+    http::{HeaderMap, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use bytes::Bytes;
+use tokio::task::spawn_blocking;
+
+use super::{Site, error, redirect};
+use crate::rules::cover::{Cover, DEFAULT_PATH};
+
+/// A replaced cover appears within a minute.
+const CACHE_CONTROL: &str = "public, max-age=60";
+
+pub(super) async fn serve(State(site): State<Arc<Site>>, Path(mount): Path<String>, headers: HeaderMap) -> Response {
+    let snapshot = site.snapshot();
+    let Some((_, mount)) = snapshot.stations.with_mount(&mount) else {
+        return error(StatusCode::NOT_FOUND, "There is no such public mount. /api/nowplaying lists all of them.");
+    };
+    let name = match Cover::of_mount(&snapshot.view.catalog, mount) {
+        Cover::File(_, name) => name,
+        other => return redirect(other.url("")),
+    };
+    // The file is checked again here, because an etcd client can name any file.
+    let file = site.context.raft.read(|machine| machine.file(&name)).filter(|file| file.bytes <= COVER_BYTES_MAX);
+    let Some(file) = file else { return redirect(DEFAULT_PATH.into()) };
+    let content = match content(&site, file).await {
+        Ok(content) => content,
+        Err(reason) => {
+            tracing::debug!(file = %name, %reason, "cannot read a cover");
+            return error(StatusCode::SERVICE_UNAVAILABLE, "The cover cannot be read on this node. Try again later.");
+        }
+    };
+    let Some(content_type) = image_type(&content) else { return redirect(DEFAULT_PATH.into()) };
+    let tag = format!("\"{:x}\"", file.content);
+    let caching = [(header::ETAG, tag.as_str()), (header::CACHE_CONTROL, CACHE_CONTROL)];
+    if headers.get(header::IF_NONE_MATCH).is_some_and(|known| *known == tag) {
+        return (StatusCode::NOT_MODIFIED, caching).into_response();
+    }
+    (caching, [(header::CONTENT_TYPE, content_type)], content).into_response()
+}
+
+async fn content(site: &Site, file: StoredFile) -> io::Result<Bytes> {
+    if let Some(content) = site.covers.get(&file.content) {
+        return Ok(content);
+    }
+    let chunks = site.context.raft.read(|machine| machine.file_chunks(file)).ok_or(io::ErrorKind::NotFound)?;
+    let read = move || chunks.iter().map(|chunk| chunk.load()).collect::<io::Result<Vec<_>>>().map(|all| all.concat());
+    let content = Bytes::from(spawn_blocking(read).await??);
+    site.covers.insert(file.content, content.clone());
+    Ok(content)
+}

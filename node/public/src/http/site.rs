@@ -1,0 +1,204 @@
+//! The state that the handlers share, and the caches that keep their work independent of the number of clients.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
+use autoradio_http::pages::PageCache;
+use autoradio_placement::ClusterView;
+use bytes::Bytes;
+
+use crate::{
+    Context,
+    rules::{
+        azuracast::{NowPlaying, Rendering},
+        broadcast::Broadcast,
+        directory::Query,
+        stations::{Station, Stations},
+    },
+    songs::Songs,
+};
+
+/// How long a snapshot is used. Views change about this often.
+const SNAPSHOT_MAX_AGE: Duration = Duration::from_millis(500);
+/// The size of each cache. Clients choose the keys: the host, and the page's query.
+const CACHE_BYTES_MAX: usize = 16 << 20;
+/// Stands for the node's URL in cached JSON. No other text in the JSON has control characters.
+const BASE: &str = "\u{1}\u{1}";
+/// [`BASE`] after JSON escaping.
+const BASE_IN_JSON: &str = r"\u0001\u0001";
+
+fn locked<T, R>(mutex: &Mutex<T>, f: impl FnOnce(&mut T) -> R) -> R {
+    f(&mut mutex.lock().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// Response bodies by key. A full cache starts again empty, so that unusual keys cannot keep the usual ones out.
+#[derive(Debug)]
+pub(super) struct BodyCache<K>(Mutex<(BTreeMap<K, Bytes>, usize)>);
+
+impl<K> Default for BodyCache<K> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<K: Ord> BodyCache<K> {
+    pub(super) fn get(&self, key: &K) -> Option<Bytes> {
+        locked(&self.0, |(bodies, _)| bodies.get(key).cloned())
+    }
+
+    pub(super) fn insert(&self, key: K, body: Bytes) {
+        // The key and the map's node count too, so that small bodies cannot make the cache large.
+        const OVERHEAD_BYTES: usize = 2_048;
+        let size = body.len() + OVERHEAD_BYTES;
+        locked(&self.0, |(bodies, bytes)| {
+            if *bytes + size > CACHE_BYTES_MAX {
+                (*bodies, *bytes) = (BTreeMap::new(), 0);
+            }
+            *bytes += size;
+            bodies.insert(key, body);
+        });
+    }
+}
+
+/// JSON that can be completed for any host name.
+#[derive(Debug)]
+pub(super) struct Template(String);
+
+impl Template {
+    fn of(value: &impl serde::Serialize) -> serde_json::Result<Self> {
+        serde_json::to_string(value).map(Self)
+    }
+
+    /// `base` needs no escaping, because the server has validated the client's host.
+    pub(super) fn complete(&self, base: &str) -> String {
+        self.0.replace(BASE_IN_JSON, base)
+    }
+}
+
+/// The JSON of one station.
+#[derive(Debug)]
+pub(super) struct StationJson {
+    pub(super) template: Template,
+    /// The current song's start time and revision; `None` while off air.
+    pub(super) song: Option<(u64, u32)>,
+}
+
+/// The JSON of all stations, and its completed forms by base URL.
+#[derive(Debug)]
+pub(super) struct AllStations {
+    pub(super) template: Template,
+    pub(super) bodies: BodyCache<String>,
+}
+
+/// The cluster at one moment, and everything that has been rendered from it.
+pub(crate) struct Snapshot {
+    taken: Instant,
+    pub(super) now_ms: u64,
+    pub(crate) view: Arc<ClusterView>,
+    pub(crate) stations: Arc<Stations>,
+    songs: Songs,
+    json_by_id: Mutex<BTreeMap<u32, Arc<StationJson>>>,
+    /// The public page, by base URL and query.
+    pub(super) pages: BodyCache<(String, Query)>,
+}
+
+impl Snapshot {
+    pub(super) fn broadcast<'a>(&self, station: &'a Station) -> Broadcast<'a> {
+        Broadcast::of(&self.view, station, &self.songs.list(&self.view.catalog, &station.source))
+    }
+
+    fn rendering(&self) -> Rendering<'_> {
+        Rendering { base: BASE, timezone: &self.view.settings.timezone, now_ms: self.now_ms }
+    }
+
+    pub(super) fn station_json(&self, station: &Station) -> serde_json::Result<Arc<StationJson>> {
+        if let Some(json) = locked(&self.json_by_id, |cached| cached.get(&station.id).cloned()) {
+            return Ok(json);
+        }
+        let broadcast = self.broadcast(station);
+        let json = Arc::new(StationJson {
+            template: Template::of(&NowPlaying::of(&broadcast, self.rendering()))?,
+            song: broadcast.current.as_ref().map(|song| (song.started_ms, song.revision)),
+        });
+        locked(&self.json_by_id, |cached| cached.insert(station.id, json.clone()));
+        Ok(json)
+    }
+
+    /// With a thousand stations, this takes too long for a runtime thread.
+    pub(super) fn all_stations(&self) -> serde_json::Result<AllStations> {
+        let broadcasts: Vec<_> = self.stations.all().iter().map(|station| self.broadcast(station)).collect();
+        let all: Vec<_> = broadcasts.iter().map(|broadcast| NowPlaying::of(broadcast, self.rendering())).collect();
+        Ok(AllStations { template: Template::of(&all)?, bodies: BodyCache::default() })
+    }
+}
+
+/// The state of the handlers.
+pub(crate) struct Site {
+    pub(super) context: Context,
+    pub(crate) songs: Songs,
+    snapshot: Mutex<Option<Arc<Snapshot>>>,
+    pub(super) all_stations: PageCache<Arc<serde_json::Result<AllStations>>>,
+    /// Uploaded covers, by content id.
+    pub(super) covers: BodyCache<u64>,
+}
+
+impl Site {
+    pub(crate) fn new(context: Context, songs: Songs) -> Self {
+        Self {
+            context,
+            songs,
+            snapshot: Mutex::default(),
+            all_stations: PageCache::default(),
+            covers: BodyCache::default(),
+        }
+    }
+
+    /// The current snapshot. The stations are listed again only if the mounts have changed.
+    pub(crate) fn snapshot(&self) -> Arc<Snapshot> {
+        locked(&self.snapshot, |slot| {
+            if let Some(fresh) = slot.as_ref().filter(|snapshot| snapshot.taken.elapsed() < SNAPSHOT_MAX_AGE) {
+                return fresh.clone();
+            }
+            let view = self.context.view.now();
+            let (catalog, main_mount) = (&view.catalog, &view.settings.main_mount);
+            let unchanged = slot.take().filter(|old| {
+                old.view.catalog.mounts.ptr_eq(&catalog.mounts) && old.view.settings.main_mount == *main_mount
+            });
+            let stations = unchanged
+                .map_or_else(|| Arc::new(Stations::of(catalog, main_mount.as_ref())), |old| old.stations.clone());
+            let snapshot = Snapshot {
+                taken: Instant::now(),
+                now_ms: self.context.now_ms(),
+                view,
+                stations,
+                songs: self.songs.clone(),
+                json_by_id: Mutex::default(),
+                pages: BodyCache::default(),
+            };
+            slot.insert(Arc::new(snapshot)).clone()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cache_stays_bounded_under_many_keys() {
+        let (cache, body) = (BodyCache::default(), Bytes::from(vec![0; 1 << 20]));
+        (0..100).for_each(|host| cache.insert(host, body.clone()));
+        assert!((0..100).filter_map(|host| cache.get(&host)).count() < CACHE_BYTES_MAX >> 20);
+        assert_eq!(cache.get(&99), Some(body));
+    }
+
+    #[test]
+    fn text_that_looks_like_the_placeholder_is_kept() {
+        let template = Template::of(&[format!("{BASE}/a"), BASE_IN_JSON.to_owned()]).unwrap();
+        let completed: Vec<String> = serde_json::from_str(&template.complete("http://radio.test")).unwrap();
+        assert_eq!(completed, ["http://radio.test/a", BASE_IN_JSON]);
+    }
+}
