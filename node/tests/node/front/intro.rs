@@ -29,7 +29,7 @@ const RATE_HZ: usize = 48_000;
 const STEP_MAX: f32 = 0.08;
 
 /// Runs ffmpeg, which must report nothing, and returns its output.
-async fn ffmpeg(options: &str, input: &[u8]) -> Vec<u8> {
+pub(super) async fn ffmpeg(options: &str, input: &[u8]) -> Vec<u8> {
     let mut command = Command::new("ffmpeg");
     command.args(format!("-v warning {options} pipe:1").split(' ')).kill_on_drop(true);
     let mut child =
@@ -44,7 +44,7 @@ async fn ffmpeg(options: &str, input: &[u8]) -> Vec<u8> {
     output.stdout
 }
 
-async fn encode(signal: &str, options: &str) -> Vec<u8> {
+pub(super) async fn encode(signal: &str, options: &str) -> Vec<u8> {
     ffmpeg(&format!("-v error -f lavfi -i {signal} {options}"), &[]).await
 }
 
