@@ -16,6 +16,7 @@ use crate::support::{Cluster, TIMEOUT, eventually};
 mod access;
 mod cache;
 mod capacity;
+mod conversion;
 mod crowd;
 mod directory;
 mod encoders;

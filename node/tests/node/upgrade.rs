@@ -19,6 +19,7 @@ use tokio::{
 use crate::support::{TIMEOUT, eventually};
 
 mod access;
+mod conversion;
 mod intro;
 mod service;
 mod shoutcast;
