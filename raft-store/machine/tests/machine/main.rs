@@ -11,6 +11,7 @@ mod faults;
 mod files;
 mod first_release;
 mod listening;
+mod logins;
 mod model;
 mod mount_changes;
 mod own_keys;
