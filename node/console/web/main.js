@@ -10,7 +10,7 @@ import { banner } from "./shell/banner.js";
 import { announceMove, moveIfIdle, takeSecret } from "./shell/handover.js";
 import { confirmLeaving } from "./shell/holds.js";
 import { layout } from "./shell/layout.js";
-import { loginPage } from "./shell/login.js";
+import { loginPage, refusalPage } from "./shell/login.js";
 import { startRouter } from "./shell/router.js";
 import { applyTheme } from "./shell/theme.js";
 
@@ -20,12 +20,12 @@ let loggedIn;
 /** Identifies the session on screen. A login in another tab replaces the cookie, and so the session. */
 let shownLogin = "";
 
-/** @param {string} [message] Why the user must log in. */
-function showLogin(message) {
+/** @param {HTMLElement} page */
+function showLogin(page) {
   loggedIn?.abort();
   loggedIn = undefined;
   clearToasts();
-  fill(app, loginPage(message));
+  fill(app, page);
   document.title = "Log in · autoradio";
   app.querySelector("input")?.focus();
 }
@@ -46,7 +46,7 @@ async function logOut() {
   await api.delete("session").catch(error => {
     if (!(error instanceof ApiError && error.status === 401)) throw error;
   });
-  showLogin();
+  showLogin(loginPage());
   endSession();
 }
 
@@ -66,13 +66,14 @@ async function start() {
     // A link works once, but whoever opens it again usually still has the cookie.
     setSession(await api.get("session"));
   } catch (error) {
-    showLogin(message ?? (error instanceof ApiError && error.status === 401 ? undefined : errorText(error)));
+    const status = error instanceof ApiError ? error.status : 0;
+    showLogin(status === 403 ? refusalPage(errorText(error)) : loginPage(message ?? (status === 401 ? undefined : errorText(error))));
   }
 }
 
 sessionEvents.addEventListener("change", () => {
   if (isLoggedIn() && (!loggedIn || session().csrf_token !== shownLogin)) showConsole();
-  else if (!isLoggedIn() && loggedIn) showLogin("Your session has ended. Log in again.");
+  else if (!isLoggedIn() && loggedIn) showLogin(loginPage("Your session has ended. Log in again."));
 });
 connectionEvents.addEventListener("change", moveIfIdle);
 // A link that is pasted into a tab with the console changes only the fragment, and does not load the page.

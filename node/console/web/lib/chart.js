@@ -19,11 +19,11 @@ const CHARACTER_PX = 7;
 const timeOf = point => point[0] ?? 0;
 
 /**
- * Up to five round values from 0 to at least `maximum`.
+ * Up to six round values from 0 to at least `maximum`.
  * @param {number} maximum
  */
 function valueTicks(maximum) {
-  const rough = Math.max(1, maximum / 4);
+  const rough = Math.max(1, maximum / 5);
   const magnitude = 10 ** Math.floor(Math.log10(rough));
   const step = magnitude * ([1, 2, 5].find(factor => factor * magnitude >= rough) ?? 10);
   return Array.from({ length: Math.max(1, Math.ceil(maximum / step)) + 1 }, (_, index) => index * step);

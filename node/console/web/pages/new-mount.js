@@ -1,12 +1,15 @@
 // Creates a mount.
 
 import { api } from "../lib/api.js";
+import { isHomeNode } from "../lib/connection.js";
+import { showDialog } from "../lib/dialog.js";
 import { h } from "../lib/dom.js";
 import { checkbox, field, form, input, select } from "../lib/form.js";
 import { mountHref, navigate } from "../lib/page.js";
 import { isOwner, session } from "../lib/session.js";
 import { toast } from "../lib/toast.js";
 import { card, linkButton, pageHeader } from "../lib/ui.js";
+import { encoderSettings, passwordNotice } from "./parts/encoder-settings.js";
 import { handOverPassword } from "./parts/new-passwords.js";
 
 const CODECS = [["mp3", "MP3"], ["aac", "AAC"], ["opus", "Opus"], ["vorbis", "Vorbis"], ["flac", "FLAC"]];
@@ -30,8 +33,11 @@ function sourceFields() {
   return [field("The audio comes from", kind), groups.relay, groups.transcode];
 }
 
-/** @param {import("../lib/form.js").Values} values */
-async function create({ path, title, hidden, kind, relay, source, codec, bitrate }) {
+/**
+ * @param {import("../lib/form.js").Values} values
+ * @param {HTMLFormElement} element
+ */
+async function create({ path, title, hidden, kind, relay, source, codec, bitrate }, element) {
   const settings = {
     title: title.trim() || undefined,
     hidden: hidden ? true : undefined,
@@ -41,6 +47,11 @@ async function create({ path, title, hidden, kind, relay, source, codec, bitrate
   const { mount, password } = await api.post("mounts", { name: withSlash(path), settings });
   toast(`Created ${mount.name}.`);
   if (kind === "encoder") handOverPassword(mount.name, password);
+  // After a failover, the next page loads from another node, and the password would not get there.
+  if (kind === "encoder" && !isHomeNode()) {
+    element.reset();
+    await showDialog(`Settings for ${mount.name}`, passwordNotice(), encoderSettings(mount, mount.username, password).element);
+  }
   navigate(mountHref(mount.name, kind === "encoder" ? "encoder" : undefined));
 }
 

@@ -3,9 +3,11 @@
 import { errorText } from "../lib/api.js";
 import { connectionEvents, isHomeNode, isReachable, nodeBase } from "../lib/connection.js";
 import { h, patch } from "../lib/dom.js";
+import { session } from "../lib/session.js";
 import { clusterStatus, onStatus, statusFailure } from "../lib/status.js";
 import { notice } from "../lib/ui.js";
 
+const LINKED_NODES_MAX = 3;
 const events = new EventTarget();
 /** The errors of the current page's live updates. @type {Map<object, unknown>} */
 const refreshFailures = new Map();
@@ -22,8 +24,11 @@ export function reportRefresh(source, error) {
 
 function connectionNotice() {
   if (!isReachable()) {
-    return notice("bad", h("strong", {}, "No node responds. "),
-      "This page shows the last known state, and reconnects by itself. Check your network connection.");
+    // After a long sleep, the ticket has expired, and the other nodes need a new login.
+    const others = session().nodes.map(url => new URL("/admin/", url)).filter(url => url.origin !== nodeBase()).slice(0, LINKED_NODES_MAX);
+    return notice("bad", h("strong", {}, "The console cannot reach the cluster. "),
+      "This page shows the last known state, and reconnects by itself. Check your network connection",
+      others.map((url, index) => [index === 0 ? ", or log in at " : ", ", h("a", { href: url.href }, url.host)]), ".");
   }
   const failure = [...refreshFailures.values()][0] ?? statusFailure();
   if (failure) return notice("warn", h("strong", {}, "This page may be out of date. "), errorText(failure));

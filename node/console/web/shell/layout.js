@@ -1,6 +1,7 @@
 // The frame around every page: the station's name, the menu and the user.
 
 import { fill, h, setText } from "../lib/dom.js";
+import { timeZone } from "../lib/format.js";
 import { icon } from "../lib/icons.js";
 import { isDj, session, sessionEvents } from "../lib/session.js";
 import { button } from "../lib/ui.js";
@@ -39,7 +40,8 @@ function roleText() {
  * @returns {Frame}
  */
 export function layout({ banner, logOut, signal }) {
-  const [station, user, role] = [h("span"), h("strong"), h("span", { class: "small muted" })];
+  const [station, user] = [h("span"), h("strong")];
+  const [role, zone] = [h("span", { class: "small muted" }), h("span", { class: "small muted" })];
   const content = h("div");
   const main = h("main", { tabindex: -1 }, banner, content);
   const nav = h("nav", { "aria-label": "Main" });
@@ -57,7 +59,7 @@ export function layout({ banner, logOut, signal }) {
     toggle,
     h("div", { id: "menu" }, nav, h("div", { class: "sidebar-footer" },
       h("a", { href: "/", target: "_blank", class: "nav-item" }, icon("link"), "Public page"),
-      themeButton(), logOutButton, h("p", { class: "user" }, user, role))));
+      themeButton(), logOutButton, h("p", { class: "user" }, user, role, zone))));
   sidebar.addEventListener("keydown", event => {
     if (event.key !== "Escape" || !isMenuOpen()) return;
     setMenuOpen(false);
@@ -78,6 +80,7 @@ export function layout({ banner, logOut, signal }) {
     setText(station, session().station_name || "autoradio");
     setText(user, session().name);
     setText(role, roleText());
+    setText(zone, `Times in ${timeZone()}`);
   };
   sessionEvents.addEventListener("change", drawSession, { signal });
   drawSession();

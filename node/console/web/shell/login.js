@@ -28,3 +28,13 @@ export function loginPage(message) {
     h("p", { class: "muted small" }, "No account yet? Run ", h("code", {}, "radioctl console"),
       " on any node, and open the link that it prints. DJs log in with the name and password of their encoder."));
 }
+
+/**
+ * Replaces the login page where the node refuses logins. It has no form, so that no password travels in plain text.
+ * @param {string} reason
+ */
+export function refusalPage(reason) {
+  return h("main", { class: "login stack" },
+    h("p", { class: "brand" }, logo(), "autoradio"),
+    h("div", { class: "card" }, h("h1", {}, "Logins are refused here"), notice("warn", reason)));
+}

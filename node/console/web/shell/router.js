@@ -151,7 +151,6 @@ class Router {
     document.title = [tab?.textContent, heading?.textContent, session().station_name || "autoradio"].filter(Boolean).join(" · ");
     const target = wasInTabs && tab instanceof HTMLElement ? tab : heading;
     if (!root.contains(document.activeElement)) target?.focus({ preventScroll: true });
-    tab?.scrollIntoView({ block: "nearest", inline: "center" });
     scrollTo(0, isNew && !wasInTabs ? 0 : scrolledPx);
   }
 

@@ -7,7 +7,7 @@ import { field, input } from "../../lib/form.js";
 import { mountHref } from "../../lib/page.js";
 import { canEdit } from "../../lib/session.js";
 import { button, card, notice } from "../../lib/ui.js";
-import { encoderSettings } from "../parts/encoder-settings.js";
+import { encoderSettings, passwordNotice } from "../parts/encoder-settings.js";
 import { handOverPassword, takePassword } from "../parts/new-passwords.js";
 
 /** @param {import("./mount.js").MountView} view */
@@ -32,7 +32,7 @@ export async function encoderTab(view) {
   const actions = canEdit(mount.name) && button("New password", () => replacePassword(view), { icon: "key", small: true });
   const element = card({ title: "Encoder settings", description: "Any program that can send to Icecast works.", actions },
     password
-      ? h("div", { "data-in-use": true }, notice("warn", h("strong", {}, "Copy the password now. "), "It is shown only once, because only its hash is stored."))
+      ? h("div", { "data-in-use": true }, passwordNotice())
       : h("div", { class: "fields" }, field("Your password (optional)", known, { hint: "Fills in the settings below. It stays in this browser." })),
     settings.element, connected);
   return [element];

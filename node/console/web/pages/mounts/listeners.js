@@ -96,7 +96,11 @@ async function addAccount(mount) {
 /** @param {MountView} view */
 async function accountsCard(view) {
   const { page, mount: { name: mount } } = view;
-  const refresh = async () => accounts.update(await api.all(mountPath(mount, "accounts"), { signal: page.signal }));
+  const refresh = async () => {
+    const rows = await api.all(mountPath(mount, "accounts"), { signal: page.signal });
+    accounts.update(rows);
+    accounts.element.hidden = rows.length === 0;
+  };
   /** @param {string} name */
   const remove = name => confirmDialog({
     title: `Delete ${name}?`, text: "The account's password stops working.", confirm: "Delete account",

@@ -72,3 +72,7 @@ export function encoderSettings(mount, user, password) {
     },
   };
 }
+
+export function passwordNotice() {
+  return notice("warn", h("strong", {}, "Copy the password now. "), "It is shown only once, because only its hash is stored.");
+}

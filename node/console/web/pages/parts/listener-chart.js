@@ -3,7 +3,7 @@
 import { api, errorText } from "../../lib/api.js";
 import { timeChart } from "../../lib/chart.js";
 import { h, patch } from "../../lib/dom.js";
-import { formatNumber, timeZone } from "../../lib/format.js";
+import { formatNumber } from "../../lib/format.js";
 import { card, notice } from "../../lib/ui.js";
 
 /** @typedef {{from_ms: number, average_listeners: number, peak_listeners: number | null, listened_ms: number}} StatsRow */
@@ -15,7 +15,7 @@ const HOUR_MS = 3_600_000;
 function summary(total) {
   if (!total?.listened_ms) return "No listening has been recorded yet. The chart fills in as people tune in.";
   const hours = formatNumber(total.listened_ms / HOUR_MS, total.listened_ms < 10 * HOUR_MS ? 1 : 0);
-  return `Peak ${formatNumber(total.peak_listeners ?? 0)} · ${hours} hours listened · times in ${timeZone()}`;
+  return `Peak ${formatNumber(total.peak_listeners ?? 0)} · ${hours} hours listened`;
 }
 
 /**
@@ -24,7 +24,7 @@ function summary(total) {
  * @param {string} [mount] All mounts by default.
  */
 export function listenerChart(page, mount) {
-  const chart = timeChart({ label: "Listeners per hour", height: 190 });
+  const chart = timeChart({ label: "Listeners per hour", height: 200 });
   const [description, warnings] = [h("span", {}, "Loading…"), h("div", { class: "notices" })];
   const refresh = async () => {
     try {
