@@ -13,6 +13,7 @@ mod history_storage;
 mod intruders;
 mod levels;
 mod listener_accounts;
+mod logins;
 mod members_and_backups;
 mod people;
 mod process;
