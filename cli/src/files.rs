@@ -1,4 +1,4 @@
-//! Commands that manage the audio files used as fallbacks.
+//! Commands that manage the files used as fallbacks, intros and covers.
 
 use std::path::{Path, PathBuf};
 
@@ -20,19 +20,19 @@ const CHUNK_BYTES: u64 = 256 << 10;
 /// The file commands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum FileCommand {
-    /// Upload an audio file for use with --fallback file:NAME, replacing any file with the same name
+    /// Upload a file for use with --fallback, --intro or --cover file:NAME, replacing any file with the same name
     #[command(name = "put-file", after_help = "Example: radioctl put-file night.flac")]
     Put {
-        /// MP3, AAC, M4A, Ogg, FLAC, WebM, WAV or AIFF, up to 64 MiB
+        /// MP3, AAC, M4A, Ogg, FLAC, WebM, WAV or AIFF, up to 64 MiB; or a PNG, JPEG or WebP cover, up to 2 MiB
         file: PathBuf,
         /// Name to store the file under [default: the file's name]
         #[arg(long)]
         name: Option<String>,
     },
-    /// List the audio files and the mounts that use them
+    /// List the files and the mounts that use them
     #[command(name = "list-files", after_help = "Example: radioctl list-files")]
     List,
-    /// Delete an audio file that no mount uses
+    /// Delete a file that no mount uses
     #[command(name = "delete-file", after_help = "Example: radioctl delete-file night.flac")]
     Delete {
         /// The file's name, as shown by list-files

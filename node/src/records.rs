@@ -16,7 +16,7 @@ impl RecordsService for Context {
         self.recordings.serve_peer(request).await
     }
 
-    fn songs(&self, _: SongsRequest) -> Result<SongsReply, Status> {
-        Err(Status::unimplemented("this node keeps no recent songs"))
+    fn songs(&self, request: SongsRequest) -> Result<SongsReply, Status> {
+        self.public.serve_peer(&request)
     }
 }

@@ -7,7 +7,7 @@ use super::{
     table::{Column, table},
 };
 
-/// The table of fallback audio files.
+/// The table of uploaded files.
 pub(crate) fn files(files: &[FileInfo], style: OutputStyle) -> String {
     if files.is_empty() {
         return "No files. To upload one: radioctl put-file night.mp3\n".into();
@@ -18,6 +18,6 @@ pub(crate) fn files(files: &[FileInfo], style: OutputStyle) -> String {
         let mounts: Vec<_> = file.mounts.iter().map(state).collect();
         vec![file.name.clone(), file.bytes.div_ceil(1_024).to_string(), mounts.join(", ")]
     };
-    let columns = [("FILE", Column::Text), ("KIB", Column::Number), ("FALLBACK FOR", Column::Text)];
+    let columns = [("FILE", Column::Text), ("KIB", Column::Number), ("USED BY", Column::Text)];
     table(style, &columns, files.iter().map(row).collect())
 }

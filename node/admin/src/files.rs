@@ -1,9 +1,9 @@
-//! Uploads, lists and deletes the audio files used as fallbacks and intros.
+//! Uploads, lists and deletes files: audio for fallbacks and intros, and images for covers.
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
-    Command, DeleteRequest, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, Machine, Mount, MountName, Op, StoredFile,
-    TxnRequest, check_audio, put_file_chunk,
+    COVER_BYTES_MAX, Command, DeleteRequest, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, Machine, Mount, MountName, Op,
+    StoredFile, TxnRequest, check_audio, image_type, put_file_chunk,
 };
 use autoradio_proto::admin::{FileInfo, PutFileRequest};
 use autoradio_text::shell;
@@ -13,20 +13,41 @@ use super::error::from_raft;
 
 /// Deletes per transaction. A transaction may have at most 128 operations.
 const DELETES_PER_COMMAND: usize = 100;
+/// The endings of images' names. An upload must match its name, so the name tells later what kind of file it is.
+const IMAGE_ENDINGS: [&str; 4] = [".png", ".jpg", ".jpeg", ".webp"];
+
+fn is_image(name: &FileName) -> bool {
+    let name = name.to_string().to_ascii_lowercase();
+    IMAGE_ENDINGS.iter().any(|ending| name.ends_with(ending))
+}
+
+/// Checks a file's first chunk and its total size against the kind of file that its name announces.
+fn check_content(name: &FileName, start: &[u8], bytes: usize) -> Result<(), String> {
+    match (is_image(name), image_type(start)) {
+        (true, Some(_)) if bytes > COVER_BYTES_MAX => Err(format!(
+            "the image is larger than the limit of {} MiB; scale it down to about 1,000 by 1,000 pixels",
+            COVER_BYTES_MAX >> 20
+        )),
+        (true, Some(_)) => Ok(()),
+        (true, None) => Err(format!("{name} is not a PNG, JPEG or WebP image; convert it to one of these formats")),
+        (false, Some(_)) => Err(format!("the name of an image must end in one of {}", IMAGE_ENDINGS.join(", "))),
+        (false, None) => check_audio(start).map_err(|reason| format!("{reason}, or PNG, JPEG and WebP for covers")),
+    }
+}
 
 /// Stores one chunk of an upload. The last chunk also creates the file. Returns the upload id.
 pub(super) async fn put(raft: &RaftHandle, asker: &Requester, request: PutFileRequest) -> Result<u64, Status> {
     let PutFileRequest { name, upload, offset_bytes, total_bytes, data } = request;
     let name: FileName = name.parse().map_err(Status::invalid_argument)?;
     let [offset, bytes] = [offset_bytes, total_bytes].map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
-    if bytes > FILE_BYTES_MAX {
+    if bytes > FILE_BYTES_MAX && !(offset == 0 && is_image(&name)) {
         let max_mib = FILE_BYTES_MAX >> 20;
         return Err(Status::invalid_argument(format!(
             "the file is larger than the limit of {max_mib} MiB; shorten it, or encode it as MP3 or Opus"
         )));
     }
     if offset == 0 {
-        check_audio(&data).map_err(Status::invalid_argument)?;
+        check_content(&name, &data, bytes).map_err(Status::invalid_argument)?;
     }
     let end = offset.saturating_add(data.len());
     if data.is_empty() || data.len() > FILE_CHUNK_BYTES || end > bytes {
@@ -65,9 +86,18 @@ async fn delete_leftovers(raft: &RaftHandle, name: &FileName, old: StoredFile) {
     }
 }
 
+/// Each file that is a cover, with the mount that uses it.
+fn covers(machine: &Machine) -> Vec<(FileName, MountName)> {
+    machine.catalog().mounts.iter().filter_map(|(name, mount)| Some((mount.cover_file()?, name.clone()))).collect()
+}
+
 /// Lists all files with the mounts that use them.
 pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
-    let users = machine.users_by_file();
+    let covers = covers(machine);
+    let mut users = machine.users_by_file();
+    for (file, mount) in &covers {
+        users.entry(file).or_default().push(mount);
+    }
     let info = |(name, file): (FileName, StoredFile)| {
         let users = users.get(&name).map_or(&[][..], Vec::as_slice);
         let is_ready = |mount: &&&MountName| machine.is_transcoded(&name, mount);
@@ -81,7 +111,7 @@ pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
     machine.files().into_iter().map(info).collect()
 }
 
-/// Deletes a file and its content, unless a mount uses it as a fallback or as its intro.
+/// Deletes a file and its content, unless a mount uses it as a fallback, as its intro or as its cover.
 pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> Result<(), Status> {
     let name: FileName = name.parse().map_err(Status::invalid_argument)?;
     raft.barrier().await.map_err(|error| from_raft(&error))?;
@@ -100,19 +130,61 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> 
         };
         return Err(Status::failed_precondition(why));
     }
+    if let Some((_, mount)) = raft.read(covers).into_iter().find(|(file, _)| *file == name) {
+        return Err(Status::failed_precondition(format!(
+            "the file is the cover of {mount}; remove the cover first: radioctl edit-mount {} --clear cover",
+            shell::quote(&mount)
+        )));
+    }
     propose(raft, asker, Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() })).await?;
     delete_leftovers(raft, &name, file).await;
     Ok(())
 }
 
-/// Rejects a mount whose fallback or intro names a missing file.
+/// Rejects a mount whose fallback, intro or cover names a missing file, or a file of the wrong kind.
 pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
-    mount
-        .all_files()
-        .find(|name| raft.read(|machine| machine.file(name)).is_none())
-        .map_or(Ok(()), |name| Err(no_file(name)))
+    let cover = mount.cover_file();
+    if let Some(missing) =
+        mount.all_files().chain(&cover).find(|name| raft.read(|machine| machine.file(name)).is_none())
+    {
+        return Err(no_file(missing));
+    }
+    if let Some(image) = mount.all_files().find(|name| is_image(name)) {
+        return Err(format!("{image} is an image; a fallback or an intro must be an audio file"));
+    }
+    match cover {
+        Some(name) if !is_image(&name) => {
+            Err(format!("{name} is not an image; a cover must be a PNG, JPEG or WebP file"))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn no_file(name: &FileName) -> String {
     format!("there is no file {name}; list files with radioctl list-files, or add one with radioctl put-file")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn upload_must_be_what_its_name_announces() {
+        let (jpeg, webp) = (&b"\xff\xd8\xff\xe0"[..], &b"RIFF\0\0\0\0WEBPVP8 "[..]);
+        for (name, start, bytes, error) in [
+            ("logo.JPG", jpeg, COVER_BYTES_MAX, None),
+            ("logo.webp", webp, 100, None),
+            ("night.mp3", b"ID3", FILE_BYTES_MAX, None),
+            ("logo.jpg", jpeg, COVER_BYTES_MAX + 1, Some("limit of 2 MiB")),
+            ("logo.png", b"<svg onload=alert(1)>", 100, Some("not a PNG")),
+            ("logo.wav", webp, 100, Some("must end in")),
+            ("logo.svg", b"<svg/>", 100, Some("not an audio file")),
+        ] {
+            match (check_content(&name.parse().unwrap(), start, bytes), error) {
+                (Ok(()), None) => {}
+                (Err(found), Some(expected)) if found.contains(expected) => {}
+                (found, _) => panic!("{name}: {found:?}"),
+            }
+        }
+    }
 }

@@ -19,6 +19,7 @@ fn complaint(ctx: &Context) -> String {
 #[must_use]
 pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load {
     ctx.http.logs.shows().add_listener_peaks(&mut mounts);
+    ctx.public.add_songs(&mut mounts);
     let metrics = &ctx.metrics;
     let mut https = ctx.https.load(ctx.http.https_ports.open());
     https.problems.extend(ctx.http.https_ports.problem());

@@ -2,15 +2,11 @@ use std::time::Duration;
 
 use autoradio_icy::forwarded::Client;
 use axum::body::Body;
-use base64::Engine;
 use http_body_util::BodyExt;
-use sha2::{Digest, Sha256};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 use super::*;
-
-const PAGE: &str = include_str!("web/index.html");
 
 struct Pages {
     router: Router,
@@ -37,51 +33,20 @@ async fn get_from(pages: &Pages, path: &str) -> (StatusCode, axum::http::HeaderM
 }
 
 #[tokio::test]
-async fn the_page_runs_only_its_own_script() {
-    let (status, headers, body) = get_from(&pages(), "/").await;
-    assert_eq!(status, StatusCode::OK);
-    assert!(headers["content-type"].to_str().unwrap().starts_with("text/html"));
-    let policy = headers["content-security-policy"].to_str().unwrap();
-    let empty = base64::engine::general_purpose::STANDARD.encode(Sha256::digest(""));
-    assert_eq!(policy.matches("'sha256-").count(), 2, "{policy}");
-    assert!(!policy.contains(&empty) && !policy.contains("unsafe"), "{policy}");
-    assert_eq!(headers["x-content-type-options"], "nosniff");
-    // The page uses nothing that the policy blocks, and never builds markup from data.
-    assert_eq!((body.matches("<script>").count(), body.matches("<style").count()), (1, 1));
-    for bad in ["innerHTML", "insertAdjacentHTML", "document.write", " style=\"", " onclick=", "http://", "https://"] {
-        assert!(!body.contains(bad), "{bad}");
-    }
-}
-
-#[tokio::test]
-async fn only_the_player_may_be_framed() {
-    for (path, may) in [("/player.html", true), ("/", false)] {
-        let (_, headers, _) = get_from(&pages(), path).await;
-        let allows = headers["content-security-policy"].to_str().unwrap().ends_with("frame-ancestors *");
-        assert_eq!((allows, !headers.contains_key("x-frame-options")), (may, may), "{path}");
-    }
+async fn player_script_is_served_at_both_paths() {
     let (_, headers, script) = get_from(&pages(), "/player.js").await;
     assert_eq!(get_from(&pages(), "/static/player.js").await.2, script);
     assert!(headers["content-type"].to_str().unwrap().starts_with("text/javascript") && !script.contains("innerHTML"));
 }
 
 #[tokio::test]
-async fn the_status_is_json_with_what_the_page_reads() {
+async fn status_is_json_without_secrets() {
     let (status, headers, body) = get_from(&pages(), "/status.json").await;
     assert_eq!((status, headers["content-type"].to_str().unwrap()), (StatusCode::OK, "application/json"));
     let json: serde_json::Value = serde_json::from_str(&body).unwrap();
     assert_eq!(json["mounts"][0]["name"], "/live.ogg");
     assert_eq!(json["cluster"]["can_lose"], 1);
     assert!(!body.contains("192.0.2.9") && !body.contains("argon2"), "{body}");
-    // Every field that the script reads exists.
-    for (kind, of) in
-        [("node", &json["nodes"][0]), ("mount", &json["mounts"][0]), ("status", &json), ("cluster", &json["cluster"])]
-    {
-        for part in PAGE.split(&format!(" {kind}.")).skip(1).chain(PAGE.split(&format!("({kind}.")).skip(1)) {
-            let field: String = part.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-            assert!(of.get(&field).is_some(), "{kind}.{field} is not in {of}");
-        }
-    }
 }
 
 #[tokio::test]

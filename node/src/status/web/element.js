@@ -125,7 +125,7 @@ class Player extends HTMLElement {
   async #ask() {
     if (!this.getAttribute("mount") || document.hidden || (this.#coming && this.#now.isOnAir && this.#isHeard())) return;
     const path = decodeURIComponent(this.#path());
-    const status = await fetch(SERVER + "/status-json.xsl", { credentials: "omit", signal: AbortSignal.timeout?.(TITLE_EVERY_MS) })
+    const status = await fetch(SERVER + "/status-json.xsl?mount=" + encodeURIComponent(path), { credentials: "omit", signal: AbortSignal.timeout?.(TITLE_EVERY_MS) })
       .then(answer => answer.json()).catch(() => null);
     if (!status || path !== decodeURIComponent(this.#path())) return;
     const source = [status.icestats.source ?? []].flat().find(it => decodeURIComponent(new URL(it.listenurl).pathname) === path);
