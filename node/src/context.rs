@@ -8,6 +8,7 @@ use autoradio_etcd::WatchHub;
 use autoradio_events::Reporter;
 use autoradio_history::History;
 use autoradio_placement::bandwidth::Limit;
+use autoradio_public::Public;
 use autoradio_recording::Recordings;
 use autoradio_runtime::{connection_limits::FairLimiter, supervisor::Supervisor};
 use autoradio_sources::FallbackFiller;
@@ -44,6 +45,8 @@ pub struct Context {
     pub history: History,
     /// The recordings of mounts.
     pub recordings: Recordings,
+    /// The public page and the now-playing API.
+    pub public: Public,
     /// Counters and gauges.
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
@@ -81,6 +84,7 @@ impl Context {
         };
         let sources = sources_context(&config, &stream, &metrics);
         let recordings = Recordings::new(recording_context(&stream, &metrics));
+        let public = Public::new(public_context(&stream));
         let http = http_context(&config, stream, &sources, &https, &recordings, &metrics);
         let history = History::new(history_context(&config, &http, &metrics));
         let etcd = autoradio_etcd::Context {
@@ -104,6 +108,7 @@ impl Context {
             https,
             history,
             recordings,
+            public,
             metrics,
             stop,
             tasks,
@@ -168,6 +173,18 @@ fn recording_context(stream: &autoradio_stream::Context, metrics: &Metrics) -> a
         logs: stream.logs.clone(),
         problems: metrics.stream.problems.clone(),
         metrics: metrics.recording.clone(),
+        supervisor: stream.supervisor.clone(),
+    }
+}
+
+fn public_context(stream: &autoradio_stream::Context) -> autoradio_public::Context {
+    autoradio_public::Context {
+        data_dir: stream.data_dir.clone(),
+        raft: stream.raft.clone(),
+        view: stream.view.clone(),
+        peers: stream.peers.clone(),
+        logs: stream.logs.clone(),
+        stop: stream.stop.clone(),
         supervisor: stream.supervisor.clone(),
     }
 }

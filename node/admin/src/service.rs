@@ -163,7 +163,7 @@ impl Admin for AdminService {
             if settings.transcode.is_some() {
                 transcode::check(&context.raft.catalog(), &name, mount)?;
             }
-            if !settings.fallback.is_empty() || settings.intro.is_some() {
+            if !settings.fallback.is_empty() || settings.intro.is_some() || settings.cover.is_some() {
                 files::check(&context.raft, mount)?;
             }
             if !settings.fallback.is_empty() {

@@ -65,6 +65,7 @@ pub(super) async fn start(
     autoradio_sources::start(&context.sources, &http.claims);
     context.history.start();
     context.recordings.start();
+    context.public.start();
     Ok(())
 }
 

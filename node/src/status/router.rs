@@ -52,9 +52,11 @@ pub fn router(ctx: Context) -> Router {
     let admin = ctx.admin();
     let web = autoradio_api::router(admin.clone())
         .merge(autoradio_console::assets())
+        .merge(ctx.public.router())
         .merge(console::with_panels(admin.clone()))
         .route_layer(middleware::from_fn(secure));
     routes(StatusPages::new(ctx.view, ctx.metrics.life.clone(), Some(ctx.raft), ctx.stop), &metrics)
+        .route_layer(axum::Extension(ctx.public))
         .route_layer(middleware::from_fn_with_state(admin, restrict_monitoring))
         .merge(web)
 }

@@ -25,6 +25,7 @@ mod https;
 mod icecast_encoders;
 mod intro;
 mod lifecycle;
+mod now_playing;
 mod panels;
 mod passwords;
 mod players;
