@@ -1,0 +1,86 @@
+"""The console's pages for users, API tokens, the audit log, settings and webhooks."""
+
+import support
+from playwright.sync_api import expect
+
+
+def submit(page, button, fields=None, choices=None):
+    """Fills in the open dialog and submits it."""
+    dialog = page.get_by_role("dialog")
+    for label, value in (choices or {}).items():
+        dialog.get_by_label(label, exact=True).select_option(value)
+    for label, value in (fields or {}).items():
+        dialog.get_by_label(label, exact=True).fill(value)
+    dialog.get_by_role("button", name=button).click()
+
+
+def take_secret(page, label):
+    """Reads a secret that a dialog shows once, and closes the dialog."""
+    secret = page.get_by_role("group", name=label, exact=True).locator("code").inner_text()
+    page.get_by_role("button", name="Done").click()
+    return secret
+
+
+class People(support.BrowserTest):
+    def open(self, route):
+        page = self.owner_page()
+        expect(page.get_by_role("navigation", name="Main")).to_be_visible()
+        page.goto(f"{self.cluster.url()}/admin/#/{route}")
+        return page
+
+    def test_user_logs_in_until_an_owner_deletes_them(self):
+        owner = self.open("people")
+        owner.get_by_role("button", name="Add user").click()
+        submit(owner, "Add user", {"User name": "<b>vera"})
+        password = take_secret(owner, "Password")
+        expect(owner.get_by_role("row").filter(has_text="<b>vera")).to_contain_text("Viewer")
+        self.assert_accessible(owner)
+
+        viewer = self.new_page()
+        viewer.goto(f"{self.cluster.url()}/admin/#/settings")
+        viewer.get_by_label("User name").fill("<b>vera")
+        viewer.get_by_label("Password", exact=True).fill(password)
+        viewer.get_by_role("button", name="Log in").click()
+        expect(viewer.get_by_text("Time zone", exact=True)).to_be_visible()
+        expect(viewer.get_by_role("button", name="Edit")).to_have_count(0)
+
+        owner.get_by_role("button", name="Delete <b>vera").click()
+        submit(owner, "Delete user")
+        expect(owner.get_by_text("No users yet")).to_be_visible()
+        viewer.reload()
+        expect(viewer.get_by_role("button", name="Log in")).to_be_visible()
+
+    def test_token_works_until_it_is_revoked_and_is_audited(self):
+        page = self.open("people/tokens")
+        page.get_by_role("button", name="Create token").click()
+        submit(page, "Create token", {"Name": support.MARKUP, "Mount prefix": "/dj/"}, {"Role": "operator"})
+        headers = {"Authorization": f"Bearer {take_secret(page, 'Token')}"}
+        self.assertEqual(self.cluster.request("/api/v1/status", headers=headers)[0], 200)
+        [token] = self.cluster.radioctl_json("api-token", "list")["tokens"]
+        self.assertEqual((token["name"], token["role"], token["prefix"]), (support.MARKUP, "operator", "/dj/"))
+
+        page.get_by_role("button", name="Revoke").click()
+        submit(page, "Revoke token")
+        expect(page.get_by_text("No API tokens yet")).to_be_visible()
+        self.assertEqual(self.cluster.request("/api/v1/status", headers=headers)[0], 401)
+        page.get_by_role("link", name="Audit log").click()
+        expect(page.get_by_role("row").filter(has_text="API token revoked")).to_contain_text(support.MARKUP)
+
+    def test_setting_is_not_overwritten_unnoticed_and_hooks_hide_secrets(self):
+        page = self.open("settings")
+        page.get_by_role("button", name="Edit Station name").click()
+        expect(page.get_by_role("dialog")).to_be_visible()
+        self.cluster.radioctl("cluster", "set", "station-name", "Radio Other")
+        submit(page, "Save", {"Station name": support.MARKUP})
+        expect(page.get_by_role("dialog")).to_contain_text("Radio Other")
+        submit(page, "Save")
+        expect(page.get_by_role("listitem").filter(has_text="station-name")).to_contain_text(support.MARKUP)
+        self.assert_accessible(page)
+
+        page.get_by_role("link", name="Webhooks").click()
+        page.get_by_role("button", name="Add webhook").click()
+        submit(page, "Add webhook", {"URL": "http://127.0.0.2:9/hook?key=secret"}, {"Event": "node-down"})
+        expect(page.get_by_role("cell", name="http://127.0.0.2:9/hook", exact=True)).to_be_visible()
+        page.get_by_role("button", name="Delete the node-down webhook").click()
+        submit(page, "Delete webhook")
+        expect(page.get_by_text("No webhooks yet")).to_be_visible()

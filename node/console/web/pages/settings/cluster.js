@@ -1,0 +1,157 @@
+// Shows and changes cluster settings.
+
+import { ApiError, api } from "../../lib/api.js";
+import { confirmDialog, formDialog } from "../../lib/dialog.js";
+import { h, patch, uniqueId } from "../../lib/dom.js";
+import { field, input, select } from "../../lib/form.js";
+import { isOwner } from "../../lib/session.js";
+import { toast } from "../../lib/toast.js";
+import { button, card, notice } from "../../lib/ui.js";
+import { groupsOf } from "./sections.js";
+
+/**
+ * @typedef {object} Setting
+ * @property {string} name
+ * @property {string} value The value in force, without secrets.
+ * @property {string} default
+ * @property {boolean} is_default
+ * @property {string} help
+ * @property {string} kind
+ * @property {string} limits
+ * @property {boolean} secret
+ * @property {string} etag
+ */
+/** @typedef {() => Promise<void>} Refresh */
+
+const REFRESH_MS = 10_000;
+const PRECONDITION_FAILED = 412;
+
+/** Consequences that are easy to overlook. */
+const WARNINGS = new Map([
+  ["insecure-logins", "While this is on, anyone who can watch the network can steal passwords and sessions. Turning it off locks out everyone who uses plain HTTP from another machine."],
+  ["domain", "Stream addresses with the old domain will stop working."],
+  ["hsts", "Browsers will refuse plain HTTP for this long, even if you turn HSTS off again."],
+  ["history-retention", "A shorter time deletes the older sessions for good."],
+  ["history-totals-retention", "A shorter time deletes the older totals for good."],
+]);
+
+/**
+ * @param {Setting} setting
+ * @param {string} value
+ */
+function describe(setting, value) {
+  if (value === "") return "Not set";
+  if (setting.secret) return "Set (hidden)";
+  if (setting.kind === "boolean") return value === "true" ? "On" : "Off";
+  return value;
+}
+
+/** @param {Setting} setting */
+async function suggestionsFor({ name }) {
+  if (name === "timezone") return ["UTC", ...Intl.supportedValuesOf("timeZone")];
+  if (name !== "main-mount") return [];
+  /** @type {{items: {name: string}[]}} */
+  const mounts = await api.get("mounts", { query: { sort: "listeners" } });
+  return mounts.items.map(mount => mount.name);
+}
+
+/**
+ * @param {Setting} setting
+ * @param {string} label
+ */
+async function valueField(setting, label) {
+  if (setting.kind === "boolean") return field(label, select("value", [["true", "On"], ["false", "Off"]], setting.value));
+  const list = h("datalist", { id: uniqueId() }, (await suggestionsFor(setting)).map(value => h("option", { value })));
+  // An empty secret is not accepted, because saving the untouched field would delete the stored one.
+  const control = setting.secret
+    ? input("value", { type: "password", autocomplete: "new-password", required: true })
+    : input("value", { value: setting.value, placeholder: setting.default, list: list.children.length > 0 && list.id, spellcheck: "false" });
+  const format = setting.kind === "duration" ? "duration, such as 30s, 5m, 2h or 7d" : setting.kind;
+  const hint = [`Format: ${format}.`, setting.limits && `Limits: ${setting.limits}.`, !setting.secret && "Leave it empty for the default."];
+  return [field(label, control, { hint: hint.filter(Boolean).join(" ") }), list];
+}
+
+/** @param {string} name */
+function warningFor(name) {
+  const text = WARNINGS.get(name);
+  return text && notice("warn", text);
+}
+
+/**
+ * @param {string} name
+ * @param {string} label
+ * @param {Refresh} refresh
+ */
+async function edit(name, label, refresh) {
+  const path = `settings/${name}`;
+  /** @type {Setting} */
+  let setting = await api.get(path);
+  /** @param {Record<string, string>} values */
+  const onSubmit = ({ value }) => api.put(path, { value }, { etag: setting.etag }).catch(async error => {
+    if (!(error instanceof ApiError) || error.status !== PRECONDITION_FAILED) throw error;
+    setting = await api.get(path);
+    throw new Error(`Someone else has just changed this setting to “${describe(setting, setting.value)}”. Save again to replace their value.`);
+  });
+  const fields = [h("p", { class: "muted" }, `${setting.help}.`), await valueField(setting, label), warningFor(name)];
+  if (await formDialog({ title: `Change ${name}`, submit: "Save", onSubmit }, fields)) toast(`Saved ${name}.`);
+  await refresh();
+}
+
+/**
+ * @param {string} name
+ * @param {Refresh} refresh
+ */
+async function reset(name, refresh) {
+  /** @type {Setting} */
+  const setting = await api.get(`settings/${name}`);
+  const outcome = setting.default ? `The value will be “${describe(setting, setting.default)}”.` : "The value will be removed.";
+  const action = () => api.put(`settings/${name}`, { value: "" }, { etag: setting.etag });
+  const text = `${outcome} ${WARNINGS.get(name) ?? ""}`;
+  if (await confirmDialog({ title: `Reset ${name}?`, text, confirm: "Reset", action })) toast(`Reset ${name}.`);
+  await refresh();
+}
+
+/**
+ * @param {Setting} setting
+ * @param {string} label
+ * @param {Refresh} refresh
+ */
+function row(setting, label, refresh) {
+  const { name, value, help, is_default: isDefault } = setting;
+  return h("li", {},
+    h("div", {},
+      h("strong", {}, label), " ", h("span", { class: "mono small muted nowrap" }, name),
+      h("p", { class: "small muted" }, `${help}.`)),
+    h("div", { class: value ? "settings-value" : "settings-value muted" },
+      describe(setting, value), isDefault && value && h("span", { class: "small muted" }, " (default)")),
+    isOwner() && h("div", { class: "row" },
+      button("Edit", () => edit(name, label, refresh), { small: true, icon: "edit", ariaLabel: `Edit ${label}` }),
+      !isDefault && button("Reset", () => reset(name, refresh), { small: true, kind: "quiet", ariaLabel: `Reset ${label}` })));
+}
+
+/**
+ * @param {import("../../lib/page.js").Page} page
+ * @param {import("./sections.js").Section} section
+ */
+export async function settingsTab({ signal, every }, section) {
+  const load = async () => {
+    /** @type {Setting[]} */
+    const all = await api.all("settings", { signal });
+    return new Map(all.map(setting => [setting.name, setting]));
+  };
+  const first = await load();
+  const groups = groupsOf(section, [...first.keys()]).map(group => ({ ...group, list: h("ul", { class: "settings-list" }) }));
+  const refresh = async () => show(await load());
+  /** @param {Map<string, Setting>} settings */
+  function show(settings) {
+    for (const { labels, list } of groups) {
+      patch(list, Object.entries(labels).map(([name, label]) => {
+        const setting = settings.get(name);
+        return setting && row(setting, label, refresh);
+      }));
+    }
+  }
+  show(first);
+  every(REFRESH_MS, refresh);
+  return groups.map(({ title, list }) => card(title, list));
+}

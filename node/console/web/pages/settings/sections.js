@@ -1,0 +1,64 @@
+// The place and label of each cluster setting. The server supplies its help text, type and limits.
+
+/** @typedef {{title: string, labels: Record<string, string>}} Group `labels` is keyed by the setting's name. */
+/** @typedef {{path: string, label: string, groups: Group[]}} Section */
+
+/** @type {Section[]} */
+export const SECTIONS = [
+  {
+    path: "station", label: "Station",
+    groups: [
+      { title: "Station", labels: { "station-name": "Station name", "main-mount": "Main mount", timezone: "Time zone", directory: "Stream directory" } },
+      { title: "Access", labels: { "public-metrics": "Public metrics", "insecure-logins": "Logins without HTTPS" } },
+    ],
+  },
+  {
+    path: "domain", label: "Domain and HTTPS",
+    groups: [
+      {
+        title: "Domain",
+        labels: { domain: "Domain", nameservers: "Name servers", "dns-ttl": "Address TTL", "dns-ns-ttl": "Name server TTL", "dns-negative-ttl": "Negative TTL" },
+      },
+      {
+        title: "HTTPS",
+        labels: { "acme-email": "Contact email", "acme-directory": "Certificate authority", "acme-eab": "External account binding", hsts: "HSTS" },
+      },
+    ],
+  },
+  {
+    path: "history", label: "History",
+    groups: [
+      {
+        title: "Statistics",
+        labels: {
+          history: "Record history", "history-retention": "Keep sessions for", "history-totals-retention": "Keep daily totals for",
+          "country-database": "Country database",
+        },
+      },
+      {
+        title: "Archive",
+        labels: { archive: "Bucket", "archive-endpoint": "Server", "archive-region": "Region", "archive-credentials": "Credentials" },
+      },
+    ],
+  },
+  {
+    path: "cluster", label: "Cluster",
+    groups: [
+      { title: "Listeners", labels: { hold: "Hold time", "lb-policy": "Load balancing", "extra-http-ports": "Extra HTTP ports" } },
+      { title: "Failover", labels: { autopilot: "Autopilot", "sources-need-majority": "Sources need a majority" } },
+    ],
+  },
+];
+
+/**
+ * The groups of a section. The last section also shows the settings that have no place yet, such as those of a newer node.
+ * @param {Section} section
+ * @param {string[]} names The names of all settings.
+ * @returns {Group[]}
+ */
+export function groupsOf(section, names) {
+  const placed = new Set(SECTIONS.flatMap(({ groups }) => groups).flatMap(({ labels }) => Object.keys(labels)));
+  const others = section === SECTIONS.at(-1) ? names.filter(name => !placed.has(name)) : [];
+  if (others.length === 0) return section.groups;
+  return [...section.groups, { title: "Other settings", labels: Object.fromEntries(others.map(name => [name, name])) }];
+}
