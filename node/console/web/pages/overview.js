@@ -17,6 +17,8 @@ import { MOUNTS_REFRESH_MS, mountTable, newMountButton } from "./parts/mount-tab
 
 /** Further problems are behind a disclosure, so that they do not push the rest off the screen. */
 const PROBLEMS_SHOWN = 4;
+/** One failed source can impair a thousand mounts. The table of mounts lists them all. */
+const IMPAIRED_MOUNTS_NAMED = 20;
 
 /** @param {NodeInfo} node */
 const isUnreachable = node => node.state === "silent";
@@ -78,12 +80,15 @@ function nodeTable() {
  * @param {MountRow[]} mounts
  */
 function problemNotices(status, mounts) {
-  const impaired = mounts.filter(mount => mount.impaired).map(({ name, playing, reason }) => notice("warn",
+  const impaired = mounts.filter(mount => mount.impaired);
+  const unnamed = impaired.length - IMPAIRED_MOUNTS_NAMED;
+  const named = impaired.slice(0, IMPAIRED_MOUNTS_NAMED).map(({ name, playing, reason }) => notice("warn",
     h("a", { href: mountHref(name) }, name), ` ${playing === "fallback" ? "plays its fallback" : "has no audio"}: ${reason}. `,
     reason.includes("relay") ? "Check the relay's URLs in the mount's settings." : "Start its encoder, or check the encoder's connection."));
   return [
     ...status.problems.map(problem => notice(status.quorum ? "warn" : "bad", problem)),
-    ...impaired,
+    ...named,
+    ...(unnamed > 0 ? [notice("warn", `The table below lists ${plural(unnamed, "more mount")} without a working source.`)] : []),
     ...status.rejected_sources.map(rejection => notice("info", `${rejection} Compare the encoder's settings with the mount's page.`)),
   ];
 }
