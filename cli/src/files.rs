@@ -73,17 +73,21 @@ impl Session {
         let total_bytes = file.metadata().await.map_err(unreadable)?.len();
         let mut admin = Admin::new(self.connect(Instant::now() + self.timeout).await?);
         let (what, mut upload) = (format!("put-file {name}"), 0);
+        let mut option = "--fallback";
         for offset_bytes in (0..total_bytes.div_ceil(CHUNK_BYTES).max(1)).map(|chunk| chunk * CHUNK_BYTES) {
             let mut data = vec![0; usize::try_from(CHUNK_BYTES.min(total_bytes - offset_bytes)).unwrap_or_default()];
             file.read_exact(&mut data).await.map_err(unreadable)?;
+            if offset_bytes == 0 && autoradio_machine::image_type(&data).is_some() {
+                option = "--cover";
+            }
             let request = PutFileRequest { name: name.into(), upload, offset_bytes, total_bytes, data: data.into() };
             upload = self
                 .await_response(&what, Effect::Changes, Instant::now() + self.timeout, admin.put_file(request))
                 .await?
                 .upload;
         }
-        let (shown, fallback) = (sanitize::line(name), shell::quote(format_args!("file:{name}")));
-        let to_text = || format!("Uploaded {shown}. To use it: radioctl edit-mount MOUNT --fallback {fallback}\n");
+        let (shown, value) = (sanitize::line(name), shell::quote(format_args!("file:{name}")));
+        let to_text = || format!("Uploaded {shown}. To use it: radioctl edit-mount MOUNT {option} {value}\n");
         Ok(self.format_outcome(to_text, || json!({"file": {"name": name, "bytes": total_bytes}})))
     }
 }
