@@ -19,8 +19,8 @@ class PublicPageTest(support.BrowserTest):
     def set_title(self, password, title):
         query = urllib.parse.urlencode({"mode": "updinfo", "mount": "/live.mp3", "song": title})
         login = {"Authorization": "Basic " + base64.b64encode(f"source:{password}".encode()).decode()}
-        request = self.cluster.request
-        support.eventually("the title is set", lambda: b"successful" in request(f"/admin/metadata?{query}", 1, "GET", login)[2])
+        request, path = self.cluster.request, f"/admin/metadata?{query}"
+        support.eventually("the title is set", lambda: b"successful" in request(path, headers=login)[2])
 
     def wait_for_text(self, page, selector, text):
         """Makes the page refresh itself, as it does when the listener returns to its tab, until the text appears."""
@@ -41,7 +41,8 @@ class PublicPageTest(support.BrowserTest):
         cluster.send_tone("/live.mp3", password)
         cluster.radioctl("cluster", "set", "station-name", f"Harbour {MARKUP}")
         cluster.radioctl("cluster", "set", "history", "false")
-        cluster.create_mount("/talk.mp3", "--title", f"Talk {MARKUP}", "--cover", cluster.url() + "/static/public/none.png")
+        missing_cover = cluster.url() + "/static/public/none.png"
+        cluster.create_mount("/talk.mp3", "--title", f"Talk {MARKUP}", "--cover", missing_cover)
         cluster.create_mount("/studio.mp3", "--hidden")
         for title in ("One", "Two"):
             self.set_title(password, f"{MARKUP} - {title} {MARKUP}")
