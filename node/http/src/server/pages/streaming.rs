@@ -172,9 +172,10 @@ impl Exchange<'_> {
             return stream.shutdown().await;
         }
         loop {
+            let next_frame = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx));
             let frame = tokio::select! {
                 biased;
-                frame = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)) => frame,
+                frame = next_frame => frame,
                 // Without its request body, the stream is readable only after the client has reset it.
                 reset = stream.read_u8() => return reset.map(drop),
             };
