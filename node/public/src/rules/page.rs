@@ -125,7 +125,7 @@ impl Page<'_> {
     fn time(&self, at_ms: u64) -> Markup {
         let at =
             i64::try_from(at_ms / 1_000).ok().and_then(|at_s| Timestamp::from_second(at_s).ok()).unwrap_or_default();
-        let clock = at.to_zoned(self.timezone.clone()).strftime("%H:%M").to_string();
+        let clock = self.timezone.to_datetime(at).strftime("%H:%M").to_string();
         html! { time datetime=(at.to_string()) { (clock) } }
     }
 }
