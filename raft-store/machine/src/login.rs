@@ -208,6 +208,11 @@ pub(crate) fn is_login_key(key: &[u8]) -> bool {
     key.starts_with(PREFIX.as_bytes())
 }
 
+/// Whether a key belongs to an API token.
+pub(crate) fn is_api_token_key(key: &[u8]) -> bool {
+    matches!(RecordKind::parse_key(key), Some((RecordKind::Token, _)))
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RecordKind {
     Session,

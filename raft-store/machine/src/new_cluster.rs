@@ -5,7 +5,9 @@ use std::{collections::BTreeSet, sync::Arc};
 use bytes::Bytes;
 use imbl::OrdMap;
 
-use crate::{ClusterId, Machine, Member, alarm::is_internal_key, member, mvcc::Pair, schema, span::Span, values};
+use crate::{
+    ClusterId, Machine, Member, alarm::is_internal_key, login, member, mvcc::Pair, schema, span::Span, values,
+};
 
 /// How far a new cluster advances the revision (like etcd's `--bump-revision`). The amount exceeds any plausible number
 /// of writes that are missing from the restored state, so no revision or epoch is issued twice.
@@ -14,8 +16,9 @@ const REVISION_BUMP: i64 = 1_000_000_000;
 impl Machine {
     /// Turns this state into that of a new cluster, with `first` as its only member.
     ///
-    /// Mounts and clients' keys are kept, with their leases. Members, claims, jobs, alarms and join tokens are removed,
-    /// and the old members' ids are barred. All history is compacted, so watchers get an error and must read again.
+    /// Mounts, API tokens and clients' keys are kept, with their leases. Members, claims, jobs, alarms, join tokens,
+    /// console sessions and login links are removed, and the old members' ids are barred. All history is compacted, so
+    /// watchers get an error and must read again.
     #[must_use]
     pub fn into_new_cluster(mut self, cluster_id: ClusterId, first: &Member) -> Self {
         let members: Vec<Member> = member::all(&self.store);
@@ -50,7 +53,7 @@ impl Machine {
         let is_obsolete = |pair: &Pair<'_>| {
             pair.version.lease != 0
                 || self.check_put(pair.key, pair.value, 0).is_err()
-                || values::check(pair.key, pair.value).is_err()
+                || (values::check(pair.key, pair.value).is_err() && !login::is_api_token_key(pair.key))
         };
         let obsolete: Vec<_> = self.store.newest(span).filter(is_obsolete).map(|pair| pair.key.clone()).collect();
         members.iter().map(Member::key).chain(self.account_keys(&obsolete)).chain(obsolete).collect()

@@ -2,7 +2,7 @@
 
 use autoradio_machine::{login::*, *};
 
-use crate::{Run, bytes, cluster, delete, put, txn};
+use crate::{Run, bytes, cluster, delete, member, put, txn};
 
 const LIVE: &str = "autoradio/mounts/live.mp3";
 
@@ -211,6 +211,16 @@ fn logins_need_the_seventh_level_and_their_own_command() {
     assert!(matches!(refusal(&mut run, token("token", ROOT)), Refusal::LevelTooLow { .. }));
     let key = format!("autoradio/cluster/logins/tokens/{}", hash("token").as_str());
     assert!(station().machine.check_values(&Command::Put(put(&key, "{}"))).is_err());
+}
+
+#[test]
+fn restored_cluster_keeps_api_tokens_but_no_sessions_or_links() {
+    let mut run = station();
+    for command in [anna_logs_in("session", 1_000), link("link", owner(), 5_000), token("token", ROOT)] {
+        run.ok(command);
+    }
+    run.machine = run.machine.into_new_cluster(8, &member(9, "host9"));
+    assert!(is_valid(&run, "token") && !is_valid(&run, "session") && run.machine.logins().links.is_empty());
 }
 
 /// Like the samples in `replicas.rs`: if this snapshot changes, replicas diverge during an upgrade.
