@@ -1,0 +1,51 @@
+"""Checks the HTTP API against its OpenAPI document with schemathesis.
+
+Generated hooks and relays name arbitrary hosts. The node cannot reach them, because importing `support` moves this
+process into a network namespace without a route to the outside.
+
+AUTORADIO_FUZZ_SECONDS sets the duration, and AUTORADIO_FUZZ_SEED the seed.
+"""
+
+import json
+import os
+import subprocess
+import sys
+
+import support
+
+SECONDS = int(os.environ.get("AUTORADIO_FUZZ_SECONDS", "30"))
+SEED = os.environ.get("AUTORADIO_FUZZ_SEED", "1")
+CHECKS = [
+    "not_a_server_error",
+    "status_code_conformance",
+    "content_type_conformance",
+    "response_headers_conformance",
+    "response_schema_conformance",
+]
+# Most generated names belong to nothing. These make the requests reach existing resources too.
+CONFIGURATION = """
+[dictionaries.names]
+values = ["ada", "grace", "anna", "station-name", "hold", "timezone", "main-mount", "jingle.mp3"]
+
+[parameters]
+"path.name" = { dictionary = "names", probability = 0.7 }
+"path.node" = "node1"
+"""
+
+
+class OpenApiTest(support.ClusterTest):
+    def test_schemathesis_finds_no_server_error_or_schema_mismatch(self):
+        cluster = self.cluster
+        cluster.send_tone("/live.mp3", cluster.create_mount("/live.mp3", "--record", "1h"))
+        token = cluster.radioctl_json("api-token", "create", "--role", "owner")["token"]
+        (cluster.folder / "schemathesis.toml").write_text(CONFIGURATION)
+        options = f"""--checks {",".join(CHECKS)} --seed {SEED} --max-time {SECONDS} --generation-database none
+            --suppress-health-check all --no-shrink --no-color --request-timeout {support.TIMEOUT_S}
+            --exclude-operation-id follow_events"""
+        command = [sys.executable, "-m", "schemathesis.cli", "run", f"{cluster.url()}/api/v1/openapi.json"]
+        command += [*options.split(), "--header", f"Authorization: Bearer {token}"]
+        result = subprocess.run(command, cwd=cluster.folder, capture_output=True, text=True, timeout=SECONDS + 120)
+        self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
+        status, _, body = cluster.request("/api/v1/audit", headers={"Authorization": f"Bearer {token}"})
+        self.assertEqual(status, 200)
+        self.assertGreater(json.loads(body)["total"], 10, "the generated requests changed nothing")

@@ -1,0 +1,203 @@
+//! Tries every route with every role.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use self::Needs::{Dj, Login, Nothing, Operator, Owner, Viewer};
+use super::{Client, JSON, Reply, mp3, text};
+use crate::support::Cluster;
+
+/// The least that a route needs. `Operator` means an operator of the mount in the path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Needs {
+    Nothing,
+    Login,
+    Viewer,
+    Operator,
+    Owner,
+    Dj,
+}
+
+/// Each route with its query, the right that it needs, its status for a caller with that right, and its body.
+///
+/// Each caller tries the rows in order, so a row may use what an earlier row created. `{name}` is unique to the caller,
+/// and `{id}` is the id of the resource that was created last. Routes that need a source or a listener fail with 404 or
+/// 409 after their permission check; `live.rs` tests their success.
+#[rustfmt::skip]
+const ROUTES: &[(&str, Needs, u16, &str)] = &[
+    ("GET status", Viewer, 200, ""),
+    ("GET nodes", Viewer, 200, ""),
+    ("GET nodes/{node}", Viewer, 200, ""),
+    ("PATCH nodes/{node}", Owner, 200, r#"{"drained": false}"#),
+    ("GET settings", Viewer, 200, ""),
+    ("GET settings/{name}", Viewer, 200, ""),
+    ("PUT settings/{name}", Owner, 200, r#"{"value": "Radio {name}"}"#),
+    ("GET mount-settings", Viewer, 200, ""),
+    ("GET mounts", Viewer, 200, ""),
+    ("POST mounts", Operator, 201, r#"{"name": "/dj/{name}"}"#),
+    ("DELETE mounts/{mount}", Operator, 204, ""),
+    ("GET mounts/{mount}", Viewer, 200, ""),
+    ("PATCH mounts/{mount}", Operator, 200, r#"{"settings": {"genre": "{name}"}}"#),
+    ("POST mounts/{mount}/password", Operator, 200, ""),
+    ("POST mounts/{mount}/links", Operator, 200, r#"{"valid_s": 60}"#),
+    ("GET djs", Viewer, 200, ""),
+    ("GET mounts/{mount}/djs", Viewer, 200, ""),
+    ("POST mounts/{mount}/djs", Operator, 201, r#"{"name": "{name}"}"#),
+    ("PATCH mounts/{mount}/djs/{name}", Operator, 200, r#"{"slots": ["Tue 20:00-22:00"]}"#),
+    ("DELETE mounts/{mount}/djs/{name}", Operator, 204, ""),
+    ("GET mounts/{mount}/djs/{name}", Viewer, 404, ""),
+    ("GET sources", Viewer, 200, ""),
+    ("GET mounts/{mount}/source", Viewer, 404, ""),
+    ("DELETE mounts/{mount}/source", Operator, 409, ""),
+    ("POST mounts/{mount}/takeover", Operator, 200, r#"{"user": "source"}"#),
+    ("GET mounts/{mount}/listeners", Operator, 200, ""),
+    ("DELETE mounts/{mount}/listeners/{id}", Operator, 404, ""),
+    ("GET mounts/{mount}/accounts", Operator, 200, ""),
+    ("POST mounts/{mount}/accounts", Operator, 201, r#"{"name": "{name}"}"#),
+    ("DELETE mounts/{mount}/accounts/{name}", Operator, 204, ""),
+    ("GET bans", Owner, 200, ""),
+    ("POST bans", Owner, 201, r#"{"user_agent": "{name}"}"#),
+    ("DELETE bans?user_agent={name}", Owner, 204, ""),
+    ("GET files", Viewer, 200, ""),
+    ("PUT files/{name}", Owner, 200, "audio"),
+    ("DELETE files/{name}", Owner, 204, ""),
+    ("GET hooks", Owner, 200, ""),
+    ("POST hooks", Owner, 201, r#"{"event": "node_down", "url": "http://{address}/{name}"}"#),
+    ("DELETE hooks/{id}", Owner, 204, ""),
+    ("GET users", Owner, 200, ""),
+    ("POST users", Owner, 201, r#"{"name": "{name}", "role": "viewer"}"#),
+    ("POST users/{name}/password", Owner, 200, ""),
+    ("DELETE users/{name}", Owner, 204, ""),
+    ("GET auth", Owner, 200, ""),
+    ("PUT auth", Owner, 200, r#"{"enabled": {auth}}"#),
+    ("GET api-tokens", Owner, 200, ""),
+    ("POST api-tokens", Owner, 201, r#"{"role": "viewer"}"#),
+    ("DELETE api-tokens/{id}", Owner, 204, ""),
+    ("GET audit", Owner, 200, ""),
+    ("GET stats", Viewer, 200, ""),
+    ("GET mounts/{mount}/plays", Viewer, 200, ""),
+    ("GET reports/{kind}?month=2025-01", Viewer, 200, ""),
+    ("GET reports/{kind}/summary?month=2025-01", Viewer, 200, ""),
+    ("GET mounts/{mount}/recordings", Viewer, 200, ""),
+    ("GET mounts/{mount}/recordings/audio?from_ms=1&until_ms=2", Operator, 404, ""),
+    ("GET events?types=status", Viewer, 200, ""),
+    ("GET dj", Dj, 200, ""),
+    ("PUT dj/title", Dj, 204, r#"{"title": "A song"}"#),
+    ("GET dj/recordings", Dj, 200, ""),
+    ("GET dj/recordings/audio?from_ms=1&until_ms=2", Dj, 403, ""),
+    ("GET dj/live", Dj, 400, ""),
+    ("POST session", Nothing, 400, "{}"),
+    ("GET session", Login, 200, ""),
+    ("DELETE session", Login, 204, ""),
+];
+
+/// Each role with its prefix, and the rights that it has on the mounts below `/dj/`.
+const ROLES: [(&str, &str, &[Needs]); 4] = [
+    ("viewer", "", &[Nothing, Login, Viewer]),
+    ("operator", "/news/", &[Nothing, Login, Viewer]),
+    ("operator", "/dj/", &[Nothing, Login, Viewer, Operator]),
+    ("owner", "", &[Nothing, Login, Viewer, Operator, Owner]),
+];
+
+struct Caller {
+    name: String,
+    client: Client,
+    rights: &'static [Needs],
+    is_token: bool,
+}
+
+async fn log_in(owner: &Client, name: &str, password: &Value) -> Client {
+    let login = json!({ "username": name, "password": password });
+    owner.with_bearer(Some(text(&owner.with_bearer(None).send("POST session", login).await.expect(200)["ticket"])))
+}
+
+/// Creates nobody, a DJ, and a user and an API token of each role.
+async fn callers(owner: &Client, round: &str) -> Vec<Caller> {
+    let session = |name, client, rights| Caller { name, client, rights, is_token: false };
+    let name = format!("dj-{round}");
+    let dj = owner.send("POST mounts/dj%2Flive/djs", json!({ "name": name })).await.expect(201);
+    let dj = log_in(owner, &name, &dj["password"]).await;
+    let mut all = vec![session(format!("nobody-{round}"), owner.with_bearer(None), &[Nothing][..]), session(name, dj, &[Nothing, Login, Dj])];
+    for (index, (role, prefix, rights)) in ROLES.into_iter().enumerate() {
+        let name = format!("{role}{index}-{round}");
+        let new = json!({ "name": name, "role": role, "prefix": prefix });
+        let user = owner.send("POST users", new.clone()).await.expect(201);
+        all.push(session(format!("user-{name}"), log_in(owner, &name, &user["password"]).await, rights));
+        let client = owner.with_bearer(Some(text(&owner.send("POST api-tokens", new).await.expect(201)["token"])));
+        all.push(Caller { name: format!("token-{name}"), client, rights, is_token: true });
+    }
+    all
+}
+
+async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply {
+    let mount = if route == "DELETE mounts/{mount}" { "dj%2F{name}" } else { "dj%2Flive" };
+    let line = route.replace("settings/{name}", "settings/station-name").replace("{mount}", mount);
+    let line = line.replace("{node}", "n0").replace("{kind}", "ppl").replace("{id}", id).replace("{name}", &caller.name);
+    let body = body.replace("{name}", &caller.name).replace("{address}", &caller.client.address.to_string());
+    if route.starts_with("GET events") {
+        let response = caller.client.open(&line, &[], Vec::new()).await;
+        if response.status().is_success() {
+            return Reply { status: 200, headers: response.headers().clone(), body: Default::default() };
+        }
+    }
+    caller.client.raw(&line, &[JSON], if body == "audio" { mp3(3) } else { body.into() }).await
+}
+
+async fn try_all_routes(caller: &Caller, is_auth_enabled: bool) {
+    let mut id = "1".to_owned();
+    for &(route, needs, success, body) in ROUTES {
+        let expected = match caller.rights.contains(&needs) {
+            true if caller.is_token && route == "DELETE session" => 400,
+            true => success,
+            false if caller.client.bearer.is_none() => 401,
+            false => 403,
+        };
+        let reply = try_route(caller, route, &body.replace("{auth}", &is_auth_enabled.to_string()), &id).await;
+        assert_eq!(reply.status, expected, "{route} as {}: {:?}", caller.name, reply.body);
+        let reply = reply.expect(expected);
+        if let Some(new) = reply.get("id").or(reply.pointer("/info/id")).filter(|_| expected == 201) {
+            id = new.to_string().replace('"', "");
+        }
+    }
+}
+
+/// Fails if a `$ref` anywhere in `value` points at nothing.
+fn check_references(document: &Value, value: &Value) {
+    if let Some(target) = value.get("$ref").and_then(Value::as_str) {
+        assert!(document.pointer(target.trim_start_matches('#')).is_some(), "{target} is not defined");
+    }
+    let children = value.as_array().into_iter().flatten().chain(value.as_object().into_iter().flat_map(|it| it.values()));
+    children.for_each(|child| check_references(document, child));
+}
+
+fn check_table_is_complete(document: &Value) {
+    let (mut documented, mut ids) = (BTreeSet::new(), BTreeSet::new());
+    for (path, methods) in document["paths"].as_object().expect("the document has paths") {
+        for (method, operation) in methods.as_object().expect("a path has methods") {
+            documented.insert(format!("{} {}", method.to_uppercase(), path.trim_start_matches("/api/v1/")));
+            assert!(ids.insert(text(&operation["operationId"])), "{method} {path} reuses an operation id");
+        }
+    }
+    let listed = ROUTES.iter().filter_map(|row| row.0.split('?').next()).map(String::from).collect();
+    let differences: Vec<_> = documented.symmetric_difference(&listed).collect();
+    assert!(differences.is_empty(), "each route needs one row in ROUTES: {differences:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_admits_exactly_its_roles() {
+    let cluster = Cluster::start(1).await;
+    let owner = Client::owner(cluster.context(0)).await;
+    let document = owner.with_bearer(None).call("GET openapi.json").await.expect(200);
+    assert_eq!(document["openapi"], "3.1.0");
+    check_references(&document, &document);
+    check_table_is_complete(&document);
+    owner.send("POST mounts", json!({ "name": "/dj/live" })).await.expect(201);
+    for (round, is_auth_enabled) in [("auth-off", false), ("auth-on", true)] {
+        owner.send("PUT auth", json!({ "enabled": is_auth_enabled })).await.expect(200);
+        for caller in callers(&owner, round).await {
+            try_all_routes(&caller, is_auth_enabled).await;
+        }
+    }
+    cluster.shutdown().await;
+}
