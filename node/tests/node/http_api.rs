@@ -82,7 +82,8 @@ impl Client {
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
         let stream = TcpStream::connect(self.address).await.expect("the port is open");
         stream.set_nodelay(true).expect("the socket is open");
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.expect("HTTP starts");
+        let (mut sender, connection) =
+            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.expect("HTTP starts");
         tokio::spawn(connection);
         let response = sender.send_request(request.body(Full::new(Bytes::from(body))).expect("the request is valid"));
         timeout(TIMEOUT, response).await.expect("the node responds").unwrap_or_else(|error| panic!("{line}: {error}"))

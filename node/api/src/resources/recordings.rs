@@ -118,14 +118,19 @@ pub(crate) async fn audio_file(
             Some(Item::Gap(_) | Item::Warning(_)) | None => {}
         }
     }
+    let (mount, settings) = (mount.to_owned(), api.context.raft.settings());
     // The reservation moves into the task, which goes on even if the client disconnects.
     let finish = move || {
         let file = tempfile::tempfile().map_err(temporary_file_problem)?;
         let written = download.finish(&mut BufWriter::new(&file)).map_err(download_problem)?;
-        Ok::<_, Problem>((file, written.extension, space))
+        Ok::<_, Problem>((
+            file,
+            file_name(&mount, from_ms, &settings.timezone, written.extension),
+            written.extension,
+            space,
+        ))
     };
-    let (file, extension, space) = blocking(finish).await??;
-    let name = file_name(mount, from_ms, &api.context.raft.settings().timezone, extension);
+    let (file, name, extension, space) = blocking(finish).await??;
     let file = TemporaryFile { file: file.into(), space, name, content_type: media_type(extension), is_attachment };
     let mut response = file.respond(headers).await?;
     response.headers_mut().insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
@@ -156,11 +161,11 @@ fn media_type(extension: &str) -> &'static str {
     }
 }
 
-/// A name such as `live-2026-12-28-2005.mp3`, with the start in the cluster's time zone.
+/// A name such as `live-2026-12-28-2005.mp3`, with the start in the cluster's time zone. Looking up the zone blocks.
 fn file_name(mount: &str, from_ms: u64, timezone: &str, extension: &str) -> String {
     let mount = mount.trim_start_matches('/');
     let stem = mount.rsplit_once('.').map_or(mount, |(stem, _)| stem).replace('/', "-");
     let start = i64::try_from(from_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
-    let start = start.to_zoned(TimeZone::get(timezone).unwrap_or(TimeZone::UTC));
+    let start = TimeZone::get(timezone).unwrap_or(TimeZone::UTC).to_datetime(start);
     format!("{stem}-{}.{extension}", start.strftime("%Y-%m-%d-%H%M"))
 }

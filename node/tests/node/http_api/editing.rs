@@ -108,7 +108,8 @@ async fn editors_cannot_overwrite_each_other() {
     check_one_editor_wins(&nodes, "PATCH", "mounts/a/djs/ada", |editor| json!({ "priority": editor + 1 })).await;
     api.call("DELETE mounts/a/djs/ada").await.expect(404);
     check_one_editor_wins(&nodes, "PATCH", "mounts/a", |editor| json!({ "settings": { "sid": editor + 1 } })).await;
-    check_one_editor_wins(&nodes, "PUT", "settings/station-name", |editor| json!({ "value": editor.to_string() })).await;
+    check_one_editor_wins(&nodes, "PUT", "settings/station-name", |editor| json!({ "value": editor.to_string() }))
+        .await;
     assert_eq!(api.call("GET audit?q=station-name").await.expect(200)["total"], 1);
     let node = api.call("GET nodes/n1").await;
     let drained = api.send_if("PATCH nodes/n1", node.header("etag"), json!({ "drained": true })).await;

@@ -53,7 +53,8 @@ impl Events {
                     return serde_json::from_slice(data).expect("the data is JSON");
                 }
             }
-            let frame = timeout(TIMEOUT, self.body.frame()).await.expect("an event arrives").expect("the stream is open");
+            let frame =
+                timeout(TIMEOUT, self.body.frame()).await.expect("an event arrives").expect("the stream is open");
             self.received.extend(frame.expect("the stream is intact").into_data().unwrap_or_default());
         }
     }

@@ -118,7 +118,10 @@ async fn callers(owner: &Client, round: &str) -> Vec<Caller> {
     let name = format!("dj-{round}");
     let dj = owner.send("POST mounts/dj%2Flive/djs", json!({ "name": name })).await.expect(201);
     let dj = log_in(owner, &name, &dj["password"]).await;
-    let mut all = vec![session(format!("nobody-{round}"), owner.with_bearer(None), &[Nothing][..]), session(name, dj, &[Nothing, Login, Dj])];
+    let mut all = vec![
+        session(format!("nobody-{round}"), owner.with_bearer(None), &[Nothing][..]),
+        session(name, dj, &[Nothing, Login, Dj]),
+    ];
     for (index, (role, prefix, rights)) in ROLES.into_iter().enumerate() {
         let name = format!("{role}{index}-{round}");
         let new = json!({ "name": name, "role": role, "prefix": prefix });
@@ -133,7 +136,8 @@ async fn callers(owner: &Client, round: &str) -> Vec<Caller> {
 async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply {
     let mount = if route == "DELETE mounts/{mount}" { "dj%2F{name}" } else { "dj%2Flive" };
     let line = route.replace("settings/{name}", "settings/station-name").replace("{mount}", mount);
-    let line = line.replace("{node}", "n0").replace("{kind}", "ppl").replace("{id}", id).replace("{name}", &caller.name);
+    let line =
+        line.replace("{node}", "n0").replace("{kind}", "ppl").replace("{id}", id).replace("{name}", &caller.name);
     let body = body.replace("{name}", &caller.name).replace("{address}", &caller.client.address.to_string());
     if route.starts_with("GET events") {
         let response = caller.client.open(&line, &[], Vec::new()).await;
@@ -167,7 +171,8 @@ fn check_references(document: &Value, value: &Value) {
     if let Some(target) = value.get("$ref").and_then(Value::as_str) {
         assert!(document.pointer(target.trim_start_matches('#')).is_some(), "{target} is not defined");
     }
-    let children = value.as_array().into_iter().flatten().chain(value.as_object().into_iter().flat_map(|it| it.values()));
+    let children =
+        value.as_array().into_iter().flatten().chain(value.as_object().into_iter().flat_map(|it| it.values()));
     children.for_each(|child| check_references(document, child));
 }
 
