@@ -1,6 +1,8 @@
 //! The routes of a DJ's session. [`DjSession`] decides which data the DJ may see.
 
-use autoradio_admin::{DjSession, DjState};
+use std::ops::Range;
+
+use autoradio_admin::DjSession;
 use autoradio_proto::admin::RecordedShow;
 use axum::{
     extract::State,
@@ -42,6 +44,12 @@ struct DjStatus {
     listeners: u32,
     /// The mount's title while the DJ is on air, and otherwise empty.
     title: String,
+    /// The mount's current format, which the DJ's encoder should match.
+    codec: String,
+    /// The mount's URLs, from which an encoder takes its host and port.
+    listen_urls: Vec<String>,
+    /// The mount's URL at one node, if `listen_urls` use the cluster's domain.
+    node_url: String,
     /// The weekly slots, such as `Tue 20:00-22:00`.
     slots: Vec<String>,
     /// The current and the next periods in which the DJ may send, for about two weeks. Empty if the DJ may always send,
@@ -74,25 +82,26 @@ fn session(api: &Api, login: &DjLogin) -> Result<DjSession, Problem> {
 #[utoipa::path(get, path = "/dj", tag = "dj", operation_id = "get_own_dj_status",
     responses((status = 200, description = "The DJ's state", body = DjStatus)))]
 async fn status(State(api): State<Api>, login: DjLogin) -> Result<Json<DjStatus>, Problem> {
-    let DjState { info, timezone, now_ms, may_send, may_connect, listeners, title, periods } =
-        session(&api, &login)?.state().await?;
-    let next_slots = periods
-        .into_iter()
-        .map(|period| DjPeriod { from_ms: period.start, until_ms: Some(period.end).filter(|end| *end < u64::MAX) })
-        .collect();
-    let (mount, name, on_air, slots) = (login.mount.to_string(), info.name, info.on_air, info.slots);
+    let state = session(&api, &login)?.state().await?;
+    let to_json = |period: Range<u64>| DjPeriod {
+        from_ms: period.start,
+        until_ms: Some(period.end).filter(|end| *end < u64::MAX),
+    };
     Ok(Json(DjStatus {
-        mount,
-        name,
-        timezone,
-        now_ms,
-        on_air,
-        may_send,
-        may_connect,
-        listeners,
-        title,
-        slots,
-        next_slots,
+        mount: login.mount.to_string(),
+        name: state.info.name,
+        timezone: state.timezone,
+        now_ms: state.now_ms,
+        on_air: state.info.on_air,
+        may_send: state.may_send,
+        may_connect: state.may_connect,
+        listeners: state.listeners,
+        title: state.title,
+        codec: state.codec,
+        listen_urls: state.listen_urls,
+        node_url: state.node_url,
+        slots: state.info.slots,
+        next_slots: state.periods.into_iter().map(to_json).collect(),
     }))
 }
 
@@ -124,8 +133,8 @@ async fn recordings(
 #[utoipa::path(get, path = "/dj/recordings/audio", tag = "dj", operation_id = "get_own_dj_recording",
     params(AudioQuery),
     responses(
-        (status = 200, description = "The audio file", content_type = "*/*"),
-        (status = 206, description = "The requested bytes of the file", content_type = "*/*"),
+        (status = 200, description = "The audio file", content_type = "audio/*"),
+        (status = 206, description = "The requested bytes of the file", content_type = "audio/*"),
     ))]
 async fn audio(
     State(api): State<Api>,

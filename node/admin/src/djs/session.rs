@@ -36,6 +36,12 @@ pub struct DjState {
     pub listeners: u32,
     /// The mount's title while the DJ is on air, and otherwise empty.
     pub title: String,
+    /// The mount's current format, which the DJ's encoder should match.
+    pub codec: String,
+    /// The mount's URLs, from which an encoder takes its host and port.
+    pub listen_urls: Vec<String>,
+    /// The mount's URL at one node, if `listen_urls` use the cluster's domain.
+    pub node_url: String,
     /// The current and the next periods in which the DJ may send; empty if there is no restriction. A period without
     /// an end lasts until `u64::MAX`.
     pub periods: Vec<Range<u64>>,
@@ -82,6 +88,9 @@ impl DjSession {
             may_connect: access != Access::Closed,
             listeners: if is_on_air { playing.listeners } else { 0 },
             title: if is_on_air { playing.title } else { String::new() },
+            codec: playing.codec,
+            listen_urls: playing.listen_urls,
+            node_url: playing.node_url,
             periods,
         })
     }

@@ -6,7 +6,7 @@ import { h } from "../../lib/dom.js";
 import { checkbox, field, input, select } from "../../lib/form.js";
 import { timeZone } from "../../lib/format.js";
 import { toast } from "../../lib/toast.js";
-import { copyField } from "../../lib/ui.js";
+import { encoderSettings, passwordNotice } from "../parts/encoder-settings.js";
 import { DAYS, clockOf, formatSlot, parseSlot } from "./slots.js";
 
 /** @typedef {import("./slots.js").Dj} Dj */
@@ -69,8 +69,10 @@ export async function addSlot(mount, djs, { day, hour, dj }) {
     const days = [...DAYS.keys()].filter(index => values[`day${index}`]);
     if (days.length === 0) throw new Error("Choose at least one day.");
     const slots = days.map(index => formatSlot({ day: index, start: values.start, end: values.end, endDay: null }));
-    if (!values.dj) return api.post(mountPath(mount, "djs"), { name: values.name.trim(), slots });
-    return changeSlots(mount, values.dj, stored => [...stored, ...slots]);
+    if (values.dj) return changeSlots(mount, values.dj, stored => [...stored, ...slots]);
+    // Read the mount first, so that nothing can fail between creating the password and showing it.
+    const mountInfo = await api.get(mountPath(mount));
+    return { mountInfo, ...await api.post(mountPath(mount, "djs"), { name: values.name.trim(), slots }) };
   }
   const result = await formDialog({ title: "Add slot", submit: "Add slot", onSubmit },
     djFields(djs, dj),
@@ -78,8 +80,7 @@ export async function addSlot(mount, djs, { day, hour, dj }) {
       h("div", { class: "schedule-days" }, DAYS.map((name, index) => checkbox(`day${index}`, name, { checked: index === day })))),
     timeFields(clockOf(hour * 60), clockOf((hour + NEW_SLOT_HOURS) % 24 * 60)));
   if (result?.password) {
-    await showDialog("DJ added", h("p", {}, "Give this login to the DJ. The password is shown only once."),
-      copyField("User name", result.dj.name), copyField("Password", result.password));
+    await showDialog(`Settings for ${result.dj.name}`, passwordNotice(), encoderSettings(result.mountInfo, result.dj.name, result.password).element);
   } else if (result) {
     toast("Slot added.");
   }
