@@ -10,6 +10,7 @@ mod dns_records;
 mod etcd;
 mod front;
 mod history_storage;
+mod http_api;
 mod intruders;
 mod levels;
 mod listener_accounts;
