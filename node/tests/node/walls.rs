@@ -7,7 +7,7 @@ use std::{
 };
 
 /// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 36] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 40] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("node/text", &[]),
@@ -94,6 +94,28 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 36] = [
             "text",
         ],
     ),
+    ("node/recording/file", &["media", "proto"]),
+    (
+        "node/api",
+        &[
+            "admin",
+            "cluster",
+            "http",
+            "icy",
+            "machine",
+            "media",
+            "placement",
+            "proto",
+            "recording-file",
+            "runtime",
+            "settings",
+            "stream",
+            "text",
+            "watched",
+        ],
+    ),
+    ("node/console", &[]),
+    ("node/public", &["cluster", "http", "icy", "machine", "placement", "proto", "runtime", "stream", "text"]),
     (
         "node",
         &[
@@ -101,6 +123,9 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 36] = [
             "recording",
             "access",
             "admin",
+            "api",
+            "console",
+            "public",
             "demo",
             "directory",
             "watchdog",
