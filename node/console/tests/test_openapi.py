@@ -30,22 +30,37 @@ values = ["ada", "grace", "anna", "station-name", "hold", "timezone", "main-moun
 [parameters]
 "path.name" = { dictionary = "names", probability = 0.7 }
 "path.node" = "node1"
+
+[[operations]]
+include-operation-id = "delete_mount"
+parameters = { "path.mount" = "spare.mp3" }
 """
 
 
 class OpenApiTest(support.ClusterTest):
+    def log_in(self):
+        """Returns the headers of a session. Unlike a token, generated requests cannot revoke it."""
+        link = json.dumps({"link": self.cluster.login_link().split("=")[1]}).encode()
+        headers = {"Content-Type": "application/json"}
+        _, headers, body = self.cluster.request("/api/v1/session", method="POST", headers=headers, body=link)
+        return {"Cookie": headers["Set-Cookie"].split(";")[0], "X-CSRF-Token": json.loads(body)["csrf_token"]}
+
     def test_schemathesis_finds_no_server_error_or_schema_mismatch(self):
         cluster = self.cluster
         cluster.send_tone("/live.mp3", cluster.create_mount("/live.mp3", "--record", "1h"))
-        token = cluster.radioctl_json("api-token", "create", "--role", "owner")["token"]
+        cluster.create_mount("/spare.mp3")
+        headers = self.log_in()
         (cluster.folder / "schemathesis.toml").write_text(CONFIGURATION)
+        # The event stream never ends, and a logout would end the session.
         options = f"""--checks {",".join(CHECKS)} --seed {SEED} --max-time {SECONDS} --generation-database none
             --suppress-health-check all --no-shrink --no-color --request-timeout {support.TIMEOUT_S}
-            --exclude-operation-id follow_events"""
+            --generation-with-security-parameters false
+            --exclude-operation-id follow_events --exclude-operation-id log_out"""
         command = [sys.executable, "-m", "schemathesis.cli", "run", f"{cluster.url()}/api/v1/openapi.json"]
-        command += [*options.split(), "--header", f"Authorization: Bearer {token}"]
+        command += options.split() + [f"--header={name}: {value}" for name, value in headers.items()]
         result = subprocess.run(command, cwd=cluster.folder, capture_output=True, text=True, timeout=SECONDS + 120)
-        self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
-        status, _, body = cluster.request("/api/v1/audit", headers={"Authorization": f"Bearer {token}"})
+        print(result.stdout, flush=True)
+        self.assertEqual(result.returncode, 0, result.stderr)
+        status, _, body = cluster.request("/api/v1/audit", headers=headers)
         self.assertEqual(status, 200)
         self.assertGreater(json.loads(body)["total"], 10, "the generated requests changed nothing")
