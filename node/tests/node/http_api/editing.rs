@@ -76,7 +76,7 @@ async fn upload_is_stored_whole_or_not_at_all() {
     api.raw("PUT files/a.mp3", &[], b"text".into()).await.expect(400);
     api.raw("PUT files/a.mp3", &[("content-length", "0")], Vec::new()).await.expect(400);
     let stored = cluster.context(0).raft.read(|machine| machine.file_chunks(machine.file(&"a.mp3".parse().unwrap())?));
-    assert!(stored.unwrap().concat() == audio);
+    assert!(stored.unwrap().iter().flat_map(|chunk| chunk.load().unwrap()).eq(audio));
     cluster.shutdown().await;
 }
 
