@@ -108,7 +108,7 @@ export class Broadcast extends EventTarget {
       /** @param {number} timeoutMs */
       const expectMessage = timeoutMs => {
         clearTimeout(timer);
-        timer = setTimeout(fail, timeoutMs, "the server did not respond");
+        timer = window.setTimeout(fail, timeoutMs, "the server did not respond");
       };
       expectMessage(CONNECT_TIMEOUT_MS);
       signal.addEventListener("abort", () => resolve({ reason: "", retry: false }), options);
