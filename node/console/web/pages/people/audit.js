@@ -8,6 +8,8 @@ import { button, card, emptyState } from "../../lib/ui.js";
 
 /** @typedef {{seq: number, at_ms: number, who: string, from: string, action: string, target: string, old: string, new: string}} Entry */
 
+const HOOKS_KEY = "autoradio/cluster/hooks";
+
 /**
  * @param {string} label
  * @param {string} text
@@ -18,6 +20,8 @@ function value(label, text) {
 
 /** @param {Entry} entry */
 function change(entry) {
+  // The log describes the webhooks only as a stored key, because their URLs may be secret.
+  if (entry.target === HOOKS_KEY) return h("strong", {}, "Webhooks changed");
   const action = entry.action.charAt(0).toUpperCase() + entry.action.slice(1);
   const summary = [h("strong", {}, action), entry.target && ` ${entry.target}`];
   if (!entry.old && !entry.new) return summary;
