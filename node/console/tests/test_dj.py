@@ -23,7 +23,7 @@ class DjTest(support.BrowserTest):
 
     def log_in(self, mount, name, *options):
         self.cluster.create_mount(mount, "--hold", "60s")
-        password = self.cluster.radioctl_json("dj", "create", mount, name, *options)["password"]
+        password = self.cluster.radioctl_json("dj", "create", mount, name, *options)["dj"]["password"]
         page = self.new_page()
         page.goto(self.cluster.url() + "/admin/")
         page.get_by_label("User name").fill(name)
@@ -45,7 +45,7 @@ class DjTest(support.BrowserTest):
     def test_1_kick_ends_the_show_and_shows_the_reason(self):
         page = self.log_in("/kicked.mp3", "bob")
         self.go_on_air(page)
-        self.cluster.radioctl("source", "kick", "/kicked.mp3")
+        self.cluster.radioctl("source", "kick", "/kicked.mp3", "--yes")
         expect(page.get_by_role("alert").filter(has_text="An operator disconnected you")).to_be_visible()
         expect(page.get_by_role("button", name="Go on air")).to_be_visible()
 
