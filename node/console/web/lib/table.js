@@ -69,7 +69,7 @@ class Table {
     this.#table = h("table", { "aria-label": options.label },
       h("thead", {}, h("tr", {}, options.columns.map(column => this.#heading(column)))), this.#body);
     this.element = h("div", { class: "table", tabindex: -1, hidden: true },
-      this.#search, h("div", { class: "scroll-x" }, this.#table), this.#empty, this.#noMatch, this.#pager);
+      options.search && this.#search, h("div", { class: "scroll-x" }, this.#table), this.#empty, this.#noMatch, this.#pager);
   }
 
   /** @param {Row[]} rows */
@@ -115,14 +115,14 @@ class Table {
   }
 
   #draw() {
-    const { search, pageSize = 50 } = this.#options;
+    const { pageSize = 50 } = this.#options;
     const rows = this.#matching();
     const lastPage = Math.max(0, Math.ceil(rows.length / pageSize) - 1);
     this.#page = Math.max(0, Math.min(this.#page, lastPage));
     const start = this.#page * pageSize;
     const visible = rows.slice(start, start + pageSize);
     this.#drawRows(visible);
-    this.#search.hidden = !search || (this.#rows.length < SEARCH_FROM_ROWS && !this.#search.value);
+    this.#search.hidden = this.#rows.length < SEARCH_FROM_ROWS && !this.#search.value;
     this.#table.hidden = rows.length === 0;
     this.#empty.hidden = this.#rows.length > 0;
     this.#noMatch.hidden = rows.length > 0 || this.#rows.length === 0;

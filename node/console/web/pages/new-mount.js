@@ -21,7 +21,9 @@ const withSlash = text => text.trim().replace(/^\/?/, "/");
 function sourceFields() {
   const kind = select("kind", [["encoder", "An encoder or DJs"], ["relay", "Another server (relay)"], ["transcode", "Another mount, in another format"]]);
   const groups = {
-    relay: h("fieldset", {}, field("URL to relay", input("relay", { type: "url", required: true, placeholder: "https://example.org/stream.mp3" }))),
+    relay: h("fieldset", { class: "form" },
+      field("URL to relay", input("relay", { type: "url", required: true, placeholder: "https://example.org/stream.mp3" })),
+      isOwner() && checkbox("allow_private", "Allow private addresses", { hint: "Needed for a server in the nodes' own network." })),
     transcode: h("fieldset", { class: "form" },
       field("Mount to transcode", input("source", { required: true, placeholder: "/live.flac" })),
       field("Codec", select("codec", CODECS)),
@@ -37,11 +39,11 @@ function sourceFields() {
  * @param {import("../lib/form.js").Values} values
  * @param {HTMLFormElement} element
  */
-async function create({ path, title, hidden, kind, relay, source, codec, bitrate }, element) {
+async function create({ path, title, hidden, kind, relay, allow_private, source, codec, bitrate }, element) {
   const settings = {
     title: title.trim() || undefined,
     hidden: hidden ? true : undefined,
-    relay: kind === "relay" ? { urls: [relay.trim()], on_demand: false, allow_private: false } : undefined,
+    relay: kind === "relay" ? { urls: [relay.trim()], allow_private: Boolean(allow_private) } : undefined,
     transcode: kind === "transcode" ? { source: withSlash(source), codec, bitrate_kbit_per_s: bitrate ? Number(bitrate) : undefined } : undefined,
   };
   const { mount, password } = await api.post("mounts", { name: withSlash(path), settings });

@@ -35,6 +35,14 @@ const LABELS = {
   "max-listen-time": "Maximum listening time", "record": "Keep recordings for", "relay": "Relay URLs", "source": "Mount to transcode",
   "bitrate": "Bit rate", "samplerate": "Sample rate", "username": "User name", "allow-private": "Allow private addresses", "fallback": "Fallbacks",
 };
+/** Replaces the API's help where that names radioctl commands. @type {Record<string, string>} */
+const HELP = {
+  "cover": "Picture for the public page and for songs without a cover. Enter a URL, or file:NAME for a picture on the Files page",
+  "intro": "Audio that each new listener hears first, for at most 60 s. Enter file:NAME for a file on the Files page",
+  "fallback": "Mounts, file:NAME or silence, in order of preference. The Fallback tab edits the same list",
+  "private": "Require a signed link to listen. The Share tab creates such links",
+  "require-account": "Require a listener account to listen. The Listeners tab manages the accounts",
+};
 /** @type {[string, number][]} */
 const UNITS_MS = [["w", 604_800_000], ["d", 86_400_000], ["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]];
 
@@ -120,9 +128,10 @@ function controlFor({ name, kind, min, max, choices = [] }) {
 
 /** @param {Setting} setting */
 function hintFor(setting) {
-  const { help, kind, limits } = setting;
-  const format = kind === "list" ? "One per line" : storedUnitMs(setting) && !setting.default ? `Such as ${kind === "duration_s" ? "1h or 7d" : "30s or 2m"}` : "";
-  const sentences = [help, format, setting.default && `Default: ${setting.default}`, isOwnerOnly(setting) && "Only an owner may set it"];
+  const { name, help, kind, limits } = setting;
+  const format = { list: "One per line", duration_ms: "Such as 30s or 2m", duration_s: "Such as 1h or 7d" }[kind];
+  const defaultShowsFormat = /^\d/.test(setting.default ?? "");
+  const sentences = [HELP[name] ?? help, !defaultShowsFormat && format, setting.default && `Default: ${setting.default}`, isOwnerOnly(setting) && "Only an owner may set it"];
   return `${sentences.filter(Boolean).join(". ").replaceAll("`", "")}.${kind === "number" && limits ? ` Limits: ${limits}.` : ""}`;
 }
 
