@@ -146,12 +146,12 @@ impl Converter {
         self.inputs.as_ref().is_some_and(|inputs| INPUT_FRAMES_MAX - inputs.capacity() >= PAUSE_FRAMES)
     }
 
-    /// Whether [`Converter::poll`] may return titles later, even if the source sends nothing more.
+    /// Whether [`Converter::poll`] may return items later, even if the source sends nothing more.
     pub(crate) fn has_pending(&self) -> bool {
         self.timeline.has_pending()
     }
 
-    /// Checks that ffmpeg makes progress, and returns the titles that can wait no longer.
+    /// Checks that ffmpeg makes progress, and returns the items that can wait no longer.
     pub(crate) fn poll(&mut self) -> Result<Vec<NumberedItem>, ConvertError> {
         let now = self.clock.now();
         if (self.unconverted_us >= OUTPUT_DUE_US || self.is_full())
@@ -159,7 +159,7 @@ impl Converter {
         {
             return Err(ConvertError::Stalled);
         }
-        Ok(self.timeline.take_due(now))
+        Ok(self.timeline.poll(now))
     }
 
     /// Ends the input, so that ffmpeg writes the rest of its output and exits.

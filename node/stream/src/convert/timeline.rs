@@ -5,8 +5,9 @@ use std::{collections::VecDeque, time::Duration};
 use autoradio_media::{Cut, NumberedItem, StreamItem};
 use autoradio_text::Title;
 
-/// The longest time that a title waits for its audio. ffmpeg drops damaged frames, so the audio may never come.
-const MARKER_TIMEOUT: Duration = Duration::from_secs(3);
+/// The longest time that an item waits for its converted audio. That audio may never come: ffmpeg drops damaged frames,
+/// and holds the last frames back until its input ends.
+const MARKER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A point in the source's stream.
 #[derive(Debug)]
@@ -61,8 +62,19 @@ impl Timeline {
         !self.markers.is_empty()
     }
 
+    /// Returns the items that are due although no audio has arrived.
+    ///
+    /// If a sender has made progress, the last item is an empty one that carries its number. A sender ends its stream
+    /// only after all its items are acknowledged, so it would otherwise wait for frames that ffmpeg holds back.
+    pub(super) fn poll(&mut self, now: Duration) -> Vec<NumberedItem> {
+        let (before, mut items) = (self.next, self.take_due(now));
+        let advanced = self.next.filter(|_| self.next != before);
+        items.extend(advanced.map(|next| NumberedItem { next, item: StreamItem::End }));
+        items
+    }
+
     /// Returns the titles whose audio has been converted, or whose deadline has passed.
-    pub(super) fn take_due(&mut self, now: Duration) -> Vec<NumberedItem> {
+    fn take_due(&mut self, now: Duration) -> Vec<NumberedItem> {
         let is_due = |marker: &&Marker| marker.input_us <= self.output_us || marker.deadline <= now;
         let count = self.markers.iter().take_while(is_due).count();
         let mut titles = Vec::new();
@@ -104,10 +116,10 @@ mod tests {
     }
 
     #[test]
-    fn title_is_released_even_if_its_audio_is_lost() {
+    fn title_and_progress_are_released_even_if_their_audio_is_lost() {
         let mut timeline = timeline();
-        assert!(timeline.take_due(MARKER_TIMEOUT / 2).is_empty());
-        assert_eq!(summary(&timeline.take_due(MARKER_TIMEOUT)), [(13, true)]);
+        assert!(timeline.poll(MARKER_TIMEOUT / 2).is_empty());
+        assert_eq!(summary(&timeline.poll(MARKER_TIMEOUT)), [(13, true), (14, false)]);
         assert!(!timeline.has_pending());
     }
 }

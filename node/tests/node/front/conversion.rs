@@ -16,7 +16,7 @@ use super::{
 /// The station plays a low tone for two seconds, and the DJ then plays a high one.
 const STATION: &str = "sine=200:d=2";
 const DJ: &str = "sine=1000:d=1";
-const MP3: &str = "-ac 2 -write_xing 0 -id3v2_version 0 -f mp3";
+const MP3: &str = "-ac 2 -b:a 320k -write_xing 0 -id3v2_version 0 -f mp3";
 const AAC: &str = "-ar 32000 -f adts";
 
 fn converting() -> MountSettings {
@@ -119,7 +119,7 @@ async fn listener_keeps_its_format_when_a_source_at_another_node_sends_another()
             assert_eq!(player.formats, [format]);
             assert!(player.cuts.iter().filter(|cut| cut.kind == FrameKind::Header).count() <= 1, "{mount}");
             assert!(player.hears_dj().await, "{mount}");
-            assert!(songs.len() == 1 || player.titles.contains("StreamTitle='Song2'"), "{}", player.titles);
+            assert!(songs.len() == 1 || player.titles.contains("StreamTitle='Song3'"), "{}", player.titles);
         }
     }))
     .await;

@@ -225,7 +225,7 @@ impl Pump {
                 }
             }
             Route::Converted(converter) => match converter.poll() {
-                Ok(titles) => titles.into_iter().for_each(|title| self.deliver(title)),
+                Ok(items) => items.into_iter().for_each(|item| self.deliver(item)),
                 Err(error) => self.fail_conversion(&error),
             },
             Route::Direct | Route::Failed(_) => {}
