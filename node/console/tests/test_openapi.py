@@ -24,15 +24,25 @@ CHECKS = [
 ]
 # Most generated names belong to nothing. These make the requests reach existing resources too.
 CONFIGURATION = """
-[dictionaries.names]
-values = ["ada", "grace", "anna", "station-name", "hold", "timezone", "main-mount", "jingle.mp3"]
+[dictionaries]
+settings.values = ["station-name", "hold", "timezone", "main-mount", "lb-policy", "nameservers", "acme-eab"]
+mounts.values = ["live.mp3"]
+djs.values = ["ada"]
 
 [parameters]
-"path.name" = { dictionary = "names", probability = 0.7 }
+"path.mount" = { dictionary = "mounts", probability = 0.8 }
 "path.node" = "node1"
 
 [[operations]]
-include-operation-id = "delete_mount"
+include-path-regex = "/settings/"
+parameters = { "path.name" = { dictionary = "settings", probability = 0.8 } }
+
+[[operations]]
+include-operation-id = ["get_mount_dj", "edit_dj"]
+parameters = { "path.name" = { dictionary = "djs", probability = 0.8 } }
+
+[[operations]]
+include-operation-id = ["delete_mount", "reset_mount_password", "kick_source"]
 parameters = { "path.mount" = "spare.mp3" }
 """
 
@@ -49,6 +59,7 @@ class OpenApiTest(support.ClusterTest):
         cluster = self.cluster
         cluster.send_tone("/live.mp3", cluster.create_mount("/live.mp3", "--record", "1h"))
         cluster.create_mount("/spare.mp3")
+        cluster.radioctl("dj", "create", "/live.mp3", "ada")
         headers = self.log_in()
         (cluster.folder / "schemathesis.toml").write_text(CONFIGURATION)
         # The event stream never ends, and a logout would end the session.

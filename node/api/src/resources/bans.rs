@@ -24,6 +24,7 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
 #[serde(default, deny_unknown_fields)]
 struct NewBan {
     /// An address or a network, such as `203.0.113.9` or `2001:db8::/32`.
+    #[schema(example = "203.0.113.9")]
     network: Option<String>,
     /// Bans every user agent that contains this text, in any case.
     user_agent: Option<String>,

@@ -98,15 +98,16 @@ fn disposition(name: &str, is_attachment: bool) -> String {
 }
 
 impl TemporaryFile {
-    /// Responds with the file, or with the part that the request's `Range` header selects.
-    pub(super) async fn respond(self, request: &HeaderMap) -> Result<Response, Problem> {
+    /// Responds with the file, or with the part that the request's `Range` header selects. Without `request`,
+    /// ranges are not offered.
+    pub(super) async fn respond(self, request: Option<&HeaderMap>) -> Result<Response, Problem> {
         let Self { mut file, mut space, name, content_type, is_attachment } = self;
         let bytes = file.metadata().await.map_err(temporary_file_problem)?.len();
         space.grow_to(bytes)?;
         // A recording changes only by gaining or losing audio, so its size identifies its version.
         let etag = format!("\"{bytes}\"");
-        let is_same_file = request.get(header::IF_RANGE).is_none_or(|value| *value == etag);
-        let range = request.get(header::RANGE).filter(|_| is_same_file);
+        let is_same_file = request.and_then(|it| it.get(header::IF_RANGE)).is_none_or(|value| *value == etag);
+        let range = request.and_then(|it| it.get(header::RANGE)).filter(|_| is_same_file);
         let range = range.and_then(|value| requested_range(value.to_str().ok()?, bytes));
         if range.as_ref().is_some_and(Range::is_empty) {
             let problem = Problem::new(StatusCode::RANGE_NOT_SATISFIABLE, format!("the file has only {bytes} bytes"));
@@ -124,9 +125,9 @@ impl TemporaryFile {
             (header::CONTENT_TYPE, content_type.to_owned()),
             (header::CONTENT_LENGTH, (end - start).to_string()),
             (header::CONTENT_DISPOSITION, disposition(&name, is_attachment)),
-            (header::ETAG, etag),
         ];
-        Ok((status, headers, part, Body::from_stream(chunks)).into_response())
+        let offer = request.map(|_| [(header::ETAG, etag), (header::ACCEPT_RANGES, "bytes".to_owned())]);
+        Ok((status, headers, offer, part, Body::from_stream(chunks)).into_response())
     }
 }
 

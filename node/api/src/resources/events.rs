@@ -40,8 +40,8 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 struct EventsQuery {
-    /// The events to send, separated by commas: `status`, `source_up`, `source_down`, `title`, `listener_in`,
-    /// `listener_out`, `node_down`, `node_up`. The default is all.
+    /// The events to send, separated by commas: `status`, `source-up`, `source-down`, `title`, `listener-in`,
+    /// `listener-out`, `node-down`, `node-up`. The default is all.
     types: Option<String>,
 }
 

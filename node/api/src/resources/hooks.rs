@@ -22,7 +22,7 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct NewHook {
-    /// `source_up`, `source_down`, `title`, `listener_in`, `listener_out`, `node_down` or `node_up`.
+    /// `source-up`, `source-down`, `title`, `listener-in`, `listener-out`, `node-down` or `node-up`.
     #[schema(example = "title")]
     event: String,
     #[schema(example = "https://example.org/hook")]

@@ -8,11 +8,7 @@ use autoradio_proto::admin::{
     recordings_server::Recordings,
 };
 use autoradio_recording_file::{Download, DownloadError};
-use axum::{
-    extract::State,
-    http::{HeaderMap, HeaderValue, header},
-    response::Response,
-};
+use axum::{extract::State, http::HeaderMap, response::Response};
 use futures_util::TryStreamExt;
 use jiff::{Timestamp, tz::TimeZone};
 use serde::Deserialize;
@@ -59,8 +55,10 @@ async fn list_recordings(
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct AudioQuery {
+    #[param(example = 1_798_448_400_000_u64)]
     pub(crate) from_ms: u64,
     /// The end, at most 25 hours after the start.
+    #[param(example = 1_798_452_000_000_u64)]
     pub(crate) until_ms: u64,
     /// Whether a browser saves the file instead of playing it.
     #[serde(default)]
@@ -132,9 +130,7 @@ pub(crate) async fn audio_file(
     };
     let (file, name, extension, space) = blocking(finish).await??;
     let file = TemporaryFile { file: file.into(), space, name, content_type: media_type(extension), is_attachment };
-    let mut response = file.respond(headers).await?;
-    response.headers_mut().insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
-    Ok(response)
+    file.respond(Some(headers)).await
 }
 
 fn download_problem(error: DownloadError) -> Problem {

@@ -3,7 +3,7 @@
 use autoradio_proto::admin::{
     HistoryCoverage, IncompletePlay, RoyaltyReportRequest, history_server::History, royalty_report_request::Kind,
 };
-use axum::{extract::State, http::HeaderMap, response::Response};
+use axum::{extract::State, response::Response};
 use futures_util::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use tokio::{fs::File, io::AsyncWriteExt};
@@ -115,7 +115,7 @@ async fn download_report(
     file.flush().await.map_err(temporary_file_problem)?;
     let content_type = if name.ends_with(".csv") { "text/csv; charset=utf-8" } else { "text/plain; charset=utf-8" };
     // A report of the current month changes between requests, so parts of it would not fit together.
-    TemporaryFile { file, space, name, content_type, is_attachment: true }.respond(&HeaderMap::new()).await
+    TemporaryFile { file, space, name, content_type, is_attachment: true }.respond(None).await
 }
 
 /// Check a royalty report for missing data

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
-    time::timeout,
+    time::{Instant, timeout, timeout_at},
 };
 
 use super::{Client, mp3, text};
@@ -45,7 +45,7 @@ struct Events {
 impl Events {
     /// Skips to the next event of this name, and returns its data.
     async fn next(&mut self, name: &str) -> Value {
-        let start = format!("event: {name}\ndata: ");
+        let (start, deadline) = (format!("event: {name}\ndata: "), Instant::now() + TIMEOUT);
         loop {
             while let Some(end) = self.received.windows(2).position(|pair| pair == b"\n\n") {
                 let event: Vec<u8> = self.received.drain(..end + 2).collect();
@@ -53,8 +53,8 @@ impl Events {
                     return serde_json::from_slice(data).expect("the data is JSON");
                 }
             }
-            let frame =
-                timeout(TIMEOUT, self.body.frame()).await.expect("an event arrives").expect("the stream is open");
+            let frame = timeout_at(deadline, self.body.frame()).await.unwrap_or_else(|_| panic!("no {name} event"));
+            let frame = frame.expect("the stream is open");
             self.received.extend(frame.expect("the stream is intact").into_data().unwrap_or_default());
         }
     }
@@ -68,11 +68,13 @@ async fn any_node_follows_and_disconnects_sources_and_listeners() {
     let token = api.send("POST api-tokens", json!({ "role": "viewer" })).await.expect(201);
     let body = api.with_bearer(Some(text(&token["token"]))).open("GET events", &[], Vec::new()).await.into_body();
     let mut events = Events { body, received: Vec::new() };
-    assert_eq!(events.next("status").await["voters"], 2);
-    while !text(&events.next("notice").await["text"]).starts_with("n1: receiving") {}
+    for _node in 0..2 {
+        while !text(&events.next("notice").await["text"]).ends_with(": receiving events") {}
+    }
 
     let source = start_source(&other, json!({})).await;
-    assert_eq!(events.next("source_up").await["mount"], "/dj/live");
+    assert_eq!(events.next("source-up").await["mount"], "/dj/live");
+    assert_eq!(events.next("status").await["mounts"], 1);
     assert_eq!(wait_for(&api, "GET mounts/dj%2Flive/source", "/node").await, "n1");
     let before = api.call("GET mounts/dj%2Flive").await;
     let listener = connect(&other, "GET /_stream/dj/live HTTP/1.0\r\nUser-Agent: <b>player", &[]).await;

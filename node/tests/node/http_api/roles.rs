@@ -63,7 +63,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("PUT files/{name}", Owner, 200, "audio"),
     ("DELETE files/{name}", Owner, 204, ""),
     ("GET hooks", Owner, 200, ""),
-    ("POST hooks", Owner, 201, r#"{"event": "node_down", "url": "http://{address}/{name}"}"#),
+    ("POST hooks", Owner, 201, r#"{"event": "node-down", "url": "http://{address}/{name}"}"#),
     ("DELETE hooks/{id}", Owner, 204, ""),
     ("GET users", Owner, 200, ""),
     ("POST users", Owner, 201, r#"{"name": "{name}", "role": "viewer"}"#),
