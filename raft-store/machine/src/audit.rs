@@ -5,6 +5,7 @@
 
 mod describe;
 mod difference;
+mod logins;
 
 use std::sync::Arc;
 

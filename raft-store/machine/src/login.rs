@@ -3,7 +3,6 @@
 //! Each record is a key below `autoradio/cluster/logins/`, named by the hash of its secret. Only [`LoginCommand`]
 //! writes these keys. `apply` reads the records to authorize a caller, so their format is frozen.
 
-mod audit;
 mod command;
 mod revocation;
 
@@ -13,7 +12,6 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 
-pub(crate) use audit::{audit_change, is_audited};
 pub use command::{
     API_TOKENS_MAX, LINKS_MAX, LoginCommand, Proof, REMOVALS_MAX, SESSIONS_MAX, SESSIONS_PER_SUBJECT_MAX,
 };
@@ -143,7 +141,7 @@ pub struct ApiToken {
 
 impl ApiToken {
     /// The token's id, followed by its name if it has one.
-    fn label(&self, hash: &SecretHash) -> String {
+    pub(crate) fn label(&self, hash: &SecretHash) -> String {
         match self.name.as_str() {
             "" => hash.short_id().to_owned(),
             name => format!("{} ({name})", hash.short_id()),
@@ -214,7 +212,7 @@ pub(crate) fn is_api_token_key(key: &[u8]) -> bool {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum RecordKind {
+pub(crate) enum RecordKind {
     Session,
     Link,
     Token,
@@ -235,7 +233,7 @@ impl RecordKind {
         format!("{PREFIX}{}/{}", self.folder(), hash.0).into()
     }
 
-    fn parse_key(key: &[u8]) -> Option<(Self, SecretHash)> {
+    pub(crate) fn parse_key(key: &[u8]) -> Option<(Self, SecretHash)> {
         let (folder, hash) = std::str::from_utf8(key).ok()?.strip_prefix(PREFIX)?.split_once('/')?;
         Some((Self::ALL.into_iter().find(|kind| kind.folder() == folder)?, SecretHash(hash.to_owned())))
     }

@@ -2,7 +2,7 @@
 
 use autoradio_text::redact;
 
-use super::{Audit, Change, difference::difference};
+use super::{Audit, Change, difference::difference, logins};
 use crate::{
     Alarm, AttributedCommand, AuthCommand, Command, Event, EventKind, KeyValue, Level, Machine, Permission,
     PermissionKind, Setting, TrustCommand,
@@ -10,7 +10,6 @@ use crate::{
     auth::Auth,
     dns,
     listening::ListeningKey,
-    login,
     schema::{self, KeyKind},
 };
 
@@ -51,7 +50,7 @@ impl Audit {
             return self.record(&attributed.caller, std::iter::once(list_summary(before.level, events)), 1);
         }
         // Describe the changes lazily, because a command may change 100,000 keys.
-        let is_audited = |event: &Event| before.level < Level::SEVENTH || login::is_audited(event);
+        let is_audited = |event: &Event| before.level < Level::SEVENTH || logins::is_audited(event);
         let internal = events.iter().filter(|event| is_internal_key(&event.kv.key) && is_audited(event));
         let count = before.changes.len() + internal.clone().count();
         self.record(
@@ -103,7 +102,7 @@ fn key_change(level: Level, event: &Event) -> Change {
         let (old, new) = dns::audit_texts(event.prev_kv.as_ref().map(|kv| &kv.value[..]), new);
         return Change { action: format!("DNS records {}", verb(event)), target: name.to_owned(), old, new };
     }
-    if let Some(change) = login::audit_change(event).filter(|_| level >= Level::SEVENTH) {
+    if let Some(change) = logins::change(event).filter(|_| level >= Level::SEVENTH) {
         return change;
     }
     let (noun, target) = match schema::kind(key) {

@@ -1,11 +1,14 @@
 //! Describes changes of links and API tokens for the audit log. These texts are replicated state and must not change.
 
-use super::{ApiToken, RecordKind};
-use crate::{Event, EventKind, audit::Change};
+use super::Change;
+use crate::{
+    Event, EventKind,
+    login::{ApiToken, RecordKind},
+};
 
 /// Whether the audit log records an event. It omits sessions, which would soon evict all other entries, and the
 /// removal of links.
-pub(crate) fn is_audited(event: &Event) -> bool {
+pub(super) fn is_audited(event: &Event) -> bool {
     match RecordKind::parse_key(&event.kv.key) {
         Some((RecordKind::Session, _)) => false,
         Some((RecordKind::Link, _)) => event.kind == EventKind::Put,
@@ -14,7 +17,7 @@ pub(crate) fn is_audited(event: &Event) -> bool {
 }
 
 /// Describes an audited event of a link or an API token. Returns `None` for any other key.
-pub(crate) fn audit_change(event: &Event) -> Option<Change> {
+pub(super) fn change(event: &Event) -> Option<Change> {
     let (kind, hash) = RecordKind::parse_key(&event.kv.key)?;
     if kind != RecordKind::Token {
         return Some(Change { action: "console link created".into(), ..Change::default() });
