@@ -12,6 +12,9 @@ use tokio::{
 
 /// How far a file is sent ahead of real time: about the time needed to finish and start the next file.
 const FILE_AHEAD: Duration = Duration::from_millis(500);
+/// If the sender has not taken a file's frames for this long, the file continues at playback speed and does not catch
+/// up. Otherwise a show that waited for its slot would begin with a burst that no listener hears.
+const HELD_AFTER: Duration = Duration::from_secs(1);
 
 /// The metadata that an encoder sends with its stream.
 #[derive(Clone, Debug, Default)]
@@ -34,12 +37,17 @@ pub(crate) enum Event {
     Problem(String),
 }
 
+fn file_pacer() -> Pacer {
+    Pacer::even(Instant::now().into_std(), FILE_AHEAD)
+}
+
 /// Parses and paces one stream.
 pub(crate) struct Feed {
     station: StreamInfo,
     detector: Detector,
     parser: Option<Parser>,
     pace: Pacer,
+    is_file: bool,
     play_time: PlayTime,
     events: mpsc::Sender<Event>,
 }
@@ -47,13 +55,13 @@ pub(crate) struct Feed {
 impl Feed {
     pub(crate) fn new(station: StreamInfo, events: mpsc::Sender<Event>) -> Self {
         let (detector, pace) = (Detector::new(&station.content_type), Pacer::new(Instant::now().into_std()));
-        Self { station, detector, parser: None, pace, play_time: PlayTime::default(), events }
+        Self { station, detector, parser: None, pace, is_file: false, play_time: PlayTime::default(), events }
     }
 
     /// Creates a feed for a file. The feed runs only slightly ahead of real time, because each file in a sequence
     /// puts the stream further ahead.
     pub(crate) fn of_file(events: mpsc::Sender<Event>) -> Self {
-        Self { pace: Pacer::even(Instant::now().into_std(), FILE_AHEAD), ..Self::new(StreamInfo::default(), events) }
+        Self { pace: file_pacer(), is_file: true, ..Self::new(StreamInfo::default(), events) }
     }
 
     /// Parses the next bytes, and sleeps if they are ahead of real time.
@@ -66,7 +74,11 @@ impl Feed {
             },
         };
         let ahead = self.pace.record(Instant::now().into_std(), cuts.iter().map(|cut| self.play_time.of(cut)));
+        let began = Instant::now();
         self.forward(cuts).await;
+        if self.is_file && began.elapsed() >= HELD_AFTER {
+            self.pace = file_pacer();
+        }
         if !ahead.is_zero() {
             sleep(ahead).await;
         }

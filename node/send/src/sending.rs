@@ -40,6 +40,9 @@ const IN_USE_AFTER: Duration = Duration::from_secs(3);
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long to keep trying to deliver buffered audio after a stop request.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
+/// How much of a file may be unacknowledged while the sender waits to go on air, in microseconds. A node acknowledges
+/// the frames of a standby source at once, so only a sender that is early for its slot reaches this limit.
+const WAITING_BEHIND_US_MAX: u64 = 1_000_000;
 
 type Pending<T> = Option<BoxFuture<'static, T>>;
 
@@ -76,7 +79,7 @@ pub(crate) struct SendLoop {
     stopped: Option<Instant>,
     /// The name of the current or last node.
     node: String,
-    /// Whether a source with a higher priority is on air.
+    /// Whether a source with a higher priority is on air, or the DJ's slot has not started.
     is_waiting: bool,
     /// Whether any node has accepted the current stream.
     has_begun: bool,
@@ -119,7 +122,7 @@ impl SendLoop {
         let (mut ticks, mut is_input_open) = (interval(TICK), true);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while is_input_open || self.streams.first().is_some() {
-            let is_full = self.kind == InputKind::File && self.streams.first().is_some_and(|it| it.backlog.is_full());
+            let is_paused = self.is_file_paused();
             tokio::select! {
                 // Read reports first: they may have arrived while this process was paused.
                 biased;
@@ -134,7 +137,7 @@ impl SendLoop {
                 },
                 () = stop.cancelled(), if self.stopped.is_none() => self.stopped = Some(Instant::now()),
                 _ = ticks.tick() => {}
-                event = events.recv(), if is_input_open && !is_full => {
+                event = events.recv(), if is_input_open && !is_paused => {
                     is_input_open = event.is_some();
                     self.streams.handle_event(event.unwrap_or(Event::End));
                 }
@@ -144,6 +147,15 @@ impl SendLoop {
             status.send_replace(self.status());
         }
         Ok(())
+    }
+
+    /// Whether to stop reading a file, because the backlog is full or the node takes no frames before the DJ's slot.
+    fn is_file_paused(&mut self) -> bool {
+        let is_waiting = self.is_waiting && self.stopped.is_none();
+        self.kind == InputKind::File
+            && self.streams.first().is_some_and(|it| {
+                it.backlog.is_full() || (is_waiting && it.backlog.behind_us() >= WAITING_BEHIND_US_MAX)
+            })
     }
 
     fn handle_report(&mut self, report: io::Result<Report>) -> Result<(), SendError> {

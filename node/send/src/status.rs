@@ -44,7 +44,9 @@ impl fmt::Display for Status {
             State::Idle => f.write_str("nothing to send")?,
             State::Connecting => f.write_str("looking for a node")?,
             State::OnAir => write!(f, "on air at {}", self.node)?,
-            State::Waiting => write!(f, "connected to {}, waiting for another source to end", self.node)?,
+            State::Waiting => {
+                write!(f, "connected to {}, waiting for another source to end or for the DJ's slot", self.node)?
+            }
         }
         let (sent_s, seconds) = (self.sent_ms / 1_000, |ms: u64| format!("{}.{} s", ms / 1_000, ms % 1_000 / 100));
         write!(f, ", sent {}:{:02}:{:02}", sent_s / 3_600, sent_s / 60 % 60, sent_s % 60)?;

@@ -21,12 +21,18 @@ function dates({ from_ms: fromMs, until_ms: untilMs }) {
   return [fromMs !== null && `from ${formatDateTime(fromMs)}`, untilMs !== null && `until ${formatDateTime(untilMs)}`].filter(Boolean).join(" ") || "Unlimited";
 }
 
+/** @param {Dj} dj */
+function slotList({ slots }) {
+  if (slots.length === 0) return h("span", { class: "muted" }, "None: may send at any time");
+  return h("div", { class: "schedule-list" }, slots.map(slot => h("span", {}, slot)));
+}
+
 /** @param {((dj: string) => unknown) | null} add */
 function djTable(add) {
   /** @type {import("../lib/table.js").Column<Dj>[]} */
   const columns = [
     { label: "DJ", cell: dj => [h("strong", {}, dj.name), " ", dj.on_air && badge("On air", "live")] },
-    { label: "Slots", wide: true, cell: dj => dj.slots.join(", ") || h("span", { class: "muted" }, "None: may send at any time") },
+    { label: "Slots", wide: true, cell: dj => slotList(dj) },
     { label: "Access", cell: dates },
     { label: "Priority", numeric: true, cell: dj => dj.priority },
   ];
