@@ -62,6 +62,27 @@ async fn wait_for_role(context: &Context, role: HistoryRole) {
     eventually(&format!("the role {role:?}"), async || (context.history.load().role == role).then_some(())).await;
 }
 
+/// Waits until the load reports that `context` has received show a complete copy on `other`.
+async fn wait_for_reported_copy(context: &Context, other: &Context) {
+    eventually("the complete copy is reported", async || {
+        let history = context.view.now().loads.get(&other.raft.node_id())?.load.history?;
+        (history.role == HistoryRole::Complete).then_some(())
+    })
+    .await;
+}
+
+/// Overwrites the first tables of a stopped node's database.
+async fn damage(file: &Path) {
+    // A stopping node waits only briefly for its database. Pages that remain in the log would hide the damage.
+    eventually("the write-ahead log is moved into the file", async || {
+        drop(Store::open(file, "former", 0).expect("the database opens"));
+        (!file.with_extension("db-wal").exists()).then_some(())
+    })
+    .await;
+    let file = fs::OpenOptions::new().write(true).open(file).expect("the file opens");
+    file.write_all_at(&vec![0xa5; 200_000], 8_192).expect("the file is overwritten");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn records_outlive_their_node_and_refill_a_damaged_database() {
     // The sessions need more than one batch.
@@ -74,20 +95,29 @@ async fn records_outlive_their_node_and_refill_a_damaged_database() {
     for index in 0..4 {
         assert_eq!(complete_hours(cluster.context(index)).await.0, 6_000, "on n{index}");
     }
-    let replica = eventually("a replica other than n3", async || {
-        (0..3).find(|index| cluster.context(*index).history.load().role == HistoryRole::Complete)
+    // One copy is damaged, and one refills it. A replica keeps its role across a restart only once it has its mark.
+    let folders: Vec<_> = cluster.configs.iter().map(|config| config.data_dir.join("history")).collect();
+    let replica = eventually("two replicas other than n3", async || {
+        let mut replicas = Vec::new();
+        for (index, folder) in folders.iter().enumerate().take(3) {
+            let (found, coverage) = hours(cluster.context(index), 0).await;
+            if (found, coverage.node) == (6_000, format!("n{index}")) && folder.join("complete-copy").exists() {
+                replicas.push(index);
+            }
+        }
+        (replicas.len() >= 2).then(|| replicas[0])
     })
     .await;
 
     cluster.stop(replica).await;
-    let file = cluster.configs[replica].data_dir.join("history/history.db");
-    let damaged = fs::OpenOptions::new().write(true).open(&file).unwrap();
-    damaged.write_all_at(&vec![0xa5; 200_000], 8_192).unwrap();
+    let file = folders[replica].join("history.db");
+    damage(&file).await;
     cluster.stop(3).await;
     cluster.restart(replica).await;
     let context = cluster.context(replica);
-    // The query that finds the damage moves on to another copy.
-    assert_eq!(hours(context, 0).await.0, 6_000);
+    // The first query waits for the load reports, and then finds another copy.
+    let (found, coverage) = hours(context, 0).await;
+    assert_eq!(found, 6_000, "{coverage:?}");
     eventually("the refill is reported", async || {
         hours(context, 0).await;
         has_problem(context, "was damaged; it was refilled").then_some(())
@@ -119,6 +149,7 @@ async fn records_wait_for_a_failed_disk_and_a_backup_is_merged() {
     let (healthy, failing) = (cluster.context(0), cluster.context(1));
     let [healthy_folder, failing_folder] = [0, 1].map(|index| cluster.configs[index].data_dir.join("history"));
     wait_for_role(failing, HistoryRole::Failed).await;
+    wait_for_reported_copy(failing, healthy).await;
     let (observer, mount) = (&failing.http.reporter.history, MountName::parse("/live.mp3").unwrap());
     drop(observer.play(&mount, observer.now_ms() - 1_000, Play { text: "Queued".into(), ..Play::default() }));
     wait_for_warning(failing, ["the records of n1", "the node cannot store them"]).await;

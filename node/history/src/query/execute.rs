@@ -33,7 +33,7 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
         // Take the time first, so that every heartbeat that the refresh fetches is later.
         let now_ms = context.now_ms();
         let role = database.state(|state| state.role());
-        let copy = refresh(&fetcher).await;
+        let (copy, generation) = refresh(&fetcher).await;
         // The refresh writes to the database, so it is often the first to find damage.
         let peers = replicas::peers(&context.view.now(), context.raft.now_ms());
         if replicas::should_yield_query(role, copy.role, &peers) {
@@ -50,7 +50,7 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
             results::run(reader, &query, found, &zone, &sink)
         };
         tokio::select! {
-            result = database.read(QUERY_TIMEOUT, work) => result,
+            result = database.read_generation(generation, QUERY_TIMEOUT, work) => result,
             error = database.stalled() => Err(error),
         }
     };
@@ -86,8 +86,9 @@ async fn refresh_from(fetcher: &Fetcher, peer: &Peer) -> Option<Absence> {
     }
 }
 
-/// Brings this node's copy up to date, as far as that is possible in a few seconds.
-async fn refresh(fetcher: &Fetcher) -> CopyState {
+/// Brings this node's copy up to date, as far as that is possible in a few seconds. Returns the copy's state, and the
+/// generation of the database that the state describes.
+async fn refresh(fetcher: &Fetcher) -> (CopyState, u64) {
     let (database, context) = (&fetcher.database, &fetcher.database.context);
     let view = context.view.now();
     let peers = replicas::peers(&view, context.raft.now_ms());
@@ -104,12 +105,13 @@ async fn refresh(fetcher: &Fetcher) -> CopyState {
             let known_until_ms = state.inventory.known_until_ms(&name);
             MissingNode { name, absence, known_until_ms }
         });
-        CopyState {
+        let copy = CopyState {
             node: context.name.clone(),
             role: state.duty,
             is_recording: view.settings.history,
             has_lost_database: state.has_damaged_file && peers.iter().all(|peer| peer.role.is_none()),
             missing: missing.collect(),
-        }
+        };
+        (copy, state.inventory.generation())
     })
 }

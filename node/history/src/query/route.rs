@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{eligibility::is_alive, label::node_label};
+use autoradio_placement::{eligibility::is_alive, history::HistoryRole, label::node_label};
 use autoradio_proto::peer::{HistoryQuery, HistoryRequest, history_request::Call};
 use futures_util::{StreamExt, TryStreamExt, future, stream};
 use tokio::time::{sleep, timeout};
@@ -14,10 +14,15 @@ use crate::{Context, copy::Fetcher, error::HistoryError, rules::replicas};
 
 /// How often a node that has not responded yet is checked for being reachable.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Until this uptime, a query waits for the other nodes' first load reports. They reconnect within two seconds.
+const FIRST_REPORTS_MS: u64 = 5_000;
+/// How often a waiting query checks for those reports.
+const REPORTS_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs `query` on the best copy. It returns once the first message of the result has arrived.
 pub(crate) async fn route(fetcher: &Fetcher, query: HistoryQuery) -> Result<Encoded, Status> {
     let (database, context) = (&fetcher.database, &fetcher.database.context);
+    await_first_reports(context).await;
     let view = context.view.now();
     let peers = replicas::peers(&view, context.raft.now_ms());
     let mut failures = Vec::new();
@@ -40,6 +45,18 @@ pub(crate) async fn route(fetcher: &Fetcher, query: HistoryQuery) -> Result<Enco
         }
     }
     Err(Status::unavailable(format!("no node can read the history ({})", failures.join("; "))))
+}
+
+/// Without the load reports, a node that has just started knows no other copy, and would query only its own.
+async fn await_first_reports(context: &Context) {
+    loop {
+        let uptime_ms = context.raft.now_ms();
+        let peers = replicas::peers(&context.view.now(), uptime_ms);
+        if uptime_ms >= FIRST_REPORTS_MS || peers.iter().all(|peer| peer.role != Some(HistoryRole::Starting)) {
+            return;
+        }
+        sleep(REPORTS_POLL_INTERVAL).await;
+    }
 }
 
 async fn unreachable(context: &Context, node: NodeId) {

@@ -127,10 +127,22 @@ impl Database {
         limit: Duration,
         work: impl FnOnce(&Reader) -> db::Result<T> + Send + 'static,
     ) -> Result<T, HistoryError> {
+        self.read_generation(self.generation(), limit, work).await
+    }
+
+    /// Like [`Self::read`], but fails if another database has replaced the one of `generation`.
+    pub(crate) async fn read_generation<T: Send + 'static>(
+        &self,
+        generation: u64,
+        limit: Duration,
+        work: impl FnOnce(&Reader) -> db::Result<T> + Send + 'static,
+    ) -> Result<T, HistoryError> {
         if !self.state(State::is_open) {
             return Err(HistoryError::NotOpen);
         }
-        let generation = self.generation();
+        // The generation changes before the file does, so it is compared after the file has been opened.
+        let database = self.clone();
+        let work = move |reader: &Reader| (database.generation() == generation).then(|| work(reader)).transpose();
         let outcome = self.read_file(self.context.database_file(), limit, work).await;
         if let Err(HistoryError::Database(db::Error::Damaged(reason))) = &outcome {
             let (database, reason) = (self.clone(), reason.clone());
@@ -143,7 +155,7 @@ impl Database {
             };
             self.write(replace).await?;
         }
-        outcome
+        outcome?.ok_or(HistoryError::Replaced)
     }
 
     /// Runs `work` on a thread of its own, with a read-only connection to any history database.

@@ -72,7 +72,7 @@ pub(crate) async fn check_integrity(database: &Database) {
     loop {
         let pause = match database.read(CHECK_TIMEOUT, Reader::check).await {
             Ok(()) | Err(HistoryError::Database(db::Error::Damaged(_))) => CHECK_INTERVAL,
-            Err(HistoryError::NotOpen | HistoryError::Busy) => MAINTENANCE_INTERVAL,
+            Err(HistoryError::NotOpen | HistoryError::Replaced | HistoryError::Busy) => MAINTENANCE_INTERVAL,
             Err(error) => {
                 tracing::warn!(%error, "cannot check the history database");
                 CHECK_INTERVAL
