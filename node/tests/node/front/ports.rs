@@ -1,7 +1,8 @@
 //! Tests the extra ports. Also tests sources and access rules with a real local Icecast.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{fs, net::SocketAddr, time::Duration};
 
+use autoradio_icecast::rules::config_marker;
 use autoradio_node::{config::ProgramMode, context::Context};
 use autoradio_placement::{health::health, rejected_sources};
 use autoradio_proto::admin::{AddBansRequest, BanInfo, EditMountRequest, MountSettings, SetSettingRequest};
@@ -72,6 +73,28 @@ async fn until_icecast_is(context: &Context, state: &str) {
     eventually(state, async || (context.http.icecast_state.get().to_string() == state).then_some(())).await;
 }
 
+/// Runs `steps` while Icecast keeps its configuration, and then waits until it has loaded the new one.
+///
+/// Icecast 2.4 can hang if it reloads while it authenticates an encoder or rejects a listener. The node restarts it
+/// then, but that disconnects the test's clients.
+async fn before_reload<T>(context: &Context, steps: impl AsyncFnOnce() -> T) -> T {
+    let file = context.config.data_dir.join("icecast/icecast.xml");
+    // A folder in place of the temporary file keeps the node from writing the configuration.
+    let obstacle = file.with_extension("xml.new");
+    eventually("no configuration is being written", async || fs::create_dir(&obstacle).ok()).await;
+    let result = steps().await;
+    fs::remove_dir(obstacle).expect("the folder is removed");
+    // A new mount makes the node write the configuration at once.
+    let mount = format!("/reload-{}.mp3", context.raft.catalog().revision);
+    create(context, &mount, MountSettings::default()).await;
+    eventually("Icecast has reloaded", async || {
+        let config = fs::read_to_string(&file).ok().filter(|config| config.contains(&mount))?;
+        page(context.config.icecast_listen, "/status-json.xsl").await.contains(config_marker(&config)?).then_some(())
+    })
+    .await;
+    result
+}
+
 /// One node with a running Icecast, or `None` if the test must be skipped.
 async fn node_with_icecast() -> Option<Cluster> {
     autoradio_skip::require_program("icecast2").then_some(())?;
@@ -116,13 +139,17 @@ async fn icecast_accepts_sources_until_it_gives_up_its_port() {
     let Some(cluster) = node_with_icecast().await else { return };
     let (context, mut encoders) = (cluster.context(0), JoinSet::new());
     let icecast = context.config.icecast_listen;
-    // Only the first mounts get their own authentication thread in Icecast. Create ten mounts first, so that the mount
-    // under test does not get one.
-    for number in 0..10 {
-        create(context, &format!("/{number}"), MountSettings::default()).await;
-    }
-    let login = create(context, "/live", MountSettings { title: Some("Radio".into()), ..Default::default() }).await;
-    start_encoder(&mut encoders, icecast, "/live", &login).await;
+    let login = before_reload(context, async || {
+        // Only the first mounts get their own authentication thread in Icecast. Create ten mounts first, so that the mount
+        // under test does not get one.
+        for number in 0..10 {
+            create(context, &format!("/{number}"), MountSettings::default()).await;
+        }
+        let login = create(context, "/live", MountSettings { title: Some("Radio".into()), ..Default::default() }).await;
+        start_encoder(&mut encoders, icecast, "/live", &login).await;
+        login
+    })
+    .await;
     until_status(200, http_addr(context), "GET /live", "").await;
     let (mut listener, head) = until_status(200, icecast, "GET /live", "Icy-MetaData: 1\r\n").await;
     assert!(head.contains("Server: Icecast") && head.contains("icy-name:Radio\r\n"), "{head}");
@@ -154,8 +181,11 @@ async fn icecast_accepts_sources_until_it_gives_up_its_port() {
     until_icecast_is(context, "off").await;
     set_extra_ports(context, "").await.unwrap();
     until_icecast_is(context, "running").await;
-    let login = create(context, "/later", MountSettings::default()).await;
-    start_encoder(&mut encoders, icecast, "/later", &login).await;
+    before_reload(context, async || {
+        let login = create(context, "/later", MountSettings::default()).await;
+        start_encoder(&mut encoders, icecast, "/later", &login).await;
+    })
+    .await;
     assert!(until_status(200, icecast, "GET /later", "").await.1.contains("Server: Icecast"));
     cluster.shutdown().await;
 }
@@ -167,20 +197,26 @@ async fn icecast_enforces_bans_and_does_not_offer_protected_mounts() {
     let icecast = context.config.icecast_listen;
     let private = MountSettings { private: Some(true), ..Default::default() };
     let hidden = MountSettings { hidden: Some(true), ..Default::default() };
-    for (mount, settings) in [("/live", MountSettings::default()), ("/hidden", hidden), ("/members", private.clone())] {
-        let login = create(context, mount, settings).await;
-        start_encoder(&mut encoders, icecast, mount, &login).await;
-    }
     let is_rejected = async |ip, path: &str, headers: &str| {
         !request_from(ip, icecast, &format!("GET {path}"), headers).await.unwrap().1.contains(" 200 ")
     };
-    eventually("the private mount is on air", async || {
+    let assert_private = async || {
         for path in ["/members", "/%6Dembers?a", "/_stream/members", "/_stream/_stream/members"] {
             assert!(is_rejected([127, 0, 0, 1], path, "").await, "{path}");
         }
-        context.raft.catalog().origins.keys().any(|name| name.as_str() == "/members").then_some(())
+    };
+    let mounts = [("/live", MountSettings::default()), ("/hidden", hidden), ("/members", private.clone())];
+    before_reload(context, async || {
+        for (mount, settings) in mounts {
+            let login = create(context, mount, settings).await;
+            start_encoder(&mut encoders, icecast, mount, &login).await;
+        }
+        assert_private().await;
     })
     .await;
+    let is_on_air = || context.raft.catalog().origins.keys().any(|name| name.as_str() == "/members");
+    eventually("the private mount is on air", async || is_on_air().then_some(())).await;
+    assert_private().await;
     let (mut allowed, _) = until_status(200, icecast, "GET /live", "").await;
     let (by_agent, _) = until_status(200, icecast, "GET /hidden", "User-Agent: A Ripper\r\n").await;
     let (by_network, head) = request_from([127, 0, 9, 9], icecast, "GET /live", "").await.unwrap();
