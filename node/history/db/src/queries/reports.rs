@@ -5,6 +5,7 @@ use std::{
     io::{BufWriter, Write},
 };
 
+use csv::ByteRecord;
 use jiff::tz::TimeZone;
 use rusqlite::Connection;
 
@@ -15,7 +16,7 @@ use super::{
 use crate::{
     error::{Error, Result},
     query::{
-        Coverage, IncompletePlay, MAX_INCOMPLETE_ROWS, MAX_REPORT_TRACKS, PlayRow, ReportKind, ReportRequest,
+        Audience, IncompletePlay, MAX_INCOMPLETE_ROWS, MAX_REPORT_TRACKS, PlayRow, ReportKind, ReportRequest,
         ReportSummary, Selection,
     },
     record::Track,
@@ -144,15 +145,25 @@ impl Report<'_> {
         Ok(ReportSummary { coverage, ..summary })
     }
 
-    fn listening_by_mount(&self, selection: &Selection) -> Result<(BTreeMap<String, Countries>, Coverage)> {
+    fn listening_by_mount(&self, selection: &Selection) -> Result<BTreeMap<String, Countries>> {
         let mut mounts: BTreeMap<String, Countries> = BTreeMap::new();
         let grouping = Grouping { per_mount: true, dimension: Dimension::Country };
-        let coverage = stats::each_period(self.db, selection, (&[grouping], false), self.zone, |period| {
+        stats::each_period(self.db, selection, (&[grouping], false), self.zone, |period| {
             for group in period.groups {
                 *mounts.entry(group.mount).or_default().entry(group.value).or_default() += group.totals.listened_ms;
             }
         })?;
-        Ok((mounts, coverage))
+        Ok(mounts)
+    }
+
+    /// The countries that have listeners, in order.
+    fn countries(&self, selection: &Selection) -> Result<Vec<String>> {
+        let mut countries = BTreeSet::new();
+        let grouping = Grouping { per_mount: selection.mount.is_some(), dimension: Dimension::Country };
+        stats::each_period(self.db, selection, (&[grouping], false), self.zone, |period| {
+            countries.extend(period.groups.into_iter().map(|group| group.value));
+        })?;
+        Ok(countries.into_iter().collect())
     }
 
     fn soundexchange(&self, output: &mut dyn Write) -> Result<ReportSummary> {
@@ -203,7 +214,7 @@ impl Report<'_> {
             *length_ms += play.end_ms.abs_diff(play.start_ms);
             Ok(())
         })?;
-        let (mounts, _) = self.listening_by_mount(selection)?;
+        let mounts = self.listening_by_mount(selection)?;
         let mut csv = csv::Writer::from_writer(output);
         csv.write_record(PPL_HEADER)?;
         let mut all: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
@@ -228,32 +239,46 @@ impl Report<'_> {
         // The last play may reach beyond the selection, and have listeners from further countries there.
         let selection = &self.request.selection;
         let reach = Selection { until_ms: selection.until_ms + plays::MARGIN_MS, ..selection.clone() };
-        let (mounts, _) = self.listening_by_mount(&reach)?;
-        let countries: BTreeSet<String> = mounts.into_values().flat_map(Countries::into_keys).collect();
+        let countries = self.countries(&reach)?;
         let mut csv = csv::Writer::from_writer(output);
         let columns = countries.iter().map(|code| format!("listeners_{}", country_label(code)));
         csv.write_record(PLAYS_HEADER.map(str::to_owned).into_iter().chain(columns))?;
+        // The CSV writer is several times faster with a whole record than with single fields.
+        let mut record = ByteRecord::new();
         let summary = self.each_play(|play| {
             let track = &play.track;
-            csv.write_field(spreadsheet_text(&play.mount).as_bytes())?;
-            csv.write_field(calendar::local_time(play.start_ms, self.zone)?)?;
-            csv.write_field(format!("{:.1}", (play.end_ms - play.start_ms) as f64 / 1000.0))?;
+            record.clear();
+            record.push_field(spreadsheet_text(&play.mount).as_bytes());
+            record.push_field(calendar::local_time(play.start_ms, self.zone)?.as_bytes());
+            record.push_field(format!("{:.1}", (play.end_ms - play.start_ms) as f64 / 1000.0).as_bytes());
             for text in [&track.artist, &track.title, &track.album, &track.label, &track.isrc] {
-                csv.write_field(spreadsheet_text(text).as_bytes())?;
+                record.push_field(spreadsheet_text(text).as_bytes());
             }
-            csv.write_field(missing_fields(track, ReportKind::Plays).join(" and "))?;
-            let Some(audience) = &play.audience else {
-                return Ok(csv.write_record(std::iter::repeat_n("", 3 + countries.len()))?);
-            };
-            csv.write_field(audience.listeners.to_string())?;
-            csv.write_field(audience.unique.to_string())?;
-            csv.write_field(format!("{:.4}", hours(audience.listened_ms)))?;
-            let mut counts = audience.countries.iter().filter(|(code, _)| countries.contains(code)).peekable();
-            let mut count_of = |code: &String| counts.next_if(|(own, _)| own == code).map_or(0, |(_, count)| *count);
-            Ok(csv.write_record(countries.iter().map(|code| count_of(code).to_string()))?)
+            record.push_field(missing_fields(track, ReportKind::Plays).join(" and ").as_bytes());
+            match &play.audience {
+                Some(audience) => push_audience(&mut record, audience, &countries),
+                None => record.extend(std::iter::repeat_n("", 3 + countries.len())),
+            }
+            Ok(csv.write_byte_record(&record)?)
         })?;
         csv.flush()?;
         Ok(summary)
+    }
+}
+
+/// Adds a play's audience to its row, with a field for each of `countries`.
+fn push_audience(record: &mut ByteRecord, audience: &Audience, countries: &[String]) {
+    record.push_field(audience.listeners.to_string().as_bytes());
+    record.push_field(audience.unique.to_string().as_bytes());
+    record.push_field(format!("{:.4}", hours(audience.listened_ms)).as_bytes());
+    // Both lists are sorted.
+    let mut counts = audience.countries.iter().peekable();
+    for code in countries {
+        while counts.next_if(|(own, _)| own < code).is_some() {}
+        match counts.next_if(|(own, _)| own == code) {
+            Some((_, count)) => record.push_field(count.to_string().as_bytes()),
+            None => record.push_field(b"0"),
+        }
     }
 }
 

@@ -15,12 +15,15 @@ struct Slot {
     /// The latest end of this play and all earlier ones. Plays overlap if a partitioned cluster had two origins.
     reach_ms: i64,
     audience: Audience,
-    countries: BTreeMap<Name, u64>,
+    /// The listeners in each country's column. Columns beyond the end have none.
+    countries: Vec<u32>,
 }
 
 #[derive(Default)]
 pub(crate) struct Audiences {
     mounts: BTreeMap<Name, Vec<Slot>>,
+    /// The column of each country. A segment reaches several plays, and needs only one lookup for all of them.
+    columns: BTreeMap<Name, usize>,
     /// The latest end of each listener's segments on each mount.
     listened_until: BTreeMap<(Name, u64), i64>,
 }
@@ -38,11 +41,14 @@ impl Audiences {
     pub(crate) fn finish(self, names: &Names) -> impl Iterator<Item = (usize, Audience)> {
         let mut slots: Vec<Slot> = self.mounts.into_values().flatten().collect();
         slots.sort_by_key(|slot| slot.index);
-        slots.into_iter().map(|slot| {
-            let mut countries: Vec<_> =
-                slot.countries.into_iter().map(|(name, count)| (names.text(name).to_owned(), count)).collect();
-            countries.sort();
-            (slot.index, Audience { countries, ..slot.audience })
+        let mut columns: Vec<_> = self.columns.into_iter().map(|(name, column)| (names.text(name), column)).collect();
+        columns.sort_unstable();
+        slots.into_iter().map(move |slot| {
+            let countries = columns.iter().filter_map(|(code, column)| {
+                let count = slot.countries.get(*column).filter(|count| **count > 0)?;
+                Some(((*code).to_owned(), u64::from(*count)))
+            });
+            (slot.index, Audience { countries: countries.collect(), ..slot.audience })
         })
     }
 }
@@ -52,6 +58,8 @@ impl Sink for Audiences {
         let span = &segment.span;
         let Some(slots) = self.mounts.get_mut(&span.mount) else { return };
         let until_ms = self.listened_until.entry((span.mount, span.listener)).or_insert(i64::MIN);
+        let next_column = self.columns.len();
+        let column = *self.columns.entry(span.country).or_insert(next_column);
         let first = slots.partition_point(|slot| slot.reach_ms <= segment.start_ms);
         for slot in slots[first..].iter_mut().take_while(|slot| slot.start_ms < span.end_ms) {
             let listened_ms = segment.within_ms(slot.start_ms, slot.end_ms);
@@ -62,7 +70,10 @@ impl Sink for Audiences {
             slot.audience.unique += u64::from(*until_ms <= slot.start_ms);
             if segment.is_first_after(slot.start_ms) {
                 slot.audience.listeners += 1;
-                *slot.countries.entry(span.country).or_default() += 1;
+                if slot.countries.len() <= column {
+                    slot.countries.resize(self.columns.len(), 0);
+                }
+                slot.countries[column] += 1;
             }
         }
         *until_ms = span.end_ms.max(*until_ms);

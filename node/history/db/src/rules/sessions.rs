@@ -120,6 +120,8 @@ impl Merger {
     /// Finds the session whose end is closest to the start of the connection, among those that it may continue.
     fn predecessor(&self, span: &Span) -> Option<Key> {
         let at = |offset_ms: i64| (span.mount, span.listener, span.start_ms + offset_ms, 0);
+        // Most connections continue no session, which one search shows.
+        self.live.range(at(-MAX_PAUSE_MS)..).next().filter(|(key, _)| **key < at(MAX_OVERLAP_MS + 1))?;
         let paused = self.live.range(at(-MAX_PAUSE_MS)..at(1)).next_back();
         let overlapping =
             self.live.range(at(1)..at(MAX_OVERLAP_MS + 1)).find(|(_, session)| is_handover(&session.last, span));
