@@ -61,7 +61,6 @@ impl History {
         });
         self.supervise("history replicator", |fetcher| copy::replicate(fetcher).boxed());
         self.supervise("history maintenance", |fetcher| storage::maintain(&fetcher.database).boxed());
-        self.supervise("history integrity check", |fetcher| storage::check_integrity(&fetcher.database).boxed());
         self.supervise("history restore", |fetcher| copy::import_backups(&fetcher.database).boxed());
         self.supervise("history export", |fetcher| export::export(&fetcher.database).boxed());
     }

@@ -12,6 +12,6 @@ pub(crate) use self::{
     database::Database,
     records::{LOSS_LOG, SWITCHED_OFF},
     state::Progress,
-    tasks::{check_integrity, maintain, record},
+    tasks::{maintain, record},
     writer::Writer,
 };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_history_db::{self as db, Reader};
 use autoradio_runtime::aligned;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{Database, Writer};
@@ -52,11 +52,20 @@ pub(crate) async fn record(database: &Database, stop: CancellationToken) {
     }
 }
 
-/// Computes daily totals and applies the retention settings, in steps between which other jobs run.
+/// Computes daily totals and applies the retention settings, in steps between which other jobs run. From time to time,
+/// it checks the whole file.
+///
+/// No step runs during a check. The check's snapshot blocks checkpoints, so the steps would pile up hundreds of megabytes
+/// in the write-ahead log. The next checkpoint would then delay all writes and queries for seconds.
 pub(crate) async fn maintain(database: &Database) {
     let mut failure = Notice::default();
     sleep(STARTUP_DELAY).await;
+    let mut check_due = Instant::now();
     loop {
+        if Instant::now() >= check_due {
+            let pause = check_integrity(database).await;
+            check_due = Instant::now() + pause;
+        }
         let step = database.write(Writer::maintain).await;
         let message = step.as_ref().err().map(|error| format!("cannot maintain the listener history: {error}"));
         failure.set(&database.context.problems, message);
@@ -66,18 +75,14 @@ pub(crate) async fn maintain(database: &Database) {
     }
 }
 
-/// Checks the whole file from time to time. [`Database::read`] replaces it if it is damaged.
-pub(crate) async fn check_integrity(database: &Database) {
-    sleep(STARTUP_DELAY).await;
-    loop {
-        let pause = match database.read(CHECK_TIMEOUT, Reader::check).await {
-            Ok(()) | Err(HistoryError::Database(db::Error::Damaged(_))) => CHECK_INTERVAL,
-            Err(HistoryError::NotOpen | HistoryError::Replaced | HistoryError::Busy) => MAINTENANCE_INTERVAL,
-            Err(error) => {
-                tracing::warn!(%error, "cannot check the history database");
-                CHECK_INTERVAL
-            }
-        };
-        sleep(pause).await;
+/// Checks the whole file, and returns the time until the next check. [`Database::read`] replaces a damaged file.
+async fn check_integrity(database: &Database) -> Duration {
+    match database.read(CHECK_TIMEOUT, Reader::check).await {
+        Ok(()) | Err(HistoryError::Database(db::Error::Damaged(_))) => CHECK_INTERVAL,
+        Err(HistoryError::NotOpen | HistoryError::Replaced | HistoryError::Busy) => MAINTENANCE_INTERVAL,
+        Err(error) => {
+            tracing::warn!(%error, "cannot check the history database");
+            CHECK_INTERVAL
+        }
     }
 }
