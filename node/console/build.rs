@@ -16,8 +16,9 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 const SHELL: &str = "index.html";
 const PRELOADS_MARKER: &str = "<!-- module preloads -->\n";
-/// Nearly every page needs these modules. Without preloads, each level of imports costs a round trip.
-const PRELOADED_FOLDERS: [&str; 2] = ["lib/", "shell/"];
+/// The path prefixes of the modules that the first page needs. Without preloads, each level of imports costs a round trip.
+const PRELOADED: [&str; 5] =
+    ["lib/", "shell/", "pages/overview.js", "pages/parts/listener-chart.js", "pages/parts/mount-table.js"];
 
 fn main() -> Result<()> {
     println!("cargo::rerun-if-changed=web");
@@ -41,7 +42,7 @@ fn main() -> Result<()> {
             include("plain"),
             include("gzip"),
         )?;
-        if PRELOADED_FOLDERS.iter().any(|folder| name.starts_with(folder)) {
+        if PRELOADED.iter().any(|prefix| name.starts_with(prefix)) {
             writeln!(preloads, "<link rel=\"modulepreload\" href=\"/static/console/{name}\">")?;
         }
     }

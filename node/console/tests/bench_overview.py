@@ -36,7 +36,7 @@ def mount_table(number):
 class OverviewBenchmark(support.BrowserTest):
     def create_mounts(self):
         self.cluster.send_tone("/feed.mp3", self.cluster.create_mount("/feed.mp3"))
-        for first in range(0, MOUNTS, BATCH_MOUNTS):
+        for first in range(1, MOUNTS, BATCH_MOUNTS):
             tables = map(mount_table, range(first, min(MOUNTS, first + BATCH_MOUNTS)))
             self.cluster.radioctl("apply", "--file", "-", stdin="".join(tables))
 
@@ -57,11 +57,11 @@ class OverviewBenchmark(support.BrowserTest):
         self.create_mounts()
         page = self.owner_page()
         status_url = f"{self.cluster.url()}/api/v1/status"
-        support.eventually("the mounts play", lambda: page.request.get(status_url).json()["mounts_playing"] > PLAYING)
+        support.eventually("the mounts play", lambda: page.request.get(status_url).json()["mounts_playing"] >= PLAYING)
         cookies = page.context.storage_state()
         page.close()
 
-        print(f"\n{MOUNTS} mounts and their feed, {PLAYING} playing; {LOADS} loads with an empty cache")
+        print(f"\n{MOUNTS} mounts, {PLAYING} playing; {LOADS} loads with an empty cache")
         print(f"{'network':20}{'kB':>8}{'median ms':>12}{'slowest ms':>12}")
         for name, network in NETWORKS.items():
             sizes, times_ms = zip(*(self.load(cookies, network) for _ in range(LOADS)), strict=True)

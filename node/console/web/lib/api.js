@@ -1,6 +1,6 @@
 // The client for /api/v1/. Paths are relative to that prefix.
 
-import { credentialsFor, failOver, isReachable, nodeBase, nodeSignal } from "./connection.js";
+import { credentialsFor, failOver, isReachable, nodeBase, nodeSignal, whileTransferring } from "./connection.js";
 import { h } from "./dom.js";
 
 /** Longer than a node waits for a majority, so that the node's own explanation arrives first. */
@@ -92,7 +92,7 @@ function send(method, path, { query, signal, etag, timeoutMs, body }) {
   const isRaw = body instanceof Blob;
   if (etag) headers["If-Match"] = etag;
   if (body !== undefined) headers["Content-Type"] = isRaw ? "application/octet-stream" : "application/json";
-  const timeout = AbortSignal.timeout(timeoutMs ?? (isRaw ? TRANSFER_TIMEOUT_MS : TIMEOUT_MS));
+  const timeout = AbortSignal.timeout(timeoutMs ?? TIMEOUT_MS);
   return fetch(url(path, query), {
     method, credentials, headers, cache: "no-store",
     body: isRaw ? body : JSON.stringify(body),
@@ -132,6 +132,13 @@ async function exchange(method, path, options, read) {
   }
 }
 
+/**
+ * An exchange with a large body in either direction.
+ * @type {typeof exchange}
+ */
+const transfer = (method, path, options, read) =>
+  whileTransferring(() => exchange(method, path, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }, read));
+
 /** @type {(response: Response) => Promise<any>} */
 async function readJson(response) {
   const text = await response.text();
@@ -142,7 +149,8 @@ async function readJson(response) {
 const get = (path, options = {}) => exchange("GET", path, options, readJson);
 
 /** @type {(method: string) => (path: string, body?: unknown, options?: Options) => Promise<any>} */
-const withBody = method => (path, body, options = {}) => exchange(method, path, { ...options, body }, readJson);
+const withBody = method => (path, body, options = {}) =>
+  (body instanceof Blob ? transfer : exchange)(method, path, { ...options, body }, readJson);
 
 /** @type {(path: string, options?: Options) => Promise<any[]>} */
 async function all(path, options = {}) {
@@ -165,7 +173,7 @@ function filenameOf(response) {
 
 /** @type {(path: string, options?: Options) => Promise<void>} */
 function download(path, options = {}) {
-  return exchange("GET", path, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }, async response => {
+  return transfer("GET", path, options, async response => {
     const href = URL.createObjectURL(await response.blob());
     h("a", { href, download: filenameOf(response) ?? options.filename ?? "download" }).click();
     setTimeout(() => URL.revokeObjectURL(href), OBJECT_URL_LIFETIME_MS);
@@ -183,7 +191,7 @@ export const api = {
   read: (path, options = {}) =>
     exchange("GET", path, options, async response => ({ data: await readJson(response), etag: response.headers.get("ETag") })),
   /** @type {(path: string, options?: Options) => Promise<Blob>} */
-  blob: (path, options = {}) => exchange("GET", path, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }, response => response.blob()),
+  blob: (path, options = {}) => transfer("GET", path, options, response => response.blob()),
   /** @type {(method: string, path: string, options?: Options) => Promise<Response>} */
   request: (method, path, options = {}) => exchange(method, path, options, async response => response),
 };

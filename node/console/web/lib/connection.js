@@ -6,6 +6,8 @@ import { isLoggedIn, session, setSession } from "./session.js";
 const CHECK_INTERVAL_MS = 3000;
 /** A hung node keeps its connections open, so only a timeout detects it. */
 const CHECK_TIMEOUT_MS = 3000;
+/** A check queues behind an upload or a download that fills the connection. */
+const CHECK_DURING_TRANSFER_TIMEOUT_MS = 30_000;
 /** Longer than a check, so that a slow connection is not mistaken for an outage. */
 const SEARCH_TIMEOUT_MS = 8000;
 /** The node in use gets this head start, so that a short network outage in the browser does not cause a switch. */
@@ -13,6 +15,7 @@ const HEAD_START_MS = 500;
 
 let base = location.origin;
 let reachable = true;
+let transfers = 0;
 let inUse = new AbortController();
 /** @type {Promise<void> | undefined} */
 let checking;
@@ -58,6 +61,23 @@ export function endSession() {
   setSession(null);
 }
 
+/**
+ * Runs an upload or a download. A slow node is not given up meanwhile, because a switch would abort the transfer.
+ * @template T
+ * @param {() => Promise<T>} transfer
+ */
+export function whileTransferring(transfer) {
+  transfers++;
+  return transfer().finally(() => transfers--);
+}
+
+/** The origins of the other nodes. A page that was loaded securely never sends its ticket in plain text. */
+export function otherNodes() {
+  const isSecure = (/** @type {URL} */ url) => url.protocol === "https:" || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
+  const urls = [location.origin, ...session().nodes].map(text => new URL(text)).filter(url => !isSecureContext || isSecure(url) || url.origin === location.origin);
+  return [...new Set(urls.map(url => url.origin))].filter(origin => origin !== base);
+}
+
 class SessionEnded extends Error {}
 
 /**
@@ -76,20 +96,28 @@ async function probe(node, signal) {
 async function search() {
   const finished = new AbortController();
   const signal = AbortSignal.any([finished.signal, AbortSignal.timeout(SEARCH_TIMEOUT_MS)]);
-  const others = new Set([location.origin, ...session().nodes.map(url => new URL(url).origin)]);
-  others.delete(base);
   const headStart = new Promise(resolve => setTimeout(resolve, HEAD_START_MS));
   try {
-    return await Promise.any([probe(base, signal), ...[...others].map(node => headStart.then(() => probe(node, signal)))]);
+    return await Promise.any([probe(base, signal), ...otherNodes().map(node => headStart.then(() => probe(node, signal)))]);
   } finally {
     finished.abort();
+  }
+}
+
+async function probeNodeInUse() {
+  const timeout = AbortSignal.timeout(CHECK_TIMEOUT_MS);
+  try {
+    return await probe(base, timeout);
+  } catch (error) {
+    if (!timeout.aborted || transfers === 0) throw error;
+    return probe(base, AbortSignal.timeout(CHECK_DURING_TRANSFER_TIMEOUT_MS));
   }
 }
 
 async function check() {
   const before = session();
   try {
-    const found = await probe(base, AbortSignal.timeout(CHECK_TIMEOUT_MS)).catch(error => {
+    const found = await probeNodeInUse().catch(error => {
       if (error instanceof SessionEnded) throw error;
       return search();
     });

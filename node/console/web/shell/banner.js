@@ -1,9 +1,8 @@
 // The banner above every page. It says when the console is cut off, and why changes must wait.
 
 import { errorText } from "../lib/api.js";
-import { connectionEvents, isHomeNode, isReachable, nodeBase } from "../lib/connection.js";
+import { connectionEvents, isHomeNode, isReachable, nodeBase, otherNodes } from "../lib/connection.js";
 import { h, patch } from "../lib/dom.js";
-import { session } from "../lib/session.js";
 import { clusterStatus, onStatus, statusFailure } from "../lib/status.js";
 import { notice } from "../lib/ui.js";
 
@@ -25,7 +24,7 @@ export function reportRefresh(source, error) {
 function connectionNotice() {
   if (!isReachable()) {
     // After a long sleep, the ticket has expired, and the other nodes need a new login.
-    const others = session().nodes.map(url => new URL("/admin/", url)).filter(url => url.origin !== nodeBase()).slice(0, LINKED_NODES_MAX);
+    const others = otherNodes().slice(0, LINKED_NODES_MAX).map(origin => new URL("/admin/", origin));
     return notice("bad", h("strong", {}, "The console cannot reach the cluster. "),
       "This page shows the last known state, and reconnects by itself. Check your network connection",
       others.map((url, index) => [index === 0 ? ", or log in at " : ", ", h("a", { href: url.href }, url.host)]), ".");

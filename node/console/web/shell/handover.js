@@ -8,7 +8,7 @@ import { holdReason, leaveFor } from "./holds.js";
 
 /** A move that has not loaded the other node's page by then may be tried again. */
 const MOVE_TIMEOUT_MS = 15_000;
-let movedAtMs = -Infinity;
+let lastMove = { target: "", atMs: 0 };
 
 /** Removes a login link or a ticket from the address and the history, and returns it. */
 export function takeSecret() {
@@ -27,8 +27,9 @@ export function announceMove(hasMoved) {
 
 /** Opens the current route in the console of the node in use. */
 export function move() {
-  if (performance.now() - movedAtMs < MOVE_TIMEOUT_MS) return;
-  movedAtMs = performance.now();
+  const target = nodeBase() + location.hash;
+  if (target === lastMove.target && performance.now() - lastMove.atMs < MOVE_TIMEOUT_MS) return;
+  lastMove = { target, atMs: performance.now() };
   const [ticket, next] = [session().ticket, location.hash.slice(1) || "/"].map(encodeURIComponent);
   leaveFor(`${nodeBase()}/admin/#ticket=${ticket}&next=${next}`);
 }
