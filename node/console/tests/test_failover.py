@@ -1,0 +1,32 @@
+"""The console carries on when the node in use hangs or dies."""
+
+import support
+from playwright.sync_api import expect
+
+
+class FailoverTest(support.BrowserTest):
+    NODES = 3
+
+    def test_console_survives_a_hung_node_and_a_killed_node(self):
+        cluster = self.cluster
+        cluster.create_mount("/live.mp3")
+        page = self.owner_page(node=3)
+        page.goto(f"{cluster.url(3)}/admin/#/mounts/live.mp3/settings")
+        page.get_by_label("Genre").fill("Jazz")
+
+        # The unsaved form keeps the page where it is, and only its requests go to another node.
+        cluster.freeze(3)
+        expect(page.get_by_text("The console now uses")).to_be_visible()
+        expect(page.get_by_label("Genre")).to_be_focused()
+        support.eventually("the majority accepts changes", lambda: cluster.radioctl("cluster", "set", "hold", "1m"))
+        page.get_by_role("button", name="Save settings").click()
+        page.wait_for_url(lambda url: not url.startswith(cluster.url(3)) and "ticket" not in url)
+        expect(page.get_by_label("Genre")).to_have_value("Jazz")
+
+        in_use, last = (1, 2) if page.url.startswith(cluster.url(1)) else (2, 1)
+        cluster.kill(in_use)
+        page.get_by_role("link", name="Overview").click()
+        expect(page).to_have_url(f"{cluster.url(last)}/admin/#/overview")
+        expect(page.get_by_text("Changes must wait: the cluster has no majority.")).to_be_visible()
+        expect(page.get_by_role("link", name="/live.mp3")).to_be_visible()
+        expect(page.get_by_role("region", name="Needs attention")).to_contain_text("Start the missing nodes")
