@@ -62,7 +62,7 @@ class PublicPageTest(support.BrowserTest):
 
         page.get_by_role("link", name="Talk").press("Enter")
         expect(page.get_by_role("heading", name="Talk", level=2)).to_be_focused()
-        expect(page.locator(".hero .cover")).to_have_attribute("src", "/static/public/cover.png")
+        expect(page.locator(".hero > .cover")).to_have_attribute("src", "/static/public/cover.png")
         expect(page.get_by_role("region", name="Embed the player")).to_contain_text("/player.html?mount=/talk.mp3")
         page.go_back()
         expect(page.locator("autoradio-player")).to_have_attribute("mount", "/live.mp3")

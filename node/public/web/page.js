@@ -147,7 +147,9 @@ document.addEventListener("click", (event) => {
   const hasModifier = event.ctrlKey || event.metaKey || event.shiftKey || event.altKey;
   if (link?.origin === location.origin && link.pathname === "/" && !hasModifier) {
     event.preventDefault();
-    void navigate(new URL(link.href), true);
+    // A link to the list keeps the stream that is playing. The heading's link returns to the main stream.
+    const url = new URL(link.href);
+    void navigate(url.hash ? withCurrentMount(url) : url, true);
   }
 });
 

@@ -162,7 +162,9 @@ impl Site {
             if let Some(fresh) = slot.as_ref().filter(|snapshot| snapshot.taken.elapsed() < SNAPSHOT_MAX_AGE) {
                 return fresh.clone();
             }
-            let view = self.context.view.now();
+            let (view, now_ms) = (self.context.view.now(), self.context.now_ms());
+            // A song that this node shows must also reach its history, even if the next poll comes too late.
+            self.songs.copy_reported(&view, now_ms);
             let (catalog, main_mount) = (&view.catalog, &view.settings.main_mount);
             let unchanged = slot.take().filter(|old| {
                 old.view.catalog.mounts.ptr_eq(&catalog.mounts) && old.view.settings.main_mount == *main_mount
@@ -171,7 +173,7 @@ impl Site {
                 .map_or_else(|| Arc::new(Stations::of(catalog, main_mount.as_ref())), |old| old.stations.clone());
             let snapshot = Snapshot {
                 taken: Instant::now(),
-                now_ms: self.context.now_ms(),
+                now_ms,
                 view,
                 stations,
                 songs: self.songs.clone(),

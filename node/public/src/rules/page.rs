@@ -35,7 +35,10 @@ impl Page<'_> {
                 head { (self.head()) }
                 body {
                     div id="page" {
-                        header { h1 { a href="/" { (self.name) } } }
+                        header {
+                            h1 { a href="/" { (self.name) } }
+                            @if self.directory.is_shown() { a.chip href="#streams" { "All streams" } }
+                        }
                         main {
                             div {
                                 @if self.is_missing {

@@ -14,7 +14,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName};
-use autoradio_placement::{MountLoad, eligibility::is_alive};
+use autoradio_placement::{ClusterView, MountLoad, eligibility::is_alive};
 use autoradio_runtime::aligned;
 
 use crate::{
@@ -90,17 +90,21 @@ impl Songs {
         }
     }
 
-    /// Copies the songs from the origins' reports. `pruned_at` is the catalog's revision at the previous poll.
+    /// Copies the songs from the origins' load reports.
+    pub(crate) fn copy_reported(&self, view: &ClusterView, now_ms: u64) {
+        let reports = view.loads.iter().filter(|(node, _)| **node != view.me && is_alive(view, **node));
+        let logs = reports.flat_map(|(_, report)| &report.load.mounts);
+        for (mount, log) in logs.filter(|(mount, log)| !log.song.is_none() && has_list(&view.catalog, mount)) {
+            self.with_lists(|lists| list_of(lists, &view.catalog, mount).record_song(&log.song, now_ms));
+        }
+    }
+
+    /// Updates the lists from the current view. `pruned_at` is the catalog's revision at the previous poll.
     fn poll(&self, pruned_at: &mut Option<i64>) {
         let (view, now_ms) = (self.context.view.now(), self.context.now_ms());
         let catalog = &view.catalog;
-        let reports = view.loads.iter().filter(|(node, _)| **node != view.me && is_alive(&view, **node));
-        let logs = reports.flat_map(|(_, report)| &report.load.mounts);
-        let reported: Vec<_> = logs.filter(|(mount, log)| !log.song.is_none() && has_list(catalog, mount)).collect();
+        self.copy_reported(&view, now_ms);
         self.with_lists(|lists| {
-            for (mount, log) in reported {
-                list_of(lists, catalog, mount).record_song(&log.song, now_ms);
-            }
             if pruned_at.replace(catalog.revision) != Some(catalog.revision) {
                 lists.retain(|mount, list| is_wanted(catalog, mount, list));
             }

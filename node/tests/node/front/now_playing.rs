@@ -57,7 +57,7 @@ async fn recent_songs_are_the_same_on_every_node_and_outlive_the_origin() {
     let source = broadcast(cluster.context(origin), &mounted).await;
     set_title(cluster.context(origin), &mounted, "song=Ann+-+One").await;
     let mut events = send(
-        cluster.context(origin),
+        cluster.context(leader),
         "GET /api/live/nowplaying/sse?cf_connect=%7B%22subs%22:%7B%22station:1%22:%7B%7D%7D%7D HTTP/1.0\r\n\r\n",
     )
     .await;
