@@ -79,6 +79,7 @@ class ProgrammeTest(support.BrowserTest):
         statuses = [self.cluster.request(f"/api/v1/dj/recordings/audio?{query}", headers=dj)[0] for dj in (ben, cleo)]
         self.assertEqual((statuses, self.get("dj/recordings", cleo)["items"]), ([200, 403], []))
 
+        support.eventually("the play is logged", lambda: "<b>" in self.cluster.radioctl("history", "/show.mp3"))
         page = self.open("statistics/reports")
         with page.expect_download() as download:
             page.get_by_role("button", name="Download report").click()
