@@ -50,7 +50,7 @@ struct Session {
     ticket: Option<String>,
     /// When the session or token expires.
     expires_ms: Option<u64>,
-    /// The base URLs of all nodes. Behind a proxy, only the proxy's URL.
+    /// The base URLs of the nodes that accept the ticket. Behind a proxy, only the proxy's URL.
     nodes: Vec<String>,
     /// The cluster's time zone.
     timezone: String,
@@ -120,7 +120,7 @@ async fn log_in(
             check_password(&api, &throttle, (&name, &password, mount.as_deref()), from).await?
         }
         LoginRequest { username: None, password: None, mount: None, link: Some(link), ticket: None } => {
-            api.require_majority().await?;
+            require_majority_for_login(&api).await?;
             logins::log_in_with_link(raft, &link, from).await?
         }
         LoginRequest { username: None, password: None, mount: None, link: None, ticket: Some(ticket) } => {
@@ -135,13 +135,26 @@ async fn log_in(
     Ok(([(SET_COOKIE, cookie)], describe(&api.context, connection.client, &login)?).into_response())
 }
 
+async fn require_majority_for_login(api: &Api) -> Result<(), Problem> {
+    api.require_majority().await.map_err(|_| {
+        no_majority(
+            "You cannot log in now, because this node cannot reach a majority of the cluster. Existing sessions and \
+             API tokens still work. To find the missing nodes, run on this node: radioctl status",
+        )
+    })
+}
+
+fn no_majority(detail: &str) -> Problem {
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).with_code("no_majority")
+}
+
 async fn check_password(
     api: &Api,
     throttle: &SharedThrottle,
     (name, password, mount): (&str, &str, Option<&str>),
     from: IpAddr,
 ) -> Result<Login, Problem> {
-    api.require_majority().await?;
+    require_majority_for_login(api).await?;
     let attempt = throttle.lock().admit(name, from, Instant::now()).map_err(|wait| {
         let wait_s = wait.as_secs() + 1;
         let detail = format!(
@@ -161,16 +174,23 @@ async fn check_password(
 
 /// Log out
 ///
-/// Ends the session and its tickets at every node.
+/// Ends the session and its tickets at every node. Without a majority, only deletes the cookie and returns status 503.
 #[utoipa::path(delete, path = "/session", tag = "session", operation_id = "log_out",
     responses((status = 204, description = "The session has ended")))]
 async fn log_out(State(api): State<Api>, parts: Parts) -> Result<Response, Problem> {
     let connection = Connection::of(&parts)?;
     let login = connection.authenticate(&api.context).await?;
-    api.require_majority().await?;
-    logins::log_out(&api.context.raft, &login).await?;
+    let ended = match api.require_majority().await {
+        Ok(()) => logins::log_out(&api.context.raft, &login).await.map_err(Problem::from),
+        Err(_) => {
+            let detail = "You are logged out only in this browser and at this node. The session stays valid elsewhere, \
+                          because this node cannot reach a majority of the cluster.";
+            Err(no_majority(detail))
+        }
+    };
+    // Delete the cookie even after a failure, so that nobody is left logged in on a shared computer.
     let cookie = cookie::write(connection.client, connection.head, "", 0);
-    Ok((StatusCode::NO_CONTENT, [(SET_COOKIE, cookie)]).into_response())
+    Ok(([(SET_COOKIE, cookie)], ended.map(|()| StatusCode::NO_CONTENT)).into_response())
 }
 
 fn describe(context: &Context, client: &Client, login: &Login) -> Result<Json<Session>, Problem> {
@@ -191,14 +211,22 @@ fn describe(context: &Context, client: &Client, login: &Login) -> Result<Json<Se
 }
 
 /// The base URLs at which this client can reach the nodes. A client behind a proxy gets only the proxy's URL.
+///
+/// The console sends its ticket to these URLs. A plain HTTP URL is therefore listed only if the node would accept the
+/// ticket there. For example, a client in an SSH tunnel gets the nodes' HTTPS URLs, or none.
 #[must_use]
 pub fn node_urls(context: &Context, client: &Client) -> Vec<String> {
     if client.is_proxied {
         return client.base_url().into_iter().collect();
     }
     let view = context.view.now();
-    let members = view.catalog.members.values();
-    members.filter_map(|member| base_url_for(&view, member, client.is_secure, client.extra_port)).collect()
+    let urls = view.catalog.members.values().filter_map(|member| {
+        let url = |is_secure| base_url_for(&view, member, is_secure, client.extra_port);
+        let is_local = !member.public.ips.is_empty() && member.public.ips.iter().all(IpAddr::is_loopback);
+        let may_use_http = !client.is_secure && (view.settings.insecure_logins || is_local);
+        url(!may_use_http)
+    });
+    urls.collect()
 }
 
 /// Adds the two ways to authenticate to the OpenAPI document, as the default of all operations.

@@ -62,7 +62,7 @@ pub(super) async fn add_owner(context: &Context, name: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn session_is_valid_at_every_node_until_logout() {
-    let cluster = Cluster::start(3).await;
+    let mut cluster = Cluster::start(3).await;
     let [first, second, third] = [0, 1, 2].map(|index| cluster.context(index));
     let password = add_owner(first, "olga").await;
     assert_eq!(call(first, "GET /api/v1/mounts", "", "").await.status, 401);
@@ -90,6 +90,16 @@ async fn session_is_valid_at_every_node_until_logout() {
         let has_ended = async || (call(node, "GET /api/v1/session", headers, "").await.status == 401).then_some(());
         eventually("the session has ended", has_ended).await;
     }
+
+    let session = log_in(first, "", &password).await;
+    cluster.stop(1).await;
+    cluster.stop(2).await;
+    let alone = cluster.context(0);
+    eventually("the majority is lost", async || (!alone.raft.has_majority()).then_some(())).await;
+    assert_eq!(log_in(alone, "", &json!({ "ticket": session.text("ticket") })).await.cookie(), session.cookie());
+    let headers = format!("{}X-CSRF-Token: {}|", session.cookie(), session.text("csrf_token"));
+    let logout = call(alone, "DELETE /api/v1/session", &headers, "").await;
+    assert_eq!((logout.status, logout.cookie().as_str()), (503, "Cookie: autoradio_session=|"));
     cluster.shutdown().await;
 }
 
