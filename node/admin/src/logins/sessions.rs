@@ -18,8 +18,9 @@ use super::{
 };
 use crate::error::from_raft;
 
-/// How long a session lasts. A weekly DJ stays logged in from one show to the next.
-pub const SESSION_LIFETIME: Duration = Duration::from_secs(14 * 86_400);
+/// How long a session lasts. A weekly DJ stays logged in from one show to the next. The half day keeps the expiry
+/// away from the hour of the login, at which the DJ is likely to be on air again.
+pub const SESSION_LIFETIME: Duration = Duration::from_secs(14 * 86_400 + 12 * 3_600);
 
 fn wrong_password() -> Status {
     Status::unauthenticated("the name or password is wrong")
