@@ -1,4 +1,4 @@
-"""The DJ page: going on air with Chromium's fake microphone, which beeps twice a second."""
+"""The DJ page: going on air with Chromium's fake microphone, which beeps regularly."""
 
 import array
 import subprocess
@@ -42,14 +42,7 @@ class DjTest(support.BrowserTest):
         self.addCleanup(stream.close)
         return stream
 
-    def test_1_kick_ends_the_show_and_shows_the_reason(self):
-        page = self.log_in("/kicked.mp3", "bob")
-        self.go_on_air(page)
-        self.cluster.radioctl("source", "kick", "/kicked.mp3", "--yes")
-        expect(page.get_by_role("alert").filter(has_text="An operator disconnected you")).to_be_visible()
-        expect(page.get_by_role("button", name="Go on air")).to_be_visible()
-
-    def test_2_show_is_audible_and_survives_the_death_of_its_node(self):
+    def test_show_is_audible_survives_the_death_of_its_node_and_ends_with_a_kick(self):
         page = self.log_in("/live.mp3", "anna")
         self.go_on_air(page)
         stream = self.listen("/live.mp3", node=3)
@@ -67,3 +60,8 @@ class DjTest(support.BrowserTest):
         page.get_by_role("button", name="Unmute").click()
         expect(page.locator(".dj-status")).to_contain_text("From this browser")
         support.eventually("the same listener hears the DJ again", lambda: peak(stream.read(SECOND_BYTES)) > AUDIBLE)
+
+        kick = ("source", "kick", "/live.mp3", "--yes")
+        support.eventually("the cluster has a leader", lambda: self.cluster.radioctl(*kick, node=2))
+        expect(page.get_by_role("alert").filter(has_text="An operator disconnected you")).to_be_visible()
+        expect(page.get_by_role("button", name="Go on air")).to_be_visible()

@@ -101,6 +101,8 @@ export function studio({ signal, hold }, broadcast) {
     patch(toggle, icon(isOff ? "mic" : "stop"), isOff ? "Go on air" : "End broadcast");
     setText(test, !microphone?.isOpen ? "Test microphone" : microphone.isMuted ? "Unmute" : "Mute");
     patch(alerts, warnings(broadcast, microphone));
+    // After a failover, the console would otherwise load another node's page, and the DJ would not see the reason.
+    alerts.toggleAttribute("data-in-use", Boolean(broadcast.problem));
   }
   const readLevel = () => {
     if (!microphone?.isOpen) return "Test your microphone before you go on air. Nobody hears the test.";
