@@ -12,7 +12,7 @@ use tonic::Status;
 
 use crate::{
     context::Context,
-    error::no_mount,
+    error::{from_refusal, no_mount},
     service::{AdminService, parse},
 };
 
@@ -44,10 +44,11 @@ impl AdminService {
     /// The caller may not change the mount, the listener is not connected, or a node did not respond.
     pub async fn kick_listener(&self, caller: &Requester, mount: &str, id: u64) -> Result<(), Status> {
         let (context, mount) = self.for_existing_mount(caller, mount).await?;
+        let who = context.raft.identify(caller).await.map_err(|refusal| from_refusal(&refusal))?;
         if apply_action(&context, &mount, &Action::Kill(id)).await? == 0 {
             return Err(Status::not_found(format!("{mount} has no listener {id}; they may have disconnected")));
         }
-        tracing::info!(%mount, id, "disconnected a listener on request");
+        tracing::info!(%mount, id, by = who.name(), "disconnected a listener");
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 use std::{
     io::{self, SeekFrom},
     ops::Range,
+    time::Duration,
 };
 
 use axum::{
@@ -25,6 +26,8 @@ use crate::web::Problem;
 const FILE_MIB_MAX: u64 = 512;
 /// Limits the total size of the downloads in progress, in MiB, because the temporary folder may be in memory.
 static SPACE_MIB: Semaphore = Semaphore::const_new(1_024);
+/// Timeout for building a file. The HTTP server closes a connection without an explanation after 60 s without progress.
+const BUILD_TIMEOUT: Duration = Duration::from_secs(55);
 const READ_BYTES: usize = 64 << 10;
 const RETRY_AFTER_S: u64 = 30;
 
@@ -60,6 +63,15 @@ impl Reservation {
 
 pub(super) fn temporary_file_problem(error: io::Error) -> Problem {
     Problem::internal(format!("cannot use a temporary file: {error}; free space in the node's TMPDIR"))
+}
+
+/// Fails unless `build` completes within [`BUILD_TIMEOUT`].
+pub(super) async fn in_time<T>(build: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
+    tokio::time::timeout(BUILD_TIMEOUT, build).await.map_err(|_| {
+        let seconds = BUILD_TIMEOUT.as_secs();
+        let detail = format!("the file was not ready within {seconds} s; download a smaller part, or use radioctl");
+        Problem::new(StatusCode::GATEWAY_TIMEOUT, detail)
+    })?
 }
 
 /// Runs file operations outside the runtime's threads.

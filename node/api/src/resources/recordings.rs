@@ -16,7 +16,7 @@ use utoipa::IntoParams;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
-    download::{Binary, Reservation, TemporaryFile, blocking, temporary_file_problem},
+    download::{Binary, Reservation, TemporaryFile, blocking, in_time, temporary_file_problem},
     params::MountPath,
 };
 use crate::{
@@ -93,6 +93,10 @@ pub(crate) async fn audio_file(
     query: &AudioQuery,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
+    in_time(Box::pin(build(api, requester, mount, query))).await?.respond(Some(headers)).await
+}
+
+async fn build(api: &Api, requester: &Requester, mount: &str, query: &AudioQuery) -> Result<TemporaryFile, Problem> {
     let AudioQuery { from_ms, until_ms, download: is_attachment } = *query;
     if until_ms <= from_ms || u128::from(until_ms - from_ms) > Download::DURATION_MAX.as_millis() {
         let hours = Download::DURATION_MAX.as_secs() / 3_600;
@@ -129,8 +133,7 @@ pub(crate) async fn audio_file(
         ))
     };
     let (file, name, extension, space) = blocking(finish).await??;
-    let file = TemporaryFile { file: file.into(), space, name, content_type: media_type(extension), is_attachment };
-    file.respond(Some(headers)).await
+    Ok(TemporaryFile { file: file.into(), space, name, content_type: media_type(extension), is_attachment })
 }
 
 fn download_problem(error: DownloadError) -> Problem {

@@ -10,7 +10,7 @@ use tokio::{fs::File, io::AsyncWriteExt};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::download::{Binary, Reservation, TemporaryFile, blocking, temporary_file_problem};
+use super::download::{Binary, Reservation, TemporaryFile, blocking, in_time, temporary_file_problem};
 use crate::{
     auth::Login,
     web::{Api, Json, Path, Problem, Query},
@@ -111,7 +111,7 @@ async fn download_report(
     // The file's name is known only after its last row, so the report cannot be streamed.
     let mut file = File::from_std(blocking(tempfile::tempfile).await?.map_err(temporary_file_problem)?);
     let mut space = Reservation::default();
-    let name = run(&api, &login, path.kind, query, Some((&mut file, &mut space))).await?.file_name;
+    let name = in_time(run(&api, &login, path.kind, query, Some((&mut file, &mut space)))).await?.file_name;
     file.flush().await.map_err(temporary_file_problem)?;
     let content_type = if name.ends_with(".csv") { "text/csv; charset=utf-8" } else { "text/plain; charset=utf-8" };
     // A report of the current month changes between requests, so parts of it would not fit together.
@@ -129,5 +129,5 @@ async fn get_report_summary(
     Path(path): Path<ReportPath>,
     Query(query): Query<ReportQuery>,
 ) -> Result<Json<ReportSummary>, Problem> {
-    run(&api, &login, path.kind, query, None).await.map(Json)
+    in_time(run(&api, &login, path.kind, query, None)).await.map(Json)
 }
