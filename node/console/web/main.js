@@ -43,10 +43,12 @@ function showConsole() {
 
 async function logOut() {
   if (!await confirmLeaving()) return;
-  await api.delete("session").catch(error => {
-    if (!(error instanceof ApiError && error.status === 401)) throw error;
+  const message = await api.delete("session").then(() => undefined, error => {
+    // Without a majority, the node deletes the cookie, and its response explains what is left to do.
+    if (!(error instanceof ApiError && [401, 503].includes(error.status))) throw error;
+    return error.status === 503 ? errorText(error) : undefined;
   });
-  showLogin(loginPage());
+  showLogin(loginPage(message));
   endSession();
 }
 
