@@ -70,7 +70,8 @@ class ConsoleTest(support.BrowserTest):
 
         login = base64.b64encode(re.search("icecast://(.*?)@", command)[1].encode()).decode()
         update = urlencode({"mode": "updinfo", "mount": mount, "song": f"Song {MARKUP}"})
-        self.assertEqual(self.cluster.request(f"/admin/metadata?{update}", headers={"Authorization": f"Basic {login}"})[0], 200)
+        status, _, _ = self.cluster.request(f"/admin/metadata?{update}", headers={"Authorization": f"Basic {login}"})
+        self.assertEqual(status, 200)
         player = page.locator("autoradio-player")
         press(player, "Play")
         player.evaluate("""({ audio }) => {
