@@ -14,7 +14,8 @@ async fn get(context: &Context, target: &str) -> String {
 
 async fn json(context: &Context, target: &str) -> Value {
     let response = get(context, target).await;
-    serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
+    let (_, body) = response.split_once("\r\n\r\n").expect("the response has a head");
+    serde_json::from_str(body).expect("the body is JSON")
 }
 
 /// Sends MP3 to `/live.mp3` until the handle is dropped.
