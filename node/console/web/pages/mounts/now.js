@@ -102,7 +102,7 @@ function recentTitles({ page, mount }) {
       { label: "Started", numeric: true, cell: play => formatTime(play.start_ms) },
       { label: "Listeners", numeric: true, cell: play => play.listeners !== null && formatNumber(play.listeners) },
     ],
-    empty: emptyState({ icon: "disc", title: "No titles in the last 24 hours", text: "Turn on song titles in the encoder, and they appear here." }),
+    empty: emptyState({ icon: "disc", title: "No recent titles", text: "Titles appear here after they have played. If none do, turn on song titles in the encoder." }),
   });
   const refresh = async () => {
     try {
