@@ -13,6 +13,8 @@ import { DAYS, clockOf, formatSlot, parseSlot } from "./slots.js";
 
 const DAY_CHOICES = DAYS.map((name, day) => [String(day), name]);
 const NEW_SLOT_HOURS = 2;
+/** The same as on the mount's page. A DJ with a lower priority than others would stay off air in their own slot. */
+const NEW_DJ_PRIORITY = 10;
 
 /**
  * Changes a DJ's slots as they are stored now, so that other people's changes to other slots survive.
@@ -72,7 +74,7 @@ export async function addSlot(mount, djs, { day, hour, dj }) {
     if (values.dj) return changeSlots(mount, values.dj, stored => [...stored, ...slots]);
     // Read the mount first, so that nothing can fail between creating the password and showing it.
     const mountInfo = await api.get(mountPath(mount));
-    return { mountInfo, ...await api.post(mountPath(mount, "djs"), { name: values.name.trim(), slots }) };
+    return { mountInfo, ...await api.post(mountPath(mount, "djs"), { name: values.name.trim(), priority: NEW_DJ_PRIORITY, slots }) };
   }
   const result = await formDialog({ title: "Add slot", submit: "Add slot", onSubmit },
     djFields(djs, dj),
