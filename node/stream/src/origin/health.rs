@@ -89,9 +89,9 @@ impl SourceHealth {
         (self.meter, self.reading, self.next_start) = (None, Err(why), Instant::now() + self.backoff.next_delay());
     }
 
-    /// Updates the fault of a source that has sent nothing for `idle`.
-    pub(super) fn check(&mut self, catalog: &Catalog, idle: Duration) {
-        let after_ms = catalog.mounts.get(&self.mount).and_then(|mount| mount.silence_after_ms);
+    /// Updates the fault of a source that has sent nothing for `idle`. A DJ who is early for their slot may be silent.
+    pub(super) fn check(&mut self, catalog: &Catalog, idle: Duration, is_early: bool) {
+        let after_ms = catalog.mounts.get(&self.mount).and_then(|mount| mount.silence_after_ms).filter(|_| !is_early);
         self.after = after_ms.map(|ms| Duration::from_millis(ms.into()));
         let Some(after) = self.after else {
             (self.meter, self.reading, self.fault) = (None, Ok(Duration::ZERO), None);

@@ -309,7 +309,7 @@ impl Pump {
 
     /// Applies the mount's current settings to this source: silence detection, and a takeover that raises its priority.
     fn apply_settings(&mut self, catalog: &Catalog) {
-        self.health.check(catalog, self.now().saturating_sub(self.last_received));
+        self.health.check(catalog, self.now().saturating_sub(self.last_received), self.is_early());
         if let Some(writer) = &self.writer {
             writer.handle().set_dead_air(self.health.is_dead_air());
         }
