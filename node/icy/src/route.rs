@@ -41,7 +41,9 @@ pub fn is_never_redirected(head: &RequestHead) -> bool {
 #[must_use]
 pub fn wants_console(head: &RequestHead) -> bool {
     // A browser repeats the Basic credentials that it has used for one of Icecast's pages below `/admin/`.
-    let is_navigation = head.header("sec-fetch-dest") == Some("document");
+    // Over plain HTTP it sends no `Sec-Fetch-Dest`.
+    let is_navigation =
+        head.header("sec-fetch-dest") == Some("document") || head.header("upgrade-insecure-requests").is_some();
     let has_password = head.parameter("pass").is_some() || (head.header("authorization").is_some() && !is_navigation);
     // Java's HTTP client asks for HTML by default.
     let asks_for_html = head.header("accept").is_some_and(|types| types.contains("text/html"))

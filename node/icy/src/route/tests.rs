@@ -224,6 +224,7 @@ fn browsers_get_the_console_and_programs_get_statistics() {
     for (query, headers, expected) in [
         ("", "Accept: text/html,*/*;q=0.8", true),
         ("", "Accept: text/html|Authorization: Basic YTpi|Sec-Fetch-Dest: document", true),
+        ("", "Accept: text/html|Authorization: Basic YTpi|Upgrade-Insecure-Requests: 1", true),
         ("", "Accept: text/html|Authorization: Basic YTpi", false),
         ("?pass=secret", "Accept: text/html|Sec-Fetch-Dest: document", false),
         ("", "Accept: */*", false),
