@@ -196,6 +196,7 @@ make_programmes() {
     run 1 'radioctl delete-mount --yes /low.mp3 && ffmpeg -v error -f lavfi -i sine=duration=10 night.flac'
     follow docs/streaming/fallbacks.md 'Set a fallback'
     follow docs/streaming/djs.md 'Add a DJ'
+    follow docs/streaming/djs.md 'Weekly slots'
     follow docs/streaming/fallbacks.md 'Play a file'
     follow docs/streaming/relays.md 'Create a relay'
     run 1 'radioctl create-mount /night.mp3 --fallback file:night.flac'

@@ -41,6 +41,7 @@ pub fn router(context: Context) -> Router {
     router
         .route(&format!("{BASE}/openapi.json"), get(move || std::future::ready(document.clone().into_response())))
         .method_not_allowed_fallback(wrong_method)
+        .route(BASE, any(no_route))
         .route(&format!("{BASE}/"), any(no_route))
         .route(&format!("{BASE}/{{*rest}}"), any(no_route))
         .layer(from_fn(web::compress))

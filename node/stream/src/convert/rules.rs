@@ -2,6 +2,11 @@
 
 use autoradio_media::{Encoding, Format, MountLog};
 
+/// The lowest bit rate of converted audio. The measured rate of a silent VBR stream would spoil a whole show.
+const BITS_PER_S_MIN: u64 = 64_000;
+/// The same for MP3, which needs more bits for the same quality.
+const MP3_BITS_PER_S_MIN: u64 = 96_000;
+
 /// When a source is converted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Policy {
@@ -57,7 +62,10 @@ pub(crate) fn target(policy: Policy, mount: &str, current: Option<MountFormat>, 
     let Some(MountFormat { format, bitrate_bits_per_s }) = current else {
         return (is_forced || !source.suits_mount_name(mount)).then(by_name);
     };
-    let encodings = Encoding::candidates(&format, bitrate_bits_per_s);
+    let lowest = if format.describe().starts_with("mp3") { MP3_BITS_PER_S_MIN } else { BITS_PER_S_MIN };
+    // A rate of 0 is unknown, and selects the default.
+    let encodings =
+        Encoding::candidates(&format, if bitrate_bits_per_s == 0 { 0 } else { bitrate_bits_per_s.max(lowest) });
     if encodings.is_empty() {
         // The mount plays video, or a codec that ffmpeg cannot encode.
         return is_forced.then(by_name);
@@ -86,6 +94,13 @@ mod tests {
         for converted in [options(Policy::IfDifferent, &at_48_khz), options(Policy::Always, &faster)] {
             assert!(converted.unwrap().contains("sample_rates=44100:channel_layouts=stereo -c:a libmp3lame -b:a 96k"));
         }
+    }
+
+    #[test]
+    fn silent_mount_does_not_lower_the_bit_rate() {
+        let current = MountFormat { format: mp3(0x90, 417), bitrate_bits_per_s: 32_000 };
+        let target = target(Policy::IfDifferent, "/live.mp3", Some(current), &mp3(0x94, 384)).unwrap();
+        assert!(target.encodings[0].options.contains("-b:a 96k"), "{target:?}");
     }
 
     #[test]
