@@ -39,7 +39,8 @@ impl Status {
         match reason {
             _ if is_kicked => Self::ended("an operator disconnected you", false),
             None => Self::ended("the node is restarting", true),
-            Some(EndReason::Revoked) => Self::ended("your slot has ended, or your DJ account was changed", false),
+            Some(EndReason::Revoked) => Self::ended("your DJ account was changed", false),
+            Some(EndReason::SlotEnded) => Self::ended("your slot has ended", false),
             Some(reason @ (EndReason::Deleted | EndReason::Overtaken)) => Self::ended(reason.to_string(), false),
             Some(EndReason::Unplayable(why)) => Self::ended(why.to_string(), true),
             Some(reason) => Self::ended(reason.to_string(), true),
@@ -61,6 +62,7 @@ mod tests {
             (Status::rejected(&IngestError::Drained), true),
             (Status::stopped(Some(&EndReason::Stopped), true), false),
             (Status::stopped(Some(&EndReason::Revoked), false), false),
+            (Status::stopped(Some(&EndReason::SlotEnded), false), false),
             (Status::stopped(Some(&EndReason::Overtaken), false), false),
             (Status::rejected(&IngestError::Unauthorized), false),
         ] {

@@ -65,7 +65,7 @@ pub(crate) async fn run(
             ctx.logs.shows().record_refusal(&mount, why.to_string());
             ended.to_string()
         }
-        EndReason::Deleted | EndReason::Revoked => ended.to_string(),
+        EndReason::Deleted | EndReason::Revoked | EndReason::SlotEnded => ended.to_string(),
         _ if is_kicked => "an operator disconnected the source".to_owned(),
         // Keep the claim, so that no source of lower priority takes the mount before the sender reconnects. If the
         // sender does not reconnect, the periodic sweep of claims releases it.

@@ -332,7 +332,8 @@ impl Pump {
         }
         let may_send = match mount.djs.get(&self.origin.dj) {
             // Compare the password hash too, to detect a DJ who was deleted and created again.
-            Some(dj) => self.schedule.access != Access::Closed && dj.password_hash == self.login.dj_hash,
+            Some(dj) if dj.password_hash != self.login.dj_hash => false,
+            Some(_) => return (self.schedule.access == Access::Closed).then_some(EndReason::SlotEnded),
             None => self.origin.dj.is_empty() && self.login.revision >= mount.logins_from,
         };
         (!may_send).then_some(EndReason::Revoked)

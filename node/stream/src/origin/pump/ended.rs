@@ -21,8 +21,10 @@ pub enum EndReason {
     Stopped,
     /// The mount was deleted.
     Deleted,
-    /// The password changed, the DJ was deleted, or the DJ's time slot ended.
+    /// The password changed, or the DJ was deleted.
     Revoked,
+    /// The DJ's weekly slot or their period of access ended.
+    SlotEnded,
     /// Another source has taken over the mount.
     Overtaken,
     /// The claim was lost and could not be renewed, for the given reason.
@@ -40,6 +42,7 @@ impl std::fmt::Display for EndReason {
             Self::Stopped => f.write_str("the node disconnected the source"),
             Self::Deleted => f.write_str("the mount was deleted"),
             Self::Revoked => f.write_str("the source is no longer authorized"),
+            Self::SlotEnded => f.write_str("the DJ's time slot has ended"),
             Self::Overtaken => f.write_str("another source is streaming to the mount"),
             Self::ClaimLost(why) => write!(f, "the claim was lost and could not be renewed: {why}"),
         }
