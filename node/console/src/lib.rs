@@ -1,6 +1,6 @@
 //! Serves the web console, which runs in the browser and uses only the HTTP API.
 //!
-//! The daemon routes `/admin/` to [`shell`] and merges [`assets`] into its router. The console itself is the
+//! The daemon routes `/admin/` to [`shell()`] and merges [`assets()`] into its router. The console itself is the
 //! JavaScript in `web/`, which `build.rs` embeds. Start reading at `web/main.js`.
 
 mod assets;
