@@ -20,7 +20,7 @@ fn only(setting: &Setting, value: Value) -> MountSettings {
 /// A valid value.
 fn example(setting: &Setting) -> Value {
     let text = |placeholder: &str| match placeholder {
-        "URL" => "http://radio.example/a",
+        "URL" | "URL|file:NAME" => "http://radio.example/a",
         "file:NAME" => "file:jingle.mp3",
         "CODE" => "DE",
         _ if placeholder.starts_with("MOUNT") => "/other",
