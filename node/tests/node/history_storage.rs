@@ -87,48 +87,42 @@ async fn damage(file: &Path) {
 async fn records_outlive_their_node_and_refill_a_damaged_database() {
     // The sessions need more than one batch.
     let seed = |index, config: &mut autoradio_node::config::Config| {
-        if index == 3 {
+        if index == 2 {
             write_database(&config.data_dir.join("history/history.db"), 1, 6_000);
         }
     };
-    let mut cluster = Cluster::start_with(4, seed).await;
-    for index in 0..4 {
+    // Each of three nodes is always a replica. With a fourth, the damaged node might have resigned in its favour.
+    let mut cluster = Cluster::start_with(3, seed).await;
+    let folders: Vec<_> = cluster.configs.iter().map(|config| config.data_dir.join("history")).collect();
+    for (index, folder) in folders.iter().enumerate() {
+        eventually("the copy is marked as complete", async || folder.join("complete-copy").exists().then_some(()))
+            .await;
         assert_eq!(complete_hours(cluster.context(index)).await.0, 6_000, "on n{index}");
     }
-    // One copy is damaged, and one refills it. A replica keeps its role across a restart only once it has its mark.
-    let folders: Vec<_> = cluster.configs.iter().map(|config| config.data_dir.join("history")).collect();
-    let replica = eventually("two replicas other than n3", async || {
-        let mut replicas = Vec::new();
-        for (index, folder) in folders.iter().enumerate().take(3) {
-            let (found, coverage) = hours(cluster.context(index), 0).await;
-            if (found, coverage.node) == (6_000, format!("n{index}")) && folder.join("complete-copy").exists() {
-                replicas.push(index);
-            }
-        }
-        (replicas.len() >= 2).then(|| replicas[0])
-    })
-    .await;
 
+    let replica = 0;
+    cluster.stop(2).await;
     cluster.stop(replica).await;
     let file = folders[replica].join("history.db");
     damage(&file).await;
-    cluster.stop(3).await;
     cluster.restart(replica).await;
     let context = cluster.context(replica);
     // The first query waits for the load reports, and then finds another copy.
     let (found, coverage) = hours(context, 0).await;
     assert_eq!(found, 6_000, "{coverage:?}");
-    eventually("the refill is reported", async || {
+    eventually("the damage is reported", async || {
         hours(context, 0).await;
-        has_problem(context, "was damaged; it was refilled").then_some(())
+        has_problem(context, "was damaged").then_some(())
     })
     .await;
+    wait_for_role(context, HistoryRole::Complete).await;
+    eventually("the refill is reported", async || has_problem(context, "it was refilled").then_some(())).await;
     let (found, coverage) = hours(context, 0).await;
     assert_eq!((found, coverage.node), (6_000, format!("n{replica}")));
     let names = fs::read_dir(file.parent().unwrap()).unwrap().map(|entry| entry.unwrap().file_name());
     assert!(names.into_iter().any(|name| name.to_string_lossy().starts_with("history.db.damaged-")));
 
-    wait_for_warning(context, ["the records of n3 since", "the node is unreachable"]).await;
+    wait_for_warning(context, ["the records of n2 since", "the node is unreachable"]).await;
     eventually("an earlier range is complete", async || {
         let (found, coverage) = hours(context, 600_000).await;
         (found == 6_000 && coverage.warnings.is_empty()).then_some(())
