@@ -1,0 +1,1 @@
+//! Receives a stream from an RTMP encoder.
