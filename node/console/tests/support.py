@@ -105,6 +105,7 @@ class Cluster:
             --public-ip {address} --http-listen {http} --https-listen {address}:443 --dns-listen {address}:53
             --listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls http://{address}:2380
             --listen-client-urls http://{address}:2379 --advertise-client-urls http://{address}:2379
+            --rtmp-listen {address}:1935
             --initial-cluster {members} --icecast off --liquidsoap off --max-clients 1000"""
         self.nodes[node] = self.spawn(f"node{node}", self.programs / "autoradio-node", "run", *shlex.split(options))
 

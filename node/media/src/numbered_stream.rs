@@ -2,27 +2,37 @@
 //!
 //! A client can use that position to resume the stream on any node.
 
+#[cfg(test)]
+mod tests;
+mod video_chunker;
+mod video_webm;
+
 use std::sync::Arc;
 
 use autoradio_text::Title;
 
+use self::video_chunker::{VideoChunker, VideoSegment};
 use crate::{
     AudioCodec, FrameKind, Intro, LogError, MountLog, Position, Track, demux::Demuxer, intro::fade_in, mp4,
-    track::Packet, webm,
+    track::Packet, video::Tracks, webm,
 };
 
 /// A chunk ends once its frames reach this size.
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
+/// The entry in `packed` with which a client accepts video. Other clients would fail on it.
+const ACCEPTS_VIDEO: &str = "video";
 
-/// Up to a few seconds of audio, ready for Media Source Extensions.
+/// Up to a few seconds of audio or video, ready for Media Source Extensions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chunk {
-    /// The position of the chunk's last frame, or `None` for a chunk of the intro.
+    /// The position of the frame that completed the chunk, or `None` for a chunk of the intro.
     pub upto: Option<Position>,
     /// The MIME type, set on the first chunk of each track. `data` then starts with the initialization segment, if
     /// there is one.
     pub content_type: Option<String>,
-    /// Start time relative to the first chunk, in flicks.
+    /// Whether the chunk starts with a key frame. `None` for audio.
+    pub key_frame: Option<bool>,
+    /// Start time on this reader's timeline, in flicks.
     pub start_flicks: u64,
     /// Play time in flicks.
     pub duration_flicks: u64,
@@ -38,6 +48,8 @@ pub struct ChunkReader {
     /// The position of the next frame to read, or an unused position just before that frame.
     next: Position,
     demuxer: Demuxer,
+    /// `None` if the listener accepts no video.
+    video: Option<VideoChunker>,
     /// The MIME types that the listener accepts as packed audio. Other codecs are wrapped in MP4 or WebM.
     packed: Vec<String>,
     track: Option<Arc<Track>>,
@@ -49,15 +61,25 @@ pub struct ChunkReader {
 }
 
 impl ChunkReader {
+    /// Whether the log's current format can be sent to a listener that accepts `packed`.
+    #[must_use]
+    pub fn supports(log: &MountLog, packed: &[String]) -> bool {
+        let has_playable_video = || Tracks::of(log).and_then(|tracks| video_chunker::content_type(&tracks)).is_some();
+        Track::of(log).is_some() || (accepts_video(packed) && has_playable_video())
+    }
+
     /// Creates a reader that starts after the frame `after`, which need not have arrived yet. If `after` is `None`,
     /// evicted or outdated, the reader starts `burst_us` behind the newest frame. Returns `None` if the log has no
     /// frame to start at.
     #[must_use]
     pub fn new(log: &MountLog, after: Option<Position>, burst_us: u64, packed: Vec<String>) -> Option<Self> {
-        let next = match after.filter(|after| log.after(Some(*after), 0).is_ok() && !log.is_outdated(*after)) {
+        let after = after.filter(|after| log.after(Some(*after), 0).is_ok() && !log.is_outdated(*after));
+        let next = match after {
             Some(after) => Position { seq: after.seq.saturating_add(1), ..after },
             None => log.join_point(burst_us)?.first,
         };
+        let (video, first) = accepts_video(&packed).then(|| VideoChunker::new(log, next, after)).unzip();
+        let next = first.unwrap_or(next);
         let demuxer = Demuxer::at(log, next.min(log.newest()?));
         let titles = log.frames().filter(|frame| frame.kind == FrameKind::Title);
         let title = match titles.clone().rfind(|title| title.position < next) {
@@ -67,7 +89,7 @@ impl ChunkReader {
             None if titles.count() > 0 => None,
             None => log.title(),
         };
-        Some(Self { next, demuxer, packed, track: None, title, time_flicks: 0, count: 0, follows_intro: false })
+        Some(Self { next, demuxer, video, packed, track: None, title, time_flicks: 0, count: 0, follows_intro: false })
     }
 
     /// Returns the intro's chunk at `index`. Returns `None` after the last chunk, or if the intro cannot precede the
@@ -84,7 +106,13 @@ impl ChunkReader {
         Self { track: intro.track, time_flicks: intro.time_flicks, count: intro.count, follows_intro: true, ..self }
     }
 
-    /// Returns the next chunk, or `None` if no new audio is available.
+    /// A value that changes whenever [`Self::next`] has read video, even if that completed no chunk.
+    #[must_use]
+    pub fn video_progress(&self) -> Option<i64> {
+        self.video.as_ref()?.progress()
+    }
+
+    /// Returns the next chunk, or `None` if the log does not hold one yet.
     ///
     /// # Errors
     /// [`LogError::Evicted`] if the next frame is no longer in the log.
@@ -96,14 +124,14 @@ impl ChunkReader {
         for frame in log.frames_from(self.next) {
             // A title does not end the first chunk after an intro, because fading in can take several frames.
             let starts_chunk = frame.kind == FrameKind::Title && !self.follows_intro;
-            if audio.is_some() && (starts_chunk || bytes >= CHUNK_BYTES_MAX) {
+            if audio.is_some() && (starts_chunk || self.video_progress().is_some() || bytes >= CHUNK_BYTES_MAX) {
                 break;
             }
             if frame.kind == FrameKind::Title {
                 self.title = Some(Title::decode(&frame.data));
             }
-            let packets =
-                log.container(frame.position.epoch).and_then(|container| self.demuxer.push(container, &frame));
+            let container = log.container(frame.position.epoch);
+            let packets = container.and_then(|container| self.demuxer.push(container, &frame));
             match (packets, &mut audio) {
                 (Some((track, _)), Some((before, ..))) if track != *before => break,
                 (Some((_, packets)), Some((_, all, upto))) => {
@@ -115,6 +143,12 @@ impl ChunkReader {
             }
             bytes += frame.data.len();
             self.next = Position { seq: frame.position.seq.saturating_add(1), ..frame.position };
+            if let Some(segment) = container.and_then(|container| self.video.as_mut()?.push(container, &frame)) {
+                let VideoSegment { content_type, is_key, start_flicks, duration_flicks, data } = segment;
+                let (upto, key_frame, title) = (Some(frame.position), Some(is_key), self.title.take());
+                self.track = None;
+                return Ok(Some(Chunk { upto, content_type, key_frame, start_flicks, duration_flicks, title, data }));
+            }
         }
         let Some((track, mut packets, upto)) = audio else { return Ok(None) };
         if std::mem::take(&mut self.follows_intro) {
@@ -155,10 +189,15 @@ impl ChunkReader {
         Chunk {
             upto,
             content_type: is_first.then_some(content_type),
+            key_frame: None,
             start_flicks,
             duration_flicks,
             title: self.title.take(),
             data,
         }
     }
+}
+
+fn accepts_video(packed: &[String]) -> bool {
+    packed.iter().any(|accepted| accepted == ACCEPTS_VIDEO)
 }

@@ -19,6 +19,7 @@ const FRAME_PLAYER: &str = "<autoradio-player";
 const PLAYER: &str = concat!(
     "\"use strict\";\n{\n",
     include_str!("web/numbered.js"),
+    include_str!("web/video.js"),
     include_str!("web/sound.js"),
     include_str!("web/element.js"),
     "}\n"

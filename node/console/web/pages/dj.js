@@ -61,8 +61,8 @@ function titleForm(broadcast, refresh) {
 }
 
 /** @param {DjStatus} status */
-function showEncoderSettings({ mount, name, codec, listen_urls, node_url }) {
-  const settings = encoderSettings({ name: mount, codec, listen_urls, node_url }, name, "");
+function showEncoderSettings({ mount, name, codec, listen_urls, rtmp_urls, node_url }) {
+  const settings = encoderSettings({ name: mount, codec, listen_urls, rtmp_urls, node_url }, name, "");
   return showDialog("Encoder settings", h("p", { class: "muted" }, "The password is the one with which you logged in."), settings.element);
 }
 

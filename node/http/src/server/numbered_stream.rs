@@ -8,7 +8,7 @@ use autoradio_icy::{
 };
 use autoradio_machine::MountName;
 use autoradio_media::{
-    FLICKS_PER_S, Intro, Position, Track,
+    FLICKS_PER_S, Intro, Position,
     numbered_stream::{Chunk, ChunkReader},
 };
 use autoradio_stream::{
@@ -32,11 +32,16 @@ use super::{
     listener_admission::admit_numbered,
     playlist,
     request::Request,
+    socket_buffers,
     state::ServerState,
 };
 use crate::{bandwidth::SHORT_BURST, context::Context, metrics::ListenerGaugeGuard};
 
 const CONTENT_TYPE: &str = "application/vnd.autoradio.numbered";
+const UNSUPPORTED: &str = "the numbered stream supports only MP3, AAC, Opus, Vorbis and FLAC, and with packed=video \
+    also H.264 with AAC or Opus, and VP8, VP9 or AV1 with Opus or Vorbis; request this mount without the after= parameter";
+/// Tells the player that video is arriving. At a low frame rate, a chunk takes longer than the player's timeout.
+const HEARTBEAT: &[u8] = b"{}\n";
 /// The burst that fills the web player's buffer. It covers a node failure plus the encoder's reconnection to another
 /// node.
 const BURST: Duration = Duration::from_secs(10);
@@ -58,6 +63,8 @@ struct ChunkHeader<'a> {
     bytes: usize,
     start_s: f64,
     duration_s: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_frame: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     content_type: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -109,6 +116,7 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
     };
     let intro = intro_received.zip(ctx.intros.get(&mount));
     let intro = intro.map(|(received, loaded)| IntroRequest { audio: loaded.audio, received, lead: burst });
+    socket_buffers::fit_stream(&request.stream, live.with_log(|log| log.bitrate_bits_per_s()))?;
     let nodes = playlist::urls_with_own_last(ctx, &request.client, &mount);
     let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()).with_grant(permit.pass.grant()));
     let (_counted, _handover_token) = (ListenerGaugeGuard::new(&ctx.metrics), ctx.handover.stream());
@@ -161,12 +169,8 @@ async fn join(
     while began.elapsed() < hold_of(ctx, live.name()).clamp(JOIN_TIMEOUT_MIN, WRITE_TIMEOUT) {
         let has_next = after.is_some_and(|after| live.newest() >= Some(after));
         if has_next || is_current(ctx, live, began.elapsed()) {
-            if live.live() && live.with_log(|log| log.join_point(0).is_some() && Track::of(log).is_none()) {
-                return Err(RefusalReason::Other(
-                    415,
-                    "the numbered stream supports only MP3, AAC, Opus, Vorbis and FLAC; request this mount without the after= parameter"
-                        .into(),
-                ));
+            if live.live() && live.with_log(|log| log.join_point(0).is_some() && !ChunkReader::supports(log, &packed)) {
+                return Err(RefusalReason::Other(415, UNSUPPORTED.into()));
             }
             if let Some(reader) = live.with_log(|log| ChunkReader::new(log, after, burst_us, packed.clone())) {
                 return Ok(reader);
@@ -221,13 +225,19 @@ async fn send(
     }
     let (mount, joined) = (live.name(), Instant::now());
     loop {
+        let progress = reader.video_progress();
         let Ok(chunk) = live.with_log(|log| reader.next(log)) else {
             ctx.metrics.slow_listeners_total.inc();
             return Ok(());
         };
-        chunk.iter().for_each(|chunk| encode_chunk(&mut unsent, chunk, None));
+        let has_chunk = chunk.is_some();
+        match chunk {
+            Some(chunk) => encode_chunk(&mut unsent, &chunk, None),
+            None if reader.video_progress() != progress => unsent.extend(HEARTBEAT),
+            None => {}
+        }
         write(request, &mut unsent).await?;
-        if chunk.is_some() {
+        if has_chunk {
             continue;
         }
         let silent = live.idle_for().unwrap_or_default().min(joined.elapsed());
@@ -265,6 +275,7 @@ fn encode_chunk(out: &mut Vec<u8>, chunk: &Chunk, intro: Option<usize>) {
         bytes: chunk.data.len(),
         start_s: seconds(chunk.start_flicks),
         duration_s: seconds(chunk.duration_flicks),
+        key_frame: chunk.key_frame,
         content_type: chunk.content_type.as_deref(),
         title: title.map(Title::text),
         url: title.map(Title::url),

@@ -6,6 +6,7 @@ use autoradio_icy::{
     stream_info,
 };
 use autoradio_machine::{Catalog, Fallback, MountName, Origin};
+use autoradio_media::video;
 use autoradio_placement::{ClusterView, MountLoad, log_holders::LogHolders, playing::playing, song::Song};
 use autoradio_text::{Title, sanitize};
 
@@ -20,6 +21,8 @@ const PLACEHOLDERS: [&str; 6] =
     ["no name", "unspecified name", "unspecified description", "no description", "unnamed", "various"];
 /// The audio codecs, as they appear in a log's format.
 const FORMATS: [&str; 6] = ["mp3", "aac", "opus", "vorbis", "flac", "speex"];
+/// The video codecs that HLS can carry, as they appear in a log's format.
+const HLS_VIDEO_CODECS: [&str; 4] = ["h264", "mpeg4/iso/avc", "vp9", "av1"];
 
 /// One mount of a station.
 #[derive(Clone, Debug)]
@@ -30,6 +33,8 @@ pub(crate) struct Stream<'a> {
     pub(crate) cover: Cover,
     /// One of [`FORMATS`], if known.
     pub(crate) format: Option<&'static str>,
+    /// The width and height of the picture, if the stream has one.
+    pub(crate) resolution: Option<(u16, u16)>,
     pub(crate) bitrate_kbit_per_s: Option<u64>,
     pub(crate) listeners: u64,
     /// Whether a listener who connects now receives audio.
@@ -51,18 +56,26 @@ impl<'a> Stream<'a> {
             settings.relay.as_ref().is_some_and(|relay| relay.on_demand)
                 && !playing(view, logs, mount, settings).has_failing_relay()
         });
+        let codec = on_air.map_or("", |(_, log)| &log.codec);
+        let resolution = video::resolution(codec);
+        let is_hls_audio = matches!(format, Some("mp3" | "aac" | "opus" | "flac"));
+        let has_hls = if resolution.is_some() {
+            codec.split(' ').any(|word| HLS_VIDEO_CODECS.contains(&word)) && (is_hls_audio || !codec.contains('+'))
+        } else {
+            is_hls_audio || settings.is_some_and(|settings| settings.hls_aac)
+        };
         Self {
             mount,
             name: name_of(catalog, mount),
             description: detail(catalog, mount, "description").unwrap_or_default(),
             cover: Cover::of_mount(catalog, mount),
             format,
+            resolution,
             bitrate_kbit_per_s: configured_bitrate
                 .or_else(|| on_air.and_then(|(origin, log)| bitrate_kbit_per_s(&origin.ice, log.bitrate_bits_per_s))),
             listeners: logs.listeners(mount),
             is_online: on_air.is_some() || starts_on_demand,
-            has_hls: settings.is_some_and(|settings| settings.hls_aac)
-                || matches!(format, Some("mp3" | "aac" | "opus" | "flac")),
+            has_hls,
         }
     }
 

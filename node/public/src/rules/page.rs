@@ -149,8 +149,9 @@ fn hero(broadcast: &Broadcast<'_>, stream: &Stream<'_>) -> Markup {
     let song = broadcast.current.as_ref().filter(|song| !song.title.text().is_empty());
     let art = song.and_then(|song| Cover::of_title(&song.title)).unwrap_or_else(|| stream.cover.clone());
     let listeners = broadcast.listeners();
+    let has_video = stream.resolution.is_some();
     html! {
-        section.hero aria-labelledby="selected" {
+        section.hero.video[has_video] aria-labelledby="selected" {
             (picture(&art, "backdrop"))
             (picture(&art, "cover"))
             div.about {
@@ -158,7 +159,7 @@ fn hero(broadcast: &Broadcast<'_>, stream: &Stream<'_>) -> Markup {
                     p.facts {
                         (badge(broadcast))
                         @if let Some(genre) = &broadcast.genre { span { (genre) } }
-                        @if listeners > 0 { span { (listeners) " listening" } }
+                        @if listeners > 0 { span { (listeners) @if has_video { " watching" } @else { " listening" } } }
                         @if let Some(website) = &broadcast.website { a href=(website) { "Website" } }
                     }
                     h2 id="selected" tabindex="-1" dir="auto" { (stream.name) }
@@ -172,8 +173,20 @@ fn hero(broadcast: &Broadcast<'_>, stream: &Stream<'_>) -> Markup {
                         p { "Press play to listen as soon as the next broadcast begins." }
                     }
                 }
-                autoradio-player mount=(stream.mount.as_str()) name=(stream.name) cover=(stream.cover.url("")) {}
-                noscript { audio controls preload="none" src=(stream.url("", "")) {} }
+                autoradio-player mount=(stream.mount.as_str()) name=(stream.name) cover=(stream.cover.url(""))
+                    video[has_video] {}
+                noscript {
+                    @if has_video {
+                        video controls playsinline preload="none" {
+                            @if let Some(url) = stream.hls_url("") {
+                                source src=(url) type="application/vnd.apple.mpegurl";
+                            }
+                            source src=(stream.url("", ""));
+                        }
+                    } @else {
+                        audio controls preload="none" src=(stream.url("", "")) {}
+                    }
+                }
             }
         }
     }
@@ -185,7 +198,7 @@ fn app_links(broadcast: &Broadcast<'_>, selected: &Stream<'_>, base: &str) -> Ma
     };
     html! {
         section.panel aria-labelledby="apps" {
-            h2 id="apps" { "Listen in an app" }
+            h2 id="apps" { @if selected.resolution.is_some() { "Watch in an app" } @else { "Listen in an app" } }
             p.muted { "Open a playlist in VLC, a radio app or a smart speaker, or paste the address." }
             @for stream in broadcast.streams() {
                 div.stream {
@@ -215,14 +228,19 @@ fn stream_label(stream: &Stream<'_>, source: &Stream<'_>) -> String {
         "vorbis" => "Ogg Vorbis".to_owned(),
         acronym => acronym.to_uppercase(),
     });
+    let format = stream.resolution.map(|(width, height)| format!("Video {width}×{height}")).or(format);
     let name = (stream.name != source.name || format.is_none()).then(|| stream.name.clone());
     let bitrate = stream.bitrate_kbit_per_s.map(|rate| format!("{rate} kbit/s"));
     [name, format, bitrate].into_iter().flatten().collect::<Vec<_>>().join(" · ")
 }
 
 fn embed_code(stream: &Stream<'_>, base: &str) -> Markup {
+    let size = match stream.resolution {
+        Some(_) => r#"width="640" height="432" allowfullscreen style="border: 0; max-width: 100%""#,
+        None => r#"width="400" height="72" style="border: 0""#,
+    };
     let code = format!(
-        r#"<iframe src="{base}/player.html?mount={}" title="{}" width="400" height="72" style="border: 0"></iframe>"#,
+        r#"<iframe src="{base}/player.html?mount={}" title="{}" {size}></iframe>"#,
         query_value(stream.mount.as_str()),
         escaped(&stream.name)
     );

@@ -11,6 +11,15 @@ const UNREAD_BYTES_MAX = 32 << 20;
 
 // The mount has no numbered stream, or this browser cannot play it.
 class Unsupported extends Error {}
+// The mount is on air, so its format is the cause.
+class UnsupportedFormat extends Unsupported {}
+// The stream has gained or lost a track, or needs the other kind of media element.
+class TracksChanged extends Error {
+  constructor(hasVideo) {
+    super();
+    this.hasVideo = hasVideo;
+  }
+}
 // An operator or an access rule has disconnected this listener.
 class Kicked extends Error {}
 // An access rule rejects this listener.
@@ -39,7 +48,7 @@ async function* records(url, quietMs, signal) {
   signal.addEventListener("abort", abort);
   try {
     const answer = await inTime(fetch(url, { signal: own.signal, credentials: "omit", cache: "no-store" }));
-    if (answer.status === 415) throw new Unsupported();
+    if (answer.status === 415) throw new UnsupportedFormat();
     if (answer.status === 401) throw new NeedsLogin();
     if (answer.status === 403) throw new Denied();
     if (answer.headers.get("content-type") !== "application/vnd.autoradio.numbered") throw new Error(answer.status);

@@ -1,4 +1,4 @@
-// Three ways to hear a mount in an <audio>, the best first. Each plays until `signal`, or throws `Unsupported`.
+// Three ways to hear a mount in an <audio> or a <video>, the best first. Each plays until `signal`, or throws `Unsupported`.
 
 const Source = window.MediaSource ?? window.ManagedMediaSource;
 // What is in hand before it begins, and before it goes on after running dry: a machine's death takes up to four seconds.
@@ -20,6 +20,9 @@ function once(target, name, signal) {
   });
 }
 
+// A source buffer keeps the kinds of tracks with which it started.
+const tracksOf = type => type.startsWith("audio/") ? "audio" : type.includes(",") ? "both" : "video";
+
 // From the numbered stream: no frame is lost when a node dies. `onTitle` gets each title with the time at which it is heard.
 async function playNumbered(audio, home, query, isNew, onTitle, signal) {
   if (!Source) throw new Unsupported();
@@ -32,13 +35,34 @@ async function playNumbered(audio, home, query, isNew, onTitle, signal) {
   const packed = Source.isTypeSupported('audio/mp4; codecs="mp3"') ? [] : ["audio/mpeg"];
   const change = (how, ...what) => { buffer[how](...what); return once(buffer, "updateend", signal); };
   let buffer, type, endS = 0, heldBack = [];
-  for await (const next of pieces(home, query, packed, isNew, signal)) {
+  const timeline = audio instanceof HTMLVideoElement ? new VideoTimeline(audio) : null;
+  const removePlayed = async () => {
+    const hasOldAudio = buffer?.buffered.length && buffer.buffered.start(0) < audio.currentTime - 2 * BEHIND_S;
+    const untilS = timeline ? timeline.takePlayed() : hasOldAudio && audio.currentTime - BEHIND_S;
+    if (untilS) await change("remove", 0, untilS);
+  };
+  // A phone's buffer may be smaller than the burst of a video. Playback frees space at the next key frame.
+  const append = async data => {
+    for (const began = Date.now(); ; await removePlayed()) {
+      try { return await change("appendBuffer", data); } catch (error) {
+        if (error.name !== "QuotaExceededError" || Date.now() - began > 2 * STALL_MS) throw error;
+      }
+      await pause(500, signal);
+    }
+  };
+  for await (const next of pieces(home, query, [...packed, "video"], isNew, signal)) {
+    if (next.content_type && !Source.isTypeSupported(next.content_type)) throw new UnsupportedFormat();
+    const tracks = next.content_type && tracksOf(next.content_type), before = type ?? heldBack[0]?.content_type;
+    if (tracks && (before ? tracks !== tracksOf(before) : (tracks !== "audio") !== Boolean(timeline))) {
+      // Play the rest of the buffer first.
+      if (buffer) await pause(1000 * (endS - audio.currentTime), signal);
+      throw new TracksChanged(tracks !== "audio");
+    }
     heldBack.push(next);
     const inHandS = endS - audio.currentTime;
     if (inHandS < 0.25 && heldBack.reduce((sum, piece) => sum + piece.duration_s, 0) < CUSHION_S) continue;
     for (const piece of heldBack.splice(0)) {
       if (piece.content_type) {
-        if (!Source.isTypeSupported(piece.content_type)) throw new Unsupported();
         const isOther = type !== undefined && type !== piece.content_type;
         type = piece.content_type;
         buffer ??= source.addSourceBuffer(type);
@@ -48,13 +72,13 @@ async function playNumbered(audio, home, query, isNew, onTitle, signal) {
         else if (isOther) buffer.timestampOffset = endS;
       }
       if (piece.title !== undefined) onTitle(piece.title, piece.url, endS);
-      await change("appendBuffer", piece.data);
+      if (timeline) buffer.timestampOffset = timeline.place(piece, endS);
+      await append(piece.data);
       endS += piece.duration_s;
     }
     if (endS - audio.currentTime > AHEAD_MAX_S) audio.currentTime = endS - 2 * CUSHION_S;
-    if (buffer.buffered.length && buffer.buffered.start(0) < audio.currentTime - 2 * BEHIND_S) {
-      await change("remove", 0, audio.currentTime - BEHIND_S);
-    }
+    timeline?.skipGap();
+    await removePlayed();
   }
 }
 
@@ -77,11 +101,10 @@ async function playHls(audio, home, query, _isNew, _onTitle, signal) {
 const playPlain = (audio, home, query, isNew, _onTitle, signal) => playUrl(audio, `${home}?${query && query + "&"}${isNew ? "" : "intro=0&"}_player=${Date.now()}`, signal);
 
 // Plays the mount at `home` in the best way that works, and begins anew when that breaks: then `onTitle` gets null.
-// Throws `Kicked`, and what `play()` refuses.
-async function keepPlaying(audio, home, query, onTitle, signal) {
-  let ways = [playNumbered, playHls, playPlain];
+// Throws `Kicked`, `TracksChanged`, `UnsupportedFormat`, and what `play()` refuses.
+async function keepPlaying(audio, home, query, isNew, onTitle, signal) {
+  let ways = [playNumbered, playHls, playPlain], formatErrors = 0;
   // The player requests the mount's intro only until the listener has heard something.
-  let isNew = true;
   audio.addEventListener("playing", () => { isNew = false; }, { once: true, signal });
   for (let way = 0, failures = 0; !signal.aborted; ) {
     onTitle(null);
@@ -94,7 +117,11 @@ async function keepPlaying(audio, home, query, onTitle, signal) {
     // Only a URL that the browser plays by itself can make it prompt for a login.
     if (error instanceof NeedsLogin) { [ways, way] = [[playPlain], 0]; continue; }
     if (error instanceof Unsupported && ways.length === 1) throw new Denied();
-    if (error instanceof Kicked || error?.name === "NotAllowedError") throw error;
+    if (error instanceof Kicked || error instanceof TracksChanged || error?.name === "NotAllowedError") throw error;
+    // A browser also reports an unreachable URL as unsupported, so the format is at fault only if two rounds play nothing.
+    if (error instanceof UnsupportedFormat) formatErrors++;
+    else if (audio.currentTime > 0) formatErrors = 0;
+    if (formatErrors > 1 && error instanceof Unsupported && ways[way] === playPlain) throw new UnsupportedFormat();
     failures = Date.now() - began > 2 * STALL_MS + RETRY_MS[1] ? 0 : failures + 1;
     if (error instanceof Unsupported || failures % 3 === 2) way = (way + 1) % ways.length;
     if (!(error instanceof Unsupported) || way === 0) await pause(backOff(failures), signal);

@@ -24,7 +24,8 @@ export function recordings({ signal, every }) {
     const audio = await api.blob(AUDIO_PATH, options(fromMs));
     URL.revokeObjectURL(audioUrl);
     audioUrl = URL.createObjectURL(audio);
-    fill(player, h("audio", { class: "dj-player", src: audioUrl, controls: true, autoplay: true, "aria-label": `Show of ${formatDateTime(fromMs)}` }));
+    const tag = audio.type.startsWith("video/") ? "video" : "audio";
+    fill(player, h(tag, { class: "dj-player", src: audioUrl, controls: true, autoplay: true, "aria-label": `Show of ${formatDateTime(fromMs)}` }));
   };
   /** @param {Show} show */
   const actions = ({ from_ms }) => h("div", { class: "row" },

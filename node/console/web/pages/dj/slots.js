@@ -19,6 +19,7 @@ import { badge, stat } from "../../lib/ui.js";
  * @property {string} title
  * @property {Period[]} next_slots
  * @property {string} codec
+ * @property {string[]} [rtmp_urls]
  * @property {string[]} listen_urls
  * @property {string} node_url
  */

@@ -1,4 +1,4 @@
-// The tab "Encoder": settings to copy into butt, Mixxx and ffmpeg, and the mount's password.
+// The tab "Encoder": settings to copy into butt, Mixxx, OBS and ffmpeg, and the mount's password.
 
 import { api, mountPath } from "../../lib/api.js";
 import { formDialog } from "../../lib/dialog.js";

@@ -24,6 +24,7 @@
  * @property {Record<string, any>} settings
  * @property {string[]} followers
  * @property {string[]} listen_urls One with the cluster's domain, or else one per node.
+ * @property {string[]} [rtmp_urls]
  * @property {string} node_url
  * @property {Playing} playing
  */

@@ -9,6 +9,7 @@ import { canEdit } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
 import { button, card, emptyState, facts, linkButton, notice } from "../../lib/ui.js";
+import { hasVideo } from "../parts/ffmpeg.js";
 import { listenerChart } from "../parts/listener-chart.js";
 import { sourceText } from "../parts/mount-table.js";
 import { needsEncoder } from "./mount.js";
@@ -27,14 +28,16 @@ const LINK_VALID_S = 4 * 3600;
 async function player(view) {
   await import(PLAYER_SCRIPT);
   const { name, settings } = view.mount;
-  const element = /** @type {HTMLElement & {audio: HTMLAudioElement, play: () => void}} */ (document.createElement("autoradio-player"));
+  const element = /** @type {HTMLElement & {audio: HTMLAudioElement, video: HTMLVideoElement, play: () => void}} */ (document.createElement("autoradio-player"));
   element.setAttribute("mount", name);
   element.setAttribute("name", settings.title || name);
   element.setAttribute("query", "intro=0");
   // The player reads the public status, which leaves out hidden mounts. The page's own badge shows the state instead.
   element.setAttribute("label-off", "");
+  view.watch(mount => element.toggleAttribute("video", hasVideo(mount)));
   // The player changes nodes by itself. Moving the console to another node would stop it.
-  for (const event of ["play", "emptied"]) element.audio.addEventListener(event, () => element.toggleAttribute("data-in-use", !element.audio.paused));
+  const markInUse = () => element.toggleAttribute("data-in-use", !element.audio.paused || !element.video.paused);
+  for (const media of [element.audio, element.video]) for (const event of ["play", "emptied"]) media.addEventListener(event, markInUse);
   if (!settings.private) return element;
   if (!canEdit(name)) return notice("info", "This mount is private. Ask an operator for a signed link to listen.");
   const slot = h("div", {}, button("Listen with a signed link", async () => {
@@ -126,5 +129,5 @@ export async function nowTab(view) {
     kick.hidden = !canEdit(mount.name) || !hasEncoder(mount.playing);
   });
   const [chart, titles] = [listenerChart(view.page, view.mount.name), recentTitles(view)];
-  return [h("div", { class: "columns level" }, card({ title: "Listen", actions: kick }, await player(view), state), chart), titles];
+  return [h("div", { class: "columns level" }, card({ title: hasVideo(view.mount) ? "Watch" : "Listen", actions: kick }, await player(view), state), chart), titles];
 }

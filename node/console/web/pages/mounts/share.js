@@ -8,6 +8,7 @@ import { urlPath } from "../../lib/page.js";
 import { canEdit } from "../../lib/session.js";
 import { clusterStatus, refreshStatus } from "../../lib/status.js";
 import { card, copyField, notice } from "../../lib/ui.js";
+import { hasVideo } from "../parts/ffmpeg.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 
@@ -39,10 +40,12 @@ const attribute = text => `"${text.replace(/[&<>"]/g, character => `&#${characte
 function cards(mount, query) {
   const origin = publicOrigin(mount);
   const link = (/** @type {string} */ suffix) => `${origin}${urlPath(mount.name)}${suffix}${query && `?${query}`}`;
-  const playerUrl = `${origin}/player.html?mount=${urlPath(mount.name)}${query && `&${query}`}`;
+  const isVideo = hasVideo(mount);
+  const size = isVideo ? 'width="640" height="432" allowfullscreen style="border: 0; max-width: 100%"' : 'width="400" height="72" style="border: 0"';
+  const playerUrl = `${origin}/player.html?mount=${urlPath(mount.name)}${isVideo ? "&video=1" : ""}${query && `&${query}`}`;
   const script = `<script src=${attribute(`${origin}/static/player.js`)}></script>\n`
-    + `<autoradio-player mount=${attribute(mount.name)}${query && ` query=${attribute(query)}`}></autoradio-player>`;
-  const frame = `<iframe src=${attribute(playerUrl)} title=${attribute(mount.settings.title || "Radio")} width="400" height="72" style="border: 0"></iframe>`;
+    + `<autoradio-player mount=${attribute(mount.name)}${isVideo ? " video" : ""}${query && ` query=${attribute(query)}`}></autoradio-player>`;
+  const frame = `<iframe src=${attribute(playerUrl)} title=${attribute(mount.settings.title || "Radio")} ${size}></iframe>`;
   return [
     card({ title: "Links", description: "For apps, smart speakers and directories." },
       copyField("Stream", link("")), copyField("Playlist (M3U)", link(".m3u")), copyField("HLS", link(".m3u8")), copyField("Player page", playerUrl)),

@@ -1,8 +1,9 @@
-// Ready settings for butt, Mixxx and ffmpeg.
+// Ready settings for butt, Mixxx, OBS and ffmpeg.
 
 import { fill, h } from "../../lib/dom.js";
+import { urlPath } from "../../lib/page.js";
 import { copyField, notice } from "../../lib/ui.js";
-import { codecOf, ffmpegCommand, servers } from "./ffmpeg.js";
+import { codecOf, ffmpegCommand, hasAudioExtension, hasVideo, servers } from "./ffmpeg.js";
 
 /** @typedef {import("./ffmpeg.js").Mount} Mount */
 /** @typedef {{mount: Mount, user: string, password: string, host: string, port: string}} Login */
@@ -18,6 +19,18 @@ function programSettings(instructions, values) {
   return [h("p", {}, instructions), h("div", { class: "fields" }, Object.entries(values).map(([label, value]) => copyField(label, value)))];
 }
 
+/** @param {Login} login */
+function obsSettings({ mount, user, password }) {
+  const [server] = mount.rtmp_urls ?? [];
+  if (!server) {
+    return notice("warn", "OBS sends by RTMP, which is turned off. An administrator must set ", h("code", {}, 'rtmp-listen = "0.0.0.0:1935"'),
+      " in /etc/autoradio/autoradio.toml on each node, and restart the node.");
+  }
+  return programSettings(
+    "Open Settings, then Stream, and choose the service Custom. Under Output, keep H.264 and AAC. A keyframe interval of 2 s shortens the delay.",
+    { "Server": server, "Stream Key": `${urlPath(mount.name).slice(1)}?user=${encodeURIComponent(user)}&pass=${encodeURIComponent(password)}` });
+}
+
 /** @type {Record<string, (login: Login) => import("../../lib/dom.js").Child>} */
 const PROGRAMS = {
   butt: ({ mount, user, password, host, port }) => programSettings(
@@ -26,8 +39,9 @@ const PROGRAMS = {
   Mixxx: ({ mount, user, password, host, port }) => programSettings(
     `Open Preferences, then Live Broadcasting. Choose the type Icecast 2 and the format ${codecOf(mount).label}, and turn on automatic reconnect.`,
     { Mount: mount.name, Host: host, Port: port, Login: user, Password: password }),
+  OBS: obsSettings,
   ffmpeg: ({ mount, user, password }) => [
-    h("p", {}, "Replace show.flac with your audio, and run this in a shell. The loop reconnects if a node dies."),
+    h("p", {}, `Replace ${hasVideo(mount) ? "show.mp4 with your video" : "show.flac with your audio"}, and run this in a shell. The loop reconnects if a node dies.`),
     copyField("ffmpeg command", ffmpegCommand(mount, user, password), { multiline: true }),
   ],
   SHOUTcast: ({ mount, user, password, host }) => programSettings(
@@ -49,8 +63,10 @@ export function encoderSettings(mount, user, password) {
   const [server, ...others] = servers(mount);
   if (!server) return { element: notice("warn", "No node serves HTTP, so encoders cannot connect. Set --http-listen on a node."), setPassword() {} };
   const panel = h("div", { class: "stack" });
-  let chosen = "butt";
-  const names = Object.keys(PROGRAMS).filter(name => name !== "SHOUTcast" || mount.settings?.shoutcast);
+  /** @type {Record<string, boolean>} */
+  const isUnsuitable = { butt: hasVideo(mount), Mixxx: hasVideo(mount), OBS: hasAudioExtension(mount), SHOUTcast: !mount.settings?.shoutcast };
+  const names = Object.keys(PROGRAMS).filter(name => !isUnsuitable[name]);
+  let [chosen] = names;
   const choices = names.map(name => h("button", { type: "button", onclick: () => draw(name) }, name));
   /** @param {string} name */
   function draw(name) {
@@ -61,7 +77,7 @@ export function encoderSettings(mount, user, password) {
   draw(chosen);
   const hint = mount.node_url
     ? `Until ${server.host} is delegated to the nodes, use a node's address instead, such as ${new URL(mount.node_url).hostname}.`
-    : others.length > 0 && "Any node accepts the encoder. Give the cluster a domain, so that butt and Mixxx find another node if this one dies.";
+    : others.length > 0 && "Any node accepts the encoder. Give the cluster a domain, so that the encoder finds another node if this one dies.";
   return {
     element: h("div", { class: "stack" },
       h("div", { class: "choices", role: "group", "aria-label": "Program" }, choices), panel, hint && h("p", { class: "hint" }, hint)),

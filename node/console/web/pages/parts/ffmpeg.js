@@ -8,6 +8,7 @@ import { urlPath } from "../../lib/page.js";
  * @property {string} name
  * @property {string} codec The format on air, or "".
  * @property {string[]} listen_urls
+ * @property {string[]} [rtmp_urls] Empty if no node accepts RTMP.
  * @property {string} [node_url]
  * @property {string} [username]
  * @property {Record<string, any>} [settings]
@@ -23,9 +24,33 @@ const CODECS = {
   flac: { label: "FLAC", encoder: "flac" },
 };
 const ALIASES = new Map([["aacp", "aac"], ["ogg", "vorbis"], ["oga", "vorbis"], ["webm", "opus"]]);
+const H264 = "-c:v libx264 -preset veryfast -pix_fmt yuv420p -b:v 2500k -g 60";
+/** The picture encoders, by the codec's name in a format. The default is H.264. @type {Record<string, string>} */
+const VIDEO_ENCODERS = {
+  vp8: "-c:v libvpx -deadline realtime -cpu-used 8 -b:v 2500k -g 60",
+  vp9: "-c:v libvpx-vp9 -deadline realtime -cpu-used 8 -b:v 2500k -g 60",
+  av1: "-c:v libsvtav1 -preset 10 -b:v 2500k -g 60",
+  theora: "-c:v libtheora -b:v 2500k -g 60",
+};
 
 /** @param {Mount} mount */
 const extension = mount => /\.([^./]*)$/.exec(mount.name)?.[1].toLowerCase() ?? "";
+
+/**
+ * Whether the format on air has a picture, or else the mount's extension implies one.
+ * @param {Mount} mount
+ */
+export function hasVideo(mount) {
+  return mount.codec ? /^mpegts| \d+x\d+/.test(mount.codec) : ["ts", "mkv"].includes(extension(mount));
+}
+
+/**
+ * Whether the mount's extension promises another format than the one that OBS sends.
+ * @param {Mount} mount
+ */
+export function hasAudioExtension(mount) {
+  return Object.hasOwn(CODECS, ALIASES.get(extension(mount)) ?? extension(mount));
+}
 
 /**
  * The codec that is on air, or else the one that the mount's extension implies.
@@ -33,7 +58,7 @@ const extension = mount => /\.([^./]*)$/.exec(mount.name)?.[1].toLowerCase() ?? 
  */
 export function codecOf(mount) {
   const names = [...mount.codec.split(" "), ALIASES.get(extension(mount)) ?? extension(mount)];
-  return CODECS[names.find(name => Object.hasOwn(CODECS, name)) ?? "mp3"];
+  return CODECS[names.find(name => Object.hasOwn(CODECS, name)) ?? (hasVideo(mount) ? "aac" : "mp3")];
 }
 
 /**
@@ -50,6 +75,16 @@ function layout(mount) {
 function container(mount) {
   if (mount.codec ? mount.codec.startsWith("webm") : extension(mount) === "webm") return "audio/webm -cluster_time_limit 1000 -live 1 -f webm";
   return mount.codec.startsWith("flac") ? "audio/flac -f flac" : "application/ogg -f ogg";
+}
+
+/** @param {Mount} mount */
+function videoOptions(mount) {
+  const words = mount.codec.split(" ");
+  const encoder = VIDEO_ENCODERS[words.find(word => Object.hasOwn(VIDEO_ENCODERS, word)) ?? ""];
+  const size = words.find(word => /^\d+x\d+$/.test(word));
+  const matroska = `video/${encoder ? "webm" : "x-matroska"} -cluster_time_limit 1000 -live 1 -f ${encoder ? "webm" : "matroska"}`;
+  const format = { webm: matroska, mkv: matroska, ogg: "video/ogg -f ogg" }[words[0] || extension(mount)] ?? "video/mp2t -f mpegts";
+  return `-i show.mp4 ${encoder ?? H264} ${size ? `-s ${size} ` : ""}${layout(mount)}-c:a ${codecOf(mount).encoder} -content_type ${format}`;
 }
 
 /** @param {string} word */
@@ -74,7 +109,8 @@ export function ffmpegCommand(mount, user, password) {
   const login = `${encodeURIComponent(user)}:${encodeURIComponent(password)}`;
   const urls = servers(mount).map(({ host, port }) => shellQuote(`icecast://${login}@${host}:${port}${urlPath(mount.name)}`));
   // -vn drops cover art. Without -rw_timeout, ffmpeg takes minutes to notice that a machine has lost power.
-  const send = `ffmpeg -re -i show.flac -vn ${layout(mount)}-c:a ${codec.encoder} -content_type ${codec.container ?? container(mount)} -rw_timeout 4000000`;
+  const audioOptions = `-i show.flac -vn ${layout(mount)}-c:a ${codec.encoder} -content_type ${codec.container ?? container(mount)}`;
+  const send = `ffmpeg -re ${hasVideo(mount) ? videoOptions(mount) : audioOptions} -rw_timeout 4000000`;
   const body = urls.length === 1 ? `${send} ${urls[0]}` : `for url in ${urls.join(" ")}; do\n    ${send} "$url"\n  done`;
   return `while sleep 1; do\n  ${body}\ndone`;
 }

@@ -23,8 +23,8 @@ export const isPicture = name => /\.(png|jpe?g|webp)$/i.test(name);
  * @returns {Promise<FileInfo | undefined>}
  */
 export function uploadDialog(title, { pictures }) {
-  const audio = "audio/*,.mp3,.aac,.m4a,.ogg,.opus,.flac,.webm,.wav,.aiff";
-  const chooser = input("file", { type: "file", required: true, accept: pictures ? `${audio},.png,.jpg,.jpeg,.webp` : audio });
+  const media = "audio/*,.mp3,.aac,.m4a,.ogg,.opus,.flac,.webm,.wav,.aiff,.mp4,.mkv,.ts";
+  const chooser = input("file", { type: "file", required: true, accept: pictures ? `${media},.png,.jpg,.jpeg,.webp` : media });
   const nameInput = input("name", { required: true });
   const progress = h("div", { class: "muted", "aria-live": "polite" });
   // A stored file's name has no commas, because commas separate fallbacks.
@@ -41,7 +41,7 @@ export function uploadDialog(title, { pictures }) {
     setText(progress, `Uploading ${formatBytes(file.size)}…`);
     return api.put(filePath(name), file).finally(() => setText(progress, ""));
   };
-  const hint = `MP3, AAC, M4A, Ogg, FLAC, WebM, WAV or AIFF, up to 64 MiB.${pictures ? " Covers: PNG, JPEG or WebP, up to 2 MiB." : ""}`;
+  const hint = `MP3, AAC, M4A, Ogg, FLAC, WebM, WAV, AIFF, MP4, Matroska or MPEG-TS, up to 64 MiB.${pictures ? " Covers: PNG, JPEG or WebP, up to 2 MiB." : ""}`;
   return formDialog({ title, submit: "Upload", onSubmit },
     field("File", chooser, { hint }),
     field("Store as", nameInput, { hint: "While the file plays, listeners see this name as the title." }),

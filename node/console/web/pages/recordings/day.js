@@ -59,7 +59,7 @@ function downloadCard(mount, stored) {
     until.value = toLocalInput(Math.min(ms + HOUR_MS, stored.until_ms + MINUTE_MS));
   };
   suggest(stored.from_ms);
-  const element = card({ title: "Download", description: "One audio file for any period of up to 25 hours. Gaps are left out." },
+  const element = card({ title: "Download", description: "One file for any period of up to 25 hours. Gaps are left out." },
     form({ submit: "Download period", onSubmit, guard: false }, h("div", { class: "toolbar recordings-period" }, field("From", from), field("Until", until))));
   element.addEventListener("input", () => { suggest = () => undefined; });
   return { element, suggest: (/** @type {number} */ ms) => suggest(ms) };
@@ -146,7 +146,7 @@ export function dayView(mount, day, first, signal) {
 
   const element = h("div", { class: "stack" }, warnings,
     card({ title: formatDate(day.from_ms), description: summary }, timeline.element,
-      mayListen ? h("div", { class: "row" }, toggle, clock, player.element) : notice("info", "Only owners and this mount's operators can play and download its recordings.")),
+      mayListen ? h("div", { class: "row" }, toggle, clock, player.elements) : notice("info", "Only owners and this mount's operators can play and download its recordings.")),
     showCard, mayListen && downloads.element);
   return { element, update };
 }

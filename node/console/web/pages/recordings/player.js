@@ -6,14 +6,20 @@ import { toast } from "../../lib/toast.js";
 
 /** @typedef {{from_ms: number, until_ms: number}} Range */
 
-const PART_MS = 5 * 60_000;
+const AUDIO_PART_MS = 5 * 60_000;
+/** 45 MB at 6 Mbit/s. The first part also has this length, because the format is not known before it arrives. */
+const VIDEO_PART_MS = 60_000;
 /** The next part is fetched this long before it is needed. */
 const PREFETCH_S = 30;
 /** A shorter rest of a span may contain no whole frame. */
 const PART_MIN_MS = 500;
 
 export class Player {
-  element = h("audio");
+  #audio = h("audio");
+  #video = h("video", { class: "recordings-video", hidden: true, playsinline: true, "aria-label": "Recording" });
+  /** @type {HTMLMediaElement} */
+  #media = this.#video;
+  elements = [this.#audio, this.#video];
   /** The stored audio, oldest first. @type {Range[]} */
   spans = [];
   /** @type {Range | undefined} */
@@ -34,8 +40,10 @@ export class Player {
     this.#mount = mount;
     this.#onChange = onChange;
     signal.addEventListener("abort", () => this.stop());
-    this.element.addEventListener("timeupdate", () => this.#progress());
-    this.element.addEventListener("ended", () => this.#part && this.#start(this.#partAt(this.#part.until_ms), this.#next));
+    for (const media of this.elements) {
+      media.addEventListener("timeupdate", () => this.#progress());
+      media.addEventListener("ended", () => this.#part && this.#start(this.#partAt(this.#part.until_ms), this.#next));
+    }
   }
 
   get isPlaying() {
@@ -59,8 +67,8 @@ export class Player {
     this.#pending.abort();
     this.#pending = new AbortController();
     this.#part = this.#next = undefined;
-    this.element.pause();
-    URL.revokeObjectURL(this.element.src);
+    this.#media.pause();
+    URL.revokeObjectURL(this.#media.src);
     this.#onChange();
   }
 
@@ -69,10 +77,11 @@ export class Player {
    * @param {number} timeMs
    */
   #partAt(timeMs) {
+    const partMs = this.#media === this.#video ? VIDEO_PART_MS : AUDIO_PART_MS;
     return this.spans
       .map(span => {
         const fromMs = Math.max(span.from_ms, Math.round(timeMs));
-        return { from_ms: fromMs, until_ms: Math.min(span.until_ms, fromMs + PART_MS, this.#untilMs) };
+        return { from_ms: fromMs, until_ms: Math.min(span.until_ms, fromMs + partMs, this.#untilMs) };
       })
       .find(part => part.until_ms - part.from_ms >= PART_MIN_MS);
   }
@@ -93,9 +102,11 @@ export class Player {
     try {
       const blob = await (fetched ?? this.#fetch(part));
       if (this.#part !== part) return;
-      URL.revokeObjectURL(this.element.src);
-      this.element.src = URL.createObjectURL(blob);
-      await this.element.play();
+      URL.revokeObjectURL(this.#media.src);
+      this.#video.hidden = !blob.type.startsWith("video/");
+      this.#media = this.#video.hidden ? this.#audio : this.#video;
+      this.#media.src = URL.createObjectURL(blob);
+      await this.#media.play();
     } catch (error) {
       if (isAbort(error)) return;
       this.stop();
@@ -105,8 +116,8 @@ export class Player {
   }
 
   #progress() {
-    if (!this.#part || this.element.paused) return;
-    const { currentTime, duration, seekable } = this.element;
+    if (!this.#part || this.#media.paused) return;
+    const { currentTime, duration, seekable } = this.#media;
     // An Ogg file may keep the timestamps of the live stream.
     this.#onChange(this.#part.from_ms + 1000 * (currentTime - (seekable.length > 0 ? seekable.start(0) : 0)));
     const next = this.#partAt(this.#part.until_ms);

@@ -117,6 +117,9 @@ fn format_fields(station: &Station<'_>) -> Fields {
             ]);
         }
     }
+    if let Some((width, height)) = autoradio_media::video::resolution(codec) {
+        fields.insert("frame_size", format!("{width} x {height}").into());
+    }
     if !subtype.is_empty() {
         fields.insert("subtype", subtype.into());
     }
