@@ -72,6 +72,7 @@ impl Context {
             problems: autoradio_https::Problems::default(),
         };
         let stream = autoradio_stream::Context {
+            buffer_memory_mib: config.buffer_memory_mib,
             data_dir: config.data_dir.clone(),
             raft: raft.clone(),
             view: view.clone(),

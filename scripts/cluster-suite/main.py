@@ -14,6 +14,8 @@ import recording
 import sizing
 import tables
 import unequal
+import video
+import video_failover
 import wide_area
 
 
@@ -26,7 +28,7 @@ def main() -> None:
     def scenario(run: Callable[[argparse.Namespace], None], summary: str, seconds: int = 0) -> Callable[..., object]:
         name, formatter = run.__name__.replace("_", "-"), argparse.ArgumentDefaultsHelpFormatter
         options = scenarios.add_parser(name, help=summary, description=summary, formatter_class=formatter)
-        options.set_defaults(run=run)
+        options.set_defaults(run=run, has_failed=False)
         options.add_argument("--write", action="store_true", help="replace this scenario's tables in docs/")
         if seconds:
             options.add_argument("--seconds", type=float, default=seconds, help="length of each measurement")
@@ -48,6 +50,14 @@ def main() -> None:
     option("--stall", type=float, default=0, help="seconds for which the studio's line stalls, every 15 s")
     roles = ["follower", "leader"]
     option("--deaths", nargs="*", choices=roles, default=roles, help="nodes that lose power, in order")
+
+    option = scenario(video_failover.video_failover, "HLS players of a video mount while nodes die")
+    option("--deaths", type=int, default=30, help="of the origin, and as many of the viewers' node")
+    option("--nodes", type=int, default=3, help="cluster size")
+    option("--kbits", type=int, default=2500, help="video bit rate in kbit/s")
+    option("--key-interval", type=int, default=60, help="pictures between key frames, at 30 per second")
+    option("--rtt", type=float, default=0, help="round trip between the nodes in ms")
+    option("--loss", type=float, default=0, help="per cent in each direction, with --rtt")
 
     option = scenario(unequal.unequal, "listeners of a small node among large ones", seconds=15)
     option("--listeners", type=int, default=600, help="of 128 kbit/s; they arrive within --seconds")
@@ -71,6 +81,17 @@ def main() -> None:
     option("--nodes", type=int, default=2, help="cluster size; with two nodes, each records every mount")
     option("--warm-up", type=float, default=20, help="seconds before each measurement of the nodes")
 
+    option = scenario(video.video, "CPU and memory for HLS viewers; run it with scripts/bench-video", seconds=60)
+    option("--viewers", type=int, default=500, help="of 2.5 Mbit/s")
+    option("--servers", nargs="+", choices=video.SERVERS, default=list(video.SERVERS), help="measured in this order")
+
+    option = scenario(video.video_link, "audio beside video on a link that is too slow for the video", seconds=60)
+    option("--link", type=int, default=4, help="host3's link in Mbit/s")
+    option("--video", type=int, default=6000, help="the video's kbit/s")
+    option("--mounts", type=int, default=20, help="of 128 kbit/s")
+    option("--rtt", type=float, default=0, help="round trip in ms")
+    option("--loss", type=float, default=1, help="per cent in each direction, with --rtt")
+
     scenario(mount_cost.single, "CPU of one node with one source and no listeners", seconds=10)
 
     option = scenario(off_air.off_air, "CPU and memory of mounts that are only configured", seconds=20)
@@ -86,6 +107,8 @@ def main() -> None:
     options.run(options)
     if options.write:
         tables.write(options.scenario)
+    if options.has_failed:
+        raise SystemExit("a goal was not met")
 
 
 if __name__ == "__main__":

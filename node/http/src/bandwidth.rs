@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::MountName;
-use autoradio_media::{MountLog, hls::SEGMENT_S};
+use autoradio_media::MountLog;
 use autoradio_placement::{
     ClusterView, MountLoad,
     bandwidth::{Ledger, Limit, Room, listener_bytes_per_s, reported_bits_per_s, with_overhead},
@@ -63,9 +63,9 @@ impl Bandwidth {
         self.0.limit.is_scarce(self.ledger().needed_bytes_per_s())
     }
 
-    /// Counts a client group's request for an HLS segment of this size.
-    pub(crate) fn count_fetch(&self, mount: &MountName, segment: u64, group: u64, bytes: usize) {
-        self.ledger().add_fetch(mount, (segment, group), bytes as u64 / SEGMENT_S, self.now_ms());
+    /// Counts a client group's request for an HLS segment of this size, which lasts its player for `period_ms`.
+    pub(crate) fn count_fetch(&self, mount: &MountName, segment: u64, group: u64, bytes: usize, period_ms: u64) {
+        self.ledger().add_fetch(mount, (segment, group), bytes as u64 * 1_000 / period_ms, self.now_ms());
     }
 
     /// Recomputes the bandwidth that this node needs, and returns it in bytes per second. The total includes the local

@@ -7,6 +7,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName};
+use autoradio_media::buffer_size::is_high_rate;
 use autoradio_placement::{ClusterView, fallback, settings::ClusterSettings};
 use autoradio_runtime::address::reachable;
 use autoradio_watched::WatchReceiverExt;
@@ -51,15 +52,18 @@ impl ConfigInputs {
             (self.catalog, self.settings) = (catalog.clone(), view.settings.clone());
         }
         // A mount's bit rate is sampled only once after each edit of the mount. The bit rate fluctuates, and every
-        // reload risks hanging Icecast.
-        let measured = self.bitrates_bits_per_s.len();
+        // reload risks hanging Icecast. A high rate is sampled again when it has doubled.
+        let mut is_measured = false;
         let local_mounts = view.loads.get(&view.me).into_iter().flat_map(|report| &report.load.mounts);
         for (name, log) in local_mounts.filter(|(_, log)| log.bitrate_bits_per_s > 0) {
-            if self.catalog.mounts.get(name).is_some_and(|mount| mount.burst_ms.is_some()) {
-                self.bitrates_bits_per_s.entry(name.clone()).or_insert(log.bitrate_bits_per_s);
+            let (rate, known) = (log.bitrate_bits_per_s, self.bitrates_bits_per_s.get(name));
+            let has_burst = self.catalog.mounts.get(name).is_some_and(|mount| mount.burst_ms.is_some());
+            if (has_burst && known.is_none()) || (is_high_rate(rate) && known.is_none_or(|known| rate / 2 >= *known)) {
+                self.bitrates_bits_per_s.insert(name.clone(), rate);
+                is_measured = true;
             }
         }
-        changed || self.bitrates_bits_per_s.len() > measured
+        changed || is_measured
     }
 
     /// Icecast's source timeout: the longest hold time of any mount, plus a margin. Icecast has one such timeout for

@@ -16,6 +16,7 @@ use autoradio_icy::{
     stream_info, visibility,
 };
 use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_media::buffer_size::is_high_rate;
 use autoradio_placement::seeded_hash::hash;
 use quick_xml::{
     Writer,
@@ -41,7 +42,9 @@ pub use relays::relayed;
 /// Icecast's own default burst, in bytes.
 pub const DEFAULT_BURST_BYTES: u64 = 65_536;
 /// Bounds of a mount's burst, in bytes.
-pub const BURST_BYTES: (u64, u64) = (16 * 1024, 2 * 1024 * 1024);
+pub const BURST_BYTES: (u64, u64) = (16 * 1024, 8 * 1024 * 1024);
+/// The default burst of a stream with a high bit rate, for which Icecast's default would last only a moment.
+const HIGH_RATE_BURST_MS: u32 = 5_000;
 /// Icecast's own default for how far a listener may lag, in bytes.
 const QUEUE_BYTES: u64 = 512 * 1024;
 /// The highest client limit that Icecast 2.5 accepts. The source limit and each mount's listener limit can be at most
@@ -283,7 +286,7 @@ fn feed_settings(doc: &mut Doc, config: &IcecastConfig, mount: &Mount, bitrate_b
     doc.leaf("charset", "UTF-8");
     doc.leaf("max-listeners", &max_listeners(config, mount));
     doc.leaf("burst-size", &burst.to_string());
-    doc.leaf("queue-size", &QUEUE_BYTES.max(burst.saturating_mul(2)).to_string());
+    doc.leaf("queue-size", &QUEUE_BYTES.max(2 * burst.max(burst_bytes(None, bitrate_bits_per_s))).to_string());
 }
 
 /// Writes the mount's name, description, genre and URL, which override the source's values. The feed also sends these
@@ -331,10 +334,11 @@ fn relay(doc: &mut Doc, config: &IcecastConfig, http_address: SocketAddr, name: 
     });
 }
 
-/// The burst in bytes. It is Icecast's default unless the mount sets a burst and its bit rate is known. It is rounded
-/// up to a power of two, so that a fluctuating bit rate does not change the configuration every second.
+/// The burst in bytes. It is Icecast's default unless the bit rate is high, or is known and the mount sets a burst. It
+/// is rounded up to a power of two, so that a fluctuating bit rate does not change the configuration every second.
 fn burst_bytes(burst_ms: Option<u32>, bitrate_bits_per_s: Option<u64>) -> u64 {
-    match (burst_ms, bitrate_bits_per_s) {
+    let default_ms = bitrate_bits_per_s.is_some_and(is_high_rate).then_some(HIGH_RATE_BURST_MS);
+    match (burst_ms.or(default_ms), bitrate_bits_per_s) {
         (Some(0), _) => 0,
         (Some(ms), Some(rate)) if rate > 0 => {
             let bytes = u64::from(ms).saturating_mul(rate) / 8_000;

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use crate::{Cut, FrameKind, NumberedItem, StreamItem};
+use crate::{Cut, FrameKind, NumberedItem, StreamItem, buffer_size::bytes_for};
 
 #[cfg(test)]
 mod tests;
@@ -13,6 +13,7 @@ mod tests;
 /// Maximum duration of the buffered audio, in microseconds. It is shorter than a mount log's retention time, because a
 /// node may receive the whole backlog at once and must keep it until the other nodes have fetched it.
 const BACKLOG_US_MAX: u64 = 30_000_000;
+/// Maximum size of items without a duration. Each second of play time raises this limit.
 const BACKLOG_BYTES_MAX: u64 = 12 * 1024 * 1024;
 /// Bytes counted for each item in addition to its data, so that the size limit also bounds the number of empty items.
 const OVERHEAD_BYTES: u64 = size_of::<(Totals, StreamItem)>() as u64;
@@ -79,7 +80,8 @@ impl Backlog {
 
     fn exceeds(&self, from: u64, (us, bytes): (u64, u64)) -> bool {
         let before = self.before(from);
-        self.totals.us - before.us > us || self.totals.bytes - before.bytes > bytes
+        let held_us = self.totals.us - before.us;
+        held_us > us || self.totals.bytes - before.bytes > bytes + bytes_for(held_us) as u64
     }
 
     /// Drops all items below `number`. Unacknowledged ones are counted as lost.

@@ -6,7 +6,7 @@ use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Frame, FrameKind, LogError, Position, hls::SegmentMark};
+use crate::{Frame, FrameKind, LogError, Position, buffer_size::bytes_for, hls::SegmentMark};
 
 mod epoch;
 mod fork;
@@ -32,6 +32,8 @@ const EMPTY_EPOCHS_MAX: usize = 64;
 /// Bytes counted for each frame in addition to its data. This makes the size limit also bound the number of frames
 /// without audio, such as titles.
 const FRAME_OVERHEAD_BYTES: usize = size_of::<Frame>();
+/// Maximum size of a log whose frames have no durations. Each second of play time raises this limit.
+const UNTIMED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Limits on how much a mount log retains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,10 +45,10 @@ pub struct LogLimits {
 }
 
 impl Default for LogLimits {
-    /// 48 s covers the six segments of an HLS playlist, one that is being replicated and the open one. 16 MiB is 48 s
-    /// of video at 2.8 Mbit/s.
+    /// 48 s covers the six segments of an HLS playlist, one that is being replicated and the open one.
     fn default() -> Self {
-        Self { duration_us_max: 48_000_000, bytes_max: 16 * 1024 * 1024 }
+        let duration_us_max = 48_000_000;
+        Self { duration_us_max, bytes_max: bytes_for(duration_us_max) }
     }
 }
 
@@ -254,9 +256,26 @@ impl MountLog {
         self.bytes += cost_bytes(&frame);
         self.frames.push(&frame);
         // Evict the oldest frames while the log exceeds a limit. Always keep the newest frame, however large it is.
-        while self.frames.len() > 1
-            && (self.bytes > self.limits.bytes_max || self.timed_us() > self.limits.duration_us_max)
-        {
+        while self.frames.len() > 1 && self.exceeds_limits() {
+            self.evict_oldest();
+        }
+    }
+
+    fn exceeds_limits(&self) -> bool {
+        let timed_us = self.timed_us();
+        timed_us > self.limits.duration_us_max
+            || self.bytes > self.limits.bytes_max.min(UNTIMED_BYTES_MAX + bytes_for(timed_us))
+    }
+
+    /// The size of the retained frames, including a fixed overhead per frame.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Evicts the oldest frames until the log fits into `bytes_max`, or only `keep_us` of play time is left.
+    pub fn shrink(&mut self, bytes_max: usize, keep_us: u64) {
+        while self.frames.len() > 1 && self.bytes > bytes_max && self.timed_us() > keep_us {
             self.evict_oldest();
         }
     }

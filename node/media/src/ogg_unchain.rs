@@ -31,6 +31,11 @@ impl UnchainedLog {
         &self.log
     }
 
+    /// See [`MountLog::shrink`].
+    pub fn shrink(&mut self, bytes_max: usize, keep_us: u64) {
+        self.log.shrink(bytes_max, keep_us);
+    }
+
     /// Copies the frames that were appended to `log` since the last call.
     pub fn follow(&mut self, log: &MountLog) {
         let frames = match log.after(self.upto, usize::MAX) {

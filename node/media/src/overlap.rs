@@ -22,11 +22,12 @@ const MATCH_WAIT: Duration = Duration::from_millis(500);
 /// Maximum time spent dropping duplicate audio. The new upstream server may lag far behind the previous server, and
 /// repeating audio is better than silence.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
-/// Buffer limit: half a minute of MP3 at the highest bit rate, or a few seconds of FLAC.
-const BUFFER_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Buffer limit: a burst of 15 s at the highest bit rate.
+const BUFFER_BYTES_MAX: usize = crate::buffer_size::bytes_for(15_000_000);
 /// Minimum size of a packet used for matching. Shorter packets are silence or could match by chance.
 const MATCH_BYTES_MIN: usize = 16;
-/// Only the end of a WebM block is compared, because the time code at its start is rewritten.
+/// Only the end of a WebM block is compared, because the time code at its start is rewritten. In MPEG-TS, this
+/// avoids a copy of the whole log.
 const BLOCK_END_BYTES: usize = 64;
 
 /// Drops the audio at the start of a connection that is already in the mount log.
@@ -178,6 +179,10 @@ fn packets(container: Container, data: &Bytes) -> Vec<Bytes> {
         }
         // FLAC frames are renumbered, so compare only their subframes.
         Container::Flac => crate::flac::subframes(data).into_iter().collect(),
-        Container::Bytes => Vec::new(),
+        Container::Ts if crate::ts::frame::start(data).is_some() => {
+            let end = |data: &[u8]| Bytes::copy_from_slice(&data[data.len().saturating_sub(BLOCK_END_BYTES)..]);
+            crate::ts::frame::units(data).iter().map(|unit| end(&unit.data)).collect()
+        }
+        Container::Ts | Container::Bytes => Vec::new(),
     }
 }

@@ -9,9 +9,9 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crate::{Cut, FrameKind};
 
 const HEAD_BYTES: usize = 17;
-/// Maximum payload size of a message. This is twice the size of the largest frame that a parser can produce (an Ogg
-/// header with cover art).
-const DATA_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Maximum payload size of a message. It fits a key frame of 4 MiB with its container, and stays below the size limit
+/// of a message between nodes.
+const DATA_BYTES_MAX: usize = 7 * 1024 * 1024;
 
 /// One item of a sender's stream. Items are numbered consecutively.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -16,6 +16,7 @@ pub mod fd_bundle;
 pub mod hardware;
 pub mod inherited;
 pub mod input;
+pub mod memory_file;
 pub mod open_files;
 pub mod pace;
 pub mod port_owner;

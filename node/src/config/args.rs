@@ -117,6 +117,9 @@ pub struct Options {
     /// exists].
     #[arg(long, value_delimiter = ',')]
     pub https_listen: Vec<String>,
+    /// ADDR:PORT for RTMP encoders such as OBS, usually 0.0.0.0:1935; may be repeated [default: none].
+    #[arg(long, value_delimiter = ',')]
+    pub rtmp_listen: Vec<String>,
     /// ADDR:PORT for DNS, or none; may be repeated [default: port 53 on the public addresses].
     #[arg(long, value_delimiter = ',')]
     pub dns_listen: Vec<String>,
@@ -205,6 +208,10 @@ pub struct Options {
     /// Bandwidth of this node in Mbit/s; 0 for no limit [default: the interface's speed, or 1000].
     #[arg(long)]
     pub bwlimit: Option<u32>,
+    /// Memory for stream buffers in MiB. Above it, the buffers of video mounts shrink [default: a quarter of the
+    /// memory].
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    pub buffer_memory: Option<u32>,
     /// Addresses or networks of proxies whose X-Forwarded-*, Forwarded and PROXY headers are trusted.
     #[arg(long, value_delimiter = ',')]
     pub trusted_proxies: Vec<autoradio_icy::forwarded::TrustedProxy>,

@@ -1,4 +1,4 @@
-//! Derives the defaults of `--max-clients` and `--bwlimit` from the machine.
+//! Derives the defaults of `--max-clients`, `--bwlimit` and `--buffer-memory` from the machine.
 
 use autoradio_runtime::{
     hardware,
@@ -16,6 +16,10 @@ const LISTENER_BYTES: u64 = 128 << 10;
 const LISTENER_KBIT_PER_S: u64 = 32;
 /// Link speed assumed when the network device reports none. Most virtual servers have this speed.
 const ASSUMED_MBIT_PER_S: u32 = 1_000;
+/// Stream buffers may use one part in this many of the memory. Listeners may use half of it.
+const BUFFER_MEMORY_DIVISOR: u64 = 4;
+/// The memory that is assumed when the system reports none: that of a small virtual server.
+const ASSUMED_MEMORY_BYTES: u64 = 2 << 30;
 
 /// The machine's network, memory and file descriptor resources.
 #[derive(Clone, Debug, Default)]
@@ -58,6 +62,12 @@ impl Capacity {
             (None, _) => (ASSUMED_MBIT_PER_S, "a guess, since there is no default route and no --interface".into()),
         };
         Limit::of("bwlimit", options.bwlimit, own)
+    }
+
+    /// The effective `--buffer-memory`.
+    pub(super) fn buffer_memory_mib(&self, options: &Options) -> u32 {
+        let own = (self.memory_bytes.unwrap_or(ASSUMED_MEMORY_BYTES) / BUFFER_MEMORY_DIVISOR) >> 20;
+        options.buffer_memory.unwrap_or(u32::try_from(own).unwrap_or(u32::MAX))
     }
 
     /// Whether [`Self::bandwidth`] is a guess.

@@ -94,6 +94,8 @@ pub struct Config {
     pub http_listen: Vec<SocketAddr>,
     /// HTTPS addresses (port 443) and certificate files.
     pub https: Https,
+    /// Listen addresses for RTMP sources. Empty disables RTMP.
+    pub rtmp_listen: Vec<SocketAddr>,
     /// Listen addresses for DNS over UDP and TCP (port 53), used while the cluster has a domain. Empty disables DNS.
     pub dns_listen: Vec<SocketAddr>,
     /// UDP DNS responses per second for each client network (default 200). 0 disables the limit.
@@ -118,6 +120,8 @@ pub struct Config {
     pub places: ConnectionLimits,
     /// Bandwidth in Mbit/s.
     pub bwlimit_mbit_per_s: u32,
+    /// Memory for stream buffers.
+    pub buffer_memory_mib: u32,
     /// Values that the node detected itself.
     pub detected: DetectedValues,
     /// The interval of the leader's heartbeat (100 ms).
@@ -135,6 +139,13 @@ pub struct Config {
 }
 
 impl Config {
+    /// The RTMP port that is shown to encoders. A loopback address, as behind a proxy, is of no use to them unless the
+    /// node's public address is a loopback address too.
+    pub(crate) fn rtmp_port(&self) -> Option<u16> {
+        let is_public = |ip: IpAddr| !ip.is_loopback() || self.public_ips.contains(&ip);
+        self.rtmp_listen.iter().find(|address| is_public(address.ip())).map(SocketAddr::port)
+    }
+
     /// The settings of the HTTP server.
     #[must_use]
     pub fn http(&self) -> autoradio_http::Config {

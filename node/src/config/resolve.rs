@@ -63,6 +63,7 @@ pub fn resolve(options: &Options, facts: &HostFacts) -> Result<Config, ConfigErr
     Ok(Config {
         name,
         data_dir: options.data_dir.clone(),
+        rtmp_listen: activated(facts, rtmp_listen(options)?),
         dns_listen: activated(facts, dns_listen(options, facts, &public_ips)?),
         dns_rate_limit_per_s: options.dns_rate_limit,
         given: given(options)?,
@@ -89,6 +90,7 @@ pub fn resolve(options: &Options, facts: &HostFacts) -> Result<Config, ConfigErr
         trusted_proxies: options.trusted_proxies.clone(),
         places,
         bwlimit_mbit_per_s: bandwidth.value,
+        buffer_memory_mib: facts.capacity.buffer_memory_mib(options),
         detected: DetectedValues {
             device: facts.capacity.device.clone(),
             bwlimit_is_guess: facts.capacity.is_bandwidth_guessed(options),
@@ -193,6 +195,10 @@ fn wildcard_addresses(facts: &HostFacts, port: u16) -> Vec<SocketAddr> {
     let four = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
     let six = SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port);
     activated(facts, if facts.ipv6 { vec![four, six] } else { vec![four] })
+}
+
+fn rtmp_listen(options: &Options) -> Result<Vec<SocketAddr>, ConfigError> {
+    if options.rtmp_listen == ["none"] { Ok(Vec::new()) } else { addresses("rtmp-listen", &options.rtmp_listen) }
 }
 
 fn dns_listen(options: &Options, facts: &HostFacts, public_ips: &[IpAddr]) -> Result<Vec<SocketAddr>, ConfigError> {

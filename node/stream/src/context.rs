@@ -13,6 +13,8 @@ use crate::{Metrics, logs::MountLogs};
 pub struct Context {
     /// The node's data directory.
     pub data_dir: PathBuf,
+    /// The value of `--buffer-memory`.
+    pub buffer_memory_mib: u32,
     /// The replicated state, and the handle that changes it.
     pub raft: RaftHandle,
     /// The current view of the cluster.

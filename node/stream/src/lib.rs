@@ -11,6 +11,7 @@ pub mod convert;
 pub mod ingest;
 mod isolation_monitor;
 pub mod logs;
+mod memory_limit;
 mod metrics;
 pub mod mount_index;
 mod mount_lookup;
@@ -31,5 +32,6 @@ pub fn start(ctx: &Context) {
     ctx.supervisor.supervise("show tracker", ctx.clone(), |ctx, stop| Box::pin(show_tracker::run(ctx, stop)));
     ctx.supervisor.supervise("isolation monitor", ctx.clone(), |ctx, stop| Box::pin(isolation_monitor::run(ctx, stop)));
     ctx.supervisor.supervise("claim sweeper", ctx.clone(), |ctx, _| Box::pin(origin::sweep(ctx.clone())));
+    ctx.supervisor.supervise("memory limit", ctx.clone(), |ctx, stop| Box::pin(memory_limit::run(ctx, stop)));
     replication::start(ctx);
 }

@@ -1,6 +1,9 @@
 //! The Prometheus metrics of this crate.
 
-use prometheus_client::{metrics::counter::Counter, registry::Registry};
+use prometheus_client::{
+    metrics::{counter::Counter, gauge::Gauge},
+    registry::Registry,
+};
 
 use crate::{problems::Problems, rejections::Rejections};
 
@@ -30,6 +33,12 @@ pub struct Metrics {
     pub replication_sent_bytes_total: Counter,
     /// Bytes of audio received from other nodes.
     pub replication_received_bytes_total: Counter,
+    /// Times that this node paused copying video because its audio lagged.
+    pub video_pauses_total: Counter,
+    /// The size of all mounts' logs, chunks and HLS segments.
+    pub buffer_bytes: Gauge,
+    /// The value of `--buffer-memory`.
+    pub buffer_limit_bytes: Gauge,
 }
 
 impl Metrics {
@@ -57,8 +66,15 @@ impl Metrics {
                 "Bytes of audio received from other nodes",
                 &self.replication_received_bytes_total,
             ),
+            (
+                "video_pauses",
+                "Times that the node paused copying video because its audio lagged",
+                &self.video_pauses_total,
+            ),
         ] {
             registry.register(name, help, counter.clone());
         }
+        registry.register("buffer_bytes", "Memory used by stream buffers", self.buffer_bytes.clone());
+        registry.register("buffer_limit_bytes", "The node's --buffer-memory", self.buffer_limit_bytes.clone());
     }
 }

@@ -36,6 +36,10 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 /// HTTP/2 flow control window per stream: two seconds of audio at the highest bitrate.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 
+/// HTTP/2 flow control window per video stream. Half of it, which is always open, carries 20 Mbit/s at a round trip of
+/// 800 ms.
+const VIDEO_WINDOW_BYTES: u32 = 4 << 20;
+
 /// HTTP/2 flow control window per connection.
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
@@ -53,6 +57,7 @@ pub struct PeerUrl {
     uri: Uri,
     host: Host,
     tls: bool,
+    stream_window_bytes: u32,
 }
 
 impl std::str::FromStr for PeerUrl {
@@ -70,7 +75,12 @@ impl std::str::FromStr for PeerUrl {
         // tonic always gets an `http` URI, because the connector adds TLS beneath it.
         let uri = Uri::builder().scheme("http").authority(format!("{host}:{port}")).path_and_query("/").build();
         let uri = uri.map_err(|e| format!("{e}"))?;
-        Ok(Self { uri, host: Host::new(host.trim_matches(['[', ']']), port), tls })
+        Ok(Self {
+            uri,
+            host: Host::new(host.trim_matches(['[', ']']), port),
+            tls,
+            stream_window_bytes: STREAM_WINDOW_BYTES,
+        })
     }
 }
 
@@ -81,12 +91,17 @@ impl PeerUrl {
         self.tls
     }
 
+    /// The same URL, for channels that carry video.
+    pub(crate) fn for_video(&self) -> Self {
+        Self { stream_window_bytes: VIDEO_WINDOW_BYTES, ..self.clone() }
+    }
+
     fn endpoint(&self) -> Endpoint {
         Endpoint::from(self.uri.clone())
             .http2_keep_alive_interval(KeepAlive::DEFAULT.interval)
             .keep_alive_timeout(KeepAlive::DEFAULT.timeout_max())
             .keep_alive_while_idle(true)
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_stream_window_size(self.stream_window_bytes)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
     }
 

@@ -208,9 +208,20 @@ impl Peers {
     /// # Errors
     /// As [`Peers::client`].
     pub fn new_audio_connection(&self, node: NodeId) -> Result<Client, PeerError> {
+        Ok(self.new_connection(node, &self.lanes(node)?.at))
+    }
+
+    /// Like [`Peers::new_audio_connection`], with a flow control window that suits video.
+    ///
+    /// # Errors
+    /// As [`Peers::client`].
+    pub fn new_video_connection(&self, node: NodeId) -> Result<Client, PeerError> {
+        Ok(self.new_connection(node, &self.lanes(node)?.at.for_video()))
+    }
+
+    fn new_connection(&self, node: NodeId, at: &PeerUrl) -> Client {
         let expected = PeerName { cluster_id: self.inner.me.cluster_id, node_id: node };
-        let channel = self.lanes(node)?.at.channel(&self.inner.keyring, expected, &self.inner.reachability);
-        Ok(self.client_over(channel, node))
+        self.client_over(at.channel(&self.inner.keyring, expected, &self.inner.reachability), node)
     }
 
     pub(crate) fn client_over(&self, channel: Channel, node: NodeId) -> Client {

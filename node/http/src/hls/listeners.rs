@@ -99,7 +99,7 @@ impl HlsListeners {
             window.clone()
         });
         known.filter(|window| window.live().is_in(catalog)).unwrap_or_else(|| {
-            let window = Arc::new(Window::new(logs.open(mount, catalog), logs.listen(mount, catalog)));
+            let window = Window::new(logs.open(mount, catalog), logs.listen(mount, catalog));
             let _former = self.lock().windows.insert(mount.clone(), (Instant::now(), window.clone()));
             window
         })

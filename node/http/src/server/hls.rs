@@ -2,6 +2,7 @@
 //! over to another node.
 
 mod files;
+mod large_response;
 
 use autoradio_access::Applicant;
 use autoradio_icy::{
@@ -10,13 +11,12 @@ use autoradio_icy::{
     response_heads::{Caching, RefusalReason, file_head},
 };
 use autoradio_machine::MountName;
-use autoradio_media::hls::SEGMENT_S;
 use autoradio_placement::bandwidth::Room;
 use autoradio_proto::peer::Fetch;
 use autoradio_runtime::date;
 use autoradio_stream::logs::AGENT_CHARS_MAX;
 
-use self::files::FileRequest;
+use self::files::{File, FileRequest};
 use super::{
     ConnectionError,
     listener::hold::{check_audio, hold_of, is_on_air},
@@ -26,11 +26,7 @@ use super::{
 };
 use crate::{
     bandwidth::Reservation,
-    hls::{
-        is_counted,
-        rewind::rewind_s,
-        rules::{client_group, segment_source},
-    },
+    hls::{is_counted, rewind::rewind_s, rules::client_group, segment_source},
 };
 
 /// Serves one HLS request.
@@ -58,7 +54,7 @@ pub(crate) async fn serve(
         }
         Ok::<_, Rejection>((file, pass.grant().is_some()))
     };
-    let ((content_type, mut body), is_protected) = match found.await {
+    let (File { content_type, mut body, memory_file, period_ms }, is_protected) = match found.await {
         Ok(found) => found,
         Err(rejection) => return rejection.send(request).await,
     };
@@ -76,28 +72,23 @@ pub(crate) async fn serve(
     }
     if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
         // Count the fetch before writing the response, because the write is slow on a nearly saturated link.
-        ctx.bandwidth.count_fetch(&mount, segment, client_group, body.len());
+        ctx.bandwidth.count_fetch(&mount, segment, client_group, body.len(), period_ms);
         ctx.hls.end_arrival(&mount, client_group);
     }
     if resource == Resource::Rewind {
         // A long playlist needs as much bandwidth as the audio. Count it under a number that no segment has.
-        let period = ctx.peers.keyring().time().now_ms() / (SEGMENT_S * 1_000);
-        ctx.bandwidth.count_fetch(&mount, u64::MAX - period, client_group, body.len());
+        let period = ctx.peers.keyring().time().now_ms() / period_ms;
+        ctx.bandwidth.count_fetch(&mount, u64::MAX - period, client_group, body.len(), period_ms);
     }
     let _busy = request.permit.begin_request();
-    request.respond_with_body(&response, &body).await?;
+    match body.len() {
+        large_response::BYTES_MIN.. => Box::pin(large_response::send(request, &response, &body, memory_file)).await?,
+        _ => request.respond_with_body(&response, &body).await?,
+    }
     if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
         ctx.reporter.count_sent(body.len() as u64);
-        ctx.hls.queue_fetch(
-            &mount,
-            Fetch {
-                household: client_group,
-                segment,
-                ip: ip.to_canonical().to_string(),
-                user_agent,
-                bytes: body.len() as u64,
-            },
-        );
+        let (ip, bytes) = (ip.to_canonical().to_string(), body.len() as u64);
+        ctx.hls.queue_fetch(&mount, Fetch { household: client_group, segment, ip, user_agent, bytes });
     }
     Ok(())
 }
@@ -131,7 +122,7 @@ async fn admit(
     {
         return Err(refuse.into());
     }
-    let offer = Offer::new(ctx, client.address.ip(), &ctx.raft.with_catalog(|catalog| segment_source(catalog, mount)));
+    let offer = Offer::new(ctx, client.address.ip(), &segment_source(ctx, &ctx.raft.catalog(), mount));
     // Do not redirect a player that is already listening: it would be tied to one node, and could no longer fail over.
     if offer.room() == Room::Reserve && is_counted(ctx, mount, client_group).await {
         return Ok(Some(offer.accept_counted()?));

@@ -12,7 +12,7 @@ use tokio::{
 };
 
 use super::{
-    ConnectionError, connection, liveness,
+    ConnectionError, connection, liveness, socket_buffers,
     state::ServerState,
     transport::{Http2Stream, Transport},
 };
@@ -39,6 +39,8 @@ pub(crate) async fn serve(
     permit: Arc<ConnectionPermit>,
 ) -> Result<(), ConnectionError> {
     transport.socket().map(liveness::allow_pauses).transpose()?;
+    // Any request may be for video, and a request cannot change the socket that it shares.
+    transport.socket().map(|socket| socket_buffers::fit_writes(socket, SEND_BUFFER_BYTES)).transpose()?;
     let socket = transport.socket().as_ref().map(AsRawFd::as_raw_fd);
     let handshake = h2::server::Builder::new()
         .max_concurrent_streams(STREAMS_MAX)

@@ -37,10 +37,12 @@ mod port;
 mod request;
 mod resume;
 mod retired_output;
+mod rtmp_source;
 mod sender;
 mod short_responses;
 mod shoutcast_source;
 mod socket;
+mod socket_buffers;
 mod source;
 mod state;
 mod tls;
@@ -56,16 +58,25 @@ use tokio::net::TcpListener;
 use crate::{context::Context, handover::HandoverState, redirect};
 pub(crate) use error::ConnectionError;
 
+/// The listening sockets that the daemon has bound.
+#[derive(Debug)]
+pub struct Listeners {
+    /// For sources, listeners and pages.
+    pub http: Vec<TcpListener>,
+    /// For RTMP sources.
+    pub rtmp: Vec<TcpListener>,
+}
+
 /// Starts the HTTP server on `listeners`. The router `pages` serves the pages. Returns the bound addresses, including
 /// any ports that the system chose.
 pub fn start(
     context: &Context,
-    listeners: Vec<TcpListener>,
+    listeners: Listeners,
     pages: axum::Router,
     mut saved: HandoverState,
     inlets: Option<Inlets>,
 ) -> Vec<SocketAddr> {
-    let addresses = listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
+    let addresses = listeners.http.iter().filter_map(|listener| listener.local_addr().ok()).collect();
     crate::history::start(context, inlets.as_ref().map(|inlets| inlets.icecast().clone()));
     if let Some(inlets) = &inlets {
         icecast_bans::start(context, inlets.icecast().clone());
@@ -76,7 +87,7 @@ pub fn start(
     resume::resume(&front, &limiter, saved);
     https_port::start(&front, &limiter);
     let mut interfaces = Vec::new();
-    for listener in listeners {
+    for listener in listeners.http {
         let (interface, listener) =
             match extra_ports::Interface::of(&listener).and_then(|it| Ok((it, listener.into_std()?))) {
                 Ok(both) => both,
@@ -90,6 +101,18 @@ pub fn start(
         context.supervisor.supervise("HTTP server", own, |(front, limiter, listener), _| {
             Box::pin(accept::accept(front.clone(), limiter.clone(), listener, accept::Service::Http))
         });
+    }
+    for listener in listeners.rtmp {
+        match listener.into_std().and_then(|listener| Ok((listener.local_addr()?, listener))) {
+            Ok((address, listener)) => {
+                tracing::info!(%address, "accepting RTMP sources");
+                let own = (front.clone(), limiter.clone(), listener);
+                context.supervisor.supervise("RTMP server", own, |(front, limiter, listener), _| {
+                    Box::pin(accept::accept(front.clone(), limiter.clone(), listener, accept::Service::Rtmp))
+                });
+            }
+            Err(error) => tracing::error!(%error, "cannot use the listening socket for RTMP; restart the node"),
+        }
     }
     extra_ports::start(&front, &limiter, interfaces, sockets);
     crate::hls::start(context);

@@ -23,6 +23,7 @@ use super::{
     liveness,
     player::Player,
     request::{HandlerFuture, Request},
+    socket_buffers,
     state::ServerState,
     transport::Transport,
 };
@@ -117,6 +118,7 @@ async fn open_stream(
         return Ok(None);
     }
     request.stream.socket().map(liveness::allow_pauses).transpose()?;
+    socket_buffers::fit_stream(&request.stream, listening.live().with_log(|log| log.bitrate_bits_per_s()))?;
     let grant = permit.as_ref().and_then(|permit| permit.pass.grant());
     let session = Session::new(request.from.ip(), request.visit.user_agent()).with_grant(grant);
     let gets_intro = settings.intro.is_some() && !player.is_probe && is_new(state, &request.head, mount, &session);

@@ -101,7 +101,8 @@ impl Request {
         Ok(unsent)
     }
 
-    fn may_send_more(&self) -> bool {
+    /// Whether the client may send more bytes, which must be read before the connection closes.
+    pub(crate) fn may_send_more(&self) -> bool {
         !has_no_body(&self.head) || !self.rest.is_empty()
     }
 }

@@ -11,9 +11,10 @@ use std::{
     task::{Context, Poll},
 };
 
+use autoradio_runtime::memory_file::MemoryFile;
 use socket2::SockRef;
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncRead, AsyncWrite, Interest, ReadBuf},
     net::TcpStream,
 };
 
@@ -56,6 +57,19 @@ impl Socket {
     /// that the last data and the FIN share a packet.
     pub(crate) fn send_before_end(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
         self.try_send(slices, libc::MSG_MORE).unwrap_or(Ok(0))
+    }
+
+    /// Sends a whole file.
+    pub(crate) async fn send_file(&mut self, file: &MemoryFile) -> io::Result<()> {
+        let mut sent = self.fd().and_then(|socket| unless_blocked(file.send(socket, 0))).unwrap_or(Ok(0))?;
+        while sent < file.as_ref().len() {
+            let stream = self.registered()?;
+            match stream.async_io(Interest::WRITABLE, || file.send(stream.as_fd(), sent)).await? {
+                0 => return Err(io::ErrorKind::WriteZero.into()),
+                count => sent += count,
+            }
+        }
+        Ok(())
     }
 
     /// `None` if the call would block.

@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use super::{
     ConnectionError, auth, carry_over, date, liveness,
     request::{Request, close_with},
-    sender,
+    sender, socket_buffers,
     state::ServerState,
     transport::Transport,
 };
@@ -39,6 +39,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) async fn serve(front: ServerState, request: Request, mount: MountName) -> Result<(), ConnectionError> {
     let ctx = front.context();
     prepare_socket(&request.stream)?;
+    let _tuning = socket_buffers::follow_source(&request.stream)?;
     let is_sender = sender_of(&request.head).is_some();
     let (publisher, _transcoder) = match publish(ctx, &request, &mount).await {
         Ok(accepted) => accepted,

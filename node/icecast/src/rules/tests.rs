@@ -91,6 +91,7 @@ fn further_inlets_share_a_pattern_and_no_mount_name_is_one() {
 
 #[test]
 fn bursts() {
+    assert_eq!(burst_bytes(None, Some(6_000_000)), 4 << 20);
     assert_eq!(burst_bytes(None, Some(128_000)), 65_536);
     assert_eq!(burst_bytes(Some(4_000), None), 65_536);
     assert_eq!(burst_bytes(Some(0), Some(128_000)), 0);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{LeadTrend, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros, queue::Queue};
-use crate::{Cut, NumberedItem, StreamItem};
+use crate::{Cut, NumberedItem, StreamItem, buffer_size::bytes_for};
 
 /// Maximum queued audio per source, in microseconds. Reading from the source pauses at this limit. The value fits two
 /// long HLS segments.
@@ -11,7 +11,7 @@ const QUEUE_US_MAX: i64 = 20_000_000;
 /// How much audio is read ahead from a source that sends faster than real time, in microseconds. The value exceeds the
 /// longest pause between two reads of such a source.
 const READ_AHEAD_US: i64 = 5_000_000;
-/// Maximum size of the queue, in bytes. This limit matters for video and for frames without a duration.
+/// Maximum size of a queue whose frames have no durations. Each second of play time raises this limit.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
 /// How much audio an HLS relay keeps queued, in microseconds, so that a late segment does not stall the stream.
 const SEGMENT_RESERVE_US: i64 = 12_000_000;
@@ -169,11 +169,15 @@ impl Regulator {
         if self.is_covered && matches!(self.state, State::OffAir | State::Joining) {
             self.needs_splice |=
                 self.queue.keep_newest(if self.is_timed { micros(buffer.max) + self.kept_us() } else { 0 });
-            while self.queue.bytes() >= QUEUE_BYTES_MAX {
+            while self.is_too_large() {
                 self.queue.discard();
                 self.needs_splice = true;
             }
         }
+    }
+
+    fn is_too_large(&self) -> bool {
+        self.queue.bytes() >= QUEUE_BYTES_MAX + bytes_for(self.queue.audio_us().min(QUEUE_US_MAX).unsigned_abs())
     }
 
     fn note_arrival(&mut self, now: Duration, audio_us: i64, buffer: PlayerBuffer) {
@@ -210,7 +214,7 @@ impl Regulator {
     #[must_use]
     pub fn is_full(&self) -> bool {
         let is_trimmed = self.is_covered && matches!(self.state, State::OffAir | State::Joining);
-        !is_trimmed && (self.queue.audio_us() >= QUEUE_US_MAX || self.queue.bytes() >= QUEUE_BYTES_MAX)
+        !is_trimmed && (self.queue.audio_us() >= QUEUE_US_MAX || self.is_too_large())
     }
 
     /// Records that the node reads the source more slowly than the source could send. Such a source is a recording, so

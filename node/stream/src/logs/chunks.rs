@@ -4,7 +4,9 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use autoradio_media::{Chain, Change, Container, Frame, FrameKind, JoinPoint, LogError, MountLog, Position};
+use autoradio_media::{
+    Chain, Change, Container, Frame, FrameKind, JoinPoint, LogError, MountLog, Position, buffer_size::bytes_for,
+};
 use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -13,12 +15,13 @@ use serde::{Deserialize, Serialize};
 /// value limits how far a listener may fall behind. A limit on the number of chunks would disconnect listeners after a
 /// replication stall, because one round then produces many chunks.
 const SEALS_KEPT_MAX: u64 = 12;
-/// Limit on the total size of the chunks, equal to the log's own limit. The most recently created batch of chunks is
+/// Limit on the total size of the chunks. The most recently created batch of chunks is
 /// always kept, because it has not been sent to any listener yet.
-const KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
+const KEPT_BYTES_MAX: usize = bytes_for(SEALS_KEPT_MAX * 1_000_000);
 /// Maximum chunk size, chosen so that one write fits a typical socket buffer.
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
-/// Maximum burst size: ten seconds at the highest bit rate. It is exceeded only if join points are further apart.
+/// Maximum size of a burst in one buffer. A larger burst is read from the log in parts, so that a listener that stops
+/// reading does not keep it in memory.
 const BURST_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The number of different burst sizes that are cached at a time: one for new listeners, one for transcoders, and one
 /// for listeners that resume after a pause.
@@ -52,6 +55,20 @@ pub struct ListenerStart {
     pub start: (Chain, usize),
     /// The number of the last chunk included in the burst.
     pub number: u64,
+    /// The last frame in `burst`, if that is only the first part. The listener must then read the other parts with
+    /// [`ListenerHandle::burst_after`](super::ListenerHandle::burst_after).
+    pub rest: Option<Position>,
+}
+
+/// What follows a part of a large burst.
+#[derive(Clone, Debug)]
+pub enum BurstPart {
+    /// The next part, and its last frame.
+    Next(Chunk, Position),
+    /// The burst is complete. The listener continues after the chunk with this number.
+    End(u64),
+    /// The listener was too slow, and the next frame has left the log.
+    Evicted,
 }
 
 /// The requested chunk has been dropped, because the listener was too slow.
@@ -87,43 +104,68 @@ impl Chunks {
     pub(super) fn seal(&mut self, log: &MountLog) -> u64 {
         self.turn += 1;
         self.gather(log);
+        self.shrink(0, SEALS_KEPT_MAX);
+        self.shrink(KEPT_BYTES_MAX, 1);
+        self.newest
+    }
+
+    /// Drops the oldest chunks until the rest fits into `bytes_max`, but keeps those of the last `seals` rounds.
+    pub(super) fn shrink(&mut self, bytes_max: usize, seals: u64) {
         while let Some((turn, chunk)) = self.chunks.front()
-            && *turn < self.turn
-            && (*turn + SEALS_KEPT_MAX <= self.turn || self.kept > KEPT_BYTES_MAX)
+            && *turn + seals <= self.turn
+            && self.kept > bytes_max
         {
             self.kept -= chunk.bytes.len();
             self.chunks.pop_front();
         }
-        self.newest
+    }
+
+    /// The size of the chunks and the cached bursts.
+    pub(super) fn bytes(&self) -> usize {
+        self.kept + self.bursts.iter().map(|(_, start)| start.burst.bytes.len()).sum::<usize>()
     }
 
     /// Turns all frames after `upto` into chunks.
     fn gather(&mut self, log: &MountLog) {
         loop {
-            let mut frames = match log.after(self.upto, CHUNK_BYTES_MAX) {
+            let frames = match log.after(self.upto, CHUNK_BYTES_MAX) {
                 Ok(frames) => frames,
                 // The log evicted the next frame while there were no listeners. Start at its oldest frame.
                 Err(LogError::Evicted { .. }) => log.after(None, CHUNK_BYTES_MAX).unwrap_or_default(),
                 Err(_) => Vec::new(),
             };
-            frames.truncate(same_format_len(log, &frames));
-            let change = frames.first().and_then(|first| log.change(first));
-            let Some(last) = frames.last() else { return };
-            self.upto = Some(last.position);
-            self.content_type = log
-                .epoch_start(last.position.epoch)
-                .map(|e| e.content_type.as_str().into())
-                .or(self.content_type.take());
-            self.chain = self.chain.at(log, last.position);
-            frames.retain(|frame| !log.ends_foreign_chain(frame));
-            let bytes = self.concat(&frames);
-            if bytes.is_empty() {
+            let Some(chunk) = self.cut(log, frames) else { return };
+            if chunk.bytes.is_empty() {
                 continue;
             }
-            self.kept += bytes.len();
-            self.chunks.push_back((self.turn, Chunk { change, ..self.chunk(bytes) }));
+            self.kept += chunk.bytes.len();
+            self.chunks.push_back((self.turn, chunk));
             self.newest += 1;
             self.bursts.clear();
+        }
+    }
+
+    /// Makes a chunk of the leading frames that have the same format, and moves `upto` to the last of them.
+    fn cut(&mut self, log: &MountLog, mut frames: Vec<Frame>) -> Option<Chunk> {
+        frames.truncate(same_format_len(log, &frames));
+        let (change, last) = (log.change(frames.first()?), frames.last()?.position);
+        self.upto = Some(last);
+        self.content_type =
+            log.epoch_start(last.epoch).map(|e| e.content_type.as_str().into()).or(self.content_type.take());
+        self.chain = self.chain.at(log, last);
+        frames.retain(|frame| !log.ends_foreign_chain(frame));
+        let bytes = self.concat(&frames);
+        Some(Chunk { change, ..self.chunk(bytes) })
+    }
+
+    /// The part of a large burst that follows the frame `after`. The burst extends to the end of the newest chunk.
+    pub(super) fn burst_after(&self, log: &MountLog, after: Position) -> BurstPart {
+        let Ok(mut frames) = log.after(Some(after), CHUNK_BYTES_MAX) else { return BurstPart::Evicted };
+        frames.retain(|frame| Some(frame.position) <= self.upto);
+        let mut reader = Self { chain: self.chain, ..Self::default() };
+        match reader.cut(log, frames).zip(reader.upto) {
+            Some((part, last)) => BurstPart::Next(Chunk { title: self.title.clone(), ..part }, last),
+            None => BurstPart::End(self.newest),
         }
     }
 
@@ -158,6 +200,13 @@ impl Chunks {
 
     /// Concatenates the frames' data. Title frames update `self.title` and add no bytes.
     fn concat(&mut self, frames: &[Frame]) -> Bytes {
+        // A large frame has its own allocation in the log, which the chunk can share.
+        if let [only] = frames
+            && only.kind != FrameKind::Title
+            && only.data.len() >= CHUNK_BYTES_MAX / 4
+        {
+            return only.data.clone();
+        }
         let mut bytes = BytesMut::with_capacity(frames.iter().map(|f| f.data.len()).sum());
         for frame in frames {
             if frame.kind == FrameKind::Title {
@@ -199,7 +248,7 @@ impl Chunks {
             self.gather(log);
         }
         let upto = self.upto?;
-        let (point, frames) = burst(log, point, burst_us, upto)?;
+        let (frames, rest) = burst(log, point.first, upto);
         let mut bytes = BytesMut::new();
         bytes.extend_from_slice(point.header.as_ref().map_or(&[][..], |header| &header.data));
         let first_header = frames.first().filter(|first| first.kind == FrameKind::Header);
@@ -212,7 +261,9 @@ impl Chunks {
         }
         self.content_type =
             log.epoch_start(upto.epoch).map(|e| e.content_type.as_str().into()).or(self.content_type.take());
-        let joined = ListenerStart { burst: self.chunk(bytes.freeze()), start, number: self.newest };
+        let chain = if rest.is_some() { start.0 } else { self.chain };
+        let burst = Chunk { chain, ..self.chunk(bytes.freeze()) };
+        let joined = ListenerStart { burst, start, number: self.newest, rest };
         self.bursts.truncate(BURSTS_MAX - 1);
         self.bursts.push((minimum, joined.clone()));
         Some(joined)
@@ -249,22 +300,15 @@ fn same_format_len(log: &MountLog, frames: &[Frame]) -> usize {
     frames.iter().zip(frames.iter().skip(1)).position(is_other).map_or(frames.len(), |at| at + 1)
 }
 
-/// Collects the initial burst for a listener: all frames from a join point to `upto`. Later frames are sent as chunks.
-/// If the burst exceeds [`BURST_BYTES_MAX`], it starts at a later join point if there is one.
-fn burst(log: &MountLog, mut point: JoinPoint, mut burst_us: u64, upto: Position) -> Option<(JoinPoint, Vec<Frame>)> {
-    loop {
-        let frames = log.frames_from(point.first).take_while(|frame| frame.position <= upto);
-        if burst_us == 0 || frames.clone().map(|frame| frame.data.len()).sum::<usize>() <= BURST_BYTES_MAX {
-            return Some((point, frames.collect()));
-        }
-        burst_us -= burst_us.div_ceil(4);
-        let nearer = log.join_point(burst_us).filter(|nearer| nearer.first <= upto);
-        match nearer {
-            Some(nearer) => point = nearer,
-            // There is no later join point before `upto`.
-            None => burst_us = 0,
-        }
+/// Collects the frames of a burst from `first` to `upto`. If they exceed [`BURST_BYTES_MAX`], returns only the first
+/// frame, and its position.
+fn burst(log: &MountLog, first: Position, upto: Position) -> (Vec<Frame>, Option<Position>) {
+    let mut frames: Vec<_> = log.frames_from(first).take_while(|frame| frame.position <= upto).collect();
+    let is_large = frames.iter().map(|frame| frame.data.len()).sum::<usize>() > BURST_BYTES_MAX;
+    if is_large {
+        frames.truncate(1);
     }
+    (frames, is_large.then_some(first))
 }
 
 #[cfg(test)]

@@ -51,13 +51,27 @@ fn backlog_after_a_stall_does_not_make_listeners_lag() {
 }
 
 #[test]
-fn oversized_burst_is_trimmed_at_its_start() {
+fn large_burst_is_read_in_parts_and_leads_into_the_chunks() {
     let (mut log, mut chunks) = (log(), Chunks::default());
-    fill(&mut log, 99, 100_000);
+    fill(&mut log, 99, 30_000);
     let joined = chunks.join_at(&log, (10_000_000, 0)).unwrap();
-    let newest = log.frames().next_back().unwrap();
-    assert!(joined.burst.bytes.len() <= BURST_BYTES_MAX && joined.burst.bytes.len() > BURST_BYTES_MAX / 3);
-    assert!(joined.burst.bytes.ends_with(&newest.data));
+    let (mut received, mut after) = (joined.burst.bytes.to_vec(), joined.rest.unwrap());
+    // The listener is so slow that the chunks after its burst expire.
+    for upto in 100..120 {
+        fill(&mut log, upto, 30_000);
+        chunks.seal(&log);
+    }
+    fill(&mut log, 120, 30_000);
+    while let BurstPart::Next(part, last) = chunks.burst_after(&log, after) {
+        received.extend_from_slice(&part.bytes);
+        after = last;
+    }
+    let BurstPart::End(number) = chunks.burst_after(&log, after) else { panic!("the frames are in the log") };
+    chunks.seal(&log);
+    received.extend_from_slice(&chunks.after(number).unwrap().unwrap().bytes);
+    assert!(received == log.frames().map(|frame| frame.data).collect::<Vec<_>>().concat());
+    fill(&mut log, 700, 1);
+    assert!(matches!(chunks.burst_after(&log, after), BurstPart::Evicted));
 }
 
 /// Players wait for a number of bytes. Without a byte minimum, mplayer takes 12 s to start at 32 kbit/s.

@@ -13,11 +13,14 @@ use autoradio_media::{
     hls::{SEGMENT_S, Segment, playlist},
 };
 use autoradio_placement::{ClusterView, followers::is_replicated};
+use autoradio_runtime::memory_file::MemoryFile;
 use bytes::Bytes;
 use tokio::time::Instant;
 use tracing_mutex::stdsync::Mutex;
 
 use super::{ListenerHandle, LiveMount};
+
+mod memory;
 
 /// The number of segments in a playlist, as Apple's authoring rules require. The log must be long enough for a node to
 /// build all of them on the first request.
@@ -68,6 +71,8 @@ pub struct Window {
     live: Arc<LiveMount>,
     _listener: ListenerHandle,
     cache: Mutex<SegmentCache>,
+    /// Held while large segments are built, so that concurrent requests wait for one build.
+    building: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -79,13 +84,22 @@ struct SegmentCache {
     replaced: VecDeque<Segment>,
     listed: Arc<MediaPlaylist>,
     refreshed_at: Option<Instant>,
+    /// The files that hold the data of large segments.
+    files: Vec<MemoryFile>,
+    /// [`Window::prepare`] has built the segments that start before this frame, as far as they can be built.
+    built_before: Position,
+    /// The segments that start before this frame were dropped to save memory.
+    dropped_before: Position,
 }
 
 impl Window {
     /// Creates an empty window. The `listening` handle keeps the log replicated to this node, but does not count as a
     /// listener.
-    pub fn new(live: Arc<LiveMount>, listening: ListenerHandle) -> Self {
-        Self { live, _listener: listening.as_probe(), cache: Mutex::default() }
+    pub fn new(live: Arc<LiveMount>, listening: ListenerHandle) -> Arc<Self> {
+        let (cache, building) = Default::default();
+        let window = Arc::new(Self { live, _listener: listening.as_probe(), cache, building });
+        window.live.set_window(&window);
+        window
     }
 
     /// The mount that the segments are made from.
@@ -158,7 +172,7 @@ impl SegmentCache {
         });
         self.replaced.truncate(LISTED);
         for mark in log.marks().rev().take(KEPT_MAX).filter(|mark| mark.number >= first) {
-            if !self.segments.contains_key(&mark.number) {
+            if mark.frame >= self.built_before.max(self.dropped_before) && !self.segments.contains_key(&mark.number) {
                 let segment = Segment::of(log, mark.number).filter(|segment| fits_timeline(log, segment));
                 self.segments.extend(segment.map(|segment| (mark.number, (now, segment))));
             }
@@ -166,6 +180,7 @@ impl SegmentCache {
         while self.segments.len() > KEPT_MAX {
             self.segments.pop_first();
         }
+        self.release_expired();
         let continuable = first..=open.saturating_add(NUMBERS_BEHIND_MAX);
         if self.listed.segments.last().is_some_and(|last| !continuable.contains(&last.mark.number)) {
             self.listed = Arc::default();
@@ -200,7 +215,8 @@ impl SegmentCache {
         let is_newer = !is_postponed && last(&listed) > last(before);
         let segments = if is_newer { &listed } else { before };
         let start = &segments[segments.len().saturating_sub(START_FROM_END)..];
-        let is_changing_codec = is_postponed || start.windows(2).any(|two| two[0].track.codec != two[1].track.codec);
+        let is_changing_codec =
+            is_postponed || start.windows(2).any(|two| two[0].tracks.codecs() != two[1].tracks.codecs());
         if is_newer || (is_behind, is_changing_codec) != (self.listed.is_behind, self.listed.is_changing_codec) {
             let (segments, playlist) = (segments.clone(), OnceLock::new());
             self.listed = Arc::new(MediaPlaylist { segments, is_behind, is_changing_codec, playlist });

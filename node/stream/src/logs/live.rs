@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicU32, AtomicU64, Ordering},
     },
     time::Duration,
@@ -20,13 +20,14 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing_mutex::stdsync::{Mutex, RwLock};
 
-use super::awake_clock::AwakeClock;
+use super::{Window, awake_clock::AwakeClock};
 
 mod copying;
 mod cursor;
 mod delivery_mode;
 mod lag;
 mod listening;
+mod memory;
 mod playout;
 mod saved;
 mod source_handle;
@@ -40,6 +41,7 @@ use delivery_mode::ChunkFeed;
 pub use delivery_mode::Delivery;
 use lag::KnownEnd;
 pub use listening::ListenerHandle;
+pub(crate) use memory::Floor;
 use playout::Playout;
 pub use source_handle::SourceHandle;
 pub use source_handle::WaitingSource;
@@ -123,6 +125,7 @@ pub struct LiveMount {
     /// The log with chained Ogg rewritten as one logical stream. It feeds `one_chain`, and is empty while `one_chain`
     /// has no listeners.
     unchained: Mutex<UnchainedLog>,
+    window: Mutex<Weak<Window>>,
     /// Number of listeners that are only probes, and are not reported.
     probes: AtomicU32,
     source: Mutex<Option<Source>>,
@@ -155,6 +158,7 @@ impl LiveMount {
             as_sent: ChunkFeed::default(),
             one_chain: ChunkFeed::default(),
             unchained: Mutex::default(),
+            window: Mutex::default(),
             probes: AtomicU32::new(0),
             source: Mutex::default(),
             codec: Mutex::default(),

@@ -16,14 +16,16 @@ mod peer_queries;
 mod registry;
 mod replication_state;
 mod shows;
+mod video_mounts;
 
 pub use awake_clock::AwakeClock;
 pub use burst::Burst;
-pub use chunks::{Chunk, Lagged, ListenerStart};
+pub use chunks::{BurstPart, Chunk, Lagged, ListenerStart};
 pub use grant::{Departure, Grant, Proof};
 pub use hls_window::{MediaPlaylist, Window};
 pub use isolation::Isolation;
 pub use listener_registry::{AGENT_CHARS_MAX, Audience, ListenerCommand, ListenerRegistration, PAGE_SIZE, Session};
+pub(crate) use live::Floor;
 pub use live::{ChunkFeedId, Cursor, Delivery, Next, Subscriber, WaitingSource};
 pub use live::{ListenerHandle, LiveMount, SourceControl, SourceHandle, SourceState};
 pub use peer_queries::{PeerQueries, Tail};

@@ -35,6 +35,8 @@ const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration
 /// A node with an empty log fetches another node's whole log only if the round trip is at most this long. On a lossy
 /// link, fetching 40 s of audio can take 10 s.
 const WHOLE_LOG_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
+/// The highest bit rate at which a whole log is fetched. The log then takes 1.5 s on a link of 100 Mbit/s.
+const WHOLE_LOG_BITS_PER_S_MAX: u64 = 3_000_000;
 /// The control and the data connection. An urgent request is sent on both connections, so that one lost packet does not
 /// delay the response.
 const BOTH_LANES: &[Lane] = &[Lane::Control, Lane::Data];
@@ -219,7 +221,10 @@ async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Se
 }
 
 async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position) -> Result<(), tonic::Status> {
-    let is_tail = live.newest().is_some() || ctx.peers.round_trip(node) <= WHOLE_LOG_ROUND_TRIP_MAX;
+    let view = ctx.view.now();
+    let log = view.loads.get(&node).and_then(|report| report.load.mounts.get(live.name()));
+    let is_small = log.is_none_or(|log| log.bitrate_bits_per_s <= WHOLE_LOG_BITS_PER_S_MAX);
+    let is_tail = live.newest().is_some() || (is_small && ctx.peers.round_trip(node) <= WHOLE_LOG_ROUND_TRIP_MAX);
     let mut feed = Feed::open(ctx, live, node, is_tail).await?;
     while lacks(live, end) {
         apply_batch(ctx, live, feed.next().await?.ok_or_else(|| tonic::Status::unavailable("the stream ended"))?)?;

@@ -19,7 +19,11 @@ use tokio::{
 use tonic::{Code, Status};
 
 use super::{history, reconciler::millis, replicate};
-use crate::{audio_connections::ConnectionShare, context::Context, logs::LiveMount};
+use crate::{
+    audio_connections::{ConnectionShare, Traffic},
+    context::Context,
+    logs::LiveMount,
+};
 
 /// The longest normal gap between two frames of a working source, not counting the duration of the frame itself.
 const FRAME_INTERVAL_MAX: Duration = Duration::from_millis(400);
@@ -87,6 +91,9 @@ pub(super) struct Pass<'a> {
     pub(super) must_retry: bool,
     /// For each upstream node, the largest replication lag found during this reconciler pass.
     pub(super) lag_ms: BTreeMap<NodeId, u32>,
+    /// Whether video mounts must not subscribe. Audio then stays on its connections, because a move would send its
+    /// backlog twice.
+    pub(super) is_video_paused: bool,
 }
 
 impl<'a> Pass<'a> {
@@ -105,6 +112,7 @@ impl<'a> Pass<'a> {
             claims_changed: false,
             must_retry: false,
             lag_ms: BTreeMap::new(),
+            is_video_paused: false,
         }
     }
 
@@ -119,6 +127,7 @@ pub(super) struct Follower {
     /// When this node last needed its copy of the log.
     pub(super) last_wanted: Instant,
     choice: UpstreamChoice,
+    traffic: Traffic,
     subscription: Option<Subscription>,
     /// The mount's claim at the time when the upstream was chosen.
     claim: Option<Claim>,
@@ -157,6 +166,7 @@ impl Follower {
             live,
             last_wanted,
             choice,
+            traffic: Traffic::Audio,
             subscription: None,
             claim: None,
             is_contested: false,
@@ -169,6 +179,22 @@ impl Follower {
 
     pub(super) fn live(&self) -> &Arc<LiveMount> {
         &self.live
+    }
+
+    pub(super) fn is_video(&self) -> bool {
+        self.traffic == Traffic::Video
+    }
+
+    /// How far the copy is behind its upstream. 0 for audio that stopped long ago, which video cannot cause.
+    pub(super) fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> u32 {
+        let Some((subscription, newest)) = self.subscription.as_ref().zip(self.live.newest()) else { return 0 };
+        let copy = CopyState { view, mount: self.live.name(), newest: (newest.epoch, newest.seq), now_ms };
+        if self.live.is_stale() && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
+    }
+
+    /// Ends the subscription without counting a failure of the upstream.
+    pub(super) fn unsubscribe(&mut self) {
+        self.subscription = None;
     }
 
     pub(super) fn on_ended(&mut self, ended: &EndedSubscription, now_ms: u64) {
@@ -215,9 +241,16 @@ impl Follower {
         if !is_contested && (is_new || is_review || (claim.is_some() && self.parent.is_none())) {
             self.parent = pass.topology().tree(live.name(), Some(pass.view.me)).parent(pass.view.me);
         }
+        if is_review || self.subscription.is_none() {
+            self.traffic = if live.is_video(pass.view) { Traffic::Video } else { Traffic::Audio };
+            self.subscription.take_if(|subscription| subscription.share.traffic() != self.traffic);
+        }
         self.check_for_stall(&copy);
         if is_review {
             self.review(pass, &copy);
+        }
+        if pass.is_video_paused && self.is_video() {
+            return;
         }
         let upstream = self.subscription.as_ref().map(|subscription| subscription.node);
         let returns = |parent| !is_contested && Some(parent) != upstream && self.choice.may_return_to(&copy, parent);
@@ -248,7 +281,9 @@ impl Follower {
             tracing::info!(mount = %copy.mount, from = %hex_id(node), "switching to another upstream node: the current upstream sends audio slower than real time");
             subscription.share.retire();
             self.fail(Failure::Stalled, copy.now_ms);
-        } else if pass.ctx.logs.connections().should_move(copy.view, &mut subscription.share, bits_per_s(copy, node)) {
+        } else if !pass.is_video_paused
+            && pass.ctx.logs.connections().should_move(copy.view, &mut subscription.share, bits_per_s(copy, node))
+        {
             self.subscription = None;
         }
     }
@@ -265,13 +300,14 @@ impl Follower {
             return;
         }
         self.subscription = None;
-        let share = match ctx.logs.connections().reserve(&ctx.peers, copy.view, node, bits_per_s(copy, node)) {
-            Ok(share) => share,
-            Err(error) => {
-                tracing::debug!(mount = %copy.mount, %error, "cannot connect to the upstream");
-                return self.choice.fail(node, Failure::Ended, false, copy.now_ms);
-            }
-        };
+        let share =
+            match ctx.logs.connections().reserve(&ctx.peers, copy.view, node, self.traffic, bits_per_s(copy, node)) {
+                Ok(share) => share,
+                Err(error) => {
+                    tracing::debug!(mount = %copy.mount, %error, "cannot connect to the upstream");
+                    return self.choice.fail(node, Failure::Ended, false, copy.now_ms);
+                }
+            };
         let (after, is_heard) = (self.live.newest(), ctx.logs.has_listeners(copy.mount));
         let is_read = self.live.has_subscribers() || (is_heard && after != self.stale_end);
         let request =

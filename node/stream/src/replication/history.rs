@@ -8,7 +8,7 @@ use autoradio_media::{EpochStart, LogLimits, MountLog, Position};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use autoradio_text::Title;
 use tokio::{
-    sync::Semaphore,
+    sync::{Semaphore, SemaphorePermit},
     time::{sleep, timeout},
 };
 use tonic::Status;
@@ -31,11 +31,23 @@ pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId,
     loop {
         live.until_history_is_missing().await;
         let _permit = tokio::select! {
-            permit = permits.acquire() => permit.ok(),
+            permit = wait_for_turn(ctx, live, permits) => permit,
             () = live.until_history_is_wanted() => None,
         };
         live.settle_history(timeout(FETCH_TIMEOUT, Box::pin(fetch_with_retries(ctx, live, node))).await.ok());
     }
+}
+
+/// Waits until a background fetch may start. Video takes no permit, because audio mounts would wait for it. It waits
+/// until the link keeps up with the live frames.
+async fn wait_for_turn<'a>(ctx: &Context, live: &LiveMount, permits: &'a Semaphore) -> Option<SemaphorePermit<'a>> {
+    if !live.is_video(&ctx.view.now()) {
+        return permits.acquire().await.ok();
+    }
+    while live.catching_up() {
+        sleep(RETRY_DELAY).await;
+    }
+    None
 }
 
 async fn fetch_with_retries(ctx: &Context, live: &LiveMount, node: NodeId) -> MountLog {
@@ -53,7 +65,10 @@ async fn fetch_with_retries(ctx: &Context, live: &LiveMount, node: NodeId) -> Mo
 async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog, Status> {
     let oldest = live.with_log(MountLog::oldest).ok_or_else(|| Status::aborted("the log is empty"))?;
     // Use the data connection. On an audio connection, live frames would queue behind the older frames.
-    let client = ctx.peers.client_on(node, Lane::Data).map_err(|error| Status::unavailable(error.to_string()))?;
+    // Video would delay the other transfers on the data connection, so it opens a connection of its own.
+    let is_video = live.is_video(&ctx.view.now());
+    let client = if is_video { ctx.peers.new_video_connection(node) } else { ctx.peers.client_on(node, Lane::Data) };
+    let client = client.map_err(|error| Status::unavailable(error.to_string()))?;
     let request = SubscribeRequest { after: None, before: Some(position_to_wire(oldest)), ..request(live) };
     let (mut feed, mut older) =
         (Feed::subscribe(ctx, client, node, request).await?, MountLog::new(LogLimits::default()));

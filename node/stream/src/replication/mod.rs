@@ -13,6 +13,7 @@ mod reconciler;
 mod replicate;
 mod serve;
 mod spare_connections;
+mod video_pause;
 mod wire;
 
 pub(crate) use reconciler::start;

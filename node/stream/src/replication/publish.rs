@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use autoradio_machine::Mount;
-use autoradio_media::{Frame, FrameKind, LogError, MountLog, Position, playout::micros};
+use autoradio_media::{Frame, FrameKind, LogError, MountLog, Position, buffer_size::is_high_rate, playout::micros};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use tokio::sync::watch;
 use tonic::Status;
@@ -92,11 +92,10 @@ impl Publisher {
         // Hold one lock throughout, so that the frames' headers and marks cannot be evicted before they are read.
         live.with_log(|log| {
             let mut frames = match log.after(self.after, BATCH_BYTES) {
-                // The position was evicted. Restart at the oldest frame and resend the headers. The subscriber detects
-                // the gap.
+                // The position was evicted. Restart and resend the headers. The subscriber detects the gap.
                 Err(LogError::Evicted { .. }) => {
                     self.is_first = true;
-                    log.after(None, BATCH_BYTES)
+                    log.after(restart_after(log).filter(|_| self.before.is_none()), BATCH_BYTES)
                 }
                 other => other,
             }?;
@@ -121,6 +120,13 @@ impl Publisher {
         }
         Ok(())
     }
+}
+
+/// Where a subscriber restarts after its position has left the log; `None` for the oldest frame. A stream with a high
+/// bit rate restarts at its newest join point, because a link that was too slow for it would never catch up.
+fn restart_after(log: &MountLog) -> Option<Position> {
+    let first = is_high_rate(log.bitrate_bits_per_s()).then(|| log.join_point(0))??.first;
+    (Some(first) > log.oldest()).then(|| first.before())
 }
 
 /// The position that is one burst length before the newest audio. `None` if starting there would skip too little audio

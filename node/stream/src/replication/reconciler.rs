@@ -14,8 +14,9 @@ use tokio_util::sync::CancellationToken;
 use super::{
     follower::{Follower, Pass, Subscriptions},
     spare_connections::keep_open,
+    video_pause::{Lags, VideoPause},
 };
-use crate::context::Context;
+use crate::{context::Context, problems::Problem};
 
 /// How often each replicated mount log is checked against the distribution tree and against the other nodes' copies.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
@@ -44,6 +45,7 @@ async fn run(ctx: &Context, stop: CancellationToken) {
     reviews.set_missed_tick_behavior(MissedTickBehavior::Delay);
     views.mark_changed();
     let mut claims = ctx.view.now().catalog.origins.clone();
+    let mut video = VideoState::default();
     loop {
         let mut is_review = false;
         tokio::select! {
@@ -67,6 +69,8 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         let view = ctx.view.now();
         let mut pass = Pass::new(ctx, &view, millis(began.elapsed()), &mut subscriptions);
         pass.claims_changed = !std::mem::replace(&mut claims, view.catalog.origins.clone()).ptr_eq(&claims);
+        video.update(ctx, &mut followers, millis(began.elapsed()));
+        pass.is_video_paused = video.pause.is_paused();
         followers.values_mut().for_each(|follower| follower.update(&mut pass, is_review));
         let wait = if pass.must_retry { RETRY_DELAY } else { POLL_INTERVAL };
         poll_at = (!followers.is_empty()).then(|| Instant::now() + wait);
@@ -74,6 +78,40 @@ async fn run(ctx: &Context, stop: CancellationToken) {
             pass.lag_ms.retain(|_, lag_ms| *lag_ms >= LAG_MS_MIN);
             ctx.logs.replication().set_lag_ms(pass.lag_ms);
         }
+    }
+}
+
+/// Whether this node's video mounts are paused, and the problem that reports it.
+#[derive(Default)]
+struct VideoState {
+    pause: VideoPause,
+    problem: Option<Problem>,
+}
+
+impl VideoState {
+    fn update(&mut self, ctx: &Context, followers: &mut BTreeMap<MountName, Follower>, now_ms: u64) {
+        if !followers.values().any(Follower::is_video) {
+            *self = Self::default();
+            return;
+        }
+        let view = ctx.view.now();
+        let [audio_ms, video_ms] = [false, true].map(|is_video| {
+            let of_kind = followers.values().filter(|follower| follower.is_video() == is_video);
+            of_kind.map(|follower| follower.lag_ms(&view, now_ms)).max().unwrap_or(0)
+        });
+        self.pause.record(now_ms, Lags { audio_ms, video_ms });
+        if !self.pause.is_paused() {
+            self.problem = None;
+            return;
+        }
+        followers.values_mut().filter(|follower| follower.is_video()).for_each(Follower::unsubscribe);
+        self.problem.get_or_insert_with(|| {
+            ctx.metrics.video_pauses_total.inc();
+            ctx.metrics.problems.raise(
+                "replication of video is paused, because audio from other nodes arrived late; add bandwidth between \
+                 the nodes, or lower the video's bit rate",
+            )
+        });
     }
 }
 

@@ -47,7 +47,8 @@ impl Feed {
     /// Subscribes to the log on `node`, starting after the newest frame that this node has. Reuses an open connection
     /// if there is one. Unless `is_tail` is set, `node` may skip ahead to its newest frames.
     pub(super) async fn open(ctx: &Context, live: &LiveMount, node: NodeId, is_tail: bool) -> Result<Self, Status> {
-        let client = ctx.logs.connections().open_client(node).map_or_else(|| ctx.peers.client_on(node, Lane::Data), Ok);
+        let audio_client = ctx.logs.connections().open_client(node).filter(|_| !live.is_video(&ctx.view.now()));
+        let client = audio_client.map_or_else(|| ctx.peers.client_on(node, Lane::Data), Ok);
         let client = client.map_err(|error| Status::unavailable(error.to_string()))?;
         Self::subscribe(ctx, client, node, SubscribeRequest { is_tail, may_skip: !is_tail, ..request(live) }).await
     }

@@ -6,12 +6,14 @@ use autoradio_access::Applicant;
 use autoradio_icy::{paths::Resource, response_heads::RefusalReason, visibility::is_hidden};
 use autoradio_machine::MountName;
 use autoradio_media::{
-    Track,
+    FLICKS_PER_S, Format,
     hls::{
-        SEGMENT_S, Segment, extension,
+        SEGMENT_S, Segment, SegmentTracks,
         playlist::{self, Entry},
     },
+    video::resolution,
 };
+use autoradio_runtime::memory_file::MemoryFile;
 use autoradio_stream::logs::{MediaPlaylist, Window};
 use autoradio_text::shell;
 use bytes::Bytes;
@@ -22,7 +24,8 @@ use crate::{
     hls::{
         is_counted,
         rewind::{Past, RewindPlaylist},
-        rules::{has_just_lost_a_node, segment_source, variant_uri, with_query_in_uris},
+        rules::{has_just_lost_a_node, variant_uri, with_query_in_uris},
+        segment_source,
     },
     server::{
         listener::hold::check_audio,
@@ -38,8 +41,21 @@ const SEGMENTS_MIN: usize = 2;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(SEGMENTS_MIN as u64 * SEGMENT_S + 3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A MIME type and a body.
-type File = (&'static str, Bytes);
+/// A playlist or a segment.
+pub(super) struct File {
+    pub(super) content_type: &'static str,
+    pub(super) body: Bytes,
+    /// Holds the body of a large live segment.
+    pub(super) memory_file: Option<MemoryFile>,
+    /// How often a player fetches such a file. Never zero.
+    pub(super) period_ms: u64,
+}
+
+impl File {
+    fn new(content_type: &'static str, body: Bytes) -> Self {
+        Self { content_type, body, memory_file: None, period_ms: SEGMENT_S * 1_000 }
+    }
+}
 
 /// An HLS request that has passed the mount's access rules.
 pub(super) struct FileRequest<'a> {
@@ -77,7 +93,7 @@ impl FileRequest<'_> {
             Resource::Segment(number) => return Ok(self.segment(number, until).await?),
             Resource::Init(name) => return Ok(self.init(name, until).await?),
         };
-        Ok((playlist::CONTENT_TYPE, with_query_in_uris(text, &ctx.access.credentials_query(self.applicant))))
+        Ok(File::new(playlist::CONTENT_TYPE, with_query_in_uris(text, &ctx.access.credentials_query(self.applicant))))
     }
 
     fn past(&self) -> Option<Past<'_>> {
@@ -88,6 +104,7 @@ impl FileRequest<'_> {
     async fn segment(&self, number: u64, until: Instant) -> Result<File, RefusalReason> {
         let checksum: Option<u32> = self.checksum.map(str::parse).transpose().map_err(|_| no_such_segment())?;
         let (ctx, window) = (self.ctx, window_of(self.ctx, self.applicant.mount));
+        window.prepare().await;
         // ffmpeg and mpv ignore `EXT-X-GAP`, and request the gap's URL. It has no checksum, and nothing will arrive.
         if let Some(past) = self.past().filter(|_| checksum.is_none())
             && window.segment(&ctx.view.now(), number, None).is_none()
@@ -106,7 +123,10 @@ impl FileRequest<'_> {
         };
         let is_wanted = |entry: &Entry| entry.number == number && (checksum.is_none() || checksum == entry.checksum);
         let segment = self.live_or_recorded(live, is_wanted).await?;
-        Ok((segment.content_type(), segment.data))
+        // Video segments end at key frames, so they may be longer than usual.
+        let period_ms = (segment.duration_flicks / (FLICKS_PER_S / 1_000)).max(SEGMENT_S * 1_000);
+        let (content_type, memory_file) = (segment.content_type(), window.file_of(&segment));
+        Ok(File { content_type, body: segment.data, memory_file, period_ms })
     }
 
     async fn init(&self, name: u32, until: Instant) -> Result<File, RefusalReason> {
@@ -114,7 +134,7 @@ impl FileRequest<'_> {
         let is_wanted = |entry: &Entry| entry.init == Some(name);
         let find = || window.find(&ctx.view.now(), |segment| is_wanted(&segment.into()));
         let segment = self.live_or_recorded(wait_for_segment(ctx, &window, until, find, |_| true), is_wanted).await?;
-        Ok((segment.content_type(), segment.init.unwrap_or_default().1))
+        Ok(File::new(segment.content_type(), segment.init.unwrap_or_default().1))
     }
 
     /// Takes a segment from the live window or from the recordings, whichever has it first. A segment that is already in
@@ -143,7 +163,7 @@ impl FileRequest<'_> {
 
 fn window_of(ctx: &Context, mount: &MountName) -> Arc<Window> {
     let catalog = ctx.raft.catalog();
-    ctx.hls.window(&ctx.logs, &catalog, &segment_source(&catalog, mount))
+    ctx.hls.window(&ctx.logs, &catalog, &segment_source(ctx, &catalog, mount))
 }
 
 /// Builds the multivariant playlist. It omits variants that have no source or that the listener may not play. It also
@@ -174,7 +194,7 @@ async fn variants(
             Err(_) => {}
         }
     }
-    Ok((playlist::CONTENT_TYPE, playlist::multivariant(&variants).into()))
+    Ok(File::new(playlist::CONTENT_TYPE, playlist::multivariant(&variants).into()))
 }
 
 /// Waits until the player can use the playlist, and returns its contents.
@@ -191,6 +211,7 @@ async fn wait_for_playlist(
     loop {
         // Look the window up on each pass: an AAC sibling may have been created in the meantime.
         let window = window_of(ctx, mount);
+        window.prepare().await;
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
         check_audio(ctx, live.name())?;
         let is_stale = listed.is_behind || listed.is_changing_codec;
@@ -207,17 +228,8 @@ async fn wait_for_playlist(
                 return Ok(listed);
             }
         }
-        if live.live()
-            && live.with_log(|log| {
-                log.join_point(0).is_some() && Track::of(log).and_then(|track| extension(track.codec)).is_none()
-            })
-        {
-            let mount = live.name();
-            let why = format!(
-                "HLS carries MP3, AAC, Opus and FLAC, and {mount} uses another codec; to transcode it, run radioctl edit-mount {} --hls-aac",
-                shell::quote(mount)
-            );
-            return Err(RefusalReason::Other(404, why));
+        if live.live() && live.with_log(|log| log.join_point(0).is_some() && SegmentTracks::of(log).is_none()) {
+            return Err(unsupported_codec(&window));
         }
         if Instant::now() >= until {
             return if listed.segments.is_empty() || is_stale { Err(no_recent_segment()) } else { Ok(listed) };
@@ -238,6 +250,7 @@ async fn wait_for_segment(
 ) -> Result<Segment, RefusalReason> {
     let mut may_arrive = true;
     while Instant::now() < until {
+        window.prepare().await;
         if let Some(segment) = find() {
             return Ok(segment);
         }
@@ -251,6 +264,22 @@ async fn wait_for_segment(
         sleep(POLL_INTERVAL).await;
     }
     Err(no_recent_segment())
+}
+
+fn unsupported_codec(window: &Window) -> RefusalReason {
+    let (mount, format) =
+        (window.live().name(), window.live().with_log(Format::of).map(|it| it.name()).unwrap_or_default());
+    let why = if resolution(&format).is_some() || format.starts_with("video/") {
+        format!(
+            "HLS carries H.264, VP9 and AV1 video with AAC or Opus, and {mount} uses another codec; set the encoder to H.264 and AAC"
+        )
+    } else {
+        format!(
+            "HLS carries MP3, AAC, Opus and FLAC, and {mount} uses another codec; to transcode it, run radioctl edit-mount {} --hls-aac",
+            shell::quote(mount)
+        )
+    };
+    RefusalReason::Other(404, why)
 }
 
 fn no_such_segment() -> RefusalReason {

@@ -3,7 +3,7 @@
 use std::{io::IoSlice, sync::Arc};
 
 use autoradio_events::RequestRecord;
-use autoradio_media::{Chain, Container, MountLog, Retimer, icy::IcyInserter};
+use autoradio_media::{Chain, Container, MountLog, Position, Retimer, icy::IcyInserter};
 use autoradio_stream::logs::{Chunk, Delivery, ListenerStart, LiveMount, Session};
 use autoradio_text::Title;
 use bytes::{Buf, Bytes};
@@ -26,6 +26,9 @@ pub(crate) struct Progress {
     /// The unsent part of chunk `number`.
     unsent: Unsent,
     pub(crate) number: u64,
+    /// The last queued frame, while a large burst is sent in parts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) burst_at: Option<Position>,
     pub(crate) chain: Chain,
     /// Whether the listener continues at the live position instead of with the next chunk. Any intro plays first.
     pub(crate) rejoins: bool,
@@ -55,6 +58,7 @@ impl Progress {
             head: head.bytes.into(),
             unsent: Unsent::default(),
             number: 0,
+            burst_at: joined.rest,
             chain: Chain::default(),
             rejoins: head.intro.is_some(),
             intro: head.intro,
@@ -98,7 +102,7 @@ impl Progress {
 
     /// Ends the intro, and queues the first live audio.
     pub(super) fn queue_joint(&mut self, intro: IntroPlayback, joined: ListenerStart) {
-        let ListenerStart { mut burst, start: (chain, header_bytes), number } = joined;
+        let ListenerStart { mut burst, start: (chain, header_bytes), number, .. } = joined;
         let header = burst.bytes.split_to(header_bytes);
         let (first, retimer) = intro.finish(&self.content_type, header, chain != self.chain);
         self.retimer = Some(Box::new(retimer));

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use autoradio_machine::MountName;
-use autoradio_media::{Change, Container};
-use autoradio_stream::logs::{Burst, ListenerHandle, ListenerStart};
+use autoradio_media::{Change, Container, Position};
+use autoradio_stream::logs::{Burst, BurstPart, ListenerHandle, ListenerStart};
 use bytes::Buf;
 use tokio::time::Instant;
 
@@ -26,6 +26,28 @@ impl Listener {
 }
 
 impl Progress {
+    /// Queues the part of a large burst that follows the frame `after`, or ends the burst.
+    pub(super) fn continue_burst(
+        &mut self,
+        ctx: &Context,
+        listening: &ListenerHandle,
+        after: Position,
+    ) -> Result<(), DisconnectReason> {
+        match listening.burst_after(after) {
+            BurstPart::Next(part, _) if !self.can_follow(&part) => return Err(DisconnectReason::FormatChanged),
+            BurstPart::Next(part, last) => {
+                self.queue(self.number, &part);
+                self.burst_at = Some(last);
+            }
+            BurstPart::End(number) => (self.number, self.burst_at) = (number, None),
+            BurstPart::Evicted => {
+                ctx.metrics.slow_listeners_total.inc();
+                self.rejoins = true;
+            }
+        }
+        Ok(())
+    }
+
     /// Resumes the listener at the live position, on a frame boundary. No burst is sent, because the player's buffer is
     /// normally full. The exception is after an intro, when a burst refills the buffer.
     pub(super) async fn rejoin(
@@ -35,7 +57,7 @@ impl Progress {
     ) -> Result<(), DisconnectReason> {
         let began = Instant::now();
         let wanted = Burst::Fixed(self.intro.as_ref().map_or(Duration::ZERO, |intro| intro.live_burst()));
-        let ListenerStart { mut burst, start: (chain, header_bytes), number } = loop {
+        let ListenerStart { mut burst, start: (chain, header_bytes), number, rest } = loop {
             match join_now(ctx, listening, wanted).await {
                 Ok(joined) => break joined.ok_or(DisconnectReason::Deleted)?,
                 // Keep waiting for as long as the mount's other listeners would stay connected.
@@ -57,9 +79,9 @@ impl Progress {
         // Send an empty title if the mount has none. Otherwise the player would keep showing the previous mount's
         // title.
         burst.title.get_or_insert_default();
-        (self.way, self.rejoins) = (listening.delivery(), false);
+        (self.way, self.rejoins, self.burst_at) = (listening.delivery(), false, rest);
         if let Some(intro) = self.intro.take() {
-            self.queue_joint(*intro, ListenerStart { burst, start: (chain, header_bytes), number });
+            self.queue_joint(*intro, ListenerStart { burst, start: (chain, header_bytes), number, rest });
             return Ok(());
         }
         if has_header {

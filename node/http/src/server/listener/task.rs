@@ -131,6 +131,10 @@ impl Listener {
                 }
                 continue;
             }
+            if let Some(after) = progress.burst_at {
+                progress.continue_burst(ctx, listening, after)?;
+                continue;
+            }
             if may_be_row
                 && is_usual
                 && listening.is_newest(progress.number)

@@ -130,6 +130,15 @@ fn playlist_keeps_three_target_durations_across_format_changes() {
         assert!(full.iter().all(|playlist| is_long_enough(&playlist.segments)), "{sources:?}");
         assert!(full.iter().any(|playlist| playlist.is_changing_codec), "{sources:?}");
         assert_eq!((last.segments.len(), last.is_changing_codec), (LISTED, false), "{sources:?}");
-        assert_ne!(last.segments[0].track.codec, full[0].segments[0].track.codec, "{sources:?}");
+        assert_ne!(last.segments[0].tracks.codecs(), full[0].segments[0].tracks.codecs(), "{sources:?}");
     }
+}
+
+#[test]
+fn segments_dropped_to_save_memory_are_not_built_again() {
+    let mut node = Node::new();
+    node.play(1, (100, 0), 0, 45);
+    node.cache.shrink(0, 4);
+    node.cache.follow(&node.log, Instant::now());
+    assert!(node.cache.segments.keys().copied().eq(103..107), "{:?}", node.cache.segments.keys());
 }

@@ -5,14 +5,14 @@ use std::{
     time::Duration,
 };
 
-use autoradio_media::MountLog;
+use autoradio_media::{MountLog, Position};
 use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 
 use super::{ChunkFeedId, Cursor, Delivery, LiveMount, SealState, UNPOISONED};
 use crate::logs::{
     Burst,
-    chunks::{Chunk, Lagged, ListenerStart},
+    chunks::{BurstPart, Chunk, Lagged, ListenerStart},
 };
 
 /// Reads a mount's burst and chunks. Counts as a listener until it is dropped.
@@ -95,6 +95,11 @@ impl ListenerHandle {
                 return None;
             }
         }
+    }
+
+    /// The part of a large burst that follows the frame `after`. See [`ListenerStart::rest`].
+    pub fn burst_after(&self, after: Position) -> BurstPart {
+        self.live.with_chunks(self.delivery, |chunks, log| chunks.burst_after(log, after))
     }
 
     /// The mount that the listener receives.

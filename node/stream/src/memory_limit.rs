@@ -1,0 +1,125 @@
+//! Keeps the mounts' buffers within `--buffer-memory`. The largest buffers of video mounts shrink first, and audio
+//! mounts never shrink.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_machine::MountName;
+use autoradio_runtime::aligned;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    context::Context,
+    logs::{Floor, LiveMount},
+    problems::Problem,
+};
+
+/// The buffers can exceed the limit by what arrives in this time.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long the problem stays in the status after the last shrinking. Buffers grow in steps of one HLS segment.
+const PROBLEM_TTL: Duration = Duration::from_secs(30);
+/// Enough for every viewer: two of the longest segments in the log, and one segment more than players start with.
+const PLAYABLE: Floor = Floor { log_us: 24_000_000, seals: 4, segments: 4 };
+/// Enough for replication and for viewers that are already connected. HLS stalls.
+const BARE: Floor = Floor { log_us: 3_000_000, seals: 2, segments: 1 };
+/// Each step lowers the size limit of the buffers by one part in this many.
+const STEP_DIVISOR: usize = 16;
+
+/// How far the buffers had to shrink.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Shortage {
+    Mild,
+    Severe,
+}
+
+/// Runs until `stop` is cancelled.
+pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
+    let limit = usize::try_from(u64::from(ctx.buffer_memory_mib) << 20).unwrap_or(usize::MAX);
+    let gauge = |bytes: usize| i64::try_from(bytes).unwrap_or(i64::MAX);
+    ctx.metrics.buffer_limit_bytes.set(gauge(limit));
+    let mut shown: Option<(Shortage, Instant, Problem)> = None;
+    while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
+        shown.take_if(|(_, at, _)| at.elapsed() >= PROBLEM_TTL);
+        let all = ctx.logs.all();
+        let mut used = bytes_of(&all);
+        if used > limit {
+            let view = ctx.view.now();
+            let (video, audio): (Vec<_>, Vec<_>) = all.iter().cloned().partition(|live| live.is_video(&view));
+            if let Some(largest) = video.iter().max_by_key(|live| live.buffer_bytes().iter().sum::<usize>()) {
+                let shortage = shrink(&video, limit.saturating_sub(bytes_of(&audio)));
+                let raise = || ctx.metrics.problems.raise(&explain(shortage, ctx.buffer_memory_mib, largest.name()));
+                match &mut shown {
+                    Some((known, at, _)) if *known == shortage => *at = Instant::now(),
+                    Some((known, ..)) if *known > shortage => {}
+                    _ => shown = Some((shortage, Instant::now(), raise())),
+                }
+                used = bytes_of(&all);
+            }
+        }
+        ctx.metrics.buffer_bytes.set(gauge(used));
+    }
+}
+
+fn bytes_of(mounts: &[Arc<LiveMount>]) -> usize {
+    mounts.iter().flat_map(|live| live.buffer_bytes()).sum()
+}
+
+/// Lowers a common size limit for all buffers of `mounts` until their sum fits into `room`.
+fn shrink(mounts: &[Arc<LiveMount>], room: usize) -> Shortage {
+    for (floor, shortage) in [(PLAYABLE, Shortage::Mild), (BARE, Shortage::Severe)] {
+        let mut bytes_max = mounts.iter().flat_map(|live| live.buffer_bytes()).max().unwrap_or(0);
+        while bytes_max > 0 {
+            bytes_max -= bytes_max.div_ceil(STEP_DIVISOR);
+            mounts.iter().for_each(|live| live.shrink_buffers(bytes_max, floor));
+            if bytes_of(mounts) <= room {
+                return shortage;
+            }
+        }
+    }
+    Shortage::Severe
+}
+
+fn explain(shortage: Shortage, limit_mib: u32, largest: &MountName) -> String {
+    let effect = match shortage {
+        Shortage::Mild => "video mounts have shorter bursts and HLS playlists",
+        Shortage::Severe => "video mounts keep too little for HLS and for new viewers",
+    };
+    format!(
+        "the stream buffers have reached --buffer-memory ({limit_mib} MiB), so {effect}; raise --buffer-memory, or \
+         lower the bit rate of {largest}"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::Catalog;
+    use autoradio_media::{EpochStart, Frame, FrameKind, Position};
+
+    use super::*;
+    use crate::logs::MountLogs;
+
+    /// A mount with 48 frames of one second.
+    fn mount(frame_bytes: usize) -> Arc<LiveMount> {
+        let live = MountLogs::default().open(&MountName::parse("/tv").unwrap(), &Catalog::default());
+        live.begin_epoch(EpochStart { epoch: 1, content_type: "video/x-test".into(), continues: None }).unwrap();
+        let frame = |seq| {
+            let (position, data) = (Position { epoch: 1, seq }, vec![0; frame_bytes].into());
+            Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data }
+        };
+        live.append((0..48).map(frame).collect(), None).unwrap();
+        live
+    }
+
+    #[test]
+    fn largest_log_shrinks_first_and_all_stay_playable_while_they_can() {
+        let mounts = [mount(100_000), mount(20_000)];
+        let seconds = || mounts.each_ref().map(|live| live.with_log(|log| log.frames().count()));
+        assert_eq!(shrink(&mounts, 4_500_000), Shortage::Mild);
+        assert!(matches!(seconds(), [32..=35, 48]), "{:?}", seconds());
+        assert_eq!(shrink(&mounts, 3_000_000), Shortage::Mild);
+        assert!(matches!(seconds(), [24, 26..=29]), "{:?}", seconds());
+        assert_eq!(shrink(&mounts, 2_000_000), Shortage::Severe);
+        assert!(bytes_of(&mounts) <= 2_000_000);
+        assert_eq!((shrink(&mounts, 0), seconds()), (Shortage::Severe, [3, 3]));
+    }
+}

@@ -1,0 +1,135 @@
+//! Decides when this node stops copying video, so that its audio can catch up.
+//!
+//! Video has its own connections, but TCP shares a full link equally between connections. That is too little for a
+//! connection with many audio mounts.
+
+/// Video pauses when audio lags this much and the lag is growing. Players have buffered about five times as much.
+const LAG_MS_MAX: u32 = 1_000;
+/// The lower limit that applies while video lags by [`LAG_MS_MAX`], which shows that the link is full.
+const FULL_LINK_LAG_MS_MAX: u32 = 400;
+/// Lag is measured against load reports, and is exact only when one has just arrived. So each decision uses the largest
+/// lag in the interval of the reports.
+const REVIEW_INTERVAL_MS: u64 = 1_000;
+/// Below this lag, the audio has caught up.
+const CAUGHT_UP_MS: u32 = 250;
+/// The first and the longest pause. Viewers' buffers outlast the first one. Each further pause is twice as long.
+const PAUSE_MS: (u64, u64) = (3_500, 56_000);
+/// After video has run for this long, the next pause is a first one again.
+const RECOVERED_AFTER_MS: u64 = 60_000;
+/// If the audio's lag has not fallen for this long during a pause, video is not the cause.
+const TRIAL_MS: u64 = 7_500;
+
+/// The largest replication lag among this node's audio mounts, and among its video mounts.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Lags {
+    pub(super) audio_ms: u32,
+    pub(super) video_ms: u32,
+}
+
+/// Whether video is paused, and for how long.
+#[derive(Debug, Default)]
+pub(super) struct VideoPause {
+    state: State,
+    peak: Lags,
+    next_review_ms: u64,
+    lag_ms: u32,
+    pause_ms: u64,
+    resumed_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+enum State {
+    #[default]
+    Running,
+    Paused {
+        until_ms: u64,
+        /// When the pause began, or the audio's lag fell to `least_ms`.
+        helped_ms: u64,
+        least_ms: u32,
+    },
+    /// The last pause did not help. Video runs, and does not pause again before the audio has caught up.
+    NotTheCause,
+}
+
+impl VideoPause {
+    pub(super) fn is_paused(&self) -> bool {
+        matches!(self.state, State::Paused { .. })
+    }
+
+    /// Takes the current lags. Call it several times a second.
+    pub(super) fn record(&mut self, now_ms: u64, lags: Lags) {
+        self.peak.audio_ms = self.peak.audio_ms.max(lags.audio_ms);
+        self.peak.video_ms = self.peak.video_ms.max(lags.video_ms);
+        if now_ms >= self.next_review_ms {
+            self.next_review_ms = now_ms + REVIEW_INTERVAL_MS;
+            self.review(now_ms);
+        }
+    }
+
+    fn review(&mut self, now_ms: u64) {
+        let Lags { audio_ms: lag_ms, video_ms } = std::mem::take(&mut self.peak);
+        let (before_ms, has_caught_up) = (std::mem::replace(&mut self.lag_ms, lag_ms), lag_ms < CAUGHT_UP_MS);
+        if self.is_paused() {
+            self.resumed_ms = now_ms;
+        }
+        // A single sample may be a retransmission or a new copy. Soon after a pause, it is most likely the video again.
+        let is_relapse = self.pause_ms > 0 && now_ms < self.resumed_ms + RECOVERED_AFTER_MS;
+        let is_late = match video_ms {
+            LAG_MS_MAX.. => lag_ms >= FULL_LINK_LAG_MS_MAX,
+            _ => lag_ms >= LAG_MS_MAX && (is_relapse || before_ms >= CAUGHT_UP_MS),
+        };
+        self.state = match self.state {
+            State::Running if is_late && lag_ms > before_ms => {
+                self.pause_ms = if is_relapse { (self.pause_ms * 2).min(PAUSE_MS.1) } else { PAUSE_MS.0 };
+                State::Paused { until_ms: now_ms + self.pause_ms, helped_ms: now_ms, least_ms: lag_ms }
+            }
+            State::Paused { until_ms, .. } if has_caught_up && now_ms >= until_ms => State::Running,
+            State::Paused { until_ms, least_ms, .. } if has_caught_up || lag_ms < least_ms => {
+                State::Paused { until_ms, helped_ms: now_ms, least_ms: lag_ms }
+            }
+            State::Paused { helped_ms, .. } if now_ms >= helped_ms + TRIAL_MS => State::NotTheCause,
+            State::NotTheCause if has_caught_up => State::Running,
+            unchanged => unchanged,
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// One character per review: `P` while video is paused.
+    fn pauses(lags_ms: &[u32]) -> String {
+        let mut pause = VideoPause::default();
+        let review = |(index, lag_ms): (u64, &u32)| {
+            pause.record(index * 2_000, Lags { audio_ms: *lag_ms, video_ms: 0 });
+            if pause.is_paused() { 'P' } else { '-' }
+        };
+        (0..).zip(lags_ms).map(review).collect()
+    }
+
+    #[test]
+    fn video_that_lags_itself_pauses_sooner_but_only_if_audio_suffers() {
+        let mut pause = VideoPause::default();
+        pause.record(0, Lags { audio_ms: 100, video_ms: 9_000 });
+        pause.record(500, Lags { audio_ms: 400, video_ms: 9_000 });
+        assert!(!pause.is_paused());
+        pause.record(1_000, Lags::default());
+        assert!(pause.is_paused());
+    }
+
+    #[test]
+    fn brief_stall_or_shrinking_backlog_causes_no_pause() {
+        assert_eq!(pauses(&[0, 1_500, 0, 9_000, 5_000, 2_000, 0]), "-------");
+    }
+
+    #[test]
+    fn video_waits_until_audio_has_caught_up_and_longer_after_a_relapse() {
+        assert_eq!(pauses(&[500, 1_200, 900, 600, 300, 0, 1_000, 0, 0, 0, 0]), "-PPPP-PPPP-");
+    }
+
+    #[test]
+    fn video_resumes_if_the_pause_does_not_help() {
+        assert_eq!(pauses(&[500, 1_000, 1_500, 2_000, 2_500, 3_000, 3_500, 4_000, 0, 1_000]), "-PPPP----P");
+    }
+}
