@@ -111,36 +111,39 @@ pub(crate) fn runs(mut files: Vec<StoredFile>) -> Vec<Run> {
     chosen
 }
 
-/// Drops the frames that a failed origin recorded but never passed on.
+/// Drops the frames that a failed origin recorded but never passed on. The newest run is examined first, so that a
+/// dropped run cannot displace an earlier one.
 fn drop_orphans(runs: &mut Vec<Run>) {
     // For each epoch, the best epoch that continues it: a source before a fallback, and then the newest.
-    let mut successors = BTreeMap::new();
-    for run in runs.iter().filter(|run| run.first_seq == 0) {
-        let Some(last) = run.continues else { continue };
-        let candidate = (!run.is_fallback, run.epoch, last.seq, run.start_ms);
-        successors.entry(last.epoch).and_modify(|best| *best = candidate.max(*best)).or_insert(candidate);
-    }
-    // A source's epoch is also an orphan as a whole if a later source continues an earlier epoch.
-    let skips: BTreeMap<_, _> = successors
-        .iter()
-        .filter(|(_, (is_source, ..))| *is_source)
-        .map(|(earlier, (_, later, _, start_ms))| (*later, (*earlier, *start_ms)))
-        .collect();
+    let mut successors = BTreeMap::<u64, (bool, u64, u64, u64)>::new();
+    // The epoch that the next source continues, and the time at which that source starts.
+    let mut next_source = None::<(u64, u64)>;
+    runs.reverse();
     runs.retain_mut(|run| {
-        let next_source = skips.range(run.epoch.saturating_add(1)..).next();
-        let is_skipped = next_source.is_some_and(|(_, (earlier, start_ms))| {
-            *earlier < run.epoch && run.start_ms + GAP_MS >= *start_ms && run.end_ms <= start_ms + ORPHAN_MS_MAX
+        // A source's epoch is an orphan as a whole if the next source continues an earlier epoch.
+        let is_skipped = next_source.is_some_and(|(earlier, start_ms)| {
+            earlier < run.epoch && run.start_ms + GAP_MS >= start_ms && run.end_ms <= start_ms + ORPHAN_MS_MAX
         });
         if is_skipped && !run.is_fallback {
             return false;
         }
-        let Some(&(is_source, _, last_seq, start_ms)) = successors.get(&run.epoch) else { return true };
-        let longest_ms = if is_source { ORPHAN_MS_MAX } else { GAP_MS };
-        if run.last_seq > last_seq && run.end_ms <= start_ms + longest_ms {
-            (run.last_seq, run.end_ms) = (last_seq, run.end_ms.min(start_ms).max(run.start_ms));
+        if let Some(&(is_source, _, last_seq, start_ms)) = successors.get(&run.epoch) {
+            let longest_ms = if is_source { ORPHAN_MS_MAX } else { GAP_MS };
+            if run.last_seq > last_seq && run.end_ms <= start_ms + longest_ms {
+                (run.last_seq, run.end_ms) = (last_seq, run.end_ms.min(start_ms).max(run.start_ms));
+            }
+        }
+        if let Some(last) = run.continues.filter(|_| run.first_seq == 0) {
+            let candidate = (!run.is_fallback, run.epoch, last.seq, run.start_ms);
+            let best = successors.entry(last.epoch).or_insert(candidate);
+            *best = candidate.max(*best);
+            if *best == candidate && !run.is_fallback {
+                next_source = Some((last.epoch, run.start_ms));
+            }
         }
         run.first_seq <= run.last_seq
     });
+    runs.reverse();
 }
 
 /// Appends a run. Where both sides of a partition were recorded, a source replaces a fallback. Otherwise the side with
@@ -208,6 +211,29 @@ pub(crate) mod tests {
         let [lost, resent] = [(2, 7, 1), (3, 9, 9)].map(|(node, epoch, last)| file(node, epoch, (0, last), 60));
         let files = [file(1, 5, (0, 59), 0), after(lost, 5, 59, false), after(resent, 5, 59, false)];
         assert_eq!(seconds(&files), [(5, 0, 60), (9, 60, 70)]);
+    }
+
+    #[test]
+    fn sender_that_alternates_between_the_sides_of_a_partition_loses_nothing() {
+        let files = [
+            file(1, 5, (0, 60), 0),
+            after(file(2, 6, (0, 2), 60), 5, 59, false),
+            after(file(1, 7, (0, 2), 61), 5, 60, false),
+            after(file(2, 8, (0, 9), 63), 6, 2, false),
+        ];
+        assert_eq!(seconds(&files), [(5, 0, 60), (6, 60, 63), (8, 63, 73)]);
+        assert!(runs(files.to_vec()).windows(2).all(|pair| pair[1].follows(&pair[0])));
+    }
+
+    #[test]
+    fn consecutive_epochs_that_no_other_node_received_are_all_dropped() {
+        let files = [
+            file(1, 5, (0, 59), 0),
+            after(file(2, 6, (0, 1), 60), 5, 59, false),
+            after(file(2, 7, (0, 1), 62), 6, 1, false),
+            after(file(1, 8, (0, 9), 60), 5, 59, false),
+        ];
+        assert_eq!(seconds(&files), [(5, 0, 60), (8, 60, 70)]);
     }
 
     #[test]
